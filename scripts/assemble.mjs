@@ -7,7 +7,7 @@ import { argv } from 'node:process'
 import { fileURLToPath } from 'node:url'
 import loadWabt from 'wabt'
 
-const folder = new URL('../src/storage/page-file/', import.meta.url)
+const folder = new URL('../src/engine/storage/page-file/', import.meta.url)
 
 /** The file that holds the program. */
 export async function programFile() {

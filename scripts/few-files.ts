@@ -14,15 +14,15 @@ const opening = 'platform/browser/page/open.ts'
 /** It is requested together with `open`. */
 const worker = 'platform/browser/page/inlined-worker.ts'
 /** It is small, and both of the following need it. */
-const live = 'src/live/live-page.ts'
+const live = 'src/app/live/live-page.ts'
 /** Each of these parts, and those that no page loads without it. */
 const families: Readonly<Record<string, readonly string[]>> = {
-  'src/collections/layer.ts': [
-    'src/collections/drafted/carried-edit.ts',
-    'src/collections/migrations/stepped-document.ts',
-    'src/collections/drafted/over-migrate.ts',
-    'src/collections/transfer/merge.ts',
-    'src/sync/replica/own-merge.ts',
+  'src/app/collections/layer.ts': [
+    'src/app/collections/drafted/carried-edit.ts',
+    'src/app/collections/migrations/stepped-document.ts',
+    'src/app/collections/drafted/over-migrate.ts',
+    'src/app/collections/transfer/merge.ts',
+    'src/hosting/sync/replica/own-merge.ts',
   ],
   'platform/browser/page/drafts.ts': ['platform/browser/page/guest-drafts.ts'],
 }

@@ -34,7 +34,7 @@ function loadedBefore(plain: Metafile, entries: readonly string[]): Map<string, 
 }
 
 /** Each of these stays together with its static imports. */
-const bases = ['src/index.ts', 'platform/node/open.ts', 'src/collections/layer.ts']
+const bases = ['src/index.ts', 'platform/node/open.ts', 'src/app/collections/layer.ts']
 
 export const fewNodeFiles: Plugin = {
   name: 'few-node-files',

@@ -1,6 +1,7 @@
 /**
  * Tells the bundlers of users to leave the import of an address alone, in
- * `src/database/load-part.ts`. esbuild removes the comments that say so with the white space.
+ * `src/kv/database/layers/load-part.ts`. esbuild removes the comments that say so with the white
+ * space.
  */
 import type { Options } from 'tsup'
 

@@ -7,11 +7,11 @@ import { createWebSocketRendezvous } from '../../platform/browser/worker/signali
 import { hexEncode } from '../../src/base/hex.ts'
 import { index, peerId } from '../../src/base/ids.ts'
 import { randomBytes } from '../../src/base/random.ts'
-import { WitnessConnection } from '../../src/cluster/witness/connection.ts'
-import { WitnessKeys } from '../../src/cluster/witness/keys.ts'
-import { decodeLink } from '../../src/core-ports/link.ts'
-import type { LogPoint } from '../../src/raft/types.ts'
-import type { Answer } from '../../src/witness/wire.ts'
+import { WitnessConnection } from '../../src/engine/cluster/witness/connection.ts'
+import { WitnessKeys } from '../../src/engine/cluster/witness/keys.ts'
+import type { LogPoint } from '../../src/engine/raft/types.ts'
+import type { Answer } from '../../src/engine/witness/wire.ts'
+import { decodeLink } from '../../src/kv/encoding/link.ts'
 
 interface StoredEntry extends LogPoint {
   readonly data: Uint8Array

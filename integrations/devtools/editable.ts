@@ -4,8 +4,8 @@
  * saving puts the stored part back there.
  */
 import { HarmonyError } from '../../src/base/errors.ts'
-import { parseJson } from '../../src/database/text/exact-json.ts'
-import { jsonOf, valueFromJson } from '../../src/database/text/tagged-json.ts'
+import { parseJson } from '../../src/kv/database/text/exact-json.ts'
+import { jsonOf, valueFromJson } from '../../src/kv/database/text/tagged-json.ts'
 import { countOf, describeBlob, formatBytes } from './format.ts'
 
 const bytesShownMax = 1024

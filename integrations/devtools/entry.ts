@@ -2,7 +2,7 @@
 
 import type { Database } from '../../src/api/types.ts'
 import { HarmonyError } from '../../src/base/errors.ts'
-import { optionsOf } from '../../src/core-ports/option-names.ts'
+import { optionsOf } from '../../src/kv/options/option-names.ts'
 import { createAnnouncer } from './adopted.ts'
 import { action, el, svg } from './dom.ts'
 import { createFrame, createHost, type Frame, panels } from './frame.ts'

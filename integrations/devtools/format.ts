@@ -4,7 +4,7 @@
  * that the database can hold has a readable form of limited length.
  */
 import type { Key, KeyPart, Range } from '../../src/api/types.ts'
-import { parseKey as parseTuple, valueToText } from '../../src/database/text/tagged-json.ts'
+import { parseKey as parseTuple, valueToText } from '../../src/kv/database/text/tagged-json.ts'
 
 export type Parsed<T> = { ok: true; value: T } | { ok: false; message: string }
 

@@ -2,9 +2,9 @@
  * `harmonydb/vite`: the server side of an app on Vite's own port, and a page that loads offline.
  */
 import { type Plugin, resolveConfig } from 'vite'
-import { optionsOf } from '../../src/core-ports/option-names.ts'
-import { flag } from '../../src/core-ports/options.ts'
 import { HarmonyError } from '../../src/index.ts'
+import { optionsOf } from '../../src/kv/options/option-names.ts'
+import { flag } from '../../src/kv/options/options.ts'
 import { earlyLoadingPlugin } from './early-loading.ts'
 import { serviceWorkerPlugin } from './service-worker.ts'
 import { dataFolder, type Served, serveOn } from './serving.ts'

@@ -1,4 +1,4 @@
-/** The calls between a page and a core that opens or ends (`src/rpc/bridge.ts`). */
+/** The calls between a page and a core that opens or ends (`src/kv/rpc/bridge.ts`). */
 import { HarmonyError } from '../../src/base/errors.ts'
 
 /** Of all bridges between a page and its worker. Tabs need not agree on it. 0.3 has none. */

@@ -17,6 +17,7 @@ import { webcrypto } from 'node:crypto'
 import { resolve } from 'node:path'
 import { inspect } from 'node:util'
 import { isMainThread } from 'node:worker_threads'
+import type { RunnerOptions } from '../../src/app/timers/runner.ts'
 import { folderOf } from '../../src/base/database-folder.ts'
 import type { Encryption } from '../../src/base/encryption.ts'
 import {
@@ -67,7 +68,6 @@ import {
   type TypeOfRules,
 } from '../../src/index.ts'
 import type { Connection, ConnectionEvents, Directory, Platform, Rendezvous, Transport } from '../../src/platform.ts'
-import type { RunnerOptions } from '../../src/timers/runner.ts'
 import { createMemoryDirectory } from '../memory/directory.ts'
 import { createWeakValues } from '../memory/weak-values.ts'
 import { DirectoryUse } from './directory-use.ts'
@@ -121,7 +121,7 @@ async function openIn(use: DirectoryUse, options: OpenOptions): Promise<Database
   const tell = onEvent && outsideCore(nodeClock, onEvent)
   const layer =
     collections &&
-    (await import('../../src/collections/layer.ts')).collectionLayer(collections, tell, !isGuest(cluster), warn)
+    (await import('../../src/app/collections/layer.ts')).collectionLayer(collections, tell, !isGuest(cluster), warn)
   layer?.assertKeepMutators(mutators)
   await layer?.load?.(mutators !== undefined)
   if (isGuest(cluster)) return openGuest(use, cluster, options, layer)
@@ -141,10 +141,10 @@ async function openIn(use: DirectoryUse, options: OpenOptions): Promise<Database
     openDrafts:
       mutators &&
       (async db => {
-        const { openDrafts } = await import('../../src/drafts/open-drafts.ts')
-        const { openFileOutbox } = await import('../../src/drafts/outbox/file-outbox.ts')
+        const { openDrafts } = await import('../../src/app/drafts/open-drafts.ts')
+        const { openFileOutbox } = await import('../../src/app/drafts/outbox/file-outbox.ts')
         const file = await openFileOutbox(directory, random, { clock: nodeClock, nextTurn })
-        const part = encryption && (await import('../../src/drafts/outbox/encrypted-outbox.ts'))
+        const part = encryption && (await import('../../src/app/drafts/outbox/encrypted-outbox.ts'))
         const outbox = part ? new part.EncryptedOutbox(file, encryption) : file
         const named = { room: roomOfDrafts(cluster), isOutboxShared: true }
         await openDrafts(db, { core, outbox, mutators, offline, random, ...named, onEvent: tell })
@@ -160,7 +160,7 @@ export async function runTimers(
   { jobs, actions, stop }: Partial<Pick<RunnerOptions, 'jobs' | 'actions' | 'stop'>>,
   onFailure: OpenOptions['onEvent'],
 ) {
-  const { openTimers } = await import('../../src/timers/open-timers.ts')
+  const { openTimers } = await import('../../src/app/timers/open-timers.ts')
   const newAborter = () => new AbortController()
   return openTimers(db, { core, watching: core.background, jobs, actions, stop, newAborter, onFailure })
 }
@@ -192,7 +192,7 @@ function assembleIn(
 }
 
 async function openEncryptedSpool(encryption: Encryption) {
-  const { encryptedSpool } = await import('../../src/backup/encrypted-spool.ts')
+  const { encryptedSpool } = await import('../../src/app/backup/encrypted-spool.ts')
   return encryptedSpool(openFileSpool, encryption)()
 }
 
@@ -415,7 +415,7 @@ async function openStorageOf(options: NodeOpenOptions): Promise<Directory> {
  */
 export async function encryptionOf(key: EncryptionKey | undefined): Promise<(directory: Directory) => Directory> {
   if (key === undefined) return directory => directory
-  const { encryptedDirectory, encryptionFrom, masterOf } = await import('../../src/database/encryption.ts')
+  const { encryptedDirectory, encryptionFrom, masterOf } = await import('../../src/kv/database/encryption.ts')
   const encryption = encryptionFrom(await masterOf(key, webcrypto.subtle), random)
   return directory => encryptedDirectory(directory, encryption)
 }

@@ -13,19 +13,20 @@
  * reproduced by the seed. Real timers, files and connections do not go on during `run`.
  */
 
+import { carriedEdit } from '../../src/app/collections/drafted/carried-edit.ts'
+import { lazyCarriedEdit, lazyOverMigrate } from '../../src/app/collections/drafted/loaded.ts'
+import { overMigrate } from '../../src/app/collections/drafted/over-migrate.ts'
+import { collectionLayer } from '../../src/app/collections/layer.ts'
+import { lazyStepped } from '../../src/app/collections/migrations/migrated-document.ts'
+import { stepped } from '../../src/app/collections/migrations/stepped-document.ts'
+import { provideTextRules } from '../../src/app/collections/words/loaded.ts'
+import { textRules } from '../../src/app/collections/words/text-rules.ts'
+import { openDrafts } from '../../src/app/drafts/open-drafts.ts'
+import { EncryptedOutbox } from '../../src/app/drafts/outbox/encrypted-outbox.ts'
+import { openFileOutbox } from '../../src/app/drafts/outbox/file-outbox.ts'
+import type { Aborter } from '../../src/app/timers/action.ts'
+import { openTimers } from '../../src/app/timers/open-timers.ts'
 import { encodeText } from '../../src/base/text.ts'
-import { carriedEdit } from '../../src/collections/drafted/carried-edit.ts'
-import { lazyCarriedEdit, lazyOverMigrate } from '../../src/collections/drafted/loaded.ts'
-import { overMigrate } from '../../src/collections/drafted/over-migrate.ts'
-import { collectionLayer } from '../../src/collections/layer.ts'
-import { lazyStepped } from '../../src/collections/migrations/migrated-document.ts'
-import { stepped } from '../../src/collections/migrations/stepped-document.ts'
-import { provideTextRules } from '../../src/collections/words/loaded.ts'
-import { textRules } from '../../src/collections/words/text-rules.ts'
-import type { DerivesBits } from '../../src/database/encryption.ts'
-import { openDrafts } from '../../src/drafts/open-drafts.ts'
-import { EncryptedOutbox } from '../../src/drafts/outbox/encrypted-outbox.ts'
-import { openFileOutbox } from '../../src/drafts/outbox/file-outbox.ts'
 import {
   assemble,
   type CollectionDefinitions,
@@ -45,9 +46,8 @@ import {
   openLocalCore,
   openOptions,
 } from '../../src/index.ts'
+import type { DerivesBits } from '../../src/kv/database/encryption.ts'
 import type { Directory, Slots } from '../../src/platform.ts'
-import type { Aborter } from '../../src/timers/action.ts'
-import { openTimers } from '../../src/timers/open-timers.ts'
 import type { NetworkOptions } from './conditions.ts'
 import type { DiskOptions } from './disk/disk.ts'
 import { importSource } from './import-source.ts'
@@ -215,7 +215,7 @@ export class SimulatedPeer<C extends CollectionDefinitions = NoNames, M = NoName
 
   private async prepare(key: EncryptionKey): Promise<void> {
     openOptions({ name: this.name, encryptionKey: key }) // checks it
-    const { encryptedDirectory, encryptionFrom, masterOf } = await import('../../src/database/encryption.ts')
+    const { encryptedDirectory, encryptionFrom, masterOf } = await import('../../src/kv/database/encryption.ts')
     const { crypto } = globalThis as unknown as { readonly crypto: { readonly subtle: DerivesBits } }
     const master = await masterOf(key, crypto.subtle)
     this.encrypted = directory => encryptedDirectory(directory, encryptionFrom(master, this.process.platform.random))

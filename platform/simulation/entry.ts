@@ -3,16 +3,16 @@
  * Importing it runs nothing.
  */
 export { isHarmonyError } from '../../src/index.ts'
-export { type CheckOptions, checkHistory, type HistoryModel } from '../../tools/checkers/check.ts'
-export type { Decoded, Finding, Report } from '../../tools/checkers/events.ts'
+export { type CheckOptions, checkHistory, type HistoryModel } from './checkers/check.ts'
+export type { Decoded, Finding, Report } from './checkers/events.ts'
 export {
   checkLinearizable,
   type Model,
   type Operation,
   registerModel,
   type Verdict,
-} from '../../tools/checkers/linearizability.ts'
-export type { CheckedLevel } from '../../tools/checkers/list-append.ts'
+} from './checkers/linearizability.ts'
+export type { CheckedLevel } from './checkers/list-append.ts'
 export { type ClusterOptions, type PeerOptions, SimulatedCluster, SimulatedPeer, simulate } from './cluster.ts'
 export type { LossyOptions, NetworkOptions } from './conditions.ts'
 export type { DiskOptions } from './disk/disk.ts'

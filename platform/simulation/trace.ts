@@ -9,7 +9,7 @@
  * one line for each part of its state that changed, in the order of `stateEvents`, all with the
  * same state.
  */
-import type { Outcome } from '../../tools/checkers/recorder.ts'
+import type { Outcome } from './checkers/recorder.ts'
 /** A Raft message, with entries but without their data. */
 export interface TracedMessage {
   readonly type: string

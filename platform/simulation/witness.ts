@@ -1,9 +1,9 @@
 /** The witness of the simulated signaling server: the real service, on a machine of its own. */
 import type { Database } from '../../src/api/types.ts'
+import type { WitnessLimits } from '../../src/hosting/witness/limits.ts'
+import { WitnessService } from '../../src/hosting/witness/service.ts'
 import { createDatabase, openLocalCore } from '../../src/index.ts'
 import type { Pipe } from '../../src/platform.ts'
-import type { WitnessLimits } from '../../src/witness/server/limits.ts'
-import { WitnessService } from '../../src/witness/server/service.ts'
 import type { SignalingServer } from './network/rendezvous.ts'
 import type { SimulatedProcess } from './process.ts'
 import type { World } from './world.ts'

@@ -1,5 +1,5 @@
 /** Options of transactions, and prepared transactions, in the public interface. */
-import type { DeadlockPolicy } from '../locks/lock-kinds.ts'
+import type { DeadlockPolicy } from '../engine/locks/lock-kinds.ts'
 import type { AbortSignalLike, Committed } from './call-types.ts'
 
 /**

@@ -1,6 +1,6 @@
 /**
  * What the storage knows of encryption. The keys and the cipher itself are in
- * `src/database/encryption.ts`, which is loaded only for databases with a key.
+ * `src/kv/database/encryption.ts`, which is loaded only for databases with a key.
  *
  * CIPH1  `encrypt` never uses a nonce twice, not even after a crash or in a copy of the store.
  * CIPH2  `decrypt` returns only what `encrypt` made with the same key and the same `about`.

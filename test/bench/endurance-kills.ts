@@ -6,8 +6,8 @@
  */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { History } from '../../tools/checkers/events.ts'
-import { checkListAppend } from '../../tools/checkers/list-append.ts'
+import { History } from '../../platform/simulation/checkers/events.ts'
+import { checkListAppend } from '../../platform/simulation/checkers/list-append.ts'
 import { sleep } from '../support/waiting.ts'
 import type { Members } from './clusters/harmonydb.ts'
 import type { NodeProcess } from './clusters/node-process.ts'

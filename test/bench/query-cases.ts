@@ -4,8 +4,8 @@
  */
 import { z } from 'zod'
 import type { Database, Document } from '../../src/api/types.ts'
+import { collection } from '../../src/app/collections/define.ts'
 import { seededRandom } from '../../src/base/random.ts'
-import { collection } from '../../src/collections/define.ts'
 
 const notes = collection({
   schema: z.object({ id: z.number(), state: z.string(), due: z.number(), text: z.string() }),

@@ -3,11 +3,11 @@
  * a batch.
  */
 import { parentPort, workerData } from 'node:worker_threads'
-import type { SharedPool } from '../../src/storage/buffer-pool/pool-memory.ts'
-import { helpToWrite, type WriteOrder } from '../../src/storage/threads/parallel-batch.ts'
-import { SharedTreeReader } from '../../src/storage/threads/shared-reader.ts'
-import type { SharedSection } from '../../src/storage/threads/shared-section.ts'
-import { SharedTreeWriter } from '../../src/storage/threads/shared-writer.ts'
+import type { SharedPool } from '../../src/engine/storage/buffer-pool/pool-memory.ts'
+import { helpToWrite, type WriteOrder } from '../../src/engine/storage/threads/parallel-batch.ts'
+import { SharedTreeReader } from '../../src/engine/storage/threads/shared-reader.ts'
+import type { SharedSection } from '../../src/engine/storage/threads/shared-section.ts'
+import { SharedTreeWriter } from '../../src/engine/storage/threads/shared-writer.ts'
 import { buffers, Records } from './records.ts'
 
 export interface ThreadData {

@@ -12,7 +12,7 @@
  */
 import { afterEach, describe, expect, test } from 'vitest'
 import type { Database, KeySpace, Transaction } from '../../src/api/types.ts'
-import { deadlockPolicies } from '../../src/locks/lock-kinds.ts'
+import { deadlockPolicies } from '../../src/engine/locks/lock-kinds.ts'
 import { harmonyCodeOf } from '../support/errors.ts'
 import { freshDatabases } from './fresh-databases.ts'
 

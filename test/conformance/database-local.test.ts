@@ -1,9 +1,9 @@
 /** The database's rules over a real peer in this realm, alone and in memory. */
 import { nodeClock } from '../../platform/node/host.ts'
-import { createDatabase } from '../../src/assembly/create-database.ts'
-import { connectCore } from '../../src/rpc/client.ts'
-import type { RpcPort } from '../../src/rpc/protocol.ts'
-import { exposeCore } from '../../src/rpc/service.ts'
+import { createDatabase } from '../../src/app/assembly/create-database.ts'
+import { connectCore } from '../../src/kv/rpc/client.ts'
+import type { RpcPort } from '../../src/kv/rpc/protocol.ts'
+import { exposeCore } from '../../src/kv/rpc/service.ts'
 import { openLoneCore } from '../support/lone-core.ts'
 import { serveControl } from '../support/served-control.ts'
 import { acrossSuite } from './across-suite.ts'

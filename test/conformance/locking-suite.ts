@@ -18,7 +18,7 @@
  */
 import { afterEach, describe, expect, test } from 'vitest'
 import type { Database, OpenTransaction, Transaction, TransactionOptions } from '../../src/api/types.ts'
-import { deadlockPolicies as policies } from '../../src/locks/lock-kinds.ts'
+import { deadlockPolicies as policies } from '../../src/engine/locks/lock-kinds.ts'
 import { harmonyCodeOf } from '../support/errors.ts'
 import { sleep } from '../support/waiting.ts'
 import { freshDatabases, type Opening } from './fresh-databases.ts'

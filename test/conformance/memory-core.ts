@@ -8,9 +8,10 @@ import type { DatabaseEvent } from '../../src/api/types.ts'
 import { compareBytes } from '../../src/base/bytes.ts'
 import { HarmonyError } from '../../src/base/errors.ts'
 import { peerId, term } from '../../src/base/ids.ts'
-import { ClosableClock } from '../../src/core-ports/closable-clock.ts'
-import type { PackedEntries } from '../../src/core-ports/entries.ts'
-import { noStatus } from '../../src/core-ports/no-status.ts'
+import { Locks } from '../../src/engine/locks/locks.ts'
+import { ClosableClock } from '../../src/kv/clocks/closable-clock.ts'
+import type { PackedEntries } from '../../src/kv/ports/entries.ts'
+import { noStatus } from '../../src/kv/ports/no-status.ts'
 import type {
   Core,
   CoreAcross,
@@ -32,8 +33,7 @@ import type {
   Cursor,
   SpaceState,
   StatusSnapshot,
-} from '../../src/core-ports/ports.ts'
-import { Locks } from '../../src/locks/locks.ts'
+} from '../../src/kv/ports/ports.ts'
 import { type CoreEntry, numberOf, packed, versionText } from './memory-entries.ts'
 import { MemoryPrepared } from './memory-prepared.ts'
 import { MemoryWatches } from './memory-watches.ts'

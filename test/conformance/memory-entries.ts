@@ -1,5 +1,5 @@
 /** The entries of `MemoryCore`, and how they are packed for the API layer. */
-import { EntryPacker, type PackedEntries } from '../../src/core-ports/entries.ts'
+import { EntryPacker, type PackedEntries } from '../../src/kv/ports/entries.ts'
 
 export interface CoreEntry {
   readonly key: Uint8Array

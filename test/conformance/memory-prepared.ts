@@ -4,7 +4,7 @@
  */
 import { compareBytes } from '../../src/base/bytes.ts'
 import { HarmonyError } from '../../src/base/errors.ts'
-import type { CorePrepare, CorePrepared, CoreWrite } from '../../src/core-ports/ports.ts'
+import type { CorePrepare, CorePrepared, CoreWrite } from '../../src/kv/ports/ports.ts'
 
 interface Held extends CorePrepared {
   readonly write: CoreWrite

@@ -1,8 +1,8 @@
 /** The watches of `memory-core.ts`: all commits so far, filtered at each call. */
 import { compareBytes } from '../../src/base/bytes.ts'
 import { HarmonyError } from '../../src/base/errors.ts'
-import type { CoreWatch } from '../../src/core-ports/ports.ts'
-import { type CoreBatch, packBatches } from '../../src/core-ports/watch-batches.ts'
+import type { CoreWatch } from '../../src/kv/ports/ports.ts'
+import { type CoreBatch, packBatches } from '../../src/kv/ports/watch-batches.ts'
 
 interface Watching {
   readonly ranges: CoreWatch['ranges']

@@ -2,8 +2,8 @@
  * Links that start over a pipe, as a Transport for the conformance suite. A pipe needs no
  * introductions: the pipes that arrive belong to the attempts that wait, in order.
  */
-import { type Acceptance, Pipes } from '../../src/mesh/paths/pipes.ts'
-import { Trials } from '../../src/mesh/trials.ts'
+import { type Acceptance, Pipes } from '../../src/engine/mesh/paths/pipes.ts'
+import { Trials } from '../../src/engine/mesh/trials.ts'
 import type { Connection, ConnectionEvents, Platform, Rendezvous, Transport } from '../../src/platform.ts'
 import { suitePeers } from './endpoint-suite.ts'
 

@@ -4,10 +4,10 @@
  */
 import { nodeClock } from '../../platform/node/host.ts'
 import type { Database, OpenTransaction, TransactionOptions } from '../../src/api/types.ts'
-import { createDatabase } from '../../src/assembly/create-database.ts'
-import { connectCore } from '../../src/rpc/client.ts'
-import type { RpcPort } from '../../src/rpc/protocol.ts'
-import { exposeCore } from '../../src/rpc/service.ts'
+import { createDatabase } from '../../src/app/assembly/create-database.ts'
+import { connectCore } from '../../src/kv/rpc/client.ts'
+import type { RpcPort } from '../../src/kv/rpc/protocol.ts'
+import { exposeCore } from '../../src/kv/rpc/service.ts'
 import { openLoneCore } from '../support/lone-core.ts'
 import { preparedSuite } from './prepared-suite.ts'
 

@@ -15,7 +15,7 @@ import {
   parseValue,
   valueFromJson,
   valueToText,
-} from '../../src/database/text/tagged-json.ts'
+} from '../../src/kv/database/text/tagged-json.ts'
 import { parseRecord } from '../../tools/cli/import-records.ts'
 import { type Line, linesOf } from '../../tools/cli/lines.ts'
 import { casesOf } from '../support/seeds.ts'

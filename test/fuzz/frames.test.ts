@@ -17,8 +17,8 @@ import {
   frameCrc,
   frameFormat,
   headerBytes,
-} from '../../src/mesh/frame.ts'
-import { signalFromBytes } from '../../src/mesh/introduction.ts'
+} from '../../src/engine/mesh/frame.ts'
+import { signalFromBytes } from '../../src/engine/mesh/introduction.ts'
 import { patterned } from '../unit/network/mesh-kit.ts'
 import { bench } from '../unit/network/mesh-link-kit.ts'
 

@@ -3,9 +3,9 @@ import { describe, expect, test } from 'vitest'
 import type { KeyPart } from '../../src/api/types.ts'
 import { compareBytes, isInRange } from '../../src/base/bytes.ts'
 import { isHarmonyError } from '../../src/base/errors.ts'
-import { decodeKey, encodeKey } from '../../src/core-ports/encoding/key.ts'
-import { encodeRange } from '../../src/core-ports/encoding/range.ts'
-import { keyBytesMax } from '../../src/core-ports/limits.ts'
+import { decodeKey, encodeKey } from '../../src/kv/encoding/key.ts'
+import { encodeRange } from '../../src/kv/encoding/range.ts'
+import { keyBytesMax } from '../../src/kv/options/limits.ts'
 
 /** Strings of arbitrary UTF-16 units: zeros, lone surrogates, pairs. */
 const anyString = fc.oneof(

@@ -6,19 +6,19 @@ import { encodeDelta } from '../../src/base/compression/delta.ts'
 import { partsOf } from '../../src/base/compression/parts.ts'
 import { hexEncode } from '../../src/base/hex.ts'
 import { randomBytes, seededRandom } from '../../src/base/random.ts'
-import { decodeHostMessage, encodeHostMessage } from '../../src/sync/protocol/answers.ts'
+import { decodeHostMessage, encodeHostMessage } from '../../src/hosting/sync/protocol/answers.ts'
 import {
   type CompactCommit,
   decodeCommits,
   downloadParts,
   encodeCommits,
-} from '../../src/sync/protocol/compact-commits.ts'
-import { decodeManifest, encodeManifest, fromPayload, toPayload } from '../../src/sync/protocol/payload.ts'
-import { decodeRequest, encodeRequest } from '../../src/sync/protocol/requests.ts'
-import { ValueTable } from '../../src/sync/protocol/value-table.ts'
-import { CompactAnswers } from '../../src/sync/server/compact-answers.ts'
-import { MessageMemory } from '../../src/sync/server/fair/message-memory.ts'
-import { UploadReceiver } from '../../src/sync/server/upload-receiver.ts'
+} from '../../src/hosting/sync/protocol/compact-commits.ts'
+import { decodeManifest, encodeManifest, fromPayload, toPayload } from '../../src/hosting/sync/protocol/payload.ts'
+import { decodeRequest, encodeRequest } from '../../src/hosting/sync/protocol/requests.ts'
+import { ValueTable } from '../../src/hosting/sync/protocol/value-table.ts'
+import { CompactAnswers } from '../../src/hosting/sync/server/compact-answers.ts'
+import { MessageMemory } from '../../src/hosting/sync/server/fair/message-memory.ts'
+import { UploadReceiver } from '../../src/hosting/sync/server/upload-receiver.ts'
 import { compactHostMessages, compactRequests } from '../golden/guests/samples.ts'
 import { nextTurn } from '../support/waiting.ts'
 

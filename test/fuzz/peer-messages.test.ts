@@ -5,12 +5,17 @@ import { crc32c } from '../../src/base/checksum.ts'
 import { hexEncode } from '../../src/base/hex.ts'
 import { clusterId, groupId, index, term, timestamp } from '../../src/base/ids.ts'
 import { keyText } from '../../src/base/key-map.ts'
-import { decodePeerMessage, encodePeerMessage, type PeerMessage, returnReasons } from '../../src/cluster/wire.ts'
-import { deadlockPolicies, lockModes } from '../../src/locks/lock-kinds.ts'
-import { lockOutcomes } from '../../src/locks/lock-wire.ts'
-import { requestedRoles } from '../../src/mesh/types.ts'
-import { packRows, unpackRows } from '../../src/raft-group/snapshot/wire.ts'
-import { MemoryEngine } from '../../src/storage/memory-engine.ts'
+import {
+  decodePeerMessage,
+  encodePeerMessage,
+  type PeerMessage,
+  returnReasons,
+} from '../../src/engine/cluster/network/wire.ts'
+import { deadlockPolicies, lockModes } from '../../src/engine/locks/lock-kinds.ts'
+import { lockOutcomes } from '../../src/engine/locks/lock-wire.ts'
+import { requestedRoles } from '../../src/engine/mesh/types.ts'
+import { packRows, unpackRows } from '../../src/engine/raft-group/snapshot/wire.ts'
+import { MemoryEngine } from '../../src/engine/storage/memory-engine.ts'
 import { damaged } from '../support/damaged.ts'
 import { anyConfiguration, anyMessage, anyPeer } from '../unit/raft/arbitrary.ts'
 

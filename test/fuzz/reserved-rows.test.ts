@@ -1,7 +1,7 @@
 /** The rows of a staged import, and the gaps of a watermark. */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { decodeHead, decodePart, encodeHead, encodePart } from '../../src/core-ports/replacement/rows.ts'
+import { decodeHead, decodePart, encodeHead, encodePart } from '../../src/kv/replacement/rows.ts'
 import {
   afterDrafts,
   commonGaps,
@@ -9,7 +9,7 @@ import {
   hasPassed,
   mergedWatermark,
   type Watermark,
-} from '../../src/core-ports/serial-gaps.ts'
+} from '../../src/kv/rows/serial-gaps.ts'
 
 const key = Uint8Array.of(0x20, 1)
 const head = {

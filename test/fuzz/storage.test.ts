@@ -7,7 +7,7 @@ import { ByteWriter } from '../../src/base/byte-codec.ts'
 import { HarmonyError } from '../../src/base/errors.ts'
 import { lsn } from '../../src/base/ids.ts'
 import { type SeededRandom, seededRandom } from '../../src/base/random.ts'
-import { decodeSuperblock, encodeSuperblock } from '../../src/storage/page-file/superblock.ts'
+import { decodeSuperblock, encodeSuperblock } from '../../src/engine/storage/page-file/superblock.ts'
 import {
   checkHead,
   decodeRecord,
@@ -15,7 +15,7 @@ import {
   readRecord,
   sealRecords,
   type WalRecord,
-} from '../../src/storage/wal/record.ts'
+} from '../../src/engine/storage/wal/record.ts'
 import { FakeLog } from '../unit/storage/fake-log.ts'
 import { mustOpen, openLog, randomRecord, show } from '../unit/storage/wal-kit.ts'
 

@@ -2,8 +2,8 @@ import { inspect } from 'node:util'
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { isHarmonyError } from '../../src/base/errors.ts'
-import { decodeFields, decodeValue, fieldNames } from '../../src/core-ports/encoding/value-decode.ts'
-import { encodeValue } from '../../src/core-ports/encoding/value-encode.ts'
+import { decodeFields, decodeValue, fieldNames } from '../../src/kv/encoding/value-decode.ts'
+import { encodeValue } from '../../src/kv/encoding/value-encode.ts'
 
 const typedArrays = fc.oneof(
   fc.uint8Array(),

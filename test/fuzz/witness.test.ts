@@ -1,12 +1,12 @@
 /** The decoders of a witness and its devices are total, and bound what they allocate. */
 import { expect, it } from 'vitest'
 import { randomBytes, seededRandom } from '../../src/base/random.ts'
-import { defaultLimits } from '../../src/cluster/peer-types.ts'
-import { WitnessKeys } from '../../src/cluster/witness/keys.ts'
-import { decryptManifest } from '../../src/cluster/witness/manifest.ts'
-import { entryBytes } from '../../src/raft/log.ts'
-import { provenName } from '../../src/witness/access.ts'
-import { answerCodec, type Codec, type Request, requestCodec } from '../../src/witness/wire.ts'
+import { defaultLimits } from '../../src/engine/cluster/peer-types.ts'
+import { WitnessKeys } from '../../src/engine/cluster/witness/keys.ts'
+import { decryptManifest } from '../../src/engine/cluster/witness/manifest.ts'
+import { entryBytes } from '../../src/engine/raft/log.ts'
+import { provenName } from '../../src/engine/witness/access.ts'
+import { answerCodec, type Codec, type Request, requestCodec } from '../../src/engine/witness/wire.ts'
 import { answers, data, device, entries, requests } from '../golden/witness-samples.ts'
 
 const random = seededRandom(process.env['SEED'] ?? 'witness')

@@ -1,8 +1,8 @@
 /** The rows of a member's replica in format 1. Devices keep them, so these bytes never change. */
 import { expect, it } from 'vitest'
 import { hexDecode, hexEncode } from '../../src/base/hex.ts'
-import type { CoreOp } from '../../src/core-ports/ports.ts'
-import { decodeHead, type Head, headOp, reachedIn, sideOf } from '../../src/sync/replica/replica-layout.ts'
+import { decodeHead, type Head, headOp, reachedIn, sideOf } from '../../src/hosting/sync/replica/replica-layout.ts'
+import type { CoreOp } from '../../src/kv/ports/ports.ts'
 
 const textOf = (op: CoreOp): string => `${hexEncode(op.key)} ${op.type === 'put' ? hexEncode(op.value) : ''}`
 

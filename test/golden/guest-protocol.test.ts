@@ -6,11 +6,10 @@ import { readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
 import { hexDecode, hexEncode } from '../../src/base/hex.ts'
 import { levelRefusal } from '../../src/base/levels.ts'
-import { encodeValue } from '../../src/core-ports/encoding/value-encode.ts'
-import { noAccess } from '../../src/sync/protocol/access.ts'
-import { decodeHostMessage, encodeHostMessage } from '../../src/sync/protocol/answers.ts'
-import { Chunks } from '../../src/sync/protocol/chunks.ts'
-import { decodeRecord, draftIds, encodeRecord } from '../../src/sync/protocol/draft-ids.ts'
+import { noAccess } from '../../src/hosting/sync/protocol/access.ts'
+import { decodeHostMessage, encodeHostMessage } from '../../src/hosting/sync/protocol/answers.ts'
+import { Chunks } from '../../src/hosting/sync/protocol/chunks.ts'
+import { decodeRecord, draftIds, encodeRecord } from '../../src/hosting/sync/protocol/draft-ids.ts'
 import {
   errorAnswer,
   ForGuest,
@@ -18,10 +17,16 @@ import {
   negotiated,
   overLimit,
   refusedMessage,
-} from '../../src/sync/protocol/errors.ts'
-import { handshakeOptionsIn, withHandshakeOptions } from '../../src/sync/protocol/handshake-options.ts'
-import { decodeRequest, encodeRequest, isIntent, requests as requestTypes } from '../../src/sync/protocol/requests.ts'
-import { expanded, ValueTable } from '../../src/sync/protocol/value-table.ts'
+} from '../../src/hosting/sync/protocol/errors.ts'
+import { handshakeOptionsIn, withHandshakeOptions } from '../../src/hosting/sync/protocol/handshake-options.ts'
+import {
+  decodeRequest,
+  encodeRequest,
+  isIntent,
+  requests as requestTypes,
+} from '../../src/hosting/sync/protocol/requests.ts'
+import { expanded, ValueTable } from '../../src/hosting/sync/protocol/value-table.ts'
+import { encodeValue } from '../../src/kv/encoding/value-encode.ts'
 import {
   compactHostMessages,
   compactRequests,

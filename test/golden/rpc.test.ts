@@ -5,8 +5,8 @@
 import { expect, it } from 'vitest'
 import { hexEncode } from '../../src/base/hex.ts'
 import { timestamp } from '../../src/base/ids.ts'
-import { packKeys, packScan, packWrite } from '../../src/core-ports/pack.ts'
-import { protocolVersion } from '../../src/rpc/protocol.ts'
+import { packKeys, packScan, packWrite } from '../../src/kv/ports/pack.ts'
+import { protocolVersion } from '../../src/kv/rpc/protocol.ts'
 
 const [a, b] = [Uint8Array.of(0xaa), Uint8Array.of(0xbb)]
 

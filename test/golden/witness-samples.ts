@@ -1,6 +1,6 @@
 /** One of each message between a device and a witness. */
 import { index, peerId, term } from '../../src/base/ids.ts'
-import { type Answer, movedMessage, type Request, removedMessage } from '../../src/witness/wire.ts'
+import { type Answer, movedMessage, type Request, removedMessage } from '../../src/engine/witness/wire.ts'
 
 export const device = peerId('dd'.repeat(16))
 export const log = peerId('aa'.repeat(16))

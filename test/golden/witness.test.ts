@@ -2,10 +2,10 @@
 import { expect, it } from 'vitest'
 import { hexEncode } from '../../src/base/hex.ts'
 import { type ClusterId, index, timestamp } from '../../src/base/ids.ts'
-import { WitnessKeys } from '../../src/cluster/witness/keys.ts'
-import { decryptManifest, encryptManifest } from '../../src/cluster/witness/manifest.ts'
-import { helloOf, provenName } from '../../src/witness/access.ts'
-import { answerCodec, type Codec, requestCodec } from '../../src/witness/wire.ts'
+import { WitnessKeys } from '../../src/engine/cluster/witness/keys.ts'
+import { decryptManifest, encryptManifest } from '../../src/engine/cluster/witness/manifest.ts'
+import { helloOf, provenName } from '../../src/engine/witness/access.ts'
+import { answerCodec, type Codec, requestCodec } from '../../src/engine/witness/wire.ts'
 import { answers, base, data, device, entries, log, requests, snapshot } from './witness-samples.ts'
 
 const keys = new WitnessKeys('kitchen', 'hs1_aaffep4oezmv2t6uwiiuisss3h', { fill: bytes => void bytes.fill(9) })

@@ -4,11 +4,11 @@
  */
 import { createHash } from 'node:crypto'
 import { expect, test } from 'vitest'
+import { entryKeys } from '../../src/app/collections/format/layout.ts'
+import { provideTextRules } from '../../src/app/collections/words/loaded.ts'
+import { textRules } from '../../src/app/collections/words/text-rules.ts'
 import { seededRandom } from '../../src/base/random.ts'
-import { entryKeys } from '../../src/collections/format/layout.ts'
-import { provideTextRules } from '../../src/collections/words/loaded.ts'
-import { textRules } from '../../src/collections/words/text-rules.ts'
-import { encodeKey } from '../../src/core-ports/encoding/key.ts'
+import { encodeKey } from '../../src/kv/encoding/key.ts'
 import { samples } from '../conformance/word-samples.ts'
 
 const { folded, addWords } = textRules

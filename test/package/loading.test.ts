@@ -66,5 +66,5 @@ it('Node.js imports the package from a few files, which lack the server for gues
   expect(files.size).toBeLessThanOrEqual(6)
   const code = [...files].map(file => readFileSync(join(root, file), 'utf8')).join('')
   const has = (module: string): boolean => code.includes(`\n// ${module}\n`)
-  expect([has('platform/node/open.ts'), has('src/sync/server/guest-host.ts')]).toEqual([true, false])
+  expect([has('platform/node/open.ts'), has('src/hosting/sync/server/guest-host.ts')]).toEqual([true, false])
 })

@@ -8,25 +8,25 @@ const imported = filesOf('platform/browser/page/entry.ts')
 const opened = filesOf('platform/browser/page/open.ts')
 export const all = new Set([...imported, ...opened])
 /** This script also has what several later parts share. */
-const withLive = filesOf('src/live/live-page.ts')
+const withLive = filesOf('src/app/live/live-page.ts')
 
 export const parts: Readonly<Record<string, { readonly budgetKiB: number; readonly part: Part }>> = {
   'a page that imports the package': { budgetKiB: 7, part: sizeOf(imported) },
   'a page that opens a database': { budgetKiB: 104, part: sizeOf(opened, imported) },
   'the worker': { budgetKiB: 351, part: workerPart() },
   'live queries': { budgetKiB: 30, part: sizeOf(withLive, all) },
-  collections: { budgetKiB: 118, part: sizeOf(filesOf('src/collections/layer.ts'), withLive) },
+  collections: { budgetKiB: 118, part: sizeOf(filesOf('src/app/collections/layer.ts'), withLive) },
   'steps of migrations': {
     budgetKiB: 10,
     part: sizeOf(
       new Set([
-        ...filesOf('src/collections/migrations/stepped-document.ts'),
-        ...filesOf('src/collections/drafted/carried-edit.ts'),
+        ...filesOf('src/app/collections/migrations/stepped-document.ts'),
+        ...filesOf('src/app/collections/drafted/carried-edit.ts'),
       ]),
-      filesOf('src/collections/layer.ts'),
+      filesOf('src/app/collections/layer.ts'),
     ),
   },
-  'the Unicode tables': { budgetKiB: 18, part: sizeOf(filesOf('src/collections/words/text-rules.ts'), all) },
+  'the Unicode tables': { budgetKiB: 18, part: sizeOf(filesOf('src/app/collections/words/text-rules.ts'), all) },
   drafts: { budgetKiB: 62, part: sizeOf(filesOf('platform/browser/page/drafts.ts'), withLive) },
   'encryption of drafts': { budgetKiB: 10, part: sizeOf(filesOf('platform/browser/page/encryption.ts'), withLive) },
   guests: { budgetKiB: 49, part: sizeOf(filesOf('platform/browser/page/guest.ts'), withLive) },

@@ -22,18 +22,19 @@ for (const [name, { budgetKiB, part }] of Object.entries(parts)) {
 
 it('a page that uses only keys and values loads nothing of what is above them', () => {
   const { modules } = sizeOf(all)
-  const above = /^src\/(collections\/(?!define|migrations\/define|operators|query\/any-of)|live|drafts|sync)/
+  const above =
+    /^src\/(app\/(collections\/(?!define|migrations\/define|operators|query\/any-of)|live|drafts)|hosting\/sync)/
   expect(Object.keys(modules).filter(module => above.test(module))).toEqual([])
 })
 
 it('collections do not load the Unicode tables by themselves', () => {
-  const { modules } = sizeOf(filesOf('src/collections/layer.ts'))
-  expect(Object.keys(modules)).not.toContain('src/collections/words/tables.ts')
+  const { modules } = sizeOf(filesOf('src/app/collections/layer.ts'))
+  expect(Object.keys(modules)).not.toContain('src/app/collections/words/tables.ts')
 })
 
 it('a page that opens a database loads no code of the store, of Raft or of the mesh', () => {
   const { modules } = sizeOf(all)
-  expect(Object.keys(modules).filter(module => /^src\/(peer-files|raft|mesh)\//.test(module))).toEqual([])
+  expect(Object.keys(modules).filter(module => /^src\/engine\/(recovery|raft|mesh)\//.test(module))).toEqual([])
 })
 
 it('a page lists and deletes databases without the code of their files', () => {

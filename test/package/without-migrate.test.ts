@@ -25,7 +25,7 @@ const prelude = `
     session.post('Debugger.enable')
     session.disconnect()
     const scripts = urls.filter(url => url.startsWith(folder)).map(url => readFileSync(new URL(url), 'utf8'))
-    return scripts.some(text => text.includes('// src/collections/legacy/'))
+    return scripts.some(text => text.includes('// src/app/collections/legacy/'))
   }
 `
 

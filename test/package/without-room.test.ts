@@ -53,9 +53,9 @@ it('opening, writing and reading run no code of links, signalling, their ciphers
     await note()`,
   )
   const modules = [...new Set(used!.flatMap(modulesIn))]
-  expect(modules).toContain('src/storage/btree.ts')
+  expect(modules).toContain('src/engine/storage/btree.ts')
   const ofNetwork =
-    /^src\/(mesh|sync|witness|base\/compression)\/|^platform\/.*network\/|node_modules\/(fflate|@noble|ws|node-datachannel)\//
+    /^src\/(engine\/(mesh|witness)|hosting|base\/compression)\/|^platform\/.*network\/|node_modules\/(fflate|@noble|ws|node-datachannel)\//
   expect(modules.filter(module => ofNetwork.test(module))).toEqual([])
 })
 

@@ -5,7 +5,7 @@
 import { createHash } from 'node:crypto'
 import { z } from 'zod'
 import type * as node from '../../platform/node/entry.ts'
-import { collection } from '../../src/collections/define.ts'
+import { collection } from '../../src/app/collections/define.ts'
 import { rules as boardRules } from './board.ts'
 
 const schema = z.object({

@@ -3,11 +3,11 @@
  * the list of the transfers that have changed it. It runs on any build, as a member or a guest.
  */
 
+import { checkCalls } from '../../platform/simulation/checkers/check.ts'
+import { Recorder } from '../../platform/simulation/checkers/recorder.ts'
 import type { Database, Reader } from '../../src/api/types.ts'
 import { isHarmonyError } from '../../src/base/errors.ts'
 import { type SeededRandom, seededRandom } from '../../src/base/random.ts'
-import { checkCalls } from '../../tools/checkers/check.ts'
-import { Recorder } from '../../tools/checkers/recorder.ts'
 
 interface Account {
   readonly balance: number

@@ -1,7 +1,7 @@
 /** Runs in a page: one shared tab of the application of `board.ts`, with any build. */
 
 import type * as browser from '../../platform/browser/page/entry.ts'
-import { editText } from '../../src/collections/operators.ts'
+import { editText } from '../../src/app/collections/operators.ts'
 import { type Board, board, timerCode } from './board.ts'
 import * as content from './board-content.ts'
 import { burstOfDrafts } from './bursts.ts'

@@ -4,8 +4,8 @@
  */
 import { z } from 'zod'
 import type { Database, Transaction } from '../../src/api/types.ts'
-import { collection } from '../../src/collections/define.ts'
-import type { Rules } from '../../src/sync/rules/rules.ts'
+import { collection } from '../../src/app/collections/define.ts'
+import type { Rules } from '../../src/hosting/sync/rules/rules.ts'
 
 const fields = {
   id: z.string(),

@@ -13,7 +13,7 @@
 import { cpSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { RoomInfo } from '../../src/host/types.ts'
+import type { RoomInfo } from '../../src/hosting/host/types.ts'
 import type { Build } from './app.ts'
 import { decideEdits, fillBoard, leaveEdits, until } from './board-content.ts'
 import { hostKey, Site, secondHostKey, storedPorts, untilCaughtUp, untilLed, untilSaved } from './board-site.ts'

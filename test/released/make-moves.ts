@@ -18,7 +18,7 @@
  */
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { linkFile } from '../../src/peer-files/files.ts'
+import { linkFile } from '../../src/engine/recovery/files.ts'
 import { firstNotes, leaveEditing, noteOf, photoBytes, sunset } from './album.ts'
 import type { AlbumSite } from './album-site.ts'
 import { until } from './board-content.ts'

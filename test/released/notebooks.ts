@@ -2,7 +2,7 @@
 import { z } from 'zod'
 import { collection } from '../../platform/node/entry.ts'
 import type { Database, Transaction } from '../../src/api/types.ts'
-import type { Rules } from '../../src/sync/rules/rules.ts'
+import type { Rules } from '../../src/hosting/sync/rules/rules.ts'
 
 export const collections = {
   books: collection({ schema: z.object({ id: z.string() }), key: 'id' }),

@@ -4,7 +4,7 @@
  */
 import { z } from 'zod'
 import type { Database, DatabaseEvent } from '../../src/api/types.ts'
-import { collection } from '../../src/collections/define.ts'
+import { collection } from '../../src/app/collections/define.ts'
 import type { Build } from './app.ts'
 import { Findings } from './findings.ts'
 

@@ -55,8 +55,8 @@ export const basic = {
     simulator/checkers/linearizability simulator/excuses simulator/ledger simulator/line simulator/presence
     spaces/held-spaces spaces/named-spaces spaces/space-clients
     storage/btree storage/buffer-pool storage/cache-budget storage/cache-bytes storage/damaged-rows
-    storage/hash-index storage/page-costs storage/page-waits storage/part-history storage/peer-files/group-replay
-    storage/peer-files/groups storage/peer-files/store-files storage/peer-files/store-replay storage/sweeper
+    storage/hash-index storage/page-costs storage/page-waits storage/part-history storage/recovery/group-replay
+    storage/recovery/groups storage/recovery/store-files storage/recovery/store-replay storage/sweeper
     storage/sync-pace storage/wal
     tabs/other-slots
     threads/shared-reader
@@ -163,12 +163,13 @@ export const gated = {
   },
   unit: {
     without: `
-      *mutations backups/backup bench/storage cluster/life/exploration collections/many collections/query-phases
+      *mutations backups/backup bench/storage cluster/life/exploration collections/many
+      *collections/query-phases
       collections/sorted-model collections/words-spellings demo/city-records drafts/life/exploration
       drafts/schema-changes guests/machine network/nostr rooms/exploration simulator/checkers/list-append
       simulator/diagram storage/page-store-damage storage/store-place threads/shared-writer
       transactions/contended-keys drafts/backlog integrations/field-exploration collections/by-query
-      collections/skim collections/restored raft/raft-group/apply-note storage/peer-files/verify`,
+      collections/skim collections/restored raft/raft-group/apply-note storage/recovery/verify`,
   },
   conformance: { without: 'database-local database-space queries/queries ways/local ways/mutations' },
   package: { without: 'bundlers doc-comments git-url image linked rule-types traces' },

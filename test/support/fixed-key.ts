@@ -1,7 +1,7 @@
 /** Keys for tests that encrypt without a host. */
 import type { Encryption } from '../../src/base/encryption.ts'
 import { seededRandom } from '../../src/base/random.ts'
-import { encryptionFrom } from '../../src/database/encryption.ts'
+import { encryptionFrom } from '../../src/kv/database/encryption.ts'
 
 export const fixedKey = (fill = 7): Encryption =>
   encryptionFrom(new Uint8Array(32).fill(fill), seededRandom(`nonces ${fill}`))

@@ -2,8 +2,8 @@
 
 import { createMemoryDirectory } from '../../platform/memory/directory.ts'
 import { nextTurn, nodeClock, nodeRandom } from '../../platform/node/host.ts'
-import { type LocalCore, openLocalCore } from '../../src/peer-core/local-core.ts'
-import type { LocalCoreOptions } from '../../src/peer-core/options.ts'
+import { type LocalCore, openLocalCore } from '../../src/kv/peer/local-core.ts'
+import type { LocalCoreOptions } from '../../src/kv/peer/options.ts'
 import type { Transport } from '../../src/platform.ts'
 
 /** A transport without any peers. */

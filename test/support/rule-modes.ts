@@ -11,7 +11,7 @@ export const strict = {
 
 export type Mode = Partial<typeof strict>
 
-/** Admits the same users, with the frozen code of `src/sync/rules/legacy`. */
+/** Admits the same users, with the frozen code of `src/hosting/sync/rules/legacy`. */
 export const lenient: Mode = {}
 
 /** For `it.each` and `describe.each`. */

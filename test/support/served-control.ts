@@ -4,7 +4,7 @@ import http from 'node:http'
 import type { AddressInfo, Socket } from 'node:net'
 import { connectControl } from '../../platform/node/control/client.ts'
 import { attachControl } from '../../platform/node/control/server.ts'
-import type { Core } from '../../src/core-ports/ports.ts'
+import type { Core } from '../../src/kv/ports/ports.ts'
 
 export interface ServedControl {
   readonly url: string

@@ -127,19 +127,18 @@ function declaredInFile(code: ts.SourceFile, name: string): boolean {
 }
 
 /**
- * Only database/ and the layers above it use promises. Functions below it run to completion, so
+ * Only kv/ and the tiers above it use promises. Functions of the engine run to completion, so
  * their order does not depend on the microtask queue.
  */
-export function promisesBelowDatabase(tree: Tree): Violation[] {
-  const below =
-    /^src\/(base|raft|two-phase-commit|storage|mesh|locks|raft-group|peer-files|cluster)\/|^src\/platform\.ts$/
+export function promisesBelowKv(tree: Tree): Violation[] {
+  const below = /^src\/(base|engine)\/|^src\/platform\.ts$/
   return inCode(
     tree,
     path => below.test(path),
     (node, report) => {
       const named = ts.isIdentifier(node) && (node.text === 'Promise' || node.text === 'PromiseLike')
       if (named || ts.isAwaitExpression(node) || node.kind === ts.SyntaxKind.AsyncKeyword)
-        report(node, 'no promises below database/')
+        report(node, 'no promises below kv/')
     },
   )
 }
@@ -171,7 +170,9 @@ const isUncheckedResult = ({ parent }: ts.Node, path: string): boolean =>
 
 /** The other is what a migration step gets: the types of a former version are gone. */
 const isFormerValue = ({ parent }: ts.Node, path: string): boolean =>
-  path === 'src/collections/migrations/define.ts' && ts.isTypeAliasDeclaration(parent) && parent.name.text === 'Former'
+  path === 'src/app/collections/migrations/define.ts' &&
+  ts.isTypeAliasDeclaration(parent) &&
+  parent.name.text === 'Former'
 
 export function bannedConstructs(tree: Tree): Violation[] {
   return inCode(
@@ -253,16 +254,16 @@ function searchedBy(node: ts.Node): ts.Node | undefined {
 
 /** The files that may read source text or stack traces, each with its reason. */
 const mayIntrospect: Readonly<Record<string, string>> = {
-  'src/collections/legacy/probes.ts': 'frozen: infers what `migrate` does with a field',
-  'src/collections/legacy/step-fields.ts': 'frozen: hands the source of `migrate` to the probes',
-  'src/sync/rules/legacy/empty-claims.ts': 'frozen: infers whether a rule means an empty claim',
-  'src/sync/rules/legacy/call-site.ts': 'frozen: tells the lookups of a rule apart',
-  'src/sync/rules/legacy/system-errors.ts': 'frozen: recognizes the errors of Node',
+  'src/app/collections/legacy/probes.ts': 'frozen: infers what `migrate` does with a field',
+  'src/app/collections/legacy/step-fields.ts': 'frozen: hands the source of `migrate` to the probes',
+  'src/hosting/sync/rules/legacy/empty-claims.ts': 'frozen: infers whether a rule means an empty claim',
+  'src/hosting/sync/rules/legacy/call-site.ts': 'frozen: tells the lookups of a rule apart',
+  'src/hosting/sync/rules/legacy/system-errors.ts': 'frozen: recognizes the errors of Node',
   'src/base/error-text.ts': 'has that test for the frozen folder',
   'platform/node/hosting/testing/rules-under-test.ts': 'hands the source of a rule to the frozen folder',
-  'src/database/transaction/inner-writes.ts': 'samples the runs of each function, and shows where a warning arose',
+  'src/kv/database/transaction/inner-writes.ts': 'samples the runs of each function, and shows where a warning arose',
   'src/base/errors.ts': 'carries a stack to another thread',
-  'src/rpc/protocol.ts': 'carries the stack of a bug to another thread',
+  'src/kv/rpc/protocol.ts': 'carries the stack of a bug to another thread',
   'tools/cli/exit-status.ts': 'prints a stack',
   'tools/cli/app-errors.ts': "prints a stack, and tells a bug of ours from the app's",
 }

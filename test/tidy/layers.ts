@@ -8,9 +8,13 @@ import ts from 'typescript'
 import { isRelative, type Tree, type Violation } from './tree.ts'
 
 type Area =
-  | `src/${'base' | 'platform.ts' | 'raft' | 'two-phase-commit' | 'storage' | 'mesh' | 'locks' | 'presence' | 'raft-group' | 'peer-files' | 'witness' | 'cluster' | 'api' | 'core-ports' | 'peer-core' | 'database' | 'collections' | 'backup' | 'assembly' | 'live' | 'rpc' | 'drafts' | 'timers' | 'sync' | 'host' | 'index.ts'}`
+  | `src/${'base' | 'platform.ts' | 'api' | 'index.ts'}`
+  | `src/engine/${'raft' | 'two-phase-commit' | 'storage' | 'mesh' | 'locks' | 'presence' | 'raft-group' | 'recovery' | 'witness' | 'cluster'}`
+  | `src/kv/${'ports' | 'peer' | 'database' | 'rpc'}`
+  | `src/app/${'collections' | 'backup' | 'assembly' | 'live' | 'drafts' | 'timers'}`
+  | `src/hosting/${'sync' | 'host' | 'witness'}`
   | 'platform/network'
-  | 'tools/checkers'
+  | 'platform/simulation/checkers'
   | 'platform/memory'
   | 'platform/node'
   | 'platform/node/hosting'
@@ -37,80 +41,81 @@ type Area =
   | 'root'
 
 const ports = ['src/base', 'src/platform.ts'] as const
-const core = [...ports, 'src/raft', 'src/storage', 'src/locks'] as const
+const core = [...ports, 'src/engine/raft', 'src/engine/storage', 'src/engine/locks'] as const
 const peer = [
   ...core,
-  'src/two-phase-commit',
-  'src/mesh',
-  'src/presence',
-  'src/raft-group',
-  'src/peer-files',
-  'src/witness',
+  'src/engine/two-phase-commit',
+  'src/engine/mesh',
+  'src/engine/presence',
+  'src/engine/raft-group',
+  'src/engine/recovery',
+  'src/engine/witness',
 ] as const
 
-const database = ['src/api', 'src/core-ports', 'src/peer-core', 'src/database'] as const
+const database = ['src/api', 'src/kv/ports', 'src/kv/peer', 'src/kv/database'] as const
 
 /** Everything below the public interface. */
 const layers = [
   ...peer,
-  'src/cluster',
+  'src/engine/cluster',
   ...database,
-  'src/collections',
-  'src/backup',
-  'src/assembly',
-  'src/live',
-  'src/rpc',
-  'src/drafts',
-  'src/timers',
-  'src/sync',
+  'src/app/collections',
+  'src/app/backup',
+  'src/app/assembly',
+  'src/app/live',
+  'src/kv/rpc',
+  'src/app/drafts',
+  'src/app/timers',
+  'src/hosting/sync',
 ] as const
 
 const allowed: Readonly<Record<Area, readonly Area[]>> = {
   'src/base': [],
-  'src/raft': ['src/base'],
-  'src/two-phase-commit': ['src/base'],
+  'src/engine/raft': ['src/base'],
+  'src/engine/two-phase-commit': ['src/base'],
   'src/platform.ts': ['src/base'],
-  'src/storage': ports,
-  'src/mesh': ports,
-  'src/locks': ports,
-  'src/presence': ports,
-  'src/raft-group': core,
-  'src/peer-files': [...core, 'src/mesh', 'src/raft-group'],
-  // Its server gets a database, and knows only the public types of that.
-  'src/witness': [...ports, 'src/raft', 'src/mesh', 'src/api'],
-  'src/cluster': peer,
-  'src/api': ['src/base', 'src/locks'],
-  'src/core-ports': [...peer, 'src/cluster', 'src/api'],
-  'src/peer-core': [...peer, 'src/cluster', 'src/api', 'src/core-ports'],
-  'src/database': [...peer, 'src/cluster', 'src/api', 'src/core-ports'],
-  'src/collections': [...peer, 'src/cluster', ...database],
-  'src/backup': [...ports, 'src/raft-group', ...database, 'src/collections'],
-  'src/assembly': [...database, 'src/collections', 'src/backup'],
-  'src/live': [...peer, 'src/cluster', ...database],
-  'src/rpc': [...peer, 'src/cluster', ...database],
-  'src/drafts': [...ports, 'src/raft-group', ...database, 'src/assembly', 'src/live'],
-  'src/timers': [...ports, ...database],
+  'src/engine/storage': ports,
+  'src/engine/mesh': ports,
+  'src/engine/locks': ports,
+  'src/engine/presence': ports,
+  'src/engine/raft-group': core,
+  'src/engine/recovery': [...core, 'src/engine/mesh', 'src/engine/raft-group'],
+  'src/engine/witness': [...ports, 'src/engine/raft', 'src/engine/mesh'],
+  'src/engine/cluster': peer,
+  'src/api': ['src/base', 'src/engine/locks'],
+  'src/kv/ports': [...peer, 'src/engine/cluster', 'src/api'],
+  'src/kv/peer': [...peer, 'src/engine/cluster', 'src/api', 'src/kv/ports'],
+  'src/kv/database': [...peer, 'src/engine/cluster', 'src/api', 'src/kv/ports'],
+  'src/app/collections': [...peer, 'src/engine/cluster', ...database],
+  'src/app/backup': [...ports, 'src/engine/raft-group', ...database, 'src/app/collections'],
+  'src/app/assembly': [...database, 'src/app/collections', 'src/app/backup'],
+  'src/app/live': [...peer, 'src/engine/cluster', ...database],
+  'src/kv/rpc': [...peer, 'src/engine/cluster', ...database],
+  'src/app/drafts': [...ports, 'src/engine/raft-group', ...database, 'src/app/assembly', 'src/app/live'],
+  'src/app/timers': [...ports, ...database],
   // Guests are clients of the database: nothing that they send reaches consensus or members.
-  'src/sync': [
+  'src/hosting/sync': [
     ...ports,
-    'src/mesh',
-    'src/presence',
-    'src/raft-group',
+    'src/engine/mesh',
+    'src/engine/presence',
+    'src/engine/raft-group',
     ...database,
-    'src/collections',
-    'src/live',
-    'src/drafts',
+    'src/app/collections',
+    'src/app/live',
+    'src/app/drafts',
   ],
+  // It gets a database, and knows only the public types of that.
+  'src/hosting/witness': [...ports, 'src/engine/raft', 'src/engine/witness', 'src/api'],
   // Not in `src/index.ts`, so that only hosts load it.
-  'src/host': layers,
+  'src/hosting/host': layers,
   'src/index.ts': layers,
   'platform/network': ports,
-  'tools/checkers': ['src/base'],
+  'platform/simulation/checkers': ['src/base'],
   'platform/memory': ports,
   'platform/node': [...ports, 'platform/network', 'platform/memory'],
   'platform/node/hosting': [
     ...layers,
-    'src/host',
+    'src/hosting/host',
     'src/index.ts',
     'platform/node',
     'platform/network',
@@ -123,25 +128,26 @@ const allowed: Readonly<Record<Area, readonly Area[]>> = {
     'platform/network',
     'platform/memory',
     'integrations/devtools',
-    'tools/checkers',
+    'platform/simulation/checkers',
     'tools/runs',
     'tools/runs/workloads',
     'tools/runs/lifetime',
   ],
   'platform/browser/page': [...ports, 'platform/network', 'platform/memory', 'platform/browser/tabs'],
   'platform/browser/tabs': [...ports, 'platform/network', 'platform/browser/worker'],
-  'platform/browser/worker': [...ports, 'src/rpc', 'platform/network', 'platform/memory', 'platform/browser/tabs'],
+  'platform/browser/worker': [...ports, 'src/kv/rpc', 'platform/network', 'platform/memory', 'platform/browser/tabs'],
   'integrations/bindings': [],
   // They decode keys, and the catalog, to say what has woken a live result.
-  'integrations/devtools': [...ports, ...database, 'src/collections'],
-  'tools/runs': [...peer, 'src/cluster', 'platform/simulation', 'tools/checkers'],
-  'tools/runs/workloads': [...ports, 'platform/simulation', 'tools/runs', 'tools/checkers'],
-  'tools/runs/hosts': [...ports, ...database, 'src/host', 'platform/simulation'],
+  'integrations/devtools': [...ports, ...database, 'src/app/collections'],
+  'tools/runs': [...peer, 'src/engine/cluster', 'platform/simulation', 'platform/simulation/checkers'],
+  'tools/runs/workloads': [...ports, 'platform/simulation', 'tools/runs', 'platform/simulation/checkers'],
+  'tools/runs/hosts': [...ports, ...database, 'src/hosting/host', 'platform/simulation'],
   // It assembles pages and hosts, as a platform does.
   'tools/runs/lifetime': [
     ...layers,
+    'src/hosting/witness',
     'integrations/bindings',
-    'src/host',
+    'src/hosting/host',
     'src/index.ts',
     'platform/simulation',
     'tools/runs/workloads',
@@ -150,7 +156,7 @@ const allowed: Readonly<Record<Area, readonly Area[]>> = {
   ],
   // A fault of the product must not be able to hide in its judge.
   'tools/runs/lifetime/oracle': [],
-  'platform/simulation': [...ports, 'tools/checkers'],
+  'platform/simulation': [...ports, 'platform/simulation/checkers'],
   'integrations/level': ports,
   'integrations/vite': [...database, 'src/index.ts', 'platform/node', 'platform/node/hosting'],
   // They import the package by its name, as an app does.
@@ -162,11 +168,12 @@ const allowed: Readonly<Record<Area, readonly Area[]>> = {
   root: ['test', 'scripts'],
   test: [
     ...layers,
-    'src/host',
+    'src/hosting/witness',
+    'src/hosting/host',
     'src/index.ts',
     'platform/node/hosting',
     'platform/network',
-    'tools/checkers',
+    'platform/simulation/checkers',
     'platform/memory',
     'platform/node',
     'platform/browser/page',
@@ -210,36 +217,36 @@ const entries = [
 const opensLayers =
   /^platform\/(node\/(open|guests\/[\w-]+)|simulation\/(cluster|witness)|browser\/worker\/open-core)\.ts$/
 const layerEntries = [
-  'src/database/encryption.ts',
-  'src/backup/encrypted-spool.ts',
-  'src/collections/layer.ts',
-  'src/collections/drafted/carried-edit.ts',
-  'src/collections/migrations/stepped-document.ts',
-  'src/collections/migrations/migrated-document.ts',
-  'src/collections/drafted/loaded.ts',
-  'src/collections/drafted/over-migrate.ts',
-  'src/collections/words/loaded.ts',
-  'src/collections/words/text-rules.ts',
-  'src/drafts/open-drafts.ts',
-  'src/drafts/outbox/file-outbox.ts',
-  'src/drafts/outbox/encrypted-outbox.ts',
-  'src/drafts/outbox/outbox.ts',
-  'src/timers/open-timers.ts',
-  'src/timers/action.ts',
-  'src/timers/runner.ts',
-  'src/sync/client/guest-core.ts',
-  'src/sync/client/guest-drafts.ts',
-  'src/sync/replica/replica.ts',
-  'src/sync/server/guest-host.ts',
-  'src/witness/server/service.ts',
-  'src/witness/server/limits.ts',
+  'src/kv/database/encryption.ts',
+  'src/app/backup/encrypted-spool.ts',
+  'src/app/collections/layer.ts',
+  'src/app/collections/drafted/carried-edit.ts',
+  'src/app/collections/migrations/stepped-document.ts',
+  'src/app/collections/migrations/migrated-document.ts',
+  'src/app/collections/drafted/loaded.ts',
+  'src/app/collections/drafted/over-migrate.ts',
+  'src/app/collections/words/loaded.ts',
+  'src/app/collections/words/text-rules.ts',
+  'src/app/drafts/open-drafts.ts',
+  'src/app/drafts/outbox/file-outbox.ts',
+  'src/app/drafts/outbox/encrypted-outbox.ts',
+  'src/app/drafts/outbox/outbox.ts',
+  'src/app/timers/open-timers.ts',
+  'src/app/timers/action.ts',
+  'src/app/timers/runner.ts',
+  'src/hosting/sync/client/guest-core.ts',
+  'src/hosting/sync/client/guest-drafts.ts',
+  'src/hosting/sync/replica/replica.ts',
+  'src/hosting/sync/server/guest-host.ts',
+  'src/hosting/witness/service.ts',
+  'src/hosting/witness/limits.ts',
 ]
 
 /**
  * The page's entries import from these folders directly, because `index.ts` would load the whole
  * core with the page.
  */
-const pageMayImport = /^src\/(api|core-ports|database|collections|assembly|live|rpc|drafts|timers|sync)\//
+const pageMayImport = /^src\/(api|kv\/(?!peer\/)[\w-]+|app\/(collections|assembly|live|drafts|timers)|hosting\/sync)\//
 const pageEntries = /^platform\/browser\/(page\/[\w-]+|tabs\/(client-link|holder|notices))\.ts$/
 
 /** A signalling server runs the service of a witness. */
@@ -254,7 +261,7 @@ interface Exception {
 const exceptions: readonly Exception[] = [
   {
     from: 'integrations/bindings/field.ts',
-    to: /^src\/(collections\/operators|drafts\/life\/field-draft)\.ts$/,
+    to: /^src\/app\/(collections\/operators|drafts\/life\/field-draft)\.ts$/,
     why: 'a field makes `editText`, and follows its drafts; neither file imports any code',
   },
   {
@@ -264,22 +271,22 @@ const exceptions: readonly Exception[] = [
   },
   {
     from: 'demo/witness/stored-log.ts',
-    to: /^(src\/(base|cluster\/witness|core-ports|raft|witness)|platform\/browser\/worker)\//,
+    to: /^(src\/(base|engine\/(cluster\/witness|raft|witness)|kv\/encoding)|platform\/browser\/worker)\//,
     why: 'the demo shows the encrypted entries of a witness, which no public call returns',
   },
   {
     from: 'demo/engine/inside.ts',
-    to: /^src\/(base|cluster|core-ports|raft|raft-group|storage)\//,
+    to: /^src\/(base|engine\/(cluster|raft|raft-group|storage)|kv\/encoding)\//,
     why: 'the demo draws logs, pages and frames, which no public call returns',
   },
   {
     from: 'tools/cli/stored-collections.ts',
-    to: /^src\/(api|assembly|collections|core-ports|database)\//,
+    to: /^src\/(api|app\/(assembly|collections)|kv\/(?!peer\/|rpc\/)[\w-]+)\//,
     why: 'commands take the collections from the catalog; the file is loaded only for documents',
   },
   ...['destination', 'fields', 'fit', 'trials', 'validator'].map(name => ({
     from: `tools/cli/documents/${name}.ts`,
-    to: /^src\/collections\/(format\/(layout|values)|schema\/validation)\.ts$/,
+    to: /^src\/app\/collections\/(format\/(layout|values)|schema\/validation)\.ts$/,
     why: 'an import runs schemas as a write does; the file is loaded only for documents',
   })),
   {
@@ -306,14 +313,20 @@ const exceptions: readonly Exception[] = [
 const demoMayImport = /^src\/(api\/types|base\/errors)\.ts$/
 
 /** The only layers that may import both consensus and the storage engine at run time. */
-const joinsRaftAndStorage = /^src\/(raft-group|peer-files)\//
+const joinsRaftAndStorage = /^src\/engine\/(raft-group|recovery)\//
 
 /** The longest come first, because an area may lie inside another. */
 const areas = Object.keys(allowed)
   .filter(area => area !== 'root')
   .sort((a, b) => b.length - a.length) as Area[]
 
+/**
+ * These folders and `kv/ports` are one area: the ports name their types, and they call the ports.
+ */
+const besidePorts = /^src\/kv\/(clocks|encoding|merge|options|replacement|rows)\//
+
 function areaOf(path: string): Area | undefined {
+  if (besidePorts.test(path)) return 'src/kv/ports'
   for (const area of areas) if (path === area || path.startsWith(`${area}/`)) return area
   return path.includes('/') ? undefined : 'root'
 }
@@ -335,11 +348,39 @@ export function importDirection(tree: Tree, granted: readonly Exception[] = exce
       if (allowed[from].includes(to)) continue
       if ((to === 'src/index.ts' || target === 'src/api/types.ts') && entries.some(entry => entry.test(path))) continue
       if (layerEntries.includes(target) && opensLayers.test(path)) continue
-      if (runsWitness.test(path) && target.startsWith('src/witness/server/')) continue
+      if (runsWitness.test(path) && target.startsWith('src/hosting/witness/')) continue
       if (from === 'demo' && demoMayImport.test(target)) continue
       if (pageEntries.test(path) && pageMayImport.test(target)) continue
       if (granted.some(exception => exception.from === path && exception.to.test(target))) continue
       found.push({ path, line, message: `${from} must not import ${to} (${target})` })
+    }
+  }
+  return found
+}
+
+/** All that `src/` has, the lowest first. */
+const tiers = [
+  'src/base/',
+  'src/platform.ts',
+  'src/engine/',
+  'src/api/',
+  'src/kv/',
+  'src/app/',
+  'src/hosting/',
+  'src/index.ts',
+]
+
+/** No entry in the table of areas, and no exception, can allow an import of a higher tier. */
+export function tierDirection(tree: Tree): Violation[] {
+  const tierOf = (path: string): number => tiers.findIndex(tier => path.startsWith(tier))
+  const found: Violation[] = []
+  for (const { path, code, imports } of tree.values()) {
+    if (code === undefined || !path.startsWith('src/')) continue
+    const tier = tierOf(path)
+    if (tier < 0) found.push({ path, line: 1, message: 'put this file into one of the tiers (src/README.md)' })
+    for (const { target, line } of imports) {
+      if (tier >= 0 && target !== undefined && tierOf(target) > tier)
+        found.push({ path, line, message: `${target} is in a higher tier than ${tiers[tier]}` })
     }
   }
   return found
@@ -354,10 +395,10 @@ export function raftMeetsStorage(tree: Tree): Violation[] {
   for (const { path, imports } of tree.values()) {
     if (!path.startsWith('src/') || joinsRaftAndStorage.test(path)) continue
     const values = imports.filter(one => !one.typeOnly)
-    const raft = values.find(one => one.target?.startsWith('src/raft/'))
-    const storage = values.find(one => one.target?.startsWith('src/storage/'))
+    const raft = values.find(one => one.target?.startsWith('src/engine/raft/'))
+    const storage = values.find(one => one.target?.startsWith('src/engine/storage/'))
     if (raft !== undefined && storage !== undefined) {
-      found.push({ path, line: raft.line, message: 'raft and storage meet only in raft-group/ and peer-files/' })
+      found.push({ path, line: raft.line, message: 'raft and storage meet only in raft-group/ and recovery/' })
     }
   }
   return found
@@ -366,14 +407,14 @@ export function raftMeetsStorage(tree: Tree): Violation[] {
 /** The files that need all ports of a peer. */
 const takesWholeCore = [
   // They define it, and hand out its ports.
-  /^src\/(index|core-ports\/(methods|peers-only))\.ts$/,
+  /^src\/(index|kv\/ports\/(methods|peers-only))\.ts$/,
   // They implement it.
-  /^src\/(peer-core\/local-core|host\/room-core)\.ts$/,
+  /^src\/(kv\/peer\/local-core|hosting\/host\/room-core)\.ts$/,
   // They carry its calls to another thread, tab or process.
-  /^(src\/rpc|platform\/node\/control)\//,
+  /^(src\/kv\/rpc|platform\/node\/control)\//,
   /^(platform\/browser\/(page\/shared-tab|tabs\/holder)|tools\/runs\/workloads\/tabs\/browser)\.ts$/,
   // They open one, for a database and for the clients of RPC.
-  /^(src\/host\/(awake-room|ports)|platform\/node\/open|tools\/(cli\/target|runs\/lifetime\/open))\.ts$/,
+  /^(src\/hosting\/host\/(awake-room|ports)|platform\/node\/open|tools\/(cli\/target|runs\/lifetime\/open))\.ts$/,
 ]
 
 /** A consumer names the ports that it uses, so that its signature shows what it can do. */
@@ -387,7 +428,7 @@ export function wholeCores(tree: Tree): Violation[] {
       const isCast = ts.isAsExpression(node) && node.type.getText(code) === 'Core'
       if (isCast || (isImport && !mayName)) {
         const line = code.getLineAndCharacterOfPosition(node.getStart(code)).line + 1
-        found.push({ path, line, message: 'name the ports that this code uses (core-ports/ports.ts), not Core' })
+        found.push({ path, line, message: 'name the ports that this code uses (kv/ports/ports.ts), not Core' })
       }
       ts.forEachChild(node, visit)
     }
@@ -396,7 +437,7 @@ export function wholeCores(tree: Tree): Violation[] {
   return found
 }
 
-/** The folders of `src/collections`, the lowest first. `.` stands for the files beside them. */
+/** The folders of `src/app/collections`, the lowest first. `.` stands for the files beside them. */
 const collectionLayers = [
   ['format'],
   ['schema'],
@@ -419,14 +460,14 @@ const sharedInCollections =
 
 /** Types are left out: a definition and a space name the parts of all layers that they carry. */
 export function collectionFolders(tree: Tree): Violation[] {
-  const folderOf = (path: string): string => /^src\/collections\/([^/]+)\//.exec(path)?.[1] ?? '.'
+  const folderOf = (path: string): string => /^src\/app\/collections\/([^/]+)\//.exec(path)?.[1] ?? '.'
   const layerOf = (path: string): number => collectionLayers.findIndex(layer => layer.includes(folderOf(path)))
   const found: Violation[] = []
   for (const { path, imports } of tree.values()) {
-    if (!path.startsWith('src/collections/')) continue
+    if (!path.startsWith('src/app/collections/')) continue
     if (layerOf(path) < 0) found.push({ path, line: 1, message: 'give this folder a place in collectionLayers' })
     for (const { target, line, typeOnly } of imports) {
-      if (typeOnly || !target?.startsWith('src/collections/') || sharedInCollections.test(target)) continue
+      if (typeOnly || !target?.startsWith('src/app/collections/') || sharedInCollections.test(target)) continue
       if (layerOf(target) > layerOf(path)) found.push({ path, line, message: `${target} is in a higher layer` })
     }
   }
@@ -434,8 +475,8 @@ export function collectionFolders(tree: Tree): Violation[] {
 }
 
 const frozen = [
-  { folder: 'src/collections/legacy/', door: 'src/collections/drafted/over-migrate.ts' },
-  { folder: 'src/sync/rules/legacy/', door: 'src/sync/rules/policy.ts' },
+  { folder: 'src/app/collections/legacy/', door: 'src/app/collections/drafted/over-migrate.ts' },
+  { folder: 'src/hosting/sync/rules/legacy/', door: 'src/hosting/sync/rules/policy.ts' },
 ]
 
 /** These folders are frozen, so no other code may come to depend on them. Types count, too. */
@@ -451,18 +492,18 @@ export function legacyImports(tree: Tree): Violation[] {
   )
 }
 
-/** The folders of `src/drafts`, the lowest first. Two in one layer do not import each other. */
+/** The folders of `src/app/drafts`, the lowest first. Two in one layer do not import each other. */
 const draftLayers = [['outbox'], ['format'], ['life'], ['send'], ['preview'], ['record', 'screen'], ['.']]
 
 export function draftFolders(tree: Tree): Violation[] {
-  const folderOf = (path: string): string => /^src\/drafts\/([^/]+)\//.exec(path)?.[1] ?? '.'
+  const folderOf = (path: string): string => /^src\/app\/drafts\/([^/]+)\//.exec(path)?.[1] ?? '.'
   const layerOf = (path: string): number => draftLayers.findIndex(layer => layer.includes(folderOf(path)))
   const found: Violation[] = []
   for (const { path, imports } of tree.values()) {
-    if (!path.startsWith('src/drafts/')) continue
+    if (!path.startsWith('src/app/drafts/')) continue
     if (layerOf(path) < 0) found.push({ path, line: 1, message: 'give this folder a place in draftLayers' })
     for (const { target, line } of imports) {
-      if (!target?.startsWith('src/drafts/') || folderOf(target) === folderOf(path)) continue
+      if (!target?.startsWith('src/app/drafts/') || folderOf(target) === folderOf(path)) continue
       if (layerOf(target) >= layerOf(path)) found.push({ path, line, message: `${target} is not in a lower layer` })
     }
   }

@@ -25,7 +25,7 @@ export function missingPaths(tree: Tree): Violation[] {
   const paths = [...tree.keys()]
   const found: Violation[] = []
   for (const { path, code } of tree.values()) {
-    if (code === undefined || !/^(test|scripts|site)\/|^[^/]+$/.test(path) || inventsPaths.includes(path)) continue
+    if (code === undefined || !/^(test|scripts|site|demo)\/|^[^/]+$/.test(path) || inventsPaths.includes(path)) continue
     visit(code, node => {
       for (const name of missingIn(node, paths))
         found.push({ path, line: lineOf(code, node), message: `no file matches ${name}: has it moved?` })

@@ -50,8 +50,7 @@ describe('globals that each area knows', () => {
     expect(names).toEqual(builtIn)
     expect(errors).toContainEqual(expect.stringContaining('node:http'))
   })
-  it('platform/network, memory, simulation, and the checkers and runs know neither', () => {
-    expect(known('tools/checkers', [...dom, ...node, ...both])).toEqual([])
+  it('platform/network, memory, simulation, and the runs know neither', () => {
     expect(known('tools/runs', [...dom, ...node, ...both])).toEqual([])
     expect(known('platform/memory', [...dom, ...node, ...both])).toEqual([])
     expect(known('platform/network', [...dom, ...node, ...both])).toEqual([])

@@ -17,7 +17,7 @@ import {
   machinePaths,
   missingHeaders,
   parsedErrors,
-  promisesBelowDatabase,
+  promisesBelowKv,
   wideComments,
 } from './language.ts'
 import {
@@ -28,6 +28,7 @@ import {
   importDirection,
   legacyImports,
   raftMeetsStorage,
+  tierDirection,
   wholeCores,
 } from './layers.ts'
 import { brokenLinks, legacySamples, lostPages, missingPages, missingSources, wideLines } from './manual.ts'
@@ -76,7 +77,11 @@ const rules: readonly Rule[] = [
       'new Error().stack',
       'const { stack } = error',
     ].map(text => ({
-      files: { 'src/a.ts': text, 'src/b.ts': 'String(a) + b.toString()', 'src/sync/rules/legacy/call-site.ts': text },
+      files: {
+        'src/a.ts': text,
+        'src/b.ts': 'String(a) + b.toString()',
+        'src/hosting/sync/rules/legacy/call-site.ts': text,
+      },
       breaks: ['src/a.ts:1'],
     })),
   },
@@ -86,13 +91,13 @@ const rules: readonly Rule[] = [
     samples: [
       {
         files: {
-          'src/drafts/record/a.ts': `import '../life/c.ts'\nimport type { B } from '../screen/b.ts'`,
-          'src/drafts/screen/b.ts': '',
-          'src/drafts/life/c.ts': `import '../screen/b.ts'`,
+          'src/app/drafts/record/a.ts': `import '../life/c.ts'\nimport type { B } from '../screen/b.ts'`,
+          'src/app/drafts/screen/b.ts': '',
+          'src/app/drafts/life/c.ts': `import '../screen/b.ts'`,
         },
-        breaks: ['src/drafts/record/a.ts:2', 'src/drafts/life/c.ts:1'],
+        breaks: ['src/app/drafts/record/a.ts:2', 'src/app/drafts/life/c.ts:1'],
       },
-      { files: { 'src/drafts/other/a.ts': '' }, breaks: ['src/drafts/other/a.ts:1'] },
+      { files: { 'src/app/drafts/other/a.ts': '' }, breaks: ['src/app/drafts/other/a.ts:1'] },
     ],
   },
   {
@@ -101,13 +106,13 @@ const rules: readonly Rule[] = [
     samples: [
       {
         files: {
-          'src/collections/schema/a.ts': `import '../write/b.ts'\nimport('../c.ts')\nimport type { C } from '../c.ts'`,
-          'src/collections/write/b.ts': `import '../schema/a.ts'`,
-          'src/collections/c.ts': `import './write/b.ts'`,
+          'src/app/collections/schema/a.ts': `import '../write/b.ts'\nimport('../c.ts')\nimport type { C } from '../c.ts'`,
+          'src/app/collections/write/b.ts': `import '../schema/a.ts'`,
+          'src/app/collections/c.ts': `import './write/b.ts'`,
         },
-        breaks: ['src/collections/schema/a.ts:1', 'src/collections/schema/a.ts:2'],
+        breaks: ['src/app/collections/schema/a.ts:1', 'src/app/collections/schema/a.ts:2'],
       },
-      { files: { 'src/collections/other/a.ts': '' }, breaks: ['src/collections/other/a.ts:1'] },
+      { files: { 'src/app/collections/other/a.ts': '' }, breaks: ['src/app/collections/other/a.ts:1'] },
     ],
   },
   {
@@ -116,20 +121,20 @@ const rules: readonly Rule[] = [
     samples: [
       {
         files: {
-          'src/collections/legacy/a.ts': `import './b.ts'`,
-          'src/collections/legacy/b.ts': '',
-          'src/collections/drafted/over-migrate.ts': `import '../legacy/a.ts'`,
-          'src/collections/drafted/c.ts': `import('../legacy/a.ts')\nimport type { B } from '../legacy/b.ts'`,
+          'src/app/collections/legacy/a.ts': `import './b.ts'`,
+          'src/app/collections/legacy/b.ts': '',
+          'src/app/collections/drafted/over-migrate.ts': `import '../legacy/a.ts'`,
+          'src/app/collections/drafted/c.ts': `import('../legacy/a.ts')\nimport type { B } from '../legacy/b.ts'`,
         },
-        breaks: ['src/collections/drafted/c.ts:1', 'src/collections/drafted/c.ts:2'],
+        breaks: ['src/app/collections/drafted/c.ts:1', 'src/app/collections/drafted/c.ts:2'],
       },
       {
         files: {
-          'src/sync/rules/legacy/a.ts': '',
-          'src/sync/rules/policy.ts': `import './legacy/a.ts'`,
-          'src/sync/rules/b.ts': `import './legacy/a.ts'`,
+          'src/hosting/sync/rules/legacy/a.ts': '',
+          'src/hosting/sync/rules/policy.ts': `import './legacy/a.ts'`,
+          'src/hosting/sync/rules/b.ts': `import './legacy/a.ts'`,
         },
-        breaks: ['src/sync/rules/b.ts:1'],
+        breaks: ['src/hosting/sync/rules/b.ts:1'],
       },
     ],
   },
@@ -139,10 +144,26 @@ const rules: readonly Rule[] = [
     samples: [
       {
         files: {
-          'src/database/a.ts': `import type { Data } from 'a'\nimport type { Core as All } from 'a'`,
-          'src/rpc/b.ts': `import type { Core } from 'a'\nconst core = data as Core`,
+          'src/kv/database/a.ts': `import type { Data } from 'a'\nimport type { Core as All } from 'a'`,
+          'src/kv/rpc/b.ts': `import type { Core } from 'a'\nconst core = data as Core`,
         },
-        breaks: ['src/database/a.ts:2', 'src/rpc/b.ts:2'],
+        breaks: ['src/kv/database/a.ts:2', 'src/kv/rpc/b.ts:2'],
+      },
+    ],
+  },
+  {
+    title: 'no import points to a higher tier',
+    check: tierDirection,
+    samples: [
+      {
+        files: {
+          'src/engine/raft/a.ts': `import '../../base/b.ts'\nimport type { C } from '../../app/live/c.ts'`,
+          'src/base/b.ts': '',
+          'src/app/live/c.ts': `import '../../engine/raft/a.ts'\nimport('../../hosting/host/d.ts')`,
+          'src/hosting/host/d.ts': '',
+          'src/other/e.ts': '',
+        },
+        breaks: ['src/engine/raft/a.ts:2', 'src/app/live/c.ts:2', 'src/other/e.ts:1'],
       },
     ],
   },
@@ -150,19 +171,25 @@ const rules: readonly Rule[] = [
     title: 'layers import only lower layers',
     check: tree => importDirection(tree),
     samples: [
-      { files: { 'src/raft/a.ts': `import '../storage/b.ts'`, 'src/storage/b.ts': '' }, breaks: ['src/raft/a.ts:1'] },
-      { files: { 'src/storage/a.ts': `import '../raft/b.ts'`, 'src/raft/b.ts': '' }, breaks: ['src/storage/a.ts:1'] },
+      {
+        files: { 'src/engine/raft/a.ts': `import '../storage/b.ts'`, 'src/engine/storage/b.ts': '' },
+        breaks: ['src/engine/raft/a.ts:1'],
+      },
+      {
+        files: { 'src/engine/storage/a.ts': `import '../raft/b.ts'`, 'src/engine/raft/b.ts': '' },
+        breaks: ['src/engine/storage/a.ts:1'],
+      },
       {
         files: { 'src/base/a.ts': `\nexport type { B } from '../platform.ts'`, 'src/platform.ts': '' },
         breaks: ['src/base/a.ts:2'],
       },
       {
-        files: { 'src/raft-group/a.ts': `const b = import('../cluster/b.ts')`, 'src/cluster/b.ts': '' },
-        breaks: ['src/raft-group/a.ts:1'],
+        files: { 'src/engine/raft-group/a.ts': `const b = import('../cluster/b.ts')`, 'src/engine/cluster/b.ts': '' },
+        breaks: ['src/engine/raft-group/a.ts:1'],
       },
       {
-        files: { 'src/raft-group/a.ts': `type B = import('../cluster/b.ts').B`, 'src/cluster/b.ts': '' },
-        breaks: ['src/raft-group/a.ts:1'],
+        files: { 'src/engine/raft-group/a.ts': `type B = import('../cluster/b.ts').B`, 'src/engine/cluster/b.ts': '' },
+        breaks: ['src/engine/raft-group/a.ts:1'],
       },
       {
         files: { 'src/index.ts': `import '../platform/node/a.ts'`, 'platform/node/a.ts': '' },
@@ -182,33 +209,36 @@ const rules: readonly Rule[] = [
       },
       {
         files: {
-          'src/mesh/a.ts': `import '../raft/b.ts'\nimport '../storage/c.ts'`,
-          'src/raft/b.ts': '',
-          'src/storage/c.ts': '',
+          'src/engine/mesh/a.ts': `import '../raft/b.ts'\nimport '../storage/c.ts'`,
+          'src/engine/raft/b.ts': '',
+          'src/engine/storage/c.ts': '',
         },
-        breaks: ['src/mesh/a.ts:1', 'src/mesh/a.ts:2'],
+        breaks: ['src/engine/mesh/a.ts:1', 'src/engine/mesh/a.ts:2'],
       },
       {
         files: {
-          'src/locks/a.ts': `import '../storage/b.ts'\nimport '../mesh/c.ts'`,
-          'src/storage/b.ts': '',
-          'src/mesh/c.ts': '',
+          'src/engine/locks/a.ts': `import '../storage/b.ts'\nimport '../mesh/c.ts'`,
+          'src/engine/storage/b.ts': '',
+          'src/engine/mesh/c.ts': '',
         },
-        breaks: ['src/locks/a.ts:1', 'src/locks/a.ts:2'],
+        breaks: ['src/engine/locks/a.ts:1', 'src/engine/locks/a.ts:2'],
       },
       {
         files: { 'platform/node/a.ts': `import '../../tools/cli/b.ts'`, 'tools/cli/b.ts': '' },
         breaks: ['platform/node/a.ts:1'],
       },
       {
-        files: { 'src/raft-group/a.ts': `import '../peer-files/b.ts'`, 'src/peer-files/b.ts': '' },
-        breaks: ['src/raft-group/a.ts:1'],
+        files: { 'src/engine/raft-group/a.ts': `import '../recovery/b.ts'`, 'src/engine/recovery/b.ts': '' },
+        breaks: ['src/engine/raft-group/a.ts:1'],
       },
       {
-        files: { 'src/peer-files/a.ts': `import '../cluster/b.ts'`, 'src/cluster/b.ts': '' },
-        breaks: ['src/peer-files/a.ts:1'],
+        files: { 'src/engine/recovery/a.ts': `import '../cluster/b.ts'`, 'src/engine/cluster/b.ts': '' },
+        breaks: ['src/engine/recovery/a.ts:1'],
       },
-      { files: { 'src/cluster/a.ts': `import '../../test/b.ts'`, 'test/b.ts': '' }, breaks: ['src/cluster/a.ts:1'] },
+      {
+        files: { 'src/engine/cluster/a.ts': `import '../../../test/b.ts'`, 'test/b.ts': '' },
+        breaks: ['src/engine/cluster/a.ts:1'],
+      },
       { files: { 'demo/start.mjs': `import '../test/b.mjs'`, 'test/b.mjs': '' }, breaks: ['demo/start.mjs:1'] },
       { files: { 'src/other/a.ts': '' }, breaks: ['src/other/a.ts:1'] },
       // Allowed imports: lower layers, the same area, and the public interface from an entry.
@@ -218,27 +248,27 @@ const rules: readonly Rule[] = [
           'platform/node/a.ts': `import '../network/b.ts'\nimport '../../src/platform.ts'`,
           'platform/network/b.ts': '',
           'src/platform.ts': '',
-          'src/index.ts': `import './rpc/c.ts'`,
-          'src/rpc/c.ts': '',
+          'src/index.ts': `import './kv/rpc/c.ts'`,
+          'src/kv/rpc/c.ts': '',
         },
         breaks: [],
       },
     ],
   },
   {
-    title: 'raft and storage meet only in raft-group/ and peer-files/',
+    title: 'raft and storage meet only in raft-group/ and recovery/',
     check: raftMeetsStorage,
     samples: [
       {
         files: {
-          'src/cluster/a.ts': `import { r } from '../raft/r.ts'\nimport { s } from '../storage/s.ts'`,
-          'src/raft-group/a.ts': `import { r } from '../raft/r.ts'\nimport { s } from '../storage/s.ts'`,
-          'src/peer-files/a.ts': `import { r } from '../raft/r.ts'\nimport { s } from '../storage/s.ts'`,
-          'src/cluster/types.ts': `import type { r } from '../raft/r.ts'\nimport { type s } from '../storage/s.ts'`,
-          'src/raft/r.ts': '',
-          'src/storage/s.ts': '',
+          'src/engine/cluster/a.ts': `import { r } from '../raft/r.ts'\nimport { s } from '../storage/s.ts'`,
+          'src/engine/raft-group/a.ts': `import { r } from '../raft/r.ts'\nimport { s } from '../storage/s.ts'`,
+          'src/engine/recovery/a.ts': `import { r } from '../raft/r.ts'\nimport { s } from '../storage/s.ts'`,
+          'src/engine/cluster/types.ts': `import type { r } from '../raft/r.ts'\nimport { type s } from '../storage/s.ts'`,
+          'src/engine/raft/r.ts': '',
+          'src/engine/storage/s.ts': '',
         },
-        breaks: ['src/cluster/a.ts:1'],
+        breaks: ['src/engine/cluster/a.ts:1'],
       },
     ],
   },
@@ -319,15 +349,16 @@ const rules: readonly Rule[] = [
     ],
   },
   {
-    title: 'no promises below database/',
-    check: promisesBelowDatabase,
+    title: 'no promises below kv/',
+    check: promisesBelowKv,
     samples: [
       {
         files: {
-          'src/cluster/a.ts': 'export async function f() {}\nexport type P = Promise<void>\nconst g = async () => {}',
-          'src/database/a.ts': 'export async function f() {}',
+          'src/engine/cluster/a.ts':
+            'export async function f() {}\nexport type P = Promise<void>\nconst g = async () => {}',
+          'src/kv/database/a.ts': 'export async function f() {}',
         },
-        breaks: ['src/cluster/a.ts:1', 'src/cluster/a.ts:2', 'src/cluster/a.ts:3'],
+        breaks: ['src/engine/cluster/a.ts:1', 'src/engine/cluster/a.ts:2', 'src/engine/cluster/a.ts:3'],
       },
     ],
   },
@@ -370,9 +401,9 @@ const rules: readonly Rule[] = [
           ].join('\n'),
           'platform/node/entry.ts': `export type * from '../../src/api/types.ts'`,
           'platform/browser/page/entry.ts': `export type * from '../../../src/api/types.ts'`,
-          'src/core-ports/ports.ts': `export type * from './api/types.ts'`,
+          'src/kv/ports/ports.ts': `export type * from './api/types.ts'`,
         },
-        breaks: ['src/index.ts:2', 'src/index.ts:3', 'src/index.ts:4', 'src/core-ports/ports.ts:1'],
+        breaks: ['src/index.ts:2', 'src/index.ts:3', 'src/index.ts:4', 'src/kv/ports/ports.ts:1'],
       },
     ],
   },
@@ -592,7 +623,7 @@ const rules: readonly Rule[] = [
         files: {
           'docs/internals/a.md': '`raft/a.ts` and `a.ts`\n`raft/b.ts`\n`ft/a.ts`',
           'docs/b.md': '`your-file.ts`',
-          'src/raft/a.ts': '',
+          'src/engine/raft/a.ts': '',
         },
         breaks: ['docs/internals/a.md:2', 'docs/internals/a.md:3'],
       },

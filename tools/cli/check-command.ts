@@ -1,11 +1,12 @@
 /**
  * `harmonydb check`: checks a recorded history against a consistency model. The format is
- * documented in tools/checkers/events.ts and summarised by `--help`.
+ * documented in platform/simulation/checkers/events.ts and summarised by `--help`.
  */
+
+import { checkCalls, type HistoryModel } from '../../platform/simulation/checkers/check.ts'
+import { type Finding, History, type Report } from '../../platform/simulation/checkers/events.ts'
+import type { CheckedLevel } from '../../platform/simulation/checkers/list-append.ts'
 import { hasInexactNumber } from '../../src/index.ts'
-import { checkCalls, type HistoryModel } from '../checkers/check.ts'
-import { type Finding, History, type Report } from '../checkers/events.ts'
-import type { CheckedLevel } from '../checkers/list-append.ts'
 import { CommandExit, exitStatus, systemFailure, usage } from './exit-status.ts'
 import { openSource } from './import-command.ts'
 import { linesOf } from './lines.ts'

@@ -5,10 +5,10 @@
  */
 
 import { Argument, Command, Option, type OutputConfiguration } from 'commander'
+import { historyModels } from '../../platform/simulation/checkers/check.ts'
+import { isolationLevels } from '../../platform/simulation/checkers/list-append.ts'
 import { unwrap } from '../../src/base/errors.ts'
 import { type Consistency, type KeyPart, parseKey } from '../../src/index.ts'
-import { historyModels } from '../checkers/check.ts'
-import { isolationLevels } from '../checkers/list-append.ts'
 import { isolations, workloadNames } from '../runs/workloads/names.ts'
 import { add } from './add-command.ts'
 import { backup, restore } from './backup-command.ts'

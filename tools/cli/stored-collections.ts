@@ -13,15 +13,12 @@ import {
   type StoredCollection,
   type StoredIndex,
   totalIn,
-} from '../../src/collections/format/catalog.ts'
-import { indexStateIn } from '../../src/collections/format/index-state.ts'
-import { CatalogMemory } from '../../src/collections/format/known-catalog.ts'
-import { catalogKey } from '../../src/collections/format/layout.ts'
-import { layerOf } from '../../src/collections/layer.ts'
-import { type Definition, definitionsOf } from '../../src/collections/schema/definitions.ts'
-import { EntryReader } from '../../src/core-ports/entries.ts'
-import { readOptions } from '../../src/core-ports/options.ts'
-import { spaceRefOf } from '../../src/database/space-ref.ts'
+} from '../../src/app/collections/format/catalog.ts'
+import { indexStateIn } from '../../src/app/collections/format/index-state.ts'
+import { CatalogMemory } from '../../src/app/collections/format/known-catalog.ts'
+import { catalogKey } from '../../src/app/collections/format/layout.ts'
+import { layerOf } from '../../src/app/collections/layer.ts'
+import { type Definition, definitionsOf } from '../../src/app/collections/schema/definitions.ts'
 import {
   type CollectionDefinition,
   type CollectionDefinitions,
@@ -30,6 +27,9 @@ import {
   type KeySpace,
   type ReadOptions,
 } from '../../src/index.ts'
+import { spaceRefOf } from '../../src/kv/database/space-ref.ts'
+import { readOptions } from '../../src/kv/options/options.ts'
+import { EntryReader } from '../../src/kv/ports/entries.ts'
 
 /** The collections that a module with rules declares. @throws VALIDATION */
 export async function declaredIn(rulesFile: string | undefined): Promise<CollectionDefinitions> {

@@ -3,17 +3,17 @@
  * its calls are recorded for the history that is judged in the end.
  */
 
+import type { Outcome } from '../../platform/simulation/checkers/recorder.ts'
 import type { SimulatedProcess } from '../../platform/simulation/process.ts'
 import type { TracedCall } from '../../platform/simulation/trace.ts'
 import { HarmonyError } from '../../src/base/errors.ts'
 import { timestamp } from '../../src/base/ids.ts'
 import type { SeededRandom } from '../../src/base/random.ts'
 import { decodeText, encodeText } from '../../src/base/text.ts'
-import type { WriteRequest } from '../../src/cluster/clients/writes.ts'
-import type { Peer } from '../../src/cluster/peer.ts'
-import { payloadOf, timestampOf } from '../../src/raft-group/versioned.ts'
-import type { View } from '../../src/storage/engine.ts'
-import type { Outcome } from '../checkers/recorder.ts'
+import type { WriteRequest } from '../../src/engine/cluster/clients/writes.ts'
+import type { Peer } from '../../src/engine/cluster/peer.ts'
+import { payloadOf, timestampOf } from '../../src/engine/raft-group/versioned.ts'
+import type { View } from '../../src/engine/storage/engine.ts'
 import { clientsOf, droppable, spaceOf } from './spaces.ts'
 
 /** The last one is used only with many spaces, so that each of them has a key. */

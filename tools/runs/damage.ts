@@ -14,7 +14,7 @@
 import type { SimulatedDisk } from '../../platform/simulation/disk/disk.ts'
 import { detailsOf } from '../../src/base/error-details.ts'
 import { type HarmonyError, isHarmonyError } from '../../src/base/errors.ts'
-import type { PeerProgress } from '../../src/cluster/peer-types.ts'
+import type { PeerProgress } from '../../src/engine/cluster/peer-types.ts'
 
 /** The member's view of the configuration; for a stopped member, its last one. */
 export interface Seat {

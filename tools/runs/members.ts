@@ -3,6 +3,7 @@
  * their clients' calls.
  */
 
+import { type Outcome, Recorder } from '../../platform/simulation/checkers/recorder.ts'
 import { Invariants } from '../../platform/simulation/invariants.ts'
 import type { SimulatedProcess } from '../../platform/simulation/process.ts'
 import type { TracedCall, TraceLine } from '../../platform/simulation/trace.ts'
@@ -10,11 +11,10 @@ import { World } from '../../platform/simulation/world.ts'
 import type { HarmonyError } from '../../src/base/errors.ts'
 import { type SeededRandom, seededRandom } from '../../src/base/random.ts'
 import { encodeText } from '../../src/base/text.ts'
-import { Life } from '../../src/cluster/life/driver.ts'
-import type { Peer } from '../../src/cluster/peer.ts'
-import type { PeerEvent, PeerJoin } from '../../src/cluster/peer-types.ts'
-import { openStore, type Store, type StoreOptions } from '../../src/peer-files/store.ts'
-import { type Outcome, Recorder } from '../checkers/recorder.ts'
+import { Life } from '../../src/engine/cluster/life/driver.ts'
+import type { Peer } from '../../src/engine/cluster/peer.ts'
+import type { PeerEvent, PeerJoin } from '../../src/engine/cluster/peer-types.ts'
+import { openStore, type Store, type StoreOptions } from '../../src/engine/recovery/store.ts'
 import { allKeys, type Calls, Client, writeOf } from './client.ts'
 import { isDisksFault, type Seat, seatOf } from './damage.ts'
 import type { Field, Struck } from './nemesis.ts'

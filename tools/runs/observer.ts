@@ -3,6 +3,7 @@
  * interesting states.
  */
 
+import type { Outcome } from '../../platform/simulation/checkers/recorder.ts'
 import type {
   StateEvent,
   TracedCall,
@@ -12,9 +13,8 @@ import type {
   TraceEvent,
   TraceLine,
 } from '../../platform/simulation/trace.ts'
-import type { PeerProgress } from '../../src/cluster/peer-types.ts'
-import type { Configuration, Entry, Message } from '../../src/raft/types.ts'
-import type { Outcome } from '../checkers/recorder.ts'
+import type { PeerProgress } from '../../src/engine/cluster/peer-types.ts'
+import type { Configuration, Entry, Message } from '../../src/engine/raft/types.ts'
 
 export const states = [
   'leader changed',

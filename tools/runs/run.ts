@@ -4,8 +4,8 @@
  * linearizable, and all peers must have the same state. Uses no real time and no promises.
  */
 
+import { checkKeyValue } from '../../platform/simulation/checkers/key-value.ts'
 import type { TraceLine } from '../../platform/simulation/trace.ts'
-import { checkKeyValue } from '../checkers/key-value.ts'
 import { Member, Run } from './members.ts'
 import { Nemesis } from './nemesis.ts'
 import type { Coverage } from './observer.ts'

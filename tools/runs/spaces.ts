@@ -5,8 +5,8 @@
 
 import type { Invariants } from '../../platform/simulation/invariants.ts'
 import { encodeText } from '../../src/base/text.ts'
-import type { Peer } from '../../src/cluster/peer.ts'
-import type { DataClients, SpaceClients } from '../../src/cluster/spaces/space-clients.ts'
+import type { Peer } from '../../src/engine/cluster/peer.ts'
+import type { DataClients, SpaceClients } from '../../src/engine/cluster/spaces/space-clients.ts'
 import { type Seat, seatOf } from './damage.ts'
 
 const names = ['', 'first', 'second', 'third'].map(encodeText)

@@ -2,7 +2,7 @@
 
 import type { Consistency, Database, KeyPart, Range } from '../../../src/api/types.ts'
 import { HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
-import { keyToText } from '../../../src/database/text/tagged-json.ts'
+import { keyToText } from '../../../src/kv/database/text/tagged-json.ts'
 import { editableOf, isPlainText, parseEdited } from '../editable.ts'
 import { editableKey, formatKey, formatValue, type Parsed, parseFilter, parseKey } from '../format.ts'
 import { type InSpace, local, type Paging, pageOf, spaceOf } from './place.ts'

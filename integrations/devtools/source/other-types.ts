@@ -2,11 +2,12 @@
  * Notices a query that compares a field with a value of another type, such as a date that was typed
  * as text. The database cannot refuse it: a field may have several types, and an index orders them.
  */
+
+import { type Fields, timeOf } from '../../../src/app/collections/format/layout.ts'
+import { fieldOf, isRecord } from '../../../src/app/collections/format/values.ts'
+import type { Definition } from '../../../src/app/collections/schema/definitions.ts'
 import { isHarmonyError } from '../../../src/base/errors.ts'
-import { type Fields, timeOf } from '../../../src/collections/format/layout.ts'
-import { fieldOf, isRecord } from '../../../src/collections/format/values.ts'
-import type { Definition } from '../../../src/collections/schema/definitions.ts'
-import { valueToText } from '../../../src/database/text/tagged-json.ts'
+import { valueToText } from '../../../src/kv/database/text/tagged-json.ts'
 
 /** Documents that are read at each end of the collection. */
 const sampled = 20

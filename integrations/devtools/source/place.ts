@@ -2,8 +2,8 @@
 
 import type { Database, KeySpace } from '../../../src/api/types.ts'
 import { HarmonyError, unwrap } from '../../../src/base/errors.ts'
-import { type Inside, insideKey } from '../../../src/database/inside.ts'
-import { parseKey } from '../../../src/database/text/tagged-json.ts'
+import { type Inside, insideKey } from '../../../src/kv/database/inside.ts'
+import { parseKey } from '../../../src/kv/database/text/tagged-json.ts'
 
 export interface InSpace {
   /** The name as a JSON array, or '' for the database itself. */

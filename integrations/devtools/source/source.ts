@@ -5,7 +5,7 @@
  * It uses the database as the app does: a guest sees and changes what the rules allow.
  */
 import type { Database } from '../../../src/api/types.ts'
-import { keyToText } from '../../../src/database/text/tagged-json.ts'
+import { keyToText } from '../../../src/kv/database/text/tagged-json.ts'
 import { formatKey, formatValue } from '../format.ts'
 import { documentsOf, type WithCollections } from './documents.ts'
 import { keysOf } from './keys.ts'

@@ -9,7 +9,7 @@
  * DEL3  A page that has failed to look for the mark stores nothing: it might be deleted later.
  */
 import { HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
-import { loadPart } from '../../../src/database/load-part.ts'
+import { loadPart } from '../../../src/kv/database/layers/load-part.ts'
 import { deletionNames } from '../tabs/names.ts'
 import { typed } from './host-checks.ts'
 import { forScripts, type Opening } from './opening.ts'

@@ -5,7 +5,7 @@
  * Releases up to 0.3 keep these texts in local storage, under the same keys. So a text is also
  * written there, and is taken from there if IndexedDB has none.
  */
-import type { Note } from '../../../src/sync/client/guest-drafts.ts'
+import type { Note } from '../../../src/hosting/sync/client/guest-drafts.ts'
 import { deletionNames, nameIn, prefixOf } from '../tabs/names.ts'
 import { transact } from '../tabs/transact.ts'
 import { databaseNames } from '../worker/storage/indexeddb/database-names.ts'

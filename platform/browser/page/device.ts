@@ -3,8 +3,8 @@
  * empty IndexedDB database says that there is one, so that a guest starts no worker.
  */
 import type { GuestOptions } from '../../../src/api/types.ts'
-import { loadPart } from '../../../src/database/load-part.ts'
-import type { Device } from '../../../src/sync/client/guest-core.ts'
+import type { Device } from '../../../src/hosting/sync/client/guest-core.ts'
+import { loadPart } from '../../../src/kv/database/layers/load-part.ts'
 import { replicaNoteName } from '../tabs/names.ts'
 import { lookupError } from './deletion.ts'
 import type { ReplicaStoreOptions } from './replica-store.ts'

@@ -1,9 +1,9 @@
 /** Drafts in browsers. `open` loads this module only if there are mutators. */
 
 import type { EncryptionKey } from '../../../src/api/types.ts'
-import { loadPart } from '../../../src/database/load-part.ts'
-import { type DraftsHost, openDrafts } from '../../../src/drafts/open-drafts.ts'
-import type { Outbox } from '../../../src/drafts/outbox/outbox.ts'
+import { type DraftsHost, openDrafts } from '../../../src/app/drafts/open-drafts.ts'
+import type { Outbox } from '../../../src/app/drafts/outbox/outbox.ts'
+import { loadPart } from '../../../src/kv/database/layers/load-part.ts'
 import type { Opening } from './opening.ts'
 import { pageRandom as random } from './random.ts'
 import { openSharedOutbox } from './shared-outbox.ts'

@@ -1,8 +1,8 @@
 /** Encrypts drafts. Loaded only if there is an `encryptionKey`. */
 import type { EncryptionKey } from '../../../src/api/types.ts'
-import { encryptionFrom, masterOf } from '../../../src/database/encryption.ts'
-import { EncryptedOutbox } from '../../../src/drafts/outbox/encrypted-outbox.ts'
-import type { Outbox } from '../../../src/drafts/outbox/outbox.ts'
+import { EncryptedOutbox } from '../../../src/app/drafts/outbox/encrypted-outbox.ts'
+import type { Outbox } from '../../../src/app/drafts/outbox/outbox.ts'
+import { encryptionFrom, masterOf } from '../../../src/kv/database/encryption.ts'
 import type { Random } from '../../../src/platform.ts'
 
 /** @throws HarmonyError VALIDATION */

@@ -2,8 +2,7 @@
 import type { HarmonyError as ThrownError } from '../../../src/base/errors.ts'
 
 export type * from '../../../src/api/types.ts'
-export { type ErrorCode, type Issue, isHarmonyError } from '../../../src/base/errors.ts'
-export { collection } from '../../../src/collections/define.ts'
+export { collection } from '../../../src/app/collections/define.ts'
 export {
   addField,
   convertField,
@@ -11,18 +10,12 @@ export {
   dropField,
   keepMutators,
   renameField,
-} from '../../../src/collections/migrations/define.ts'
-export { arrayRemove, arrayUnion, editText, increment, patch } from '../../../src/collections/operators.ts'
-export { anyOf } from '../../../src/collections/query/any-of.ts'
-export {
-  batchBytesMax,
-  batchOpsMax,
-  getManyKeysMax,
-  keyBytesMax,
-  valueBytesMax,
-} from '../../../src/core-ports/limits.ts'
-export type { RulesResult, RulesTest } from '../../../src/sync/rules/explain.ts'
-export type { GuestLimits, MemberLimits } from '../../../src/sync/rules/limits.ts'
+} from '../../../src/app/collections/migrations/define.ts'
+export { arrayRemove, arrayUnion, editText, increment, patch } from '../../../src/app/collections/operators.ts'
+export { anyOf } from '../../../src/app/collections/query/any-of.ts'
+export { type ErrorCode, type Issue, isHarmonyError } from '../../../src/base/errors.ts'
+export type { RulesResult, RulesTest } from '../../../src/hosting/sync/rules/explain.ts'
+export type { GuestLimits, MemberLimits } from '../../../src/hosting/sync/rules/limits.ts'
 export type {
   Change,
   Login,
@@ -31,8 +24,15 @@ export type {
   Rules,
   WhoInRoom,
   WriteRule,
-} from '../../../src/sync/rules/rules.ts'
-export type { DefinedRules, RuleCall, RuleTransaction } from '../../../src/sync/rules/typed-rules.ts'
+} from '../../../src/hosting/sync/rules/rules.ts'
+export type { DefinedRules, RuleCall, RuleTransaction } from '../../../src/hosting/sync/rules/typed-rules.ts'
+export {
+  batchBytesMax,
+  batchOpsMax,
+  getManyKeysMax,
+  keyBytesMax,
+  valueBytesMax,
+} from '../../../src/kv/options/limits.ts'
 export { deleteDatabase, listDatabases, open, openDatabase } from './open-on-demand.ts'
 export { defineRules, testRules } from './rules.ts'
 export { generateSecret } from './secret.ts'

@@ -1,7 +1,7 @@
 /** The drafts of a guest in a page. `open` loads this module only for guests with mutators. */
 import type { EncryptionKey } from '../../../src/api/types.ts'
-import type { GuestCore } from '../../../src/sync/client/guest-core.ts'
-import { draftsOf, formerDraftsOf } from '../../../src/sync/client/guest-drafts.ts'
+import type { GuestCore } from '../../../src/hosting/sync/client/guest-core.ts'
+import { draftsOf, formerDraftsOf } from '../../../src/hosting/sync/client/guest-drafts.ts'
 import { prefixOf } from '../tabs/names.ts'
 import { openNote } from './device-note.ts'
 import { loadOutbox, openPageDrafts, type PageDraftsHost } from './drafts.ts'

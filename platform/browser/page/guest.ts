@@ -8,7 +8,7 @@ import {
   type GuestSocket,
   openGuestCore,
   type SocketEvents,
-} from '../../../src/sync/client/guest-core.ts'
+} from '../../../src/hosting/sync/client/guest-core.ts'
 import { isLoopback } from '../../network/loopback.ts'
 import { pageDevice } from './device.ts'
 import type { ReplicaStoreOptions } from './replica-store.ts'

@@ -4,7 +4,7 @@
 
 import type { OpenOptions } from '../../../src/api/types.ts'
 import { HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
-import { invalid } from '../../../src/core-ports/options.ts'
+import { invalid } from '../../../src/kv/options/options.ts'
 
 /** @throws VALIDATION */
 export function assertNoServer(): void {

@@ -1,8 +1,8 @@
 /** Loads `nostr.ts` when a core first names a Nostr relay. */
 import { messageOf } from '../../../src/base/errors.ts'
-import { loadPart } from '../../../src/database/load-part.ts'
-import { openBridge } from '../../../src/rpc/bridge.ts'
-import type { RpcPort } from '../../../src/rpc/protocol.ts'
+import { loadPart } from '../../../src/kv/database/layers/load-part.ts'
+import { openBridge } from '../../../src/kv/rpc/bridge.ts'
+import type { RpcPort } from '../../../src/kv/rpc/protocol.ts'
 import type { NostrRequest, RelayCalls, RelayEvents } from '../../network/nostr/wire.ts'
 import { atMost, whenAborted } from '../tabs/at-most.ts'
 

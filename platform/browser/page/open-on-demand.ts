@@ -15,7 +15,7 @@ import type {
   OpenOptions,
   TypeOfRules,
 } from '../../../src/api/types.ts'
-import { loadPart } from '../../../src/database/load-part.ts'
+import { loadPart } from '../../../src/kv/database/layers/load-part.ts'
 import { atMost } from '../tabs/at-most.ts'
 import { holderLockName } from '../tabs/names.ts'
 import { inOrder } from './call-order.ts'
@@ -143,17 +143,17 @@ function requestParts(options: OpenOptions): void {
   const indexes = declared.flatMap(one => Object.values(Object(one.indexes)).map(Object))
   const hasSteps = declared.some(one => one.migrations)
   void Promise.allSettled([
-    (collections || hasDrafts) && import('../../../src/live/live-page.ts'),
-    collections && import('../../../src/collections/layer.ts'),
-    indexes.some(index => index.words || index.fold) && import('../../../src/collections/words/text-rules.ts'),
+    (collections || hasDrafts) && import('../../../src/app/live/live-page.ts'),
+    collections && import('../../../src/app/collections/layer.ts'),
+    indexes.some(index => index.words || index.fold) && import('../../../src/app/collections/words/text-rules.ts'),
     isClient(options) && import('./guest.ts'),
     hasDrafts && import('./drafts.ts'),
     hasDrafts && isClient(options) && import('./guest-drafts.ts'),
     hasDrafts && encryptionKey && import('./encryption.ts'),
-    hasSteps && import('../../../src/collections/migrations/stepped-document.ts'),
-    hasSteps && hasDrafts && import('../../../src/collections/drafted/carried-edit.ts'),
-    hasDrafts && declared.some(lacksSteps) && import('../../../src/collections/drafted/over-migrate.ts'),
-    (jobs || actions) && import('../../../src/timers/open-timers.ts'),
+    hasSteps && import('../../../src/app/collections/migrations/stepped-document.ts'),
+    hasSteps && hasDrafts && import('../../../src/app/collections/drafted/carried-edit.ts'),
+    hasDrafts && declared.some(lacksSteps) && import('../../../src/app/collections/drafted/over-migrate.ts'),
+    (jobs || actions) && import('../../../src/app/timers/open-timers.ts'),
   ])
 }
 

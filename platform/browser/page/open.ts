@@ -23,25 +23,25 @@ import type {
   HostedOptions,
   OpenOptions,
 } from '../../../src/api/types.ts'
-import { type Assembly, assemble } from '../../../src/assembly/assemble.ts'
+import { type Assembly, assemble } from '../../../src/app/assembly/assemble.ts'
 import { HarmonyError, messageOf } from '../../../src/base/errors.ts'
-import { shareDecodedBlobs } from '../../../src/core-ports/encoding/blobs.ts'
-import type { GivenJoin } from '../../../src/core-ports/join-options.ts'
-import type { Backend } from '../../../src/core-ports/ports.ts'
-import { outsideCore } from '../../../src/database/callbacks.ts'
-import { type CoreDatabase, deletionWarning } from '../../../src/database/core-database.ts'
-import { roomOfDrafts } from '../../../src/database/joins.ts'
-import type { LayersAbove } from '../../../src/database/layers-above.ts'
-import type { StartLive } from '../../../src/database/live-query-registry.ts'
-import { loadPart } from '../../../src/database/load-part.ts'
+import { outsideCore } from '../../../src/kv/database/callbacks.ts'
+import { roomOfDrafts } from '../../../src/kv/database/cluster/joins.ts'
+import { type CoreDatabase, deletionWarning } from '../../../src/kv/database/core-database.ts'
+import type { LayersAbove } from '../../../src/kv/database/layers/layers-above.ts'
+import { loadPart } from '../../../src/kv/database/layers/load-part.ts'
+import type { StartLive } from '../../../src/kv/database/live/live-query-registry.ts'
 import {
   hasTimerCode,
   historyBytesOf,
   isGuest,
   leaseDriftMaxOf,
   openOptions,
-} from '../../../src/database/options/open-options.ts'
-import { connectCore } from '../../../src/rpc/client.ts'
+} from '../../../src/kv/database/options/open-options.ts'
+import { shareDecodedBlobs } from '../../../src/kv/encoding/blobs.ts'
+import type { GivenJoin } from '../../../src/kv/ports/join-options.ts'
+import type { Backend } from '../../../src/kv/ports/ports.ts'
+import { connectCore } from '../../../src/kv/rpc/client.ts'
 import { createWeakValues } from '../../memory/weak-values.ts'
 import { assertLocks, deletedError, prefixOf } from '../tabs/names.ts'
 import { hearOfDeletion } from './deletion.ts'
@@ -90,7 +90,7 @@ export async function openInPage<C extends CollectionDefinitions, M>(
     const tell = onEvent && outsideCore(pageClock, onEvent)
     const collections =
       options.collections &&
-      (await loadPart(() => import('../../../src/collections/layer.ts'), 'collectionLayer')).collectionLayer(
+      (await loadPart(() => import('../../../src/app/collections/layer.ts'), 'collectionLayer')).collectionLayer(
         options.collections,
         event => {
           // For the service worker of the Vite plugin.
@@ -325,7 +325,7 @@ function timersStep(call: OpenCall, core: Backend, handleRank: (() => number) | 
   if (!hasTimerCode(options)) return undefined
   return async db => {
     opening.step(forScripts)
-    const { openTimers } = await loadPart(() => import('../../../src/timers/open-timers.ts'), 'openTimers')
+    const { openTimers } = await loadPart(() => import('../../../src/app/timers/open-timers.ts'), 'openTimers')
     const { jobs, actions } = options
     openTimers(db, { core, jobs, actions, handleRank, newAborter: () => new AbortController(), onFailure: tell })
   }
@@ -371,7 +371,7 @@ const pageClock: Backend['clock'] = {
   soon: run => queueMicrotask(run),
 }
 
-const loadLive = () => loadPart(() => import('../../../src/live/live-page.ts'), 'createLivePage')
+const loadLive = () => loadPart(() => import('../../../src/app/live/live-page.ts'), 'createLivePage')
 
 /** An app without collections and drafts loads this part with its first live result. */
 const startLive: StartLive = async host => (await loadLive()).createLivePage(host)

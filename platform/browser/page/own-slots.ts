@@ -12,7 +12,7 @@
  *   were used at its place among the frames, and then for any of the tab.
  */
 import { isHarmonyError } from '../../../src/base/errors.ts'
-import type { CoreDatabase } from '../../../src/database/core-database.ts'
+import type { CoreDatabase } from '../../../src/kv/database/core-database.ts'
 import { nextTurn } from '../../network/next-turn.ts'
 import { atMost } from '../tabs/at-most.ts'
 import { prefixOf } from '../tabs/names.ts'

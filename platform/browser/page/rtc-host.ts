@@ -15,8 +15,8 @@
  */
 import { transfer } from 'comlink'
 import { HarmonyError, messageOf } from '../../../src/base/errors.ts'
+import { openBridge } from '../../../src/kv/rpc/bridge.ts'
 import type { Lane } from '../../../src/platform.ts'
-import { openBridge } from '../../../src/rpc/bridge.ts'
 import { channelIds } from '../../network/channel-ids.ts'
 import type { RtcIntroduction } from '../../network/introduction.ts'
 import { claimForAdoption } from '../../network/own-connection.ts'

@@ -1,8 +1,8 @@
 /** The functions for rules in pages, which may share a file of rules with their host. */
 import { HarmonyError } from '../../../src/base/errors.ts'
-import type { RulesResult, RulesTest } from '../../../src/sync/rules/explain.ts'
-import type { Rules } from '../../../src/sync/rules/rules.ts'
-import type { DefineRules } from '../../../src/sync/rules/typed-rules.ts'
+import type { RulesResult, RulesTest } from '../../../src/hosting/sync/rules/explain.ts'
+import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
+import type { DefineRules } from '../../../src/hosting/sync/rules/typed-rules.ts'
 
 /**
  * Defines the permissions and server functions of your app, with types. {@link Rules} lists what

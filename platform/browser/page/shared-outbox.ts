@@ -31,8 +31,6 @@
  * Lock, which `deleteDatabase` takes before it removes anything.
  */
 import { type DBSchema, type IDBPDatabase, type IDBPObjectStore, openDB, unwrap } from 'idb'
-import { copyBytes, equalBytes } from '../../../src/base/bytes.ts'
-import { databaseClosed, HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
 import type {
   NewDraft,
   Openings,
@@ -40,7 +38,9 @@ import type {
   OutboxChange,
   StoredDefaults,
   StoredDraft,
-} from '../../../src/drafts/outbox/outbox.ts'
+} from '../../../src/app/drafts/outbox/outbox.ts'
+import { copyBytes, equalBytes } from '../../../src/base/bytes.ts'
+import { databaseClosed, HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
 import { endingWithPage, giveUpDatabase, onPageCached } from '../../network/page-cached.ts'
 import { draftsLockName, nameIn } from '../tabs/names.ts'
 import { type HeldLock, holdLock, randomName } from '../tabs/presence.ts'

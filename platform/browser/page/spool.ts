@@ -1,6 +1,6 @@
 /**
- * Keeps a stream that has to be read twice: a `Spool` of `src/database/backup/spool.ts`. Browsers
- * move large blobs from memory to disk.
+ * Keeps a stream that has to be read twice: a `Spool` of `src/kv/database/backup/spool.ts`.
+ * Browsers move large blobs from memory to disk.
  */
 
 const blobBytes = 4 * 1024 * 1024

@@ -6,10 +6,10 @@
  *       lives, also while it opens the database.
  */
 import { type HarmonyError, isHarmonyError, messageOf } from '../../../src/base/errors.ts'
-import { invalid } from '../../../src/core-ports/options.ts'
-import { loadPart } from '../../../src/database/load-part.ts'
-import type { ConnectOptions, Peek } from '../../../src/rpc/client.ts'
-import type { RpcPort } from '../../../src/rpc/protocol.ts'
+import { loadPart } from '../../../src/kv/database/layers/load-part.ts'
+import { invalid } from '../../../src/kv/options/options.ts'
+import type { ConnectOptions, Peek } from '../../../src/kv/rpc/client.ts'
+import type { RpcPort } from '../../../src/kv/rpc/protocol.ts'
 import { bridgeVersion, otherBuild } from '../../network/opening-wire.ts'
 import { atMost } from '../tabs/at-most.ts'
 import type { BrowserAbout, BrowserRequest, OnPage, OpenedBrowserCore } from '../worker/open-core.ts'
@@ -198,7 +198,7 @@ async function peekWith(about: unknown, opening: Opening): Promise<Peek | undefi
   const { pool } = about as BrowserAbout
   if (pool === undefined) return undefined
   opening.step(forScripts)
-  const { createPeek } = await loadPart(() => import('../../../src/rpc/peek.ts'), 'createPeek')
+  const { createPeek } = await loadPart(() => import('../../../src/kv/rpc/peek.ts'), 'createPeek')
   return createPeek(pool)
 }
 

@@ -7,7 +7,7 @@
 import type { DatabaseInfo, DeleteOptions, ListOptions } from '../../../src/api/types.ts'
 import { folderOf } from '../../../src/base/database-folder.ts'
 import { HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
-import { deleteOptions, listOptions } from '../../../src/database/options/open-options.ts'
+import { deleteOptions, listOptions } from '../../../src/kv/database/options/open-options.ts'
 import { readMain } from '../tabs/list.ts'
 import { deletionNames, draftsLockName, holderLockName, nameIn, prefixOf } from '../tabs/names.ts'
 import { browserListing } from '../worker/storage/browser-listing.ts'

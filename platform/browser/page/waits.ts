@@ -1,7 +1,7 @@
 /** What `open` can wait for, how long, and what it says then (`opening.ts`). */
 
-import { openBridge } from '../../../src/rpc/bridge.ts'
-import type { RpcPort } from '../../../src/rpc/protocol.ts'
+import { openBridge } from '../../../src/kv/rpc/bridge.ts'
+import type { RpcPort } from '../../../src/kv/rpc/protocol.ts'
 import type { CoreWait, Reporter, ReportListener } from '../../network/opening-wire.ts'
 import type { Opening, Wait } from './opening.ts'
 

@@ -3,8 +3,8 @@
  * warns it before the browser does so.
  */
 
-import { openBridge } from '../../../src/rpc/bridge.ts'
-import type { RpcPort } from '../../../src/rpc/protocol.ts'
+import { openBridge } from '../../../src/kv/rpc/bridge.ts'
+import type { RpcPort } from '../../../src/kv/rpc/protocol.ts'
 import type { Terminable } from '../../network/opening-wire.ts'
 import { followPage } from './page-life.ts'
 

@@ -1,6 +1,6 @@
 /**
  * The link between a client tab and the realm of its holder's peer: a BroadcastChannel of their
- * own, which carries the messages of `src/rpc`.
+ * own, which carries the messages of `src/kv/rpc`.
  *
  *   client   holds its lock, opens the channel, and posts the notice `knock`
  *   holder   checks the proof, opens the channel, serves it, and posts the notice `answer`
@@ -16,7 +16,7 @@
 import type { EncryptionKey } from '../../../src/api/types.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { hexEncode } from '../../../src/base/hex.ts'
-import type { RpcPort } from '../../../src/rpc/protocol.ts'
+import type { RpcPort } from '../../../src/kv/rpc/protocol.ts'
 import { deletedError, prefixOf } from './names.ts'
 import { type Notice, openNotices, type Refusal } from './notices.ts'
 import { holdLock, randomName } from './presence.ts'

@@ -1,9 +1,9 @@
 /**
  * The holder's side of shared tabs, in the realm of its peer: serves the core to all other tabs.
  */
-import type { Core } from '../../../src/core-ports/ports.ts'
-import { endClients, type OpenedCore, serveClient } from '../../../src/rpc/service.ts'
-import { SharedRoom } from '../../../src/rpc/shared-room.ts'
+import type { Core } from '../../../src/kv/ports/ports.ts'
+import { endClients, type OpenedCore, serveClient } from '../../../src/kv/rpc/service.ts'
+import { SharedRoom } from '../../../src/kv/rpc/shared-room.ts'
 import { bridgeVersion } from '../../network/opening-wire.ts'
 import { admitTabs, type Shared } from './client-link.ts'
 import { type Main, saveLeaves } from './list.ts'

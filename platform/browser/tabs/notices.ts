@@ -4,7 +4,7 @@
  *
  * Later protocols must keep the channel's name and the field `protocol` (SHARE4).
  */
-import { protocolVersion } from '../../../src/rpc/protocol.ts'
+import { protocolVersion } from '../../../src/kv/rpc/protocol.ts'
 
 /** Why a holder does not admit a tab. `deleted`: the tab has known an earlier database. */
 export type Refusal = 'needsKey' | 'otherKey' | 'notEncrypted' | 'deleted'

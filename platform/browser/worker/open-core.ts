@@ -1,7 +1,6 @@
 /** Assembles a peer from the browser's parts: in the worker, or on the page for `worker: false`. */
 
 import { HarmonyError } from '../../../src/base/errors.ts'
-import { encryptedDirectory, encryptionFrom, masterOf } from '../../../src/database/encryption.ts'
 import {
   type CoreJoin,
   type DatabaseEvent,
@@ -19,6 +18,7 @@ import {
   type SharedPool,
   storeFileKind,
 } from '../../../src/index.ts'
+import { encryptedDirectory, encryptionFrom, masterOf } from '../../../src/kv/database/encryption.ts'
 import type { Directory, NostrRelay, Platform, Rendezvous, SlotEntry } from '../../../src/platform.ts'
 import { createMemoryDirectory } from '../../memory/directory.ts'
 import { nextTurn } from '../../network/next-turn.ts'

@@ -6,7 +6,7 @@
  * would hide that this one is stuck.
  */
 
-import type { Bridge } from '../../../src/rpc/bridge.ts'
+import type { Bridge } from '../../../src/kv/rpc/bridge.ts'
 import type { CoreWait, Reporter, ReportListener } from '../../network/opening-wire.ts'
 
 const reportEveryMs = 1000

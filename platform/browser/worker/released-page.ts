@@ -3,8 +3,8 @@
  * build, and cannot load its own script. Its message for a call is the argument, with the name of
  * the function as `op`.
  */
-import { type Bridge, type OpenBridge, openBridge, type Remote } from '../../../src/rpc/bridge.ts'
-import type { RpcPort } from '../../../src/rpc/protocol.ts'
+import { type Bridge, type OpenBridge, openBridge, type Remote } from '../../../src/kv/rpc/bridge.ts'
+import type { RpcPort } from '../../../src/kv/rpc/protocol.ts'
 import { bridgeVersion, otherBuild } from '../../network/opening-wire.ts'
 
 /** @throws HarmonyError VERSION_MISMATCH */

@@ -8,8 +8,8 @@
  * the page, and this side counts the bytes that have not left it yet.
  */
 import { HarmonyError } from '../../../src/base/errors.ts'
+import { type OpenBridge, openBridge } from '../../../src/kv/rpc/bridge.ts'
 import type { Clock, Connection, ConnectionEvents, Lane } from '../../../src/platform.ts'
-import { type OpenBridge, openBridge } from '../../../src/rpc/bridge.ts'
 import { connectTimeoutMs, createAttempt, type RtcAttempt } from '../../network/attempt.ts'
 import { type HostChannel, lanes, lowWaterBytes } from '../../network/channel-endpoint.ts'
 import { assertNotAdopted } from '../../network/own-connection.ts'

@@ -1,7 +1,7 @@
 /**
- * The connection between a command and a running `serve`, as a port for `src/rpc`. Path `/control`,
- * header `authorization: Bearer <token>`. Both ends belong to one user, so the arguments of calls
- * are trusted as in a worker. Each binary WebSocket frame is one message:
+ * The connection between a command and a running `serve`, as a port for `src/kv/rpc`. Path
+ * `/control`, header `authorization: Bearer <token>`. Both ends belong to one user, so the
+ * arguments of calls are trusted as in a worker. Each binary WebSocket frame is one message:
  *
  *   bytes the message as a value | varint count, that many: bytes
  *

@@ -4,10 +4,10 @@
  */
 
 import { type HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
+import type { Device } from '../../../src/hosting/sync/client/guest-core.ts'
+import type { Replica, ReplicaHost } from '../../../src/hosting/sync/replica/replica.ts'
 import type { DatabaseEvent, ReplicaStore } from '../../../src/index.ts'
 import type { Directory } from '../../../src/platform.ts'
-import type { Device } from '../../../src/sync/client/guest-core.ts'
-import type { Replica, ReplicaHost } from '../../../src/sync/replica/replica.ts'
 import type { DirectoryUse } from '../directory-use.ts'
 import { type GuestStore, hasReplicaNote, newSeed, openGuestStore } from './guest-store.ts'
 
@@ -64,7 +64,7 @@ export class NodeDevice implements Device {
     // A new visitor would take the replica from the stored one.
     if (isHarmonyError(this.found)) throw this.found
     if (dir !== undefined) await use.begin(dir)
-    const { Replica, isForApp } = await import('../../../src/sync/replica/replica.ts')
+    const { Replica, isForApp } = await import('../../../src/hosting/sync/replica/replica.ts')
     return Replica.open(await openCore(event => void (isForApp(event) && onEvent?.(event))), host)
   }
 

@@ -1,7 +1,7 @@
 /** Explains how the rules decide about one operation in the present state of a database. */
 
+import { explainWrite, type Verdict } from '../../../src/hosting/sync/server/guest-host.ts'
 import type { Database, Op, Rules, Who } from '../../../src/index.ts'
-import { explainWrite, type Verdict } from '../../../src/sync/server/guest-host.ts'
 import { nodeClock } from '../host.ts'
 
 /** @param report Receives what the rule throws. */

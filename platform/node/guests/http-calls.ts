@@ -3,7 +3,6 @@
  * never read, so a page of any site may call: it can only use a token that it has.
  */
 import type http from 'node:http'
-import { type ErrorCode, jsonOf } from '../../../src/index.ts'
 import {
   type CallBody,
   type CallFailure,
@@ -12,7 +11,8 @@ import {
   overLimit,
   refusal,
   tooLarge,
-} from '../../../src/sync/server/guest-host.ts'
+} from '../../../src/hosting/sync/server/guest-host.ts'
+import { type ErrorCode, jsonOf } from '../../../src/index.ts'
 
 const bodyMs = 10_000
 

@@ -7,7 +7,6 @@ import type http from 'node:http'
 import type { Duplex } from 'node:stream'
 import { type WebSocket, WebSocketServer } from 'ws'
 import { Shares } from '../../../src/base/shares.ts'
-import { HarmonyError } from '../../../src/index.ts'
 import {
   type CallOutcome,
   type Destination,
@@ -16,7 +15,8 @@ import {
   proofBytesMax,
   singleCall,
   turnedAway,
-} from '../../../src/sync/server/guest-host.ts'
+} from '../../../src/hosting/sync/server/guest-host.ts'
+import { HarmonyError } from '../../../src/index.ts'
 import { limitNotices } from '../limit-notices.ts'
 import type { AddressOf } from '../proxies.ts'
 import type { Route } from '../routes.ts'

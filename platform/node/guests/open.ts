@@ -1,10 +1,10 @@
 /** Opens a database as a guest or a member, in Node. `device.ts` says what it stores. */
 
-import { type DraftsHost, openDrafts } from '../../../src/drafts/open-drafts.ts'
-import { openFileOutbox } from '../../../src/drafts/outbox/file-outbox.ts'
+import { type DraftsHost, openDrafts } from '../../../src/app/drafts/open-drafts.ts'
+import { openFileOutbox } from '../../../src/app/drafts/outbox/file-outbox.ts'
+import { type GuestCore, type GuestCoreOptions, openGuestCore } from '../../../src/hosting/sync/client/guest-core.ts'
+import { draftsOf, formerDraftsOf } from '../../../src/hosting/sync/client/guest-drafts.ts'
 import type { GuestOptions, HostedOptions } from '../../../src/index.ts'
-import { type GuestCore, type GuestCoreOptions, openGuestCore } from '../../../src/sync/client/guest-core.ts'
-import { draftsOf, formerDraftsOf } from '../../../src/sync/client/guest-drafts.ts'
 import { createMemoryDirectory } from '../../memory/directory.ts'
 import { isLoopback } from '../../network/loopback.ts'
 import { nextTurn, nodeClock, nodeRandom } from '../host.ts'

@@ -6,7 +6,6 @@
 import type http from 'node:http'
 import type { Duplex } from 'node:stream'
 import type { RequestCounts } from '../../../src/base/request-counts.ts'
-import type { CollectionLayer, DatabaseEvent, NoNames, Rules } from '../../../src/index.ts'
 import {
   type Destination,
   GuestHost,
@@ -19,7 +18,8 @@ import {
   printOnce,
   refusal,
   rulesOf,
-} from '../../../src/sync/server/guest-host.ts'
+} from '../../../src/hosting/sync/server/guest-host.ts'
+import type { CollectionLayer, DatabaseEvent, NoNames, Rules } from '../../../src/index.ts'
 import { pathOf } from '../listener.ts'
 import { addressesBehind } from '../proxies.ts'
 import { Routes } from '../routes.ts'
@@ -111,7 +111,7 @@ export async function collectionsOf(
   print?: (warning: string) => void,
 ): Promise<CollectionLayer<NoNames> | undefined> {
   if (rules?.collections === undefined) return undefined
-  const { collectionLayer, warningsOf } = await import('../../../src/collections/layer.ts')
+  const { collectionLayer, warningsOf } = await import('../../../src/app/collections/layer.ts')
   const layer = collectionLayer(
     rules.collections,
     onEvent,

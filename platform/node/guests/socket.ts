@@ -1,6 +1,6 @@
 /** The WebSocket of a guest in Node, which has none of its own in version 20. */
 import { WebSocket } from 'ws'
-import type { GuestSocket, SocketEvents } from '../../../src/sync/client/guest-core.ts'
+import type { GuestSocket, SocketEvents } from '../../../src/hosting/sync/client/guest-core.ts'
 import { socketOptions } from '../signaling/client.ts'
 
 /** A header. It asks a host that refuses the connection to say why in a message, as to a page. */

@@ -36,8 +36,8 @@ export async function testRules(rules: Rules, { who, state = [], write }: RulesT
     if (!['put', 'delete', 'add'].includes(op?.type))
       throw invalid(`the type of a write must be put, delete or add, not ${shown(op?.type)}`)
   }
-  const { collectionLayer } = await import('../../../src/collections/layer.ts')
-  const { explainWrite, RuleCrash } = await import('../../../src/sync/server/guest-host.ts')
+  const { collectionLayer } = await import('../../../src/app/collections/layer.ts')
+  const { explainWrite, RuleCrash } = await import('../../../src/hosting/sync/server/guest-host.ts')
   const collections = rules.collections && collectionLayer(rules.collections)
   await using db = createDatabase(await openNodeCore({ name: 'rules', storage: 'memory' }), undefined, { collections })
   for (const [key, value] of entries) await db.put(key, value)

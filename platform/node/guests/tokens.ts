@@ -3,7 +3,7 @@
  * is meant for signatures, and for the token's algorithm.
  */
 import { createLocalJWKSet, decodeJwt, errors, type JSONWebKeySet, type JWTVerifyOptions, jwtVerify } from 'jose'
-import type { TokenCheck, TokenKeys, TokenVerifier } from '../../../src/sync/server/guest-host.ts'
+import type { TokenCheck, TokenKeys, TokenVerifier } from '../../../src/hosting/sync/server/guest-host.ts'
 import { type KeySet, type KeyTimes, PublishedKeys } from './published-keys.ts'
 
 const algorithms = [

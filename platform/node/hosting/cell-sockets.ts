@@ -3,10 +3,14 @@ import type { IncomingMessage } from 'node:http'
 import type { Duplex } from 'node:stream'
 import { WebSocket, WebSocketServer } from 'ws'
 import { HarmonyError } from '../../../src/base/errors.ts'
-import { CellOfThree } from '../../../src/host/cell/cell.ts'
-import { type CellSocket, type SocketEvents, socketMessageBytesMax } from '../../../src/host/cell/mux-connection.ts'
-import type { Dial } from '../../../src/host/cell/mux-connections.ts'
-import type { HostCore } from '../../../src/host/host.ts'
+import { CellOfThree } from '../../../src/hosting/host/cell/cell.ts'
+import {
+  type CellSocket,
+  type SocketEvents,
+  socketMessageBytesMax,
+} from '../../../src/hosting/host/cell/mux-connection.ts'
+import type { Dial } from '../../../src/hosting/host/cell/mux-connections.ts'
+import type { HostCore } from '../../../src/hosting/host/host.ts'
 import { clearTimeout, setTimeout } from '../timers.ts'
 
 export const cellPath = '/cell'

@@ -18,7 +18,7 @@ export type {
   Rooms,
   VerifiedBackup,
   VerifyBackupOptions,
-} from '../../../src/host/types.ts'
+} from '../../../src/hosting/host/types.ts'
 export type { MetricsOptions } from '../metrics/endpoint.ts'
 export type { BackupOptions } from './buckets/open-bucket.ts'
 export { createHost, type Host, type HostOptions } from './create-host.ts'

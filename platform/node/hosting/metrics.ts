@@ -5,7 +5,7 @@
  */
 
 import type { RequestCounts } from '../../../src/base/request-counts.ts'
-import type { HostLimits, HostStats } from '../../../src/host/types.ts'
+import type { HostLimits, HostStats } from '../../../src/hosting/host/types.ts'
 import { addRequestCounts } from '../metrics/requests.ts'
 import { counter, gauge, MetricsText } from '../metrics/text.ts'
 import { addTimerCounts } from '../metrics/timers.ts'

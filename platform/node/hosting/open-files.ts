@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process'
 import fs from 'node:fs'
 import { HarmonyError } from '../../../src/base/errors.ts'
-import type { HostLimits } from '../../../src/host/types.ts'
+import type { HostLimits } from '../../../src/hosting/host/types.ts'
 
 /** Its lock, log and pages, and one connection. */
 const filesForRoom = 4

@@ -3,10 +3,10 @@
  */
 
 import type { RequestCounts } from '../../../src/base/request-counts.ts'
-import { optionsOf } from '../../../src/core-ports/option-names.ts'
-import { invalid, shown } from '../../../src/core-ports/options.ts'
-import type { HostCore } from '../../../src/host/host.ts'
-import type { HostStats } from '../../../src/host/types.ts'
+import type { HostCore } from '../../../src/hosting/host/host.ts'
+import type { HostStats } from '../../../src/hosting/host/types.ts'
+import { optionsOf } from '../../../src/kv/options/option-names.ts'
+import { invalid, shown } from '../../../src/kv/options/options.ts'
 import {
   isMetricsToken,
   type MetricsEndpoint,

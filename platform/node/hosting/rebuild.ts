@@ -1,9 +1,9 @@
 /** Rebuilds the registry in the directory of a host that does not run. */
 import { isHarmonyError } from '../../../src/base/errors.ts'
-import { invalid } from '../../../src/core-ports/options.ts'
-import { HostKeys } from '../../../src/host/host-keys.ts'
-import { type RebuildOptions, type RebuiltRoom, rebuildRegistry } from '../../../src/host/rebuild-registry.ts'
-import { hostLimitsDefault } from '../../../src/host/room-options.ts'
+import { HostKeys } from '../../../src/hosting/host/host-keys.ts'
+import { type RebuildOptions, type RebuiltRoom, rebuildRegistry } from '../../../src/hosting/host/rebuild-registry.ts'
+import { hostLimitsDefault } from '../../../src/hosting/host/room-options.ts'
+import { invalid } from '../../../src/kv/options/options.ts'
 import { KeepAlive } from '../keep-alive.ts'
 import { platformIn } from './create-host.ts'
 

@@ -1,13 +1,14 @@
 /** Lends the schemas of a running server to `harmonydb import`, as operations of its channel. */
+
+import type { Fields } from '../../../src/app/collections/format/layout.ts'
+import { copyOf, type Path } from '../../../src/app/collections/format/values.ts'
+import { definitionsOf } from '../../../src/app/collections/schema/definitions.ts'
+import { fallsBack } from '../../../src/app/collections/schema/fallbacks.ts'
+import { issueOf } from '../../../src/app/collections/schema/validation.ts'
+import { createCollections } from '../../../src/app/collections/write/create.ts'
 import { type Issue, messageOf } from '../../../src/base/errors.ts'
-import type { Fields } from '../../../src/collections/format/layout.ts'
-import { copyOf, type Path } from '../../../src/collections/format/values.ts'
-import { definitionsOf } from '../../../src/collections/schema/definitions.ts'
-import { fallsBack } from '../../../src/collections/schema/fallbacks.ts'
-import { issueOf } from '../../../src/collections/schema/validation.ts'
-import { createCollections } from '../../../src/collections/write/create.ts'
-import type { Data } from '../../../src/core-ports/ports.ts'
 import { type CollectionDefinition, type CollectionDefinitions, encodeValue } from '../../../src/index.ts'
+import type { Data } from '../../../src/kv/ports/ports.ts'
 
 type Schema = CollectionDefinition['schema']
 

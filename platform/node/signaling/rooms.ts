@@ -10,7 +10,7 @@
  * that shows the ticket of the old connection replaces it.
  */
 import { randomBytes } from 'node:crypto'
-import type { WitnessStats } from '../../../src/witness/server/service.ts'
+import type { WitnessStats } from '../../../src/hosting/witness/service.ts'
 import { decodePipeFrame } from '../../network/pipe-wire.ts'
 import { closeCodes, decodeClientFrame, encodeServerFrame, heartbeatFrame } from '../../network/signal-wire.ts'
 import { type Arrival, type Client, isOpen, isOwn, type Room, type ServerSocket } from './connection.ts'

@@ -7,8 +7,8 @@
  */
 import type { IncomingMessage } from 'node:http'
 import { hexDecode } from '../../../src/base/hex.ts'
+import type { WitnessStats } from '../../../src/hosting/witness/service.ts'
 import type { Pipe } from '../../../src/platform.ts'
-import type { WitnessStats } from '../../../src/witness/server/service.ts'
 import { frameOverheadBytes, type PipeFrame, windowBytesMax } from '../../network/pipe-wire.ts'
 import { SocketPipe } from '../../network/socket-pipe.ts'
 import { nodeClock } from '../host.ts'

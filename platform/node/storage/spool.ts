@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { HarmonyError } from '../../../src/base/errors.ts'
 
 /**
- * Implements `Spool` of `src/database/backup/spool.ts`.
+ * Implements `Spool` of `src/kv/database/backup/spool.ts`.
  * @throws QUOTA, also while it is written.
  */
 export async function openFileSpool() {

@@ -9,8 +9,8 @@
  *   side that dialled        connects, if the link reaches the other side at this address
  *   both                     `moved`, after the last message that this side sends over WebRTC
  *
- * A link that has started over a pipe moves by itself (`src/mesh/paths/moving-endpoint.ts`). It
- * takes the TCP connection as one more path, and `moved` is not sent. Other links need `moved`:
+ * A link that has started over a pipe moves by itself (`src/engine/mesh/paths/moving-endpoint.ts`).
+ * It takes the TCP connection as one more path, and `moved` is not sent. Other links need `moved`:
  * they have no numbered messages, because the other side may be an earlier build.
  *
  * UP1  Only the other end of an authenticated link learns the key, or makes this peer connect. The

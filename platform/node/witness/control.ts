@@ -1,7 +1,7 @@
 /** What `harmonydb witness` asks of a witness, and the channel on which a running one answers. */
 
 import http from 'node:http'
-import type { WitnessRoom } from '../../../src/witness/server/service.ts'
+import type { WitnessRoom } from '../../../src/hosting/witness/service.ts'
 import { newToken, witnessFile } from '../control/address-file.ts'
 import { openChannel } from '../control/channel.ts'
 import { answerOperation } from '../control/operations.ts'

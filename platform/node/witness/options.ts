@@ -1,8 +1,8 @@
 /** The option `witness` of a signalling server, and its validation. */
 import { resolve } from 'node:path'
 import { inspect } from 'node:util'
+import { type WitnessLimits, witnessLimitDefaults, witnessLimitsOf } from '../../../src/hosting/witness/limits.ts'
 import { HarmonyError, optionsOf } from '../../../src/index.ts'
-import { type WitnessLimits, witnessLimitDefaults, witnessLimitsOf } from '../../../src/witness/server/limits.ts'
 
 /** Node's `IncomingMessage`, as far as a program without Node's types needs it. */
 interface UpgradeRequest {

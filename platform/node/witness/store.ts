@@ -1,9 +1,9 @@
 /** The database of a witness, and the service on it: for a server, or for a command without one. */
 import { setTimeout as sleep } from 'node:timers/promises'
+import { WitnessService } from '../../../src/hosting/witness/service.ts'
+import { claimDatabase, formatIn, mayBePause } from '../../../src/hosting/witness/store.ts'
 import { assemble, type Database, type DatabaseEvent } from '../../../src/index.ts'
 import type { Directory } from '../../../src/platform.ts'
-import { WitnessService } from '../../../src/witness/server/service.ts'
-import { claimDatabase, formatIn, mayBePause } from '../../../src/witness/server/store.ts'
 import { nodeClock } from '../host.ts'
 import { KeepAlive } from '../keep-alive.ts'
 import { openNodeCore } from '../open.ts'

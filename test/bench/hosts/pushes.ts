@@ -5,9 +5,9 @@
 import http from 'node:http'
 import { text } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { HostLimits } from '../../../src/host/types.ts'
+import type { HostLimits } from '../../../src/hosting/host/types.ts'
+import type { GuestLimits } from '../../../src/hosting/sync/rules/limits.ts'
 import type { Rules, Transaction } from '../../../src/index.ts'
-import type { GuestLimits } from '../../../src/sync/rules/limits.ts'
 
 interface Call {
   readonly name: string

@@ -8,11 +8,11 @@ import { WebSocket } from 'ws'
 import { createSocketRendezvous } from '../../../platform/network/socket-rendezvous.ts'
 import { nodeClock, nodeRandom } from '../../../platform/node/host.ts'
 import { index, peerId, term } from '../../../src/base/ids.ts'
-import { idOfKey, makeIdentity } from '../../../src/mesh/identity.ts'
+import { idOfKey, makeIdentity } from '../../../src/engine/mesh/identity.ts'
+import { helloOf } from '../../../src/engine/witness/access.ts'
+import { Channel } from '../../../src/engine/witness/channel.ts'
+import { type Answer, answerCodec, type Request, requestCodec } from '../../../src/engine/witness/wire.ts'
 import type { RendezvousSession } from '../../../src/platform.ts'
-import { helloOf } from '../../../src/witness/access.ts'
-import { Channel } from '../../../src/witness/channel.ts'
-import { type Answer, answerCodec, type Request, requestCodec } from '../../../src/witness/wire.ts'
 
 const snapshotBytes = 20_000
 const newId = () => peerId(randomBytes(16).toString('hex'))

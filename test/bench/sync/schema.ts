@@ -1,7 +1,7 @@
 /** The documents of the suite `sync`. */
 import { z } from 'zod'
 import type { Database } from '../../../src/api/types.ts'
-import { collection } from '../../../src/collections/define.ts'
+import { collection } from '../../../src/app/collections/define.ts'
 
 export const cardCount = 300
 export const collections = { cards: collection({ key: 'id', schema: z.object({ id: z.number(), edit: z.number() }) }) }

@@ -1,8 +1,8 @@
 /** The data of a budget app: expenses with three indexes, a long note and a photo. */
 import { z } from 'zod'
+import { collection } from '../../../src/app/collections/define.ts'
 import { hexEncode } from '../../../src/base/hex.ts'
 import { randomBytes, seededRandom } from '../../../src/base/random.ts'
-import { collection } from '../../../src/collections/define.ts'
 
 const expense = z.object({ id: z.string(), day: z.number(), cents: z.number(), category: z.string(), text: z.string() })
 const note = z.object({ id: z.string(), text: z.string(), photo: z.custom<Uint8Array>().optional() })

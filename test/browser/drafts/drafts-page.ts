@@ -5,7 +5,7 @@
 import { isHarmonyError, open } from '../../../platform/browser/page/entry.ts'
 import { openSharedOutbox } from '../../../platform/browser/page/shared-outbox.ts'
 import type { Mutator } from '../../../src/api/types.ts'
-import type { StoredDraft } from '../../../src/drafts/outbox/outbox.ts'
+import type { StoredDraft } from '../../../src/app/drafts/outbox/outbox.ts'
 import { secret } from '../../support/room-secret.ts'
 
 const cluster = { room: 'hall', secret }

@@ -1,7 +1,7 @@
 /** What the page with controlled inputs shares with its host. */
 import { z } from 'zod'
 import type { Transaction } from '../../../src/api/types.ts'
-import { collection } from '../../../src/collections/define.ts'
+import { collection } from '../../../src/app/collections/define.ts'
 
 const schema = z.object({ id: z.string(), text: z.string(), parent: z.string().optional() })
 export const collections = {

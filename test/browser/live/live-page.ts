@@ -2,8 +2,8 @@
 import { z } from 'zod'
 import { open } from '../../../platform/browser/page/entry.ts'
 import type { Live } from '../../../src/api/types.ts'
-import { collection } from '../../../src/collections/define.ts'
-import { callsIn } from '../../../src/rpc/protocol.ts'
+import { collection } from '../../../src/app/collections/define.ts'
+import { callsIn } from '../../../src/kv/rpc/protocol.ts'
 
 const items = collection({
   schema: z.object({ id: z.number(), done: z.boolean(), at: z.number(), list: z.number(), text: z.string() }),

@@ -1,7 +1,8 @@
 /**
  * Voting tabs of one browser are killed, in a real Chromium and without any peer elsewhere. The
- * remaining tab runs their replicas and gives them back. `src/cluster/adoption.ts` has the rules
- * ADOPT1 to ADOPT8, and `test/simulation/tabs/adoption.test.ts` tests them in virtual time.
+ * remaining tab runs their replicas and gives them back. `src/engine/cluster/adoption/adoption.ts`
+ * has the rules ADOPT1 to ADOPT8, and `test/simulation/tabs/adoption.test.ts` tests them in virtual
+ * time.
  */
 import { type BrowserContext, expect, type Page, test } from '@playwright/test'
 import type { ClusterStatus, DatabaseEvent, Member } from '../../../src/api/types.ts'

@@ -1,7 +1,7 @@
 /** The app of the model test, and an older version of it that declares no indexes and no totals. */
 import { z } from 'zod'
 import type { Database, Document, Transaction } from '../../../src/api/types.ts'
-import { collection } from '../../../src/collections/define.ts'
+import { collection } from '../../../src/app/collections/define.ts'
 import type { OpenedApp } from '../ways/app.ts'
 
 const person = {

@@ -1,4 +1,4 @@
-/** Additions, alike over every way in. The rules are in `src/raft-group/additions/`. */
+/** Additions, alike over every way in. The rules are in `src/engine/raft-group/additions/`. */
 import { expect } from 'vitest'
 import { codeOf, resultOrError } from '../../support/outcomes.ts'
 import { eventually, type Way } from './ways.ts'

@@ -1,8 +1,8 @@
 /** A host of the suite's app. */
 
 import { z } from 'zod'
-import type { Rules } from '../../../src/sync/rules/rules.ts'
-import { defineRules } from '../../../src/sync/rules/typed-rules.ts'
+import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
+import { defineRules } from '../../../src/hosting/sync/rules/typed-rules.ts'
 import { startHost, type TestHost } from '../../node/guests/guest-kit.ts'
 import { strict, withAnyArgs } from '../../support/rule-modes.ts'
 import { tasksApp } from './app.ts'

@@ -2,9 +2,9 @@
 
 import { z } from 'zod'
 import type { Database, Document, Transaction } from '../../../src/api/types.ts'
-import { collection } from '../../../src/collections/define.ts'
-import { increment, patch } from '../../../src/collections/operators.ts'
-import type { ReadScope } from '../../../src/sync/rules/rules.ts'
+import { collection } from '../../../src/app/collections/define.ts'
+import { increment, patch } from '../../../src/app/collections/operators.ts'
+import type { ReadScope } from '../../../src/hosting/sync/rules/rules.ts'
 
 export const owner = 'me'
 

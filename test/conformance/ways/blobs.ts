@@ -1,4 +1,4 @@
-/** Blobs and Files over every way in. The BLOB rules are in `src/database/`. */
+/** Blobs and Files over every way in. The BLOB rules are in `src/kv/database/`. */
 import { expect } from 'vitest'
 import { mine, taskOf } from './app.ts'
 import { eventually, type Way } from './ways.ts'

@@ -1,6 +1,6 @@
 /** Writes of many documents, by list and by query, over every way in. */
 import { expect } from 'vitest'
-import { increment } from '../../../src/collections/operators.ts'
+import { increment } from '../../../src/app/collections/operators.ts'
 import { type App, lineOf, mine, owner, type Task, taskOf } from './app.ts'
 import { eventually, type Way } from './ways.ts'
 

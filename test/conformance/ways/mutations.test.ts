@@ -17,7 +17,7 @@ const faults: readonly Fault[] = [
   {
     title: 'a commit leaves out the ranges that were read',
     mutations: [
-      { file: 'src/core-ports/methods.ts', edits: [['[packWrite(write)]', '[packWrite({ ...write, ranges: [] })]']] },
+      { file: 'src/kv/ports/methods.ts', edits: [['[packWrite(write)]', '[packWrite({ ...write, ranges: [] })]']] },
     ],
     way: 'control channel',
     foundBy: ['WAY2 a range', 'WAY2 a query that', 'WAY2 a query with', 'WAY9'],
@@ -26,7 +26,7 @@ const faults: readonly Fault[] = [
     title: 'a guest loses a document when its preview ends',
     mutations: [
       {
-        file: 'src/drafts/screen/difference.ts',
+        file: 'src/app/drafts/screen/difference.ts',
         edits: [['known.get(key)?.value', 'undefined']],
       },
     ],
@@ -36,7 +36,10 @@ const faults: readonly Fault[] = [
   {
     title: 'a guest may not read the range of one document',
     mutations: [
-      { file: 'src/sync/rules/document-rights.ts', edits: [['(isWatched || isOneDocument(from, to))', 'isWatched']] },
+      {
+        file: 'src/hosting/sync/rules/document-rights.ts',
+        edits: [['(isWatched || isOneDocument(from, to))', 'isWatched']],
+      },
     ],
     way: 'guest with narrow rights',
     foundBy: ['WAY6 one document'],
@@ -45,7 +48,7 @@ const faults: readonly Fault[] = [
     title: 'a write overtakes one whose Blob is being read (BLOB3)',
     mutations: [
       {
-        file: 'src/database/blob-writes.ts',
+        file: 'src/kv/database/writes/blob-writes.ts',
         edits: [['databaseOf(core).context.lastDelayedWrite === undefined', 'true']],
       },
     ],
@@ -56,7 +59,7 @@ const faults: readonly Fault[] = [
     title: 'writes of one document do not wait for each other',
     mutations: [
       {
-        file: 'src/collections/write/order.ts',
+        file: 'src/app/collections/write/order.ts',
         edits: [['const lane = this.lanes.get(text)', 'const lane = undefined']],
       },
     ],

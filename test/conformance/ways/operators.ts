@@ -1,6 +1,6 @@
 /** Operators over every way in. `unit/collections/operators` has the details. */
 import { expect } from 'vitest'
-import { arrayRemove, arrayUnion, editText, increment, patch } from '../../../src/collections/operators.ts'
+import { arrayRemove, arrayUnion, editText, increment, patch } from '../../../src/app/collections/operators.ts'
 import { lineOf, mine, owner, type Task, taskOf } from './app.ts'
 import { eventually, type Way } from './ways.ts'
 

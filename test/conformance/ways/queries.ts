@@ -1,6 +1,6 @@
 /** The parts of a query over every way in. `unit/collections/queries` has the details. */
 import { expect } from 'vitest'
-import { anyOf } from '../../../src/collections/query/any-of.ts'
+import { anyOf } from '../../../src/app/collections/query/any-of.ts'
 import { type App, type AppTransaction, owner, taskOf } from './app.ts'
 import { eventually, type Way } from './ways.ts'
 

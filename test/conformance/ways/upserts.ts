@@ -1,6 +1,6 @@
 /** `upsert` over every way in. `unit/collections/upsert` has the details. */
 import { expect } from 'vitest'
-import { increment, patch } from '../../../src/collections/operators.ts'
+import { increment, patch } from '../../../src/app/collections/operators.ts'
 import { mine, owner, taskOf } from './app.ts'
 import { eventually, type Way } from './ways.ts'
 

@@ -1,7 +1,7 @@
 /** A page of `words.spec.ts`. Each call is the first of a page that has just been loaded. */
 import { z } from 'zod'
 import { collection, openDatabase } from '../../../platform/browser/page/entry.ts'
-import { needsLoading } from '../../../src/collections/words/loaded.ts'
+import { needsLoading } from '../../../src/app/collections/words/loaded.ts'
 import { samples } from '../../conformance/word-samples.ts'
 
 const plain = { schema: z.object({ id: z.number(), text: z.string() }), key: 'id' } as const

@@ -1,7 +1,7 @@
 /** What the page with text fields shares with its host. */
 import { z } from 'zod'
 import type { Transaction } from '../../../src/api/types.ts'
-import { collection } from '../../../src/collections/define.ts'
+import { collection } from '../../../src/app/collections/define.ts'
 
 export const collections = {
   items: collection({

@@ -1,7 +1,7 @@
 /** Runs in the page: an application whose tabs share a database. */
 import { deleteDatabase, isHarmonyError, listDatabases, openDatabase } from '../../../platform/browser/page/entry.ts'
 import type { DatabaseEvent, Mutator, OpenOptions } from '../../../src/api/types.ts'
-import { protocolVersion } from '../../../src/rpc/protocol.ts'
+import { protocolVersion } from '../../../src/kv/rpc/protocol.ts'
 import { patchedWorker } from '../../browser/patched-worker.ts'
 import { sleep } from '../../support/waiting.ts'
 

@@ -1,7 +1,7 @@
 /** Reads `arguments.txt`, which has the arguments of `db.draft` that the releases have written. */
 import { readFileSync } from 'node:fs'
+import { decodeArgument } from '../../../src/app/drafts/format/arguments.ts'
 import { hexDecode } from '../../../src/base/hex.ts'
-import { decodeArgument } from '../../../src/drafts/format/arguments.ts'
 
 export interface Written {
   /** The id of the draft, which a later one may name as its creator. */

@@ -7,7 +7,7 @@
 import { appendFileSync, rmSync } from 'node:fs'
 import '../../runner/typescript-loader.mjs'
 
-const { decodeArgument } = await import('../../../src/drafts/format/arguments.ts')
+const { decodeArgument } = await import('../../../src/app/drafts/format/arguments.ts')
 const { bundlesOf } = await import('../../node/bundles.ts')
 const { buildOf, hostBuildOf } = await import('../../released/builds.ts')
 const { releases } = await import('../../released/fixture.ts')

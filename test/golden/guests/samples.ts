@@ -1,12 +1,12 @@
 /** One message of each type that guests and hosts exchange: first those of 0.3, then later ones. */
 
 import { timestamp } from '../../../src/base/ids.ts'
-import { encodeKey } from '../../../src/core-ports/encoding/key.ts'
-import { encodeValue } from '../../../src/core-ports/encoding/value-encode.ts'
-import type { Answer, HostMessage } from '../../../src/sync/protocol/answers.ts'
-import { draftIds, encodeRecord } from '../../../src/sync/protocol/draft-ids.ts'
-import type { HandshakeOptions } from '../../../src/sync/protocol/handshake-options.ts'
-import type { GuestRequest } from '../../../src/sync/protocol/requests.ts'
+import type { Answer, HostMessage } from '../../../src/hosting/sync/protocol/answers.ts'
+import { draftIds, encodeRecord } from '../../../src/hosting/sync/protocol/draft-ids.ts'
+import type { HandshakeOptions } from '../../../src/hosting/sync/protocol/handshake-options.ts'
+import type { GuestRequest } from '../../../src/hosting/sync/protocol/requests.ts'
+import { encodeKey } from '../../../src/kv/encoding/key.ts'
+import { encodeValue } from '../../../src/kv/encoding/value-encode.ts'
 
 const [key, to, value] = [encodeKey(['a']), encodeKey(['b']), encodeValue('v')]
 const [number, version, run] = [1, 300, '0123456789abcdef'.repeat(2)]

@@ -8,8 +8,8 @@ import { expect, it } from 'vitest'
 import { hexDecode, hexEncode } from '../../../src/base/hex.ts'
 import { peerId } from '../../../src/base/ids.ts'
 import { buildLevel, formatLevels } from '../../../src/base/levels.ts'
-import { decodeFrames, encodeHello, encodeReject, FrameWriter } from '../../../src/mesh/frame.ts'
-import { decodeConfiguration, encodeConfiguration } from '../../../src/raft/configuration.ts'
+import { decodeFrames, encodeHello, encodeReject, FrameWriter } from '../../../src/engine/mesh/frame.ts'
+import { decodeConfiguration, encodeConfiguration } from '../../../src/engine/raft/configuration.ts'
 import { samples } from './samples.ts'
 
 it.each(Array.from({ length: buildLevel }, (_, at) => at + 1))(

@@ -1,35 +1,46 @@
 /** Bytes of each format in `formatLevels`, from this build's encoders. */
 
+import { encodeCatalog, type StoredIndex, type StoredTotal } from '../../../src/app/collections/format/catalog.ts'
+import { encodeId, entryKeys } from '../../../src/app/collections/format/layout.ts'
+import { encodeDocument } from '../../../src/app/collections/format/stored-document.ts'
+import { ExecutedWatermark } from '../../../src/app/drafts/send/executed-watermark.ts'
+import { afterFailure } from '../../../src/app/timers/tries.ts'
 import { ByteReader, ByteWriter } from '../../../src/base/byte-codec.ts'
 import { RowEncoder } from '../../../src/base/compression/rows.ts'
 import { clusterId, groupId, index, peerId, term, timestamp } from '../../../src/base/ids.ts'
 import type { formatLevels } from '../../../src/base/levels.ts'
-import { pack } from '../../../src/cluster/traffic/packed.ts'
-import { packPiece } from '../../../src/cluster/traffic/packed-piece.ts'
-import { encodeCatalog, type StoredIndex, type StoredTotal } from '../../../src/collections/format/catalog.ts'
-import { encodeId, entryKeys } from '../../../src/collections/format/layout.ts'
-import { encodeDocument } from '../../../src/collections/format/stored-document.ts'
-import { newBlob } from '../../../src/core-ports/encoding/blobs.ts'
-import { encodeKey } from '../../../src/core-ports/encoding/key.ts'
-import { encodeValue } from '../../../src/core-ports/encoding/value-encode.ts'
-import { pausedRow, type TimerRow, timerRow } from '../../../src/core-ports/timer-rows.ts'
-import { blockedRow } from '../../../src/database/guest-access.ts'
-import { ExecutedWatermark } from '../../../src/drafts/send/executed-watermark.ts'
-import { HostKeys } from '../../../src/host/host-keys.ts'
-import { markerOf } from '../../../src/host/marker.ts'
-import { encodeConfiguration } from '../../../src/raft/configuration.ts'
-import type { Configuration } from '../../../src/raft/types.ts'
-import { decodePiece, encodePiece } from '../../../src/raft-group/snapshot/wire.ts'
-import { encodeCounter, encodeRow, rowKey } from '../../../src/raft-group/space-rows.ts'
-import { encodeNote, type Note } from '../../../src/raft-group/state-machine/apply-note.ts'
-import { type Command, encodeBody, stampBody, type Write } from '../../../src/raft-group/state-machine/command.ts'
-import type { Phase } from '../../../src/raft-group/state-machine/phase.ts'
-import { tableOf } from '../../../src/raft-group/state-machine/prepared.ts'
-import { noSettlements } from '../../../src/raft-group/state-machine/settlements.ts'
-import { StoredValues } from '../../../src/raft-group/versioned.ts'
-import { keyResultRow, type StoredResult, tabResultRow } from '../../../src/sync/server/call-results.ts'
-import { afterWrite, newVisitor, rulesRow, usedKeyRow, visitorRow } from '../../../src/sync/server/guest-rows.ts'
-import { afterFailure } from '../../../src/timers/tries.ts'
+import { pack } from '../../../src/engine/cluster/traffic/packed.ts'
+import { packPiece } from '../../../src/engine/cluster/traffic/packed-piece.ts'
+import { encodeConfiguration } from '../../../src/engine/raft/configuration.ts'
+import type { Configuration } from '../../../src/engine/raft/types.ts'
+import { decodePiece, encodePiece } from '../../../src/engine/raft-group/snapshot/wire.ts'
+import { encodeCounter, encodeRow, rowKey } from '../../../src/engine/raft-group/space-rows.ts'
+import { encodeNote, type Note } from '../../../src/engine/raft-group/state-machine/apply-note.ts'
+import {
+  type Command,
+  encodeBody,
+  stampBody,
+  type Write,
+} from '../../../src/engine/raft-group/state-machine/command.ts'
+import type { Phase } from '../../../src/engine/raft-group/state-machine/phase.ts'
+import { tableOf } from '../../../src/engine/raft-group/state-machine/prepared.ts'
+import { noSettlements } from '../../../src/engine/raft-group/state-machine/settlements.ts'
+import { StoredValues } from '../../../src/engine/raft-group/versioned.ts'
+import { HostKeys } from '../../../src/hosting/host/host-keys.ts'
+import { markerOf } from '../../../src/hosting/host/marker.ts'
+import { keyResultRow, type StoredResult, tabResultRow } from '../../../src/hosting/sync/server/call-results.ts'
+import {
+  afterWrite,
+  newVisitor,
+  rulesRow,
+  usedKeyRow,
+  visitorRow,
+} from '../../../src/hosting/sync/server/guest-rows.ts'
+import { blockedRow } from '../../../src/kv/database/cluster/guest-access.ts'
+import { newBlob } from '../../../src/kv/encoding/blobs.ts'
+import { encodeKey } from '../../../src/kv/encoding/key.ts'
+import { encodeValue } from '../../../src/kv/encoding/value-encode.ts'
+import { pausedRow, type TimerRow, timerRow } from '../../../src/kv/rows/timer-rows.ts'
 
 const id = (digit: string): string => digit.repeat(32)
 const [a, b, c] = [peerId(id('a')), peerId(id('b')), peerId(id('c'))]

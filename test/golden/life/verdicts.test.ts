@@ -4,7 +4,7 @@
  */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
-import { choose, type Facts } from '../../../src/cluster/life/choose.ts'
+import { choose, type Facts } from '../../../src/engine/cluster/life/choose.ts'
 
 const both = [false, true] as const
 const values: { readonly [Name in keyof Facts]: readonly Facts[Name][] } = {

@@ -33,8 +33,8 @@
  * electionTicks + n ticks, so that all timeouts differ.
  */
 
-import { decodeConfiguration } from '../../../src/raft/configuration.ts'
-import type { Configuration, Entry, Message, RaftLimits, Ready } from '../../../src/raft/types.ts'
+import { decodeConfiguration } from '../../../src/engine/raft/configuration.ts'
+import type { Configuration, Entry, Message, RaftLimits, Ready } from '../../../src/engine/raft/types.ts'
 import { configurationOf, data, idOf, ModelNode, numberOf, textOf } from '../../unit/raft/model-node.ts'
 import type { Script } from '../blocks.ts'
 

@@ -27,8 +27,8 @@ import {
   type JoinReply,
   type SettleReply,
   type UndoReply,
-} from '../../../src/two-phase-commit/coordinator.ts'
-import { Settler, type SettlerCommand, type Unfinished } from '../../../src/two-phase-commit/settler.ts'
+} from '../../../src/engine/two-phase-commit/coordinator.ts'
+import { Settler, type SettlerCommand, type Unfinished } from '../../../src/engine/two-phase-commit/settler.ts'
 import type { Script } from '../blocks.ts'
 
 export class CommitScript implements Script {

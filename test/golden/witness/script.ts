@@ -16,10 +16,10 @@
  *   quiet COMMAND    prints nothing
  */
 import { index, term } from '../../../src/base/ids.ts'
-import { electionOf } from '../../../src/raft/drawn-terms.ts'
-import type { Entry, Message } from '../../../src/raft/types.ts'
-import type { Pulled } from '../../../src/raft/witnessed.ts'
-import { behindSnapshot, hasEntry, stepLog, termAt } from '../../../src/witness/server/log.ts'
+import { electionOf } from '../../../src/engine/raft/drawn-terms.ts'
+import type { Entry, Message } from '../../../src/engine/raft/types.ts'
+import type { Pulled } from '../../../src/engine/raft/witnessed.ts'
+import { behindSnapshot, hasEntry, stepLog, termAt } from '../../../src/hosting/witness/log.ts'
 import { configurationOf, data, idOf, ModelNode, numberOf } from '../../unit/raft/model-node.ts'
 import type { Script } from '../blocks.ts'
 import { entriesText, messageText } from '../raft/script.ts'

@@ -1,6 +1,6 @@
 /** The rules of the port `Bucket`, for any adapter. */
 import { expect } from 'vitest'
-import type { Bucket, Listed } from '../../../src/host/backup/bucket.ts'
+import type { Bucket, Listed } from '../../../src/hosting/host/backup/bucket.ts'
 
 export async function expectBucketRules(bucket: Bucket): Promise<void> {
   const listed = async (): Promise<Listed[]> => {

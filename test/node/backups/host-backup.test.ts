@@ -8,7 +8,7 @@ import { openBucket, s3SettingsOf } from '../../../platform/node/hosting/buckets
 import { S3Bucket } from '../../../platform/node/hosting/buckets/s3-bucket.ts'
 import { createHost, type HostOptions } from '../../../platform/node/hosting/entry.ts'
 import type { Transaction } from '../../../src/api/types.ts'
-import type { Rules } from '../../../src/sync/rules/rules.ts'
+import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
 import { refusal } from '../../support/refusal.ts'
 import { authenticate, post, startHosted } from '../hosts/hosted-kit.ts'
 import { expectBucketRules } from './bucket-suite.ts'

@@ -26,7 +26,14 @@ const onlyForPrograms = [
 
 test('the messages of a peer take such advice from the list', () => {
   const sentence = /`[^`\n]*`|"[^"\n]*"|'[^'\n]*'/g
-  const areas = ['src/cluster', 'src/peer-core', 'src/peer-files', 'src/raft-group', 'src/mesh', 'src/backup']
+  const areas = [
+    'src/engine/cluster',
+    'src/kv/peer',
+    'src/engine/recovery',
+    'src/engine/raft-group',
+    'src/engine/mesh',
+    'src/app/backup',
+  ]
   const found = areas.flatMap(area => {
     const folder = new URL(`../../../${area}/`, import.meta.url)
     return readdirSync(folder, { recursive: true, encoding: 'utf8' })

@@ -6,7 +6,7 @@ import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'v
 import { z } from 'zod'
 import { collection, defineRules, generateSecret, type KeySpace, openDatabase } from '../../../platform/node/entry.ts'
 import { createHost } from '../../../platform/node/hosting/entry.ts'
-import { type Catalog, collectionIn } from '../../../src/collections/format/catalog.ts'
+import { type Catalog, collectionIn } from '../../../src/app/collections/format/catalog.ts'
 import { runCommandLine } from '../../../tools/cli/run.ts'
 import { catalogOf, withCollections } from '../../../tools/cli/stored-collections.ts'
 import { keyIn } from '../../../tools/cli/target.ts'

@@ -4,7 +4,7 @@
  */
 import { z } from 'zod'
 import { collection, openDatabase } from '../../../platform/node/entry.ts'
-import { spaceRefOf } from '../../../src/database/space-ref.ts'
+import { spaceRefOf } from '../../../src/kv/database/space-ref.ts'
 
 const [dir = '', most] = process.argv.slice(2)
 const schema = z.object({ id: z.string(), at: z.number(), folder: z.number(), text: z.string() })

@@ -5,12 +5,12 @@
 import { setTimeout } from 'node:timers/promises'
 import { z } from 'zod'
 import { collection, openDatabase } from '../../../platform/node/entry.ts'
-import { decodeCatalog } from '../../../src/collections/format/catalog.ts'
-import { indexStateIn } from '../../../src/collections/format/index-state.ts'
-import { catalogKey } from '../../../src/collections/format/layout.ts'
-import { EntryReader } from '../../../src/core-ports/entries.ts'
-import { readDefaults } from '../../../src/core-ports/options.ts'
-import { spaceRefOf } from '../../../src/database/space-ref.ts'
+import { decodeCatalog } from '../../../src/app/collections/format/catalog.ts'
+import { indexStateIn } from '../../../src/app/collections/format/index-state.ts'
+import { catalogKey } from '../../../src/app/collections/format/layout.ts'
+import { spaceRefOf } from '../../../src/kv/database/space-ref.ts'
+import { readDefaults } from '../../../src/kv/options/options.ts'
+import { EntryReader } from '../../../src/kv/ports/entries.ts'
 
 const [dir = '', ...numbers] = process.argv.slice(2)
 const [count = 0, bytes = 0] = numbers.map(Number)

@@ -14,8 +14,8 @@ import {
 import { createHost, testHost } from '../../../platform/node/hosting/entry.ts'
 import { simulate } from '../../../platform/simulation/cluster.ts'
 import type { Database, OpenOptions } from '../../../src/api/types.ts'
-import { collectionLayer } from '../../../src/collections/layer.ts'
-import type { Rules } from '../../../src/sync/rules/rules.ts'
+import { collectionLayer } from '../../../src/app/collections/layer.ts'
+import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
 import { linesOf, runHere, type TemporaryFolder, temporaryFolder } from '../cli-kit.ts'
 import { authenticate, startHosted } from '../hosts/hosted-kit.ts'
 

@@ -5,9 +5,9 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
 import { open } from '../../../platform/node/entry.ts'
-import { importRow } from '../../../src/core-ports/backup-rows.ts'
-import type { Core } from '../../../src/core-ports/ports.ts'
 import { collection, type Database, defineRules } from '../../../src/index.ts'
+import type { Core } from '../../../src/kv/ports/ports.ts'
+import { importRow } from '../../../src/kv/rows/backup-rows.ts'
 import { authenticate, startHosted } from '../hosts/hosted-kit.ts'
 
 const schema = z.object({ id: z.string(), text: z.string().default('milk'), label: z.string().optional() })

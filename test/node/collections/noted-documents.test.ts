@@ -3,11 +3,11 @@ import { deepStrictEqual } from 'node:assert'
 import { build } from 'esbuild'
 import { expect, test } from 'vitest'
 import { reactive, toRaw } from 'vue'
-import type * as results from '../../../src/database/equal-results.ts'
+import type * as results from '../../../src/kv/database/live/equal-results.ts'
 
 test.each(['es2017', 'es2022'])('any document takes a note, in a build for %s', async target => {
   const { outputFiles } = await build({
-    entryPoints: ['src/database/equal-results.ts'],
+    entryPoints: ['src/kv/database/live/equal-results.ts'],
     bundle: true,
     minify: true,
     write: false,

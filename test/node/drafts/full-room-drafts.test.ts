@@ -13,7 +13,7 @@ import {
   type Transaction,
 } from '../../../platform/node/entry.ts'
 import { createHost } from '../../../platform/node/hosting/entry.ts'
-import type { Rules } from '../../../src/sync/rules/rules.ts'
+import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
 import { temporaryFolder } from '../cli-kit.ts'
 import { closeAll, toClose } from '../network/signaling-kit.ts'
 

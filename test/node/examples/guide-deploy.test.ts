@@ -1,7 +1,7 @@
 /** The rules that `docs/guides/deploy.md` prints store a user's documents, and keep others out. */
 import { expect, onTestFinished, test } from 'vitest'
 import { testHost } from '../../../platform/node/hosting/entry.ts'
-import type { Rules } from '../../../src/sync/rules/rules.ts'
+import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
 import { exportsOf, sampleOf } from './guide-kit.ts'
 
 const sample = sampleOf('docs/guides/deploy.md', 'Deploy a host')

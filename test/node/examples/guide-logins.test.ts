@@ -1,7 +1,7 @@
 /** Tokens in the documented shapes of four providers work with the schemas of the guides. */
 import { describe, expect, it, onTestFinished } from 'vitest'
 import type { Transaction } from '../../../src/api/types.ts'
-import type { Login, Rules } from '../../../src/sync/rules/rules.ts'
+import type { Login, Rules } from '../../../src/hosting/sync/rules/rules.ts'
 import { newSigner } from '../guests/login-kit.ts'
 import { type Hosted, post, startHosted } from '../hosts/hosted-kit.ts'
 import { exportsOf, sampleOf } from './guide-kit.ts'

@@ -1,7 +1,7 @@
 /** The rules that `docs/guides/permissions.md` prints hold for batches and for racing users. */
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { testHost } from '../../../platform/node/hosting/entry.ts'
-import type { Rules, WriteRule } from '../../../src/sync/rules/rules.ts'
+import type { Rules, WriteRule } from '../../../src/hosting/sync/rules/rules.ts'
 import { exportsOf, sampleOf } from './guide-kit.ts'
 
 function rulesUnder(heading: string): Rules {

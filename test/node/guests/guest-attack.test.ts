@@ -2,12 +2,17 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { keySuccessor } from '../../../src/base/bytes.ts'
 import { timestamp } from '../../../src/base/ids.ts'
-import { encodeKey } from '../../../src/core-ports/encoding/key.ts'
-import { encodeRange } from '../../../src/core-ports/encoding/range.ts'
-import { encodeValue } from '../../../src/core-ports/encoding/value-encode.ts'
-import { type FrameType, FrameWriter, frameTypes } from '../../../src/mesh/frame.ts'
-import { encodeRequest, type GuestRequest, type RequestType, requests } from '../../../src/sync/protocol/requests.ts'
-import type { GuestLimits } from '../../../src/sync/rules/limits.ts'
+import { type FrameType, FrameWriter, frameTypes } from '../../../src/engine/mesh/frame.ts'
+import {
+  encodeRequest,
+  type GuestRequest,
+  type RequestType,
+  requests,
+} from '../../../src/hosting/sync/protocol/requests.ts'
+import type { GuestLimits } from '../../../src/hosting/sync/rules/limits.ts'
+import { encodeKey } from '../../../src/kv/encoding/key.ts'
+import { encodeRange } from '../../../src/kv/encoding/range.ts'
+import { encodeValue } from '../../../src/kv/encoding/value-encode.ts'
 import { type Mode, modes, strict } from '../../support/rule-modes.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 import { RawGuest } from './raw-guest.ts'

@@ -4,8 +4,8 @@ import { z } from 'zod'
 import { collection, increment } from '../../../platform/node/entry.ts'
 import { testHost } from '../../../platform/node/hosting/entry.ts'
 import type { Database } from '../../../src/api/types.ts'
-import type { GuestLimits } from '../../../src/sync/rules/limits.ts'
-import type { Rules, WriteRule } from '../../../src/sync/rules/rules.ts'
+import type { GuestLimits } from '../../../src/hosting/sync/rules/limits.ts'
+import type { Rules, WriteRule } from '../../../src/hosting/sync/rules/rules.ts'
 import { type Mode, modes, strict } from '../../support/rule-modes.ts'
 
 const schema = z.object({

@@ -15,10 +15,10 @@ import type {
   NoNames,
   OpenOptions,
 } from '../../../src/api/types.ts'
-import { createDatabase } from '../../../src/assembly/create-database.ts'
-import type { Core } from '../../../src/core-ports/ports.ts'
-import { createLivePage } from '../../../src/live/live-page.ts'
-import type { Rules } from '../../../src/sync/rules/rules.ts'
+import { createDatabase } from '../../../src/app/assembly/create-database.ts'
+import { createLivePage } from '../../../src/app/live/live-page.ts'
+import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
+import type { Core } from '../../../src/kv/ports/ports.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 import { secret } from '../../support/room-secret.ts'
 

@@ -1,8 +1,8 @@
 /** Searches and long texts of a guest, within the default limits of a host. */
 import { expect, test } from 'vitest'
 import { z } from 'zod'
-import { collection } from '../../../src/collections/define.ts'
-import { defineRules } from '../../../src/sync/rules/typed-rules.ts'
+import { collection } from '../../../src/app/collections/define.ts'
+import { defineRules } from '../../../src/hosting/sync/rules/typed-rules.ts'
 import { strict } from '../../support/rule-modes.ts'
 import { startHost } from './guest-kit.ts'
 

@@ -1,7 +1,7 @@
 /** Commits whose index entries exceed `batchOpsMax`, from peers, members and guests. */
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { afterEach, beforeEach, expect, test } from 'vitest'
-import { commitKeysMax } from '../../../src/core-ports/limits.ts'
+import { commitKeysMax } from '../../../src/kv/options/limits.ts'
 import { Site } from '../../released/board-site.ts'
 import {
   app,

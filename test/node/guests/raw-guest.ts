@@ -2,10 +2,10 @@
 import { WebSocket } from 'ws'
 import { nodeRandom } from '../../../platform/node/host.ts'
 import { concatBytes } from '../../../src/base/bytes.ts'
-import { encodeGuestHello, guestTranscript, ownVersions, proveGuest } from '../../../src/mesh/guest-handshake.ts'
-import { makeIdentity } from '../../../src/mesh/identity.ts'
-import { type Answer, decodeHostMessage, type HostMessage } from '../../../src/sync/protocol/answers.ts'
-import { encodeRequest, type GuestRequest, helloType, proofType } from '../../../src/sync/protocol/requests.ts'
+import { encodeGuestHello, guestTranscript, ownVersions, proveGuest } from '../../../src/engine/mesh/guest-handshake.ts'
+import { makeIdentity } from '../../../src/engine/mesh/identity.ts'
+import { type Answer, decodeHostMessage, type HostMessage } from '../../../src/hosting/sync/protocol/answers.ts'
+import { encodeRequest, type GuestRequest, helloType, proofType } from '../../../src/hosting/sync/protocol/requests.ts'
 
 const filled = (length: number): Uint8Array => {
   const bytes = new Uint8Array(length)

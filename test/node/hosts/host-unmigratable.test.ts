@@ -2,8 +2,8 @@
 import { expect, test } from 'vitest'
 import { z } from 'zod'
 import type { Database } from '../../../src/api/types.ts'
-import { collection } from '../../../src/collections/define.ts'
-import type { Change, Rules } from '../../../src/sync/rules/rules.ts'
+import { collection } from '../../../src/app/collections/define.ts'
+import type { Change, Rules } from '../../../src/hosting/sync/rules/rules.ts'
 import { authenticate, startHosted } from './hosted-kit.ts'
 
 const plain = z.object({ id: z.string(), list: z.string() })

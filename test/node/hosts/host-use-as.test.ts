@@ -4,9 +4,9 @@ import { defineRules } from '../../../platform/node/entry.ts'
 import { nodeClock } from '../../../platform/node/host.ts'
 import { coreOfHost } from '../../../platform/node/hosting/create-host.ts'
 import type { Database } from '../../../src/api/types.ts'
-import { readDefaults } from '../../../src/core-ports/options.ts'
-import { scanRows } from '../../../src/core-ports/timer-rows.ts'
-import { withDrafts } from '../../../src/host/with-drafts.ts'
+import { withDrafts } from '../../../src/hosting/host/with-drafts.ts'
+import { readDefaults } from '../../../src/kv/options/options.ts'
+import { scanRows } from '../../../src/kv/rows/timer-rows.ts'
 import { startHosted } from './hosted-kit.ts'
 
 const rules = defineRules({

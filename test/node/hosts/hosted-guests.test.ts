@@ -192,7 +192,7 @@ describe('a guest of a host', () => {
         code: 'VALIDATION',
         message: expect.stringContaining(text),
       })
-    const { hostedAddress } = await import('../../../src/sync/protocol/guest-address.ts')
+    const { hostedAddress } = await import('../../../src/hosting/sync/protocol/guest-address.ts')
     expect(() => hostedAddress({ host: 'http://app.example/db', room: 'a' })).toThrow('needs https://')
     expect(hostedAddress({ host: 'https://app.example/db/', room: 'a@b' }).url).toBe(
       'wss://app.example/db/rooms/a%40b/guest',

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { open } from '../../../platform/node/entry.ts'
 import { createHost, type Host, type HostOptions } from '../../../platform/node/hosting/entry.ts'
 import type { Database, HostedOptions, OpenOptions } from '../../../src/api/types.ts'
-import type { Rules } from '../../../src/sync/rules/rules.ts'
+import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
 import { secret } from '../../support/room-secret.ts'
 
 /** Takes `good:NAME` for the user `token:NAME`. */

@@ -2,11 +2,11 @@
 import { expect, it } from 'vitest'
 import { z } from 'zod'
 import { openNodeCore } from '../../../platform/node/open.ts'
-import { createDatabase } from '../../../src/assembly/create-database.ts'
-import { collection } from '../../../src/collections/define.ts'
-import { collectionLayer } from '../../../src/collections/layer.ts'
-import type { Core, SpaceCore } from '../../../src/core-ports/ports.ts'
-import { createLivePage } from '../../../src/live/live-page.ts'
+import { createDatabase } from '../../../src/app/assembly/create-database.ts'
+import { collection } from '../../../src/app/collections/define.ts'
+import { collectionLayer } from '../../../src/app/collections/layer.ts'
+import { createLivePage } from '../../../src/app/live/live-page.ts'
+import type { Core, SpaceCore } from '../../../src/kv/ports/ports.ts'
 import { smallCacheBytes } from '../../support/lone-core.ts'
 
 const notes = collection({ schema: z.object({ id: z.number() }), key: 'id' })

@@ -14,7 +14,7 @@ import {
   open,
 } from '../../../platform/node/entry.ts'
 import { createHost } from '../../../platform/node/hosting/entry.ts'
-import type { Rules } from '../../../src/sync/rules/rules.ts'
+import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
 import { type TemporaryFolder, temporaryFolder } from '../cli-kit.ts'
 import { startHost, type TestHost } from '../guests/guest-kit.ts'
 

@@ -9,7 +9,7 @@ import {
   type Transaction,
   testRules,
 } from '../../../platform/node/entry.ts'
-import type { Rules } from '../../../src/sync/rules/rules.ts'
+import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
 import { temporaryFolder } from '../cli-kit.ts'
 import { authenticate, post, startHosted } from '../hosts/hosted-kit.ts'
 

@@ -4,7 +4,7 @@ import { announceControl, newToken, serveFile } from '../../../platform/node/con
 import { generateSecret, open } from '../../../platform/node/entry.ts'
 import { createNodeRendezvous } from '../../../platform/node/signaling/client.ts'
 import type { DatabaseEvent, Signaling } from '../../../src/api/types.ts'
-import { createDatabase } from '../../../src/assembly/create-database.ts'
+import { createDatabase } from '../../../src/app/assembly/create-database.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 import { serveControl } from '../../support/served-control.ts'
 import { until } from '../../support/waiting.ts'

@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { z } from 'zod'
 import type { Database } from '../../../src/api/types.ts'
-import { commitKeysMax } from '../../../src/core-ports/limits.ts'
+import { commitKeysMax } from '../../../src/kv/options/limits.ts'
 import { until } from '../../released/board-content.ts'
 import { Site, untilSaved, untilWitnessIs } from '../../released/board-site.ts'
 import { buildOf } from '../../released/builds.ts'

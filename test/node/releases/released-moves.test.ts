@@ -2,7 +2,7 @@
 // @vitest-environment-options { "isolated": "releases/released-moves" }
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { decodeLink } from '../../../src/core-ports/link.ts'
+import { decodeLink } from '../../../src/kv/encoding/link.ts'
 import { draftsOfEditing, editedNotes, firstNotes, noteOf, sunset } from '../../released/album.ts'
 import { untilWitnessIs } from '../../released/board-site.ts'
 import { releasesWith } from '../../released/fixture.ts'

@@ -2,7 +2,7 @@
 // @vitest-environment-options { "isolated": "releases/released-passages" }
 import { describe, expect, test } from 'vitest'
 import type { DatabaseEvent } from '../../../src/api/types.ts'
-import { decodeLink } from '../../../src/core-ports/link.ts'
+import { decodeLink } from '../../../src/kv/encoding/link.ts'
 import {
   type Captioned,
   captioned,

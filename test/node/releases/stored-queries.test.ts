@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
 import { anyOf, collection, openDatabase } from '../../../platform/node/entry.ts'
-import { collectionIn } from '../../../src/collections/format/catalog.ts'
+import { collectionIn } from '../../../src/app/collections/format/catalog.ts'
 import { catalogOf } from '../../../tools/cli/stored-collections.ts'
 import { temporaryFolder } from '../cli-kit.ts'
 

@@ -7,7 +7,7 @@ import { z } from 'zod'
 import { collection } from '../../../platform/node/entry.ts'
 import { testHost } from '../../../platform/node/hosting/entry.ts'
 import type { Transaction, Who } from '../../../src/api/types.ts'
-import type { Rules } from '../../../src/sync/rules/rules.ts'
+import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
 
 const text = z.string().nullish()
 const collections = {

@@ -6,7 +6,7 @@ import { z } from 'zod'
 import { collection } from '../../../platform/node/entry.ts'
 import { testHost } from '../../../platform/node/hosting/entry.ts'
 import type { Who } from '../../../src/api/types.ts'
-import type { Change, RuleState, Rules } from '../../../src/sync/rules/rules.ts'
+import type { Change, RuleState, Rules } from '../../../src/hosting/sync/rules/rules.ts'
 
 const collections = {
   staff: collection({

@@ -6,10 +6,10 @@ import { z } from 'zod'
 import { collection, testRules } from '../../../platform/node/entry.ts'
 import { testHost } from '../../../platform/node/hosting/entry.ts'
 import type { Database } from '../../../src/api/types.ts'
-import { encodeKey } from '../../../src/core-ports/encoding/key.ts'
-import type { Write } from '../../../src/sync/rules/ruled-write.ts'
-import type { Change, RuleRead, Rules, WriteRule } from '../../../src/sync/rules/rules.ts'
-import { WriteRules } from '../../../src/sync/rules/write-rules.ts'
+import type { Write } from '../../../src/hosting/sync/rules/ruled-write.ts'
+import type { Change, RuleRead, Rules, WriteRule } from '../../../src/hosting/sync/rules/rules.ts'
+import { WriteRules } from '../../../src/hosting/sync/rules/write-rules.ts'
+import { encodeKey } from '../../../src/kv/encoding/key.ts'
 
 const collections = {
   loans: collection({

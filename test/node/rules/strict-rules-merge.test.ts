@@ -3,7 +3,7 @@ import { cpSync, rmSync } from 'node:fs'
 import { expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
 import { collection, type Database, open } from '../../../platform/node/entry.ts'
-import type { RuleRead, Rules, WriteRule } from '../../../src/sync/rules/rules.ts'
+import type { RuleRead, Rules, WriteRule } from '../../../src/hosting/sync/rules/rules.ts'
 import { temporaryFolder } from '../cli-kit.ts'
 import { authenticate, startHosted } from '../hosts/hosted-kit.ts'
 

@@ -7,7 +7,7 @@ import { z } from 'zod'
 import * as node from '../../../platform/node/entry.ts'
 import * as hosting from '../../../platform/node/hosting/entry.ts'
 import type { Database } from '../../../src/api/types.ts'
-import type { Change } from '../../../src/sync/rules/rules.ts'
+import type { Change } from '../../../src/hosting/sync/rules/rules.ts'
 import { Site } from '../../released/board-site.ts'
 import { buildOf } from '../../released/builds.ts'
 

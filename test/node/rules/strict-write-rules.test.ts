@@ -5,8 +5,8 @@ import { z } from 'zod'
 import { collection, increment, testRules } from '../../../platform/node/entry.ts'
 import { testHost } from '../../../platform/node/hosting/entry.ts'
 import type { Database, Op } from '../../../src/api/types.ts'
-import { memberWarnings } from '../../../src/sync/rules/member-warnings.ts'
-import type { Change, RuleRead, Rules, WriteRule } from '../../../src/sync/rules/rules.ts'
+import { memberWarnings } from '../../../src/hosting/sync/rules/member-warnings.ts'
+import type { Change, RuleRead, Rules, WriteRule } from '../../../src/hosting/sync/rules/rules.ts'
 
 const schema = z.object({ id: z.number(), n: z.number().default(0), role: z.number().optional() })
 const collections = {

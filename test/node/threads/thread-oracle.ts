@@ -11,7 +11,7 @@
  */
 import { compareBytes } from '../../../src/base/bytes.ts'
 import type { SeededRandom } from '../../../src/base/random.ts'
-import type { Change, View } from '../../../src/storage/engine.ts'
+import type { Change, View } from '../../../src/engine/storage/engine.ts'
 
 /** The words of `stop`: whether to stop, and what all threads have done so far. */
 export const progress = { stop: 0, batches: 1, evictions: 2, reads: 3, words: 4 } as const

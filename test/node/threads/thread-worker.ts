@@ -4,10 +4,10 @@
  */
 import { parentPort, workerData } from 'node:worker_threads'
 import { seededRandom } from '../../../src/base/random.ts'
-import { BTree } from '../../../src/storage/btree.ts'
-import { BufferPool } from '../../../src/storage/buffer-pool/buffer-pool.ts'
-import type { SharedPool } from '../../../src/storage/buffer-pool/pool-memory.ts'
-import { SharedTreeReader } from '../../../src/storage/threads/shared-reader.ts'
+import { BTree } from '../../../src/engine/storage/btree.ts'
+import { BufferPool } from '../../../src/engine/storage/buffer-pool/buffer-pool.ts'
+import type { SharedPool } from '../../../src/engine/storage/buffer-pool/pool-memory.ts'
+import { SharedTreeReader } from '../../../src/engine/storage/threads/shared-reader.ts'
 import { MemorySource } from '../../unit/storage/memory-source.ts'
 import { checkOf, comingKey, Oracle, pairKey, pairs, progress } from './thread-oracle.ts'
 

@@ -6,7 +6,7 @@
 
 import { Worker } from 'node:worker_threads'
 import { afterAll, describe, expect, test } from 'vitest'
-import type { SharedPool } from '../../../src/storage/buffer-pool/pool-memory.ts'
+import type { SharedPool } from '../../../src/engine/storage/buffer-pool/pool-memory.ts'
 import { bundle, type Mutation, removeBundles } from '../../support/mutated-bundle.ts'
 import { casesOf } from '../../support/seeds.ts'
 import { progress } from './thread-oracle.ts'
@@ -138,9 +138,9 @@ describe('an owner that writes and readers in other threads', () => {
 })
 
 describe('the oracle detects each mutation', () => {
-  const reader = 'src/storage/threads/shared-reader.ts'
-  const pool = 'src/storage/buffer-pool/buffer-pool.ts'
-  const signals = 'src/storage/buffer-pool/reader-signals.ts'
+  const reader = 'src/engine/storage/threads/shared-reader.ts'
+  const pool = 'src/engine/storage/buffer-pool/buffer-pool.ts'
+  const signals = 'src/engine/storage/buffer-pool/reader-signals.ts'
   const bump = 'this.nextVersion(frame)\n'
   const mutations: Readonly<Record<string, Broken>> = {
     'no look at versions': {

@@ -11,7 +11,7 @@
  */
 import { compareBytes } from '../../../src/base/bytes.ts'
 import { type SeededRandom, seededRandom } from '../../../src/base/random.ts'
-import type { Change, View } from '../../../src/storage/engine.ts'
+import type { Change, View } from '../../../src/engine/storage/engine.ts'
 import { comingKey, fillerOf, keyOf, makeValue, pairKey, pairs, readValue } from './thread-oracle.ts'
 
 const coming = 3000

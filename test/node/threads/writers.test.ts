@@ -66,8 +66,8 @@ describe('several writers and several readers on one tree', () => {
 })
 
 describe('the oracle detects each mutation', () => {
-  const latches = 'src/storage/threads/latched-pages.ts'
-  const coupled = 'src/storage/threads/coupled-change.ts'
+  const latches = 'src/engine/storage/threads/latched-pages.ts'
+  const coupled = 'src/engine/storage/threads/coupled-change.ts'
   const mutations: Readonly<Record<string, Mutation>> = {
     'a latch that is not taken': {
       file: latches,

@@ -5,7 +5,7 @@ import * as v from 'valibot'
 import { expect, onTestFinished } from 'vitest'
 import { z } from 'zod'
 import type { Who } from '../../../src/api/types.ts'
-import type { Change, Rules } from '../../../src/sync/rules/rules.ts'
+import type { Change, Rules } from '../../../src/hosting/sync/rules/rules.ts'
 import { type Package, testProgram } from './program.ts'
 
 const schema = z.object({

@@ -1,8 +1,8 @@
 /** Restores and retention after the wall clock of a host was wrong for a while. */
 import { describe, expect, it } from 'vitest'
 import { timestamp } from '../../../src/base/ids.ts'
-import { correctedTimes } from '../../../src/host/backup/commit-times.ts'
-import type { Changes } from '../../../src/host/backup/names.ts'
+import { correctedTimes } from '../../../src/hosting/host/backup/commit-times.ts'
+import type { Changes } from '../../../src/hosting/host/backup/names.ts'
 import { dayMs } from '../../../tools/runs/hosts/bucket.ts'
 import { refusal } from '../../support/refusal.ts'
 import { world } from '../hosts/saved-host.ts'

@@ -1,8 +1,8 @@
 /** Rooms that were deleted, replaced, or left behind by a change of owner, in virtual time. */
 import { describe, expect, it } from 'vitest'
 import { HarmonyError } from '../../../src/base/errors.ts'
-import { pause } from '../../../src/core-ports/pause.ts'
-import type { Bucket } from '../../../src/host/backup/bucket.ts'
+import type { Bucket } from '../../../src/hosting/host/backup/bucket.ts'
+import { pause } from '../../../src/kv/clocks/pause.ts'
 import { SimulatedBucket } from '../../../tools/runs/hosts/bucket.ts'
 import { CellWorld } from '../../../tools/runs/hosts/cell.ts'
 import { refusal } from '../../support/refusal.ts'

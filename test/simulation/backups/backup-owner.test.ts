@@ -1,6 +1,6 @@
 /** A backup has one owner: second hosts, old directories and old buckets, in virtual time. */
 import { describe, expect, it } from 'vitest'
-import { epochKey } from '../../../src/host/backup/registry-rows.ts'
+import { epochKey } from '../../../src/hosting/host/backup/registry-rows.ts'
 import { dayMs } from '../../../tools/runs/hosts/bucket.ts'
 import { HostMachine } from '../../../tools/runs/hosts/machine.ts'
 import { refusal } from '../../support/refusal.ts'

@@ -7,7 +7,7 @@ import { coreOf, type SimulatedPeer, simulate } from '../../../platform/simulati
 import type { Database } from '../../../src/api/types.ts'
 import { type ErrorCode, type HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
 import { seededRandom } from '../../../src/base/random.ts'
-import { Joins } from '../../../src/database/joins.ts'
+import { Joins } from '../../../src/kv/database/cluster/joins.ts'
 import { seedsOf } from '../../support/seeds.ts'
 
 const secret = 'hs1_simulationsimulationsimulation'

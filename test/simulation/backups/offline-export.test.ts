@@ -1,7 +1,7 @@
 /** The export of an app with `offline`, which has just opened (D12). */
 import { expect, test } from 'vitest'
 import { coreOf, simulate } from '../../../platform/simulation/cluster.ts'
-import { joinOnOpen } from '../../../src/database/joins.ts'
+import { joinOnOpen } from '../../../src/kv/database/cluster/joins.ts'
 import { via } from '../witnesses/witness-world.ts'
 
 test.each([

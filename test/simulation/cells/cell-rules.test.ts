@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
-import { useAs } from '../../../src/host/local-user.ts'
-import { RoomGuests } from '../../../src/host/room-guests.ts'
+import { useAs } from '../../../src/hosting/host/local-user.ts'
+import { RoomGuests } from '../../../src/hosting/host/room-guests.ts'
 import { CellWorld } from '../../../tools/runs/hosts/cell.ts'
 
 it('HOST8: a host stops being ready for users once newer rules are in use, and still votes', async () => {

@@ -4,13 +4,13 @@
  * what it has found wrong.
  */
 
+import { checkCalls } from '../../../platform/simulation/checkers/check.ts'
+import { Recorder } from '../../../platform/simulation/checkers/recorder.ts'
 import type { Database, Transaction } from '../../../src/api/types.ts'
 import { isHarmonyError } from '../../../src/base/errors.ts'
-import type { HostCore } from '../../../src/host/host.ts'
-import type { AwakeRoom, RoomService } from '../../../src/host/ports.ts'
-import { roomTimers } from '../../../src/host/room-timers.ts'
-import { checkCalls } from '../../../tools/checkers/check.ts'
-import { Recorder } from '../../../tools/checkers/recorder.ts'
+import type { HostCore } from '../../../src/hosting/host/host.ts'
+import type { AwakeRoom, RoomService } from '../../../src/hosting/host/ports.ts'
+import { roomTimers } from '../../../src/hosting/host/room-timers.ts'
 import { type CellMachine, CellWorld } from '../../../tools/runs/hosts/cell.ts'
 
 export const faultKinds = ['kill', 'power', 'blackout', 'wipe', 'lose room', 'isolate', 'cut', 'restart'] as const

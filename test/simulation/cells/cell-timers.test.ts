@@ -1,6 +1,6 @@
 /** Actions in a cell: each host has a runner, and one of them acts. */
 import { expect, it } from 'vitest'
-import { roomTimers } from '../../../src/host/room-timers.ts'
+import { roomTimers } from '../../../src/hosting/host/room-timers.ts'
 import type { ActionContext } from '../../../src/index.ts'
 import { CellWorld } from '../../../tools/runs/hosts/cell.ts'
 import { sleepIn } from '../../support/virtual-time.ts'

@@ -1,7 +1,7 @@
 /** Creations and deletions in a cell, whose answers are lost or whose hosts act late. */
 import { describe, expect, it, vi } from 'vitest'
 import { HarmonyError } from '../../../src/base/errors.ts'
-import type { LocalCore } from '../../../src/peer-core/local-core.ts'
+import type { LocalCore } from '../../../src/kv/peer/local-core.ts'
 import { CellWorld } from '../../../tools/runs/hosts/cell.ts'
 
 async function started() {

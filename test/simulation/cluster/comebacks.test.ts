@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest'
 import { World } from '../../../platform/simulation/world.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
-import { decodeHome } from '../../../src/cluster/life/home.ts'
+import { decodeHome } from '../../../src/engine/cluster/life/home.ts'
 import { Host, hosts } from '../hosts/simulated-host.ts'
 import { options as small } from '../left-behind.ts'
 

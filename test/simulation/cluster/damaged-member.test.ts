@@ -5,7 +5,7 @@
 import { describe, expect, it } from 'vitest'
 import { World } from '../../../platform/simulation/world.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
-import { openStore } from '../../../src/peer-files/store.ts'
+import { openStore } from '../../../src/engine/recovery/store.ts'
 import { type Host, hosts } from '../hosts/simulated-host.ts'
 import { agree, expectWhole, leftBehind, rows } from '../left-behind.ts'
 

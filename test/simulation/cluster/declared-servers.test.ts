@@ -10,8 +10,8 @@ import {
   simulate,
 } from '../../../platform/simulation/cluster.ts'
 import type { JoinOptions } from '../../../src/api/types.ts'
-import { coreJoin } from '../../../src/core-ports/join-options.ts'
-import { joinOnOpen } from '../../../src/database/joins.ts'
+import { joinOnOpen } from '../../../src/kv/database/cluster/joins.ts'
+import { coreJoin } from '../../../src/kv/ports/join-options.ts'
 import { secret } from '../../support/room-secret.ts'
 import { advanceUntil } from '../../support/virtual-time.ts'
 

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest'
 import { World } from '../../../platform/simulation/world.ts'
 import { encodeText } from '../../../src/base/text.ts'
-import type { GroupEngine } from '../../../src/storage/engine.ts'
+import type { GroupEngine } from '../../../src/engine/storage/engine.ts'
 import { type Host, hosts } from '../hosts/simulated-host.ts'
 import { agree } from '../left-behind.ts'
 

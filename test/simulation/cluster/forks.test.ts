@@ -1,6 +1,6 @@
 /** A voter's files are put back, and it writes another history than its follower has. */
 import { beforeAll, describe, expect, it } from 'vitest'
-import { joinOnOpen } from '../../../src/database/joins.ts'
+import { joinOnOpen } from '../../../src/kv/database/cluster/joins.ts'
 import { type Build, type Device, MixedRoom, releasedBuild, thisBuild } from '../releases/mixed-builds.ts'
 
 const local = { consistency: 'local' } as const

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest'
 import { World } from '../../../platform/simulation/world.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
-import type { LockAnswer } from '../../../src/locks/locks.ts'
+import type { LockAnswer } from '../../../src/engine/locks/locks.ts'
 import { Host, type HostOptions } from '../hosts/simulated-host.ts'
 
 function reopened(world: World, options: HostOptions = {}): Host {

@@ -3,8 +3,8 @@
  * no acknowledged write is lost.
  */
 import { describe, expect, it } from 'vitest'
+import { checkKeyValue } from '../../../platform/simulation/checkers/key-value.ts'
 import type { PeerId } from '../../../src/base/ids.ts'
-import { checkKeyValue } from '../../../tools/checkers/key-value.ts'
 import { Member, Run } from '../../../tools/runs/members.ts'
 
 const minuteMs = 60_000

@@ -9,8 +9,8 @@
  */
 import { insideOf, type SimulatedPeer } from '../../../platform/simulation/cluster.ts'
 import { isHarmonyError } from '../../../src/base/errors.ts'
-import type { Peer } from '../../../src/cluster/peer.ts'
-import type { RaftStatus } from '../../../src/raft/types.ts'
+import type { Peer } from '../../../src/engine/cluster/peer.ts'
+import type { RaftStatus } from '../../../src/engine/raft/types.ts'
 
 /** The database itself is space 0. The operator creates the others in order. */
 const groupsOf = (peer: Peer): Map<number, RaftStatus | undefined> =>

@@ -4,18 +4,18 @@ import { bundle, type Mutation, removeBundles } from '../../support/mutated-bund
 import { firstBroken } from '../seeds.ts'
 import { operate } from './operator-run.ts'
 
-const rules = 'src/cluster/voters/declared-servers.ts'
+const rules = 'src/engine/cluster/voters/declared-servers.ts'
 
 const mutations: Record<string, Mutation & { readonly seed: number }> = {
   SERVERS1: {
     seed: 220,
-    file: 'src/cluster/life/machine.ts',
+    file: 'src/engine/cluster/life/machine.ts',
     edits: [['if (servers === undefined) return false', 'return false']],
   },
   SERVERS2: { seed: 1, file: rules, edits: [['return count > 0 &&', 'return false &&']] },
   SERVERS3: {
     seed: 9,
-    file: 'src/cluster/peer.ts',
+    file: 'src/engine/cluster/peer.ts',
     edits: [
       ['votersMin: () => this.servers.count', 'votersMin: () => 0'],
       ['|| this.servers.count > 0', ''],

@@ -5,9 +5,9 @@ import { machinesOf } from '../releases/order-of-release.ts'
 import { firstBroken } from '../seeds.ts'
 import type { burst } from './order-run.ts'
 
-const writes = 'src/cluster/clients/writes.ts'
-const sequencer = 'src/cluster/clients/sequencer.ts'
-const forecast = 'src/raft-group/additions/forecast.ts'
+const writes = 'src/engine/cluster/clients/writes.ts'
+const sequencer = 'src/engine/cluster/clients/sequencer.ts'
+const forecast = 'src/engine/raft-group/additions/forecast.ts'
 
 const mutations: Record<string, Mutation & { readonly seed: number; readonly release?: string }> = {
   'SEQ1, the leader': {

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest'
 import { World, type WorldOptions } from '../../../platform/simulation/world.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
-import type { PeerJoin } from '../../../src/cluster/peer-types.ts'
+import type { PeerJoin } from '../../../src/engine/cluster/peer-types.ts'
 import { Host } from '../hosts/simulated-host.ts'
 import { someOf } from '../seeds.ts'
 

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest'
 import { World } from '../../../platform/simulation/world.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
-import type { Recovery } from '../../../src/peer-files/recover.ts'
+import type { Recovery } from '../../../src/engine/recovery/recover.ts'
 import { Host, hosts } from '../hosts/simulated-host.ts'
 import { someOf } from '../seeds.ts'
 

@@ -1,5 +1,5 @@
 /**
- * Collections with two versions of an app at once. Each rule of `src/collections/` also has a
+ * Collections with two versions of an app at once. Each rule of `src/app/collections/` also has a
  * control: the same run without the rule has to break it.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
@@ -14,7 +14,7 @@ const without = (rule: string): string => `(globalThis as { without?: string }).
 
 const mutations: readonly Mutation[] = [
   {
-    file: 'src/collections/space.ts',
+    file: 'src/app/collections/space.ts',
     edits: [
       [
         'request = { ops, checks,',
@@ -23,28 +23,28 @@ const mutations: readonly Mutation[] = [
     ],
   },
   {
-    file: 'src/collections/write/change.ts',
+    file: 'src/app/collections/write/change.ts',
     edits: [
       ["if (index.state === 'building') {", `if (index.state === 'building' && !(${without('K3')})) {`],
       ['if (!index.unique) continue', `if (!index.unique || ${without('K4')}) continue`],
     ],
   },
   {
-    file: 'src/collections/revision/changed-document.ts',
+    file: 'src/app/collections/revision/changed-document.ts',
     edits: [['parsed = yield* validatedChange(', `parsed = ${without('K5')} ? input : yield* validatedChange(`]],
   },
   {
-    file: 'src/collections/write/edits.ts',
+    file: 'src/app/collections/write/edits.ts',
     edits: [
       ['const made = yield* validatedChange(', `const made = ${without('K5')} ? given : yield* validatedChange(`],
     ],
   },
   {
-    file: 'src/collections/revision/unknown-fields.ts',
+    file: 'src/app/collections/revision/unknown-fields.ts',
     edits: [['|| isRemoved) continue', `|| isRemoved || ${without('K6')}) continue`]],
   },
   {
-    file: 'src/collections/query/access.ts',
+    file: 'src/app/collections/query/access.ts',
     edits: [
       ["if (state === 'ready') return", `if (state === 'ready' || (stored !== undefined && ${without('K7')})) return`],
     ],

@@ -5,9 +5,9 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { z } from 'zod'
 import type { CollectionDefinitions } from '../../../src/api/types.ts'
-import { createDatabase } from '../../../src/assembly/create-database.ts'
-import { collection } from '../../../src/collections/define.ts'
-import { collectionLayer } from '../../../src/collections/layer.ts'
+import { createDatabase } from '../../../src/app/assembly/create-database.ts'
+import { collection } from '../../../src/app/collections/define.ts'
+import { collectionLayer } from '../../../src/app/collections/layer.ts'
 import { bundle, type Mutation, removeBundles } from '../../support/mutated-bundle.ts'
 import { isDeep, seedsOf } from '../../support/seeds.ts'
 import { type Build, type Device, MixedRoom, releasedBuild, thisBuild } from '../releases/mixed-builds.ts'
@@ -32,18 +32,18 @@ const without = (rule: string): string => `(globalThis as { without?: string }).
 
 const mutations: readonly Mutation[] = [
   {
-    file: 'src/collections/totals/plan.ts',
+    file: 'src/app/collections/totals/plan.ts',
     edits: [
       ["total.state === 'building') {", `total.state === 'building' && !(${without('SUM2')})) {`],
       ['awaited: writer && awaited', `awaited: ${without('SUM3')} ? undefined : writer && awaited`],
     ],
   },
   {
-    file: 'src/collections/totals/keeper.ts',
+    file: 'src/app/collections/totals/keeper.ts',
     edits: [['      checks.push(check,', `      if (!(${without('SUM4')})) checks.push(check,`]],
   },
   {
-    file: 'src/collections/totals/read.ts',
+    file: 'src/app/collections/totals/read.ts',
     edits: [
       [
         'stored && isComplete(collection!, stored)',

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { z } from 'zod'
 import { coreOf, simulate } from '../../../platform/simulation/cluster.ts'
-import { joinOnOpen } from '../../../src/database/joins.ts'
+import { joinOnOpen } from '../../../src/kv/database/cluster/joins.ts'
 import { via } from '../witnesses/witness-world.ts'
 
 const collections = { notes: { schema: z.object({ id: z.string(), text: z.string() }), key: 'id' } } as const

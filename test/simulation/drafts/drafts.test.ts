@@ -3,10 +3,10 @@ import { expect, it } from 'vitest'
 import { createMemoryDirectory } from '../../../platform/memory/directory.ts'
 import { coreOf, type SimulatedPeer, simulate } from '../../../platform/simulation/cluster.ts'
 import type { Database, Draft, Mutator, NoNames } from '../../../src/api/types.ts'
+import { openDrafts } from '../../../src/app/drafts/open-drafts.ts'
+import { openFileOutbox } from '../../../src/app/drafts/outbox/file-outbox.ts'
 import { seededRandom } from '../../../src/base/random.ts'
-import { joinOnOpen } from '../../../src/database/joins.ts'
-import { openDrafts } from '../../../src/drafts/open-drafts.ts'
-import { openFileOutbox } from '../../../src/drafts/outbox/file-outbox.ts'
+import { joinOnOpen } from '../../../src/kv/database/cluster/joins.ts'
 import { collections, type NotebookTransaction, notesWith } from '../../released/notebooks.ts'
 
 const put: Mutator<string> = async (tx, key) => {

@@ -4,8 +4,8 @@ import { expect, test, vi } from 'vitest'
 import { z } from 'zod'
 import { coreOf } from '../../../platform/simulation/cluster.ts'
 import { type SimulatedCluster, simulate } from '../../../platform/simulation/entry.ts'
+import { collectionLayer } from '../../../src/app/collections/layer.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
-import { collectionLayer } from '../../../src/collections/layer.ts'
 import { collection, type Database, type DatabaseEvent, type Draft, joinOnOpen } from '../../../src/index.ts'
 
 let drawn = 0

@@ -13,7 +13,7 @@ const without = (rule: string): string => `(globalThis as { without?: string }).
 
 const mutations: readonly Mutation[] = [
   {
-    file: 'src/live/live-page.ts',
+    file: 'src/app/live/live-page.ts',
     edits: [
       [
         'LivePage => new Page(host)',
@@ -22,23 +22,23 @@ const mutations: readonly Mutation[] = [
     ],
   },
   {
-    file: 'src/drafts/screen/driver.ts',
+    file: 'src/app/drafts/screen/driver.ts',
     edits: [['core.snapshot(local)', `core.snapshot(${without('L6')} ? readOptions({}) : local)`]],
   },
   {
-    file: 'src/collections/live/selection.ts',
+    file: 'src/app/collections/live/selection.ts',
     edits: [['if (plan === undefined || this', `if (${without('L2')} || plan === undefined || this`]],
   },
   {
-    file: 'src/live/function-query.ts',
+    file: 'src/app/live/function-query.ts',
     edits: [['new RangeSet(state.ranges)', `new RangeSet(${without('L3')} ? [] : state.ranges)`]],
   },
   {
-    file: 'src/database/live-query-registry.ts',
+    file: 'src/kv/database/live/live-query-registry.ts',
     edits: [['if (page === undefined) return writing', `if (${without('L5')} || page === undefined) return writing`]],
   },
   {
-    file: 'src/drafts/outbox/file-outbox.ts',
+    file: 'src/app/drafts/outbox/file-outbox.ts',
     edits: [
       [
         'await sync(loaded.file)\n        // Only now',
@@ -47,7 +47,7 @@ const mutations: readonly Mutation[] = [
     ],
   },
   {
-    file: 'src/drafts/send/pipeline.ts',
+    file: 'src/app/drafts/send/pipeline.ts',
     edits: [
       ['of found)', `of ${without('D3')} ? [...found].reverse() : found)`],
       [': outbox.refuse(', `: ${without('D4')} || outbox.refuse(`],
@@ -58,11 +58,11 @@ const mutations: readonly Mutation[] = [
     ],
   },
   {
-    file: 'src/drafts/drafts.ts',
+    file: 'src/app/drafts/drafts.ts',
     edits: [['live(host.core === core', `live(!(${without('D5')}) && host.core === core`]],
   },
   {
-    file: 'src/drafts/preview/drafted-state.ts',
+    file: 'src/app/drafts/preview/drafted-state.ts',
     edits: [
       [
         'onWrite([...sums, ...ops])',

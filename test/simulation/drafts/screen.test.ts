@@ -4,11 +4,11 @@ import { z } from 'zod'
 import { createMemoryDirectory } from '../../../platform/memory/directory.ts'
 import { coreOf } from '../../../platform/simulation/cluster.ts'
 import { type SimulatedCluster, simulate } from '../../../platform/simulation/entry.ts'
+import { collectionLayer } from '../../../src/app/collections/layer.ts'
+import { encodeArgument } from '../../../src/app/drafts/format/arguments.ts'
+import { openDrafts } from '../../../src/app/drafts/open-drafts.ts'
+import { openFileOutbox } from '../../../src/app/drafts/outbox/file-outbox.ts'
 import { seededRandom } from '../../../src/base/random.ts'
-import { collectionLayer } from '../../../src/collections/layer.ts'
-import { encodeArgument } from '../../../src/drafts/format/arguments.ts'
-import { openDrafts } from '../../../src/drafts/open-drafts.ts'
-import { openFileOutbox } from '../../../src/drafts/outbox/file-outbox.ts'
 import {
   collection,
   createDatabase,

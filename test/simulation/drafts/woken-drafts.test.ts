@@ -2,9 +2,9 @@
 import { expect, test } from 'vitest'
 import { coreOf, simulate } from '../../../platform/simulation/cluster.ts'
 import type { Transaction } from '../../../src/api/types.ts'
-import { createDatabase } from '../../../src/assembly/create-database.ts'
-import { openDrafts } from '../../../src/drafts/open-drafts.ts'
-import type { Outbox } from '../../../src/drafts/outbox/outbox.ts'
+import { createDatabase } from '../../../src/app/assembly/create-database.ts'
+import { openDrafts } from '../../../src/app/drafts/open-drafts.ts'
+import type { Outbox } from '../../../src/app/drafts/outbox/outbox.ts'
 import { Profile } from '../../../tools/runs/lifetime/profile.ts'
 
 const mutators = { put: (tx: Transaction, key: string) => tx.put(key, 1) }

@@ -2,10 +2,10 @@
 import { expect, test } from 'vitest'
 import { type SimulatedPeer, simulate } from '../../../platform/simulation/cluster.ts'
 import type { Transaction } from '../../../src/api/types.ts'
+import { encodeArgument } from '../../../src/app/drafts/format/arguments.ts'
 import { isHarmonyError } from '../../../src/base/errors.ts'
-import { encodeArgument } from '../../../src/drafts/format/arguments.ts'
-import type { GuestCore } from '../../../src/sync/client/guest-core.ts'
-import { defineRules } from '../../../src/sync/rules/typed-rules.ts'
+import type { GuestCore } from '../../../src/hosting/sync/client/guest-core.ts'
+import { defineRules } from '../../../src/hosting/sync/rules/typed-rules.ts'
 import { strict } from '../../support/rule-modes.ts'
 import { GuestWorld } from './guest-world.ts'
 

@@ -1,15 +1,16 @@
 /**
  * The workloads of transactions with guests as half of the clients, while hosts die, connections
- * break and the network is partitioned. The checkers of `tools/checkers` check the history.
+ * break and the network is partitioned. The checkers of `platform/simulation/checkers` check the
+ * history.
  */
 
+import { checkCalls } from '../../../platform/simulation/checkers/check.ts'
+import { Recorder } from '../../../platform/simulation/checkers/recorder.ts'
 import { type SimulatedPeer, simulate } from '../../../platform/simulation/cluster.ts'
 import type { Database } from '../../../src/api/types.ts'
 import { isHarmonyError } from '../../../src/base/errors.ts'
 import { seededRandom } from '../../../src/base/random.ts'
-import type { Rules } from '../../../src/sync/rules/rules.ts'
-import { checkCalls } from '../../../tools/checkers/check.ts'
-import { Recorder } from '../../../tools/checkers/recorder.ts'
+import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
 import { listWorkload } from '../../../tools/runs/workloads/lists.ts'
 import { Bank } from '../../../tools/runs/workloads/sums.ts'
 import { GivenUp } from '../../../tools/runs/workloads/workload.ts'

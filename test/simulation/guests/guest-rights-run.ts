@@ -7,7 +7,7 @@ import { type SimulatedPeer, simulate } from '../../../platform/simulation/clust
 import type { Op } from '../../../src/api/types.ts'
 import { isHarmonyError } from '../../../src/base/errors.ts'
 import { seededRandom } from '../../../src/base/random.ts'
-import { defineRules } from '../../../src/sync/rules/typed-rules.ts'
+import { defineRules } from '../../../src/hosting/sync/rules/typed-rules.ts'
 import { modeOf } from '../../support/rule-modes.ts'
 import { GuestWorld } from './guest-world.ts'
 

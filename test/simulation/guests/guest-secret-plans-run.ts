@@ -6,7 +6,7 @@
  */
 import { hexEncode } from '../../../src/base/hex.ts'
 import { seededRandom } from '../../../src/base/random.ts'
-import { decodeHostMessage } from '../../../src/sync/protocol/answers.ts'
+import { decodeHostMessage } from '../../../src/hosting/sync/protocol/answers.ts'
 import type { Mode } from '../../support/rule-modes.ts'
 import { planScene, tooLong } from './guest-plans-scene.ts'
 

@@ -5,24 +5,24 @@
 import { turnsOf } from '../../../platform/simulation/clock.ts'
 import { coreOf, type SimulatedCluster, type SimulatedPeer } from '../../../platform/simulation/cluster.ts'
 import type { CollectionDefinitions, Database, DatabaseEvent, NoNames } from '../../../src/api/types.ts'
-import { createDatabase } from '../../../src/assembly/create-database.ts'
+import { createDatabase } from '../../../src/app/assembly/create-database.ts'
+import { collectionLayer } from '../../../src/app/collections/layer.ts'
+import { createLivePage } from '../../../src/app/live/live-page.ts'
 import { type SeededRandom, seededRandom } from '../../../src/base/random.ts'
-import { collectionLayer } from '../../../src/collections/layer.ts'
-import { createLivePage } from '../../../src/live/live-page.ts'
-import { encodeGuestKey } from '../../../src/mesh/guest-key.ts'
-import { makeIdentity } from '../../../src/mesh/identity.ts'
-import type { Clock } from '../../../src/platform.ts'
+import { encodeGuestKey } from '../../../src/engine/mesh/guest-key.ts'
+import { makeIdentity } from '../../../src/engine/mesh/identity.ts'
 import {
   type Device,
   type GuestCoreOptions,
   type GuestSocket,
   openGuestCore,
   type SocketEvents,
-} from '../../../src/sync/client/guest-core.ts'
-import { ChunkedTransport } from '../../../src/sync/client/transport.ts'
-import { isAck } from '../../../src/sync/protocol/chunks.ts'
-import type { Rules } from '../../../src/sync/rules/rules.ts'
-import { GuestHost } from '../../../src/sync/server/guest-host.ts'
+} from '../../../src/hosting/sync/client/guest-core.ts'
+import { ChunkedTransport } from '../../../src/hosting/sync/client/transport.ts'
+import { isAck } from '../../../src/hosting/sync/protocol/chunks.ts'
+import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
+import { GuestHost } from '../../../src/hosting/sync/server/guest-host.ts'
+import type { Clock } from '../../../src/platform.ts'
 
 interface MemberOptions {
   readonly seed?: Uint8Array

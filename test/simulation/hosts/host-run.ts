@@ -5,8 +5,8 @@
 import { simulate } from '../../../platform/simulation/cluster.ts'
 import type { Database, Transaction } from '../../../src/api/types.ts'
 import { isHarmonyError } from '../../../src/base/errors.ts'
-import type { HostCore } from '../../../src/host/host.ts'
-import type { AwakeRoom, RoomRow, RoomService } from '../../../src/host/ports.ts'
+import type { HostCore } from '../../../src/hosting/host/host.ts'
+import type { AwakeRoom, RoomRow, RoomService } from '../../../src/hosting/host/ports.ts'
 import { HostMachine } from '../../../tools/runs/hosts/machine.ts'
 
 const local = { consistency: 'local' } as const

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest'
 import type { Database } from '../../../src/api/types.ts'
-import { useAs } from '../../../src/host/local-user.ts'
-import { RoomGuests } from '../../../src/host/room-guests.ts'
-import { defineRules } from '../../../src/sync/rules/typed-rules.ts'
+import { useAs } from '../../../src/hosting/host/local-user.ts'
+import { RoomGuests } from '../../../src/hosting/host/room-guests.ts'
+import { defineRules } from '../../../src/hosting/sync/rules/typed-rules.ts'
 import { CellWorld } from '../../../tools/runs/hosts/cell.ts'
 
 it('each host of a cell gives a user the rights and the data of all earlier commits', async () => {

@@ -49,7 +49,7 @@ const has = (flaw: string): string => `(globalThis as { flaw?: string }).flaw ==
 
 const mutations: readonly Mutation[] = [
   {
-    file: 'src/collections/drafted/carry.ts',
+    file: 'src/app/collections/drafted/carry.ts',
     edits: [
       ['names: placesAfter(', `names: ${has('names are not renamed')} ? names : placesAfter(`],
       ['|| change[name] !== undefined)', `|| change[name] !== undefined || ${has('removals pass addField')})`],
@@ -58,15 +58,15 @@ const mutations: readonly Mutation[] = [
     ],
   },
   {
-    file: 'src/collections/drafted/schema-effects.ts',
+    file: 'src/app/collections/drafted/schema-effects.ts',
     edits: [['else outputs.push(', `else if (!(${has('inputs count as outputs')})) outputs.push(`]],
   },
   {
-    file: 'src/collections/drafted/carried-edit.ts',
+    file: 'src/app/collections/drafted/carried-edit.ts',
     edits: [['=== changed.length)', `=== changed.length || ${has('values are transformed twice')})`]],
   },
   {
-    file: 'src/collections/drafted/authors-change.ts',
+    file: 'src/app/collections/drafted/authors-change.ts',
     edits: [['(isSwitched && ', `(isSwitched && !(${has('a new variant removes no input')}) && `]],
   },
 ]

@@ -4,7 +4,7 @@ import { bundle, expectToApply, type Mutation, removeBundles } from '../../suppo
 import { isDeep, seedsOf } from '../../support/seeds.ts'
 import * as strictRun from './rules/strict-run.ts'
 
-const file = (name: string): string => `src/sync/rules/strict/${name}.ts`
+const file = (name: string): string => `src/hosting/sync/rules/strict/${name}.ts`
 
 const mutations: readonly (Mutation & { readonly name: string })[] = [
   {

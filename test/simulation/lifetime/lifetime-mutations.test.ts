@@ -21,7 +21,7 @@ const breaches: readonly Breach[] = [
     fault: 'a draft counts as committed without its effect',
     likely: 'draft-of-an-older-tab.json',
     needs: ['alone'],
-    file: 'src/drafts/send/peer-channel.ts',
+    file: 'src/app/drafts/send/peer-channel.ts',
     edits: [['running = Promise.resolve(', "running = Promise.resolve(draft.mutator.endsWith('update') || "]],
   },
   {
@@ -29,7 +29,7 @@ const breaches: readonly Breach[] = [
     fault: 'a write by query leaves out a match',
     likely: 'seed 5',
     needs: ['cards'],
-    file: 'src/collections/write/by-query/query-write.ts',
+    file: 'src/app/collections/write/by-query/query-write.ts',
     edits: [['found.push(document[definition.key])', 'found[0] = document[definition.key]']],
   },
   {
@@ -37,7 +37,7 @@ const breaches: readonly Breach[] = [
     fault: 'a guest keeps its rights when the data of its rule change',
     likely: 'cards-of-three-users.json',
     needs: ['cards', 'host'],
-    file: 'src/sync/server/rights-watch.ts',
+    file: 'src/hosting/sync/server/rights-watch.ts',
     edits: [
       [
         'await core.watch({ ranges, since',
@@ -50,7 +50,7 @@ const breaches: readonly Breach[] = [
     fault: 'a committed draft runs again',
     likely: 'draft-sent-again.json',
     needs: ['link', 'narrow-line', 'power-failure'],
-    file: 'src/drafts/send/executed-watermark.ts',
+    file: 'src/app/drafts/send/executed-watermark.ts',
     edits: [['return { found,', 'return { found: { serial: 0 },']],
   },
   {
@@ -58,7 +58,7 @@ const breaches: readonly Breach[] = [
     fault: 'a draft goes on after its insert was refused',
     likely: 'delete-on-an-outdated-page.json',
     needs: ['chosen ids'],
-    file: 'src/drafts/record/creators.ts',
+    file: 'src/app/drafts/record/creators.ts',
     edits: [['if (creators.length === 0) return argument', 'return argument']],
   },
   {
@@ -66,7 +66,7 @@ const breaches: readonly Breach[] = [
     fault: 'a draft is sent in the name of the last user',
     likely: 'late-token-of-another-user.json',
     needs: ['shared devices', 'other-user', 'a slow login'],
-    file: 'src/drafts/life/machine.ts',
+    file: 'src/app/drafts/life/machine.ts',
     edits: [['!draft.isOwn || refusal === undefined', 'true']],
   },
   {
@@ -74,7 +74,7 @@ const breaches: readonly Breach[] = [
     fault: 'the draft of an upsert replaces the document',
     likely: 'seed 2',
     needs: ['upserts'],
-    file: 'src/collections/drafted/or-insert.ts',
+    file: 'src/app/collections/drafted/or-insert.ts',
     edits: [['(...found) => carriedOut(deciding(...found))', '() => carriedOut(deciding(undefined))']],
   },
   {
@@ -82,7 +82,7 @@ const breaches: readonly Breach[] = [
     fault: 'a draft stores the result of its operators',
     likely: 'move-during-first-download.json',
     needs: ['operators', 'offline'],
-    file: 'src/collections/drafted/new-draft.ts',
+    file: 'src/app/collections/drafted/new-draft.ts',
     edits: [
       ['import { takenChange,', 'import { applied, takenChange,'],
       [
@@ -96,7 +96,7 @@ const breaches: readonly Breach[] = [
     fault: 'a draft applies its operators twice',
     likely: 'merge-returns-part-of-write.json',
     needs: ['operators'],
-    file: 'src/collections/drafted/edit.ts',
+    file: 'src/app/collections/drafted/edit.ts',
     edits: [
       [
         '    // The call may have drawn a default',
@@ -109,7 +109,7 @@ const breaches: readonly Breach[] = [
     fault: 'a draft keeps the outputs of a derivation as they are stored',
     likely: 'offline-over-steps.json',
     needs: ['steps', 'release', 'offline'],
-    file: 'src/collections/drafted/carry.ts',
+    file: 'src/app/collections/drafted/carry.ts',
     edits: [['{ ...change, ...given, ...outputs }', 'change']],
   },
   {
@@ -117,7 +117,7 @@ const breaches: readonly Breach[] = [
     fault: 'a draft is refused although the stored inputs would do',
     likely: 'offline-over-steps.json',
     needs: ['steps', 'release', 'offline'],
-    file: 'src/collections/drafted/carry.ts',
+    file: 'src/app/collections/drafted/carry.ts',
     edits: [['if (replaced !== undefined) throw', 'throw']],
   },
   {
@@ -125,7 +125,7 @@ const breaches: readonly Breach[] = [
     fault: 'a sort gives all its fields one direction',
     likely: 'lost-id-of-another-tab.json',
     needs: ['queries'],
-    file: 'src/collections/query/order.ts',
+    file: 'src/app/collections/query/order.ts',
     edits: [['part : part.map(not)', 'part : part']],
   },
   {
@@ -133,7 +133,7 @@ const breaches: readonly Breach[] = [
     fault: 'a write by query changes only its first match',
     likely: 'lost-id-of-another-tab.json',
     needs: ['queries'],
-    file: 'src/collections/write/by-query/query-write.ts',
+    file: 'src/app/collections/write/by-query/query-write.ts',
     edits: [['return matches < limit', 'return false']],
   },
   {
@@ -141,7 +141,7 @@ const breaches: readonly Breach[] = [
     fault: 'a peer shows commits before it has stored their index',
     likely: 'frozen-preview.json',
     needs: ['link', 'reload'],
-    file: 'src/raft-group/group-log.ts',
+    file: 'src/engine/raft-group/group-log.ts',
     edits: [['if (commit <= this.stored.commit) return done(undefined)', 'return done(undefined)']],
   },
   {
@@ -149,7 +149,7 @@ const breaches: readonly Breach[] = [
     fault: 'a member waits for its host',
     likely: 'outbox-read-fails.json',
     needs: ['host', 'offline', 'reload'],
-    file: 'src/sync/client/machine.ts',
+    file: 'src/hosting/sync/client/machine.ts',
     edits: [["if (next.connection.type !== 'closed') openCached(next)", '']],
   },
   {
@@ -157,7 +157,7 @@ const breaches: readonly Breach[] = [
     fault: 'a member takes every history for its own',
     likely: 'merge-after-put-back.json',
     needs: ['directory-put-back'],
-    file: 'src/sync/protocol/ancestry.ts',
+    file: 'src/hosting/sync/protocol/ancestry.ts',
     edits: [["version <= shared ? { type } : { type: 'forked', shared }", '{ type }']],
   },
   {
@@ -165,7 +165,7 @@ const breaches: readonly Breach[] = [
     fault: 'the return of the network does not wake the sender',
     likely: 'merged-draft.json',
     needs: ['host', 'offline'],
-    file: 'src/drafts/send/sender.ts',
+    file: 'src/app/drafts/send/sender.ts',
     edits: [['      this.retries = 0\n      this.wake()', '']],
   },
   {
@@ -173,7 +173,7 @@ const breaches: readonly Breach[] = [
     fault: 'a failed read of the outbox counts as an empty file',
     likely: 'host-dies-after-answer.json',
     needs: ['storage-error'],
-    file: 'src/drafts/outbox/file-outbox.ts',
+    file: 'src/app/drafts/outbox/file-outbox.ts',
     edits: [['resolve(found.value) : reject(found.error)', 'resolve(found.value) : resolve(new Uint8Array(0))']],
   },
   {
@@ -181,7 +181,7 @@ const breaches: readonly Breach[] = [
     fault: 'a restore skips the later commits',
     likely: 'deleted-twice.json',
     needs: ['host'],
-    file: 'src/host/backup/replay.ts',
+    file: 'src/hosting/host/backup/replay.ts',
     edits: [['      await sink.write(ops)\n      version = at', 'if (i < 4) await sink.write(ops); version = at']],
   },
   {
@@ -189,7 +189,7 @@ const breaches: readonly Breach[] = [
     fault: 'a linearizable read asks no leader',
     likely: 'incomplete-join.json',
     needs: ['never-together'],
-    file: 'src/cluster/clients/reads.ts',
+    file: 'src/engine/cluster/clients/reads.ts',
     edits: [['this.gathering.push({ deadlineMs: this.host.clock.now() + timeoutMs, done })', 'done(undefined)']],
   },
   {
@@ -197,7 +197,7 @@ const breaches: readonly Breach[] = [
     fault: 'a newcomer reports the health of its own cluster',
     likely: 'edits-during-a-merge.json',
     needs: ['newcomer'],
-    file: 'src/peer-core/cluster-status.ts',
+    file: 'src/kv/peer/status/cluster-status.ts',
     edits: [['if (!lacksRoom) return summary', 'return summary']],
   },
   {
@@ -205,7 +205,7 @@ const breaches: readonly Breach[] = [
     fault: 'a draft on dropped data runs in the room',
     likely: 'edits-during-discard.json',
     needs: ['newcomer'],
-    file: 'src/drafts/send/own-data.ts',
+    file: 'src/app/drafts/send/own-data.ts',
     edits: [['seenBy(call.id)!.hasDocument || call.defaults.base.isOnStored', 'false']],
   },
   {

@@ -8,9 +8,9 @@ import { describe, expect, it } from 'vitest'
 import { World } from '../../../platform/simulation/world.ts'
 import { seededRandom } from '../../../src/base/random.ts'
 import { encodeText } from '../../../src/base/text.ts'
-import type { WatchStart } from '../../../src/cluster/clients/clients.ts'
-import type { WatchedCommit, Watcher } from '../../../src/cluster/clients/watchers.ts'
-import { payloadOf } from '../../../src/raft-group/versioned.ts'
+import type { WatchStart } from '../../../src/engine/cluster/clients/clients.ts'
+import type { WatchedCommit, Watcher } from '../../../src/engine/cluster/clients/watchers.ts'
+import { payloadOf } from '../../../src/engine/raft-group/versioned.ts'
 import { seedsOf } from '../../support/seeds.ts'
 import { type Host, hosts } from '../hosts/simulated-host.ts'
 import { leftBehind } from '../left-behind.ts'
@@ -88,7 +88,7 @@ class Replica {
 
   private readAll(at: number, then: () => void): void {
     const { engine } = this.host.peer['store' as never] as {
-      engine: import('../../../src/storage/engine.ts').GroupEngine
+      engine: import('../../../src/engine/storage/engine.ts').GroupEngine
     }
     engine.snapshot(taken => {
       if (!taken.ok) throw taken.error

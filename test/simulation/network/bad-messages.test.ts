@@ -2,9 +2,9 @@
 import { expect, it, vi } from 'vitest'
 import { World } from '../../../platform/simulation/world.ts'
 import { groupId } from '../../../src/base/ids.ts'
-import { Replica } from '../../../src/raft-group/replica.ts'
-import { counterKey, rowKey } from '../../../src/raft-group/space-rows.ts'
-import { type Command, encodeBody, type WriteOp } from '../../../src/raft-group/state-machine/command.ts'
+import { Replica } from '../../../src/engine/raft-group/replica.ts'
+import { counterKey, rowKey } from '../../../src/engine/raft-group/space-rows.ts'
+import { type Command, encodeBody, type WriteOp } from '../../../src/engine/raft-group/state-machine/command.ts'
 import { hosts } from '../hosts/simulated-host.ts'
 
 const session = '7'.repeat(32)

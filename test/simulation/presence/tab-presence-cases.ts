@@ -2,21 +2,21 @@
 import { expect, vi } from 'vitest'
 import { coreOf, type SimulatedCluster, type SimulatedPeer, simulate } from '../../../platform/simulation/cluster.ts'
 import type { Database } from '../../../src/api/types.ts'
-import { createDatabase } from '../../../src/assembly/create-database.ts'
+import { createDatabase } from '../../../src/app/assembly/create-database.ts'
 import { seededRandom } from '../../../src/base/random.ts'
-import { encodeValue } from '../../../src/core-ports/encoding/value-encode.ts'
-import { RoomGuests } from '../../../src/host/room-guests.ts'
-import { graceMs, silentTicks, tickMs } from '../../../src/presence/limits.ts'
-import { encodeTabRequest, noBytes } from '../../../src/presence/wire.ts'
+import { graceMs, silentTicks, tickMs } from '../../../src/engine/presence/limits.ts'
+import { encodeTabRequest, noBytes } from '../../../src/engine/presence/wire.ts'
+import { RoomGuests } from '../../../src/hosting/host/room-guests.ts'
 import {
   type GuestCore,
   type GuestSocket,
   openGuestCore,
   type SocketEvents,
-} from '../../../src/sync/client/guest-core.ts'
-import type { HostLink } from '../../../src/sync/client/host-link.ts'
-import { decodeHostMessage } from '../../../src/sync/protocol/answers.ts'
-import type { Rules } from '../../../src/sync/rules/rules.ts'
+} from '../../../src/hosting/sync/client/guest-core.ts'
+import type { HostLink } from '../../../src/hosting/sync/client/host-link.ts'
+import { decodeHostMessage } from '../../../src/hosting/sync/protocol/answers.ts'
+import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
+import { encodeValue } from '../../../src/kv/encoding/value-encode.ts'
 import { CellWorld } from '../../../tools/runs/hosts/cell.ts'
 import { SimulatedBrowser } from '../../../tools/runs/workloads/tabs/browser.ts'
 import { sleepIn } from '../../support/virtual-time.ts'

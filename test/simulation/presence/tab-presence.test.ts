@@ -70,40 +70,56 @@ const mutation = (file: string, from: string, to: string): Mutation => ({ file, 
 
 /** By the beginning of the title of the case that has to fail. */
 const mutations: readonly (readonly [string, Mutation])[] = [
-  ['PRESENCE1 moves', mutation('src/presence/limits.ts', 'sayEveryMs = 40', 'sayEveryMs = 1')],
+  ['PRESENCE1 moves', mutation('src/engine/presence/limits.ts', 'sayEveryMs = 40', 'sayEveryMs = 1')],
   [
     'PRESENCE3',
-    mutation('src/presence/hub.ts', 'links !== undefined || neighbours.some(other => needsRelay(other, to))', 'true'),
+    mutation(
+      'src/engine/presence/hub.ts',
+      'links !== undefined || neighbours.some(other => needsRelay(other, to))',
+      'true',
+    ),
   ],
-  ['PRESENCE4', mutation('src/presence/hub.ts', 'hops === 1 && needsRelay(to, from)', 'false')],
-  ['PRESENCE4', mutation('src/presence/roster.ts', 'messages.filter(message => this.isNew(message))', '[...messages]')],
-  ['PRESENCE5', mutation('src/presence/hub.ts', 'if (frame.isBroken) from.backlog.restart(this.ids())', '')],
+  ['PRESENCE4', mutation('src/engine/presence/hub.ts', 'hops === 1 && needsRelay(to, from)', 'false')],
+  [
+    'PRESENCE4',
+    mutation('src/engine/presence/roster.ts', 'messages.filter(message => this.isNew(message))', '[...messages]'),
+  ],
+  ['PRESENCE5', mutation('src/engine/presence/hub.ts', 'if (frame.isBroken) from.backlog.restart(this.ids())', '')],
   [
     'PRESENCE6 shared',
-    mutation('src/presence/hub.ts', '++session.quietTicks >= silentTicks', '++session.quietTicks < 0'),
+    mutation('src/engine/presence/hub.ts', '++session.quietTicks >= silentTicks', '++session.quietTicks < 0'),
   ],
-  ['PRESENCE6 shared', mutation('src/presence/roster.ts', 'nowMs + graceMs[why]', 'nowMs')],
-  ['PRESENCE6 a peer', mutation('src/presence/roster.ts', 'this.lose(id, why, nowMs)', "this.lose(id, 'lost', nowMs)")],
-  ['PRESENCE6 a silent', mutation('src/presence/limits.ts', 'silent: 400', 'silent: 0')],
-  ['PRESENCE6 a silent', mutation('src/cluster/links.ts', "cause === 'silent'", 'false')],
-  ['PRESENCE8', mutation('src/database/presence/tab.ts', 'this.isStateDue ||= this.serial > 0', '')],
-  ['PRESENCE9 a removed', mutation('src/sync/server/presence-session.ts', 'isLost ? lost : left', 'lost')],
+  ['PRESENCE6 shared', mutation('src/engine/presence/roster.ts', 'nowMs + graceMs[why]', 'nowMs')],
+  [
+    'PRESENCE6 a peer',
+    mutation('src/engine/presence/roster.ts', 'this.lose(id, why, nowMs)', "this.lose(id, 'lost', nowMs)"),
+  ],
+  ['PRESENCE6 a silent', mutation('src/engine/presence/limits.ts', 'silent: 400', 'silent: 0')],
+  ['PRESENCE6 a silent', mutation('src/engine/cluster/network/links.ts', "cause === 'silent'", 'false')],
+  ['PRESENCE8', mutation('src/kv/database/presence/tab.ts', 'this.isStateDue ||= this.serial > 0', '')],
+  ['PRESENCE9 a removed', mutation('src/hosting/sync/server/presence-session.ts', 'isLost ? lost : left', 'lost')],
   [
     'PRESENCE9 a guest has',
-    mutation('src/sync/server/session-requests.ts', 'floodBudget(presenceRequestsPerSecond)', 'floodBudget(0)'),
+    mutation('src/hosting/sync/server/session-requests.ts', 'floodBudget(presenceRequestsPerSecond)', 'floodBudget(0)'),
   ],
   [
     'PRESENCE9 a guest has',
-    mutation('src/sync/protocol/presence-id.ts', 'string => hexEncode', 'string => key ?? hexEncode'),
+    mutation('src/hosting/sync/protocol/presence-id.ts', 'string => hexEncode', 'string => key ?? hexEncode'),
   ],
-  ['PRESENCE9 a guest takes', mutation('src/sync/rules/presence-rule.ts', "= this.access === 'member'", '= true')],
+  [
+    'PRESENCE9 a guest takes',
+    mutation('src/hosting/sync/rules/presence-rule.ts', "= this.access === 'member'", '= true'),
+  ],
   [
     'PRESENCE11 nothing passes after',
-    mutation('src/sync/server/presence-session.ts', ', this.guest.rights.reach(version)', ''),
+    mutation('src/hosting/sync/server/presence-session.ts', ', this.guest.rights.reach(version)', ''),
   ],
-  ['PRESENCE11 nothing passes a host', mutation('src/sync/server/read-barrier.ts', "'linearizable'", "'local'")],
-  ['PRESENCE11 the last', mutation('src/sync/server/presence-session.ts', 'void last.then(run)', 'run()')],
-  ['PRESENCE10', mutation('src/sync/rules/presence-rule.ts', ' || Object.keys(others).length > 0', '')],
+  [
+    'PRESENCE11 nothing passes a host',
+    mutation('src/hosting/sync/server/read-barrier.ts', "'linearizable'", "'local'"),
+  ],
+  ['PRESENCE11 the last', mutation('src/hosting/sync/server/presence-session.ts', 'void last.then(run)', 'run()')],
+  ['PRESENCE10', mutation('src/hosting/sync/rules/presence-rule.ts', ' || Object.keys(others).length > 0', '')],
 ]
 
 afterAll(removeBundles)

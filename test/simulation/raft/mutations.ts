@@ -26,7 +26,7 @@ interface TestedMutation extends NamedMutation {
 export const ofConsensus: readonly NamedMutation[] = [
   {
     name: 'votes for every candidate',
-    file: 'src/raft/election.ts',
+    file: 'src/engine/raft/election.ts',
     edits: [
       ['state.vote === message.from ||', 'true ||'],
       ['state.vote === undefined && state.leader === undefined', 'true'],
@@ -34,7 +34,7 @@ export const ofConsensus: readonly NamedMutation[] = [
   },
   {
     name: 'votes for candidates whose log lacks entries',
-    file: 'src/raft/election.ts',
+    file: 'src/engine/raft/election.ts',
     edits: [
       ['const granted = free && upToDate', 'const granted = free'],
       ['mayVoteFor(state, message) && upToDate', 'mayVoteFor(state, message)'],
@@ -42,36 +42,36 @@ export const ofConsensus: readonly NamedMutation[] = [
   },
   {
     name: 'a minority elects',
-    file: 'src/raft/quorum.ts',
+    file: 'src/engine/raft/quorum.ts',
     edits: [['Math.floor(half.length / 2) + 1', 'Math.floor(half.length / 2)']],
   },
   {
     name: 'a leader ignores a later term',
     seed: 2,
-    file: 'src/raft/state.ts',
+    file: 'src/engine/raft/state.ts',
     edits: [["  state.role = 'follower'\n", "  if (state.role !== 'leader') state.role = 'follower'\n"]],
   },
   {
     name: 'a refused append counts as acknowledged',
-    file: 'src/raft/follower.ts',
+    file: 'src/engine/raft/follower.ts',
     edits: [['if (skipped === 0) refuse(state, message)', 'if (skipped === 0) acknowledge(state, message.prevIndex)']],
   },
   {
     name: 'a follower commits entries after those of the append',
     seed: 15,
-    file: 'src/raft/follower.ts',
+    file: 'src/engine/raft/follower.ts',
     edits: [['Math.min(message.commit, lastNew)', 'Math.min(message.commit, log.last)']],
   },
   {
     name: 'logs are matched without comparing terms',
     seed: 2,
-    file: 'src/raft/log.ts',
+    file: 'src/engine/raft/log.ts',
     edits: [['at <= this.lastAt && this.runs.termOf(at) === term', 'at <= this.lastAt && term >= 0']],
   },
   {
     name: 'an append truncates the entries after its own',
     seed: 29,
-    file: 'src/raft/follower.ts',
+    file: 'src/engine/raft/follower.ts',
     edits: [
       [
         'if (news === entries.length) return true',
@@ -81,34 +81,34 @@ export const ofConsensus: readonly NamedMutation[] = [
   },
   {
     name: 'a follower acknowledges its whole log',
-    file: 'src/raft/follower.ts',
+    file: 'src/engine/raft/follower.ts',
     edits: [['  acknowledge(state, lastNew)\n', '  acknowledge(state, log.last)\n']],
   },
   {
     name: 'a vote is sent before it is durable',
-    file: 'src/raft/election.ts',
+    file: 'src/engine/raft/election.ts',
     edits: [["state.messagesAfterAppend.push({ type: 'voteReply'", "state.messages.push({ type: 'voteReply'"]],
   },
   {
     name: 'a restart forgets the vote',
     seed: 21,
-    file: 'src/raft/state.ts',
+    file: 'src/engine/raft/state.ts',
     edits: [['this.vote = restored.hardState.vote', 'this.vote = undefined']],
   },
   {
     name: 'an entry is committed as soon as any peer has it',
-    file: 'src/raft/quorum.ts',
+    file: 'src/engine/raft/quorum.ts',
     edits: [['return values[Math.floor(length / 2)]!', 'return values[0]!']],
   },
   {
     name: 'reads are answered before the leader knows what is committed',
-    file: 'src/raft/leader.ts',
+    file: 'src/engine/raft/leader.ts',
     edits: [['state.rounds.canBegin && knowsCommit(state)', 'state.rounds.canBegin']],
   },
   {
     name: 'entries that the leader has not synced count',
     seed: 12,
-    file: 'src/raft/leader.ts',
+    file: 'src/engine/raft/leader.ts',
     edits: [
       [
         '  state.sendsDue = true\n  return entry\n',
@@ -118,7 +118,7 @@ export const ofConsensus: readonly NamedMutation[] = [
   },
   {
     name: 'a heartbeat has a commit index that its receiver may not have reached',
-    file: 'src/raft/leader.ts',
+    file: 'src/engine/raft/leader.ts',
     edits: [
       [
         'const known = index(Math.min(match, commit))',
@@ -129,18 +129,18 @@ export const ofConsensus: readonly NamedMutation[] = [
   {
     name: 'a completed write vouches for entries that were truncated meanwhile',
     seed: 12,
-    file: 'src/raft/follower.ts',
+    file: 'src/engine/raft/follower.ts',
     edits: [['  state.log.truncate(from)\n  state.appends.truncated(from)\n', '  state.log.truncate(from)\n']],
   },
   {
     name: 'a candidate asks for votes before its own is durable',
-    file: 'src/raft/election.ts',
+    file: 'src/engine/raft/election.ts',
     edits: [["type === 'vote' ? state.messagesAfterAppend : state.messages", 'state.messages']],
   },
   {
     name: 'an election in a joint configuration needs only one half',
     seed: 275,
-    file: 'src/raft/quorum.ts',
+    file: 'src/engine/raft/quorum.ts',
     edits: [
       ["return first === 'won' && second === 'won' ? 'won' : 'pending'", "return first === 'won' ? 'won' : 'pending'"],
     ],
@@ -148,7 +148,7 @@ export const ofConsensus: readonly NamedMutation[] = [
   {
     name: 'a joint configuration commits with only one half',
     seed: 77,
-    file: 'src/raft/progress.ts',
+    file: 'src/engine/raft/progress.ts',
     edits: [
       [
         'Math.min(this.reachedBy(this.voters, measure), this.reachedBy(this.outgoing, measure))',
@@ -159,13 +159,13 @@ export const ofConsensus: readonly NamedMutation[] = [
   {
     name: 'half of an even number is a majority',
     seed: 41,
-    file: 'src/raft/quorum.ts',
+    file: 'src/engine/raft/quorum.ts',
     edits: [['return values[Math.floor(length / 2)]!', 'return values[Math.floor((length - 1) / 2)]!']],
   },
   {
     name: 'entries of earlier terms are committed by counting',
     seed: 100,
-    file: 'src/raft/leader.ts',
+    file: 'src/engine/raft/leader.ts',
     edits: [
       ['if (reached <= state.commit || reached < state.termStart) return', 'if (reached <= state.commit) return'],
     ],
@@ -173,13 +173,13 @@ export const ofConsensus: readonly NamedMutation[] = [
   {
     name: 'a read does not confirm leadership',
     seed: 107,
-    file: 'src/raft/progress.ts',
+    file: 'src/engine/raft/progress.ts',
     edits: [['return this.reached(peer => peer.readRound)', 'return this.self.readRound']],
   },
   {
     name: 'a joint configuration is left before it is committed',
     seed: 190,
-    file: 'src/raft/leader.ts',
+    file: 'src/engine/raft/leader.ts',
     edits: [
       [
         'if (!knowsCommit(state) || currentIndex > state.commit) return',
@@ -189,34 +189,34 @@ export const ofConsensus: readonly NamedMutation[] = [
   },
   {
     name: 'a follower acknowledges before it has synced',
-    file: 'src/raft/raft.ts',
+    file: 'src/engine/raft/raft.ts',
     edits: [["state.messagesAfterAppend.push({ type: 'appendReply'", "state.messages.push({ type: 'appendReply'"]],
   },
   {
     name: 'a snapshot is installed in front of any log',
     seed: 285,
-    file: 'src/raft/follower.ts',
+    file: 'src/engine/raft/follower.ts',
     edits: [['if (log.matches(base.index, base.term)) commitThrough', 'if (log.last >= base.index) commitThrough']],
   },
   {
     name: 'a leader that was not the only voter takes all votes over a pending change',
     seed: 22,
     inModel: 'runHandOvers',
-    file: 'src/raft/leader.ts',
+    file: 'src/engine/raft/leader.ts',
     edits: [['votesAlone(lastCommitted, id) && isPair', 'isPair']],
   },
   {
     name: "a follower's read needs no round, even if it and the leader are a minority",
     seed: 18,
     inModel: 'runPairs',
-    file: 'src/raft/leader.ts',
+    file: 'src/engine/raft/leader.ts',
     edits: [[' && state.peers.areMajority(id => id === from)', '']],
   },
   {
     name: "a follower's read is answered before the leader knows what is committed",
     seed: 19,
     inModel: 'runPairs',
-    file: 'src/raft/leader.ts',
+    file: 'src/engine/raft/leader.ts',
     edits: [['from !== undefined && knowsCommit(state)', 'from !== undefined']],
   },
 ]
@@ -226,34 +226,34 @@ export const ofClusters: readonly NamedMutation[] = [
   {
     name: 'terms and votes are not written',
     seed: 10,
-    file: 'src/raft-group/replica.ts',
+    file: 'src/engine/raft-group/replica.ts',
     edits: [['this.log.writeHardState(isOptional, ready.entries)\n', '']],
   },
   {
     name: 'every read is local',
-    file: 'src/cluster/clients/clients.ts',
+    file: 'src/engine/cluster/clients/clients.ts',
     edits: [['return host.replica()?.readable === true', 'return this.localReady']],
   },
   {
     name: 'a new leader issues timestamps before it knows the newest',
-    file: 'src/raft-group/oracle.ts',
+    file: 'src/engine/raft-group/oracle.ts',
     edits: [['return applied >= this.leadingSince.index', 'return applied >= 0']],
   },
   {
     name: "a lease outlasts the voters' promise",
-    file: 'src/raft-group/lease.ts',
+    file: 'src/engine/raft-group/lease.ts',
     edits: [['this.clock.now() - newest.nowMs) < this.ms', 'this.clock.now() - newest.nowMs) < this.ms * 16']],
   },
   {
     name: 'a peer that gives up its data for another room keeps its id',
     seed: 5,
-    file: 'src/cluster/life/machine.ts',
+    file: 'src/engine/cluster/life/machine.ts',
     edits: [["visit.origin === 'alone' ? switchCluster(", 'true ? switchCluster(']],
   },
   {
     name: 'closing tabs may vote beside a server',
     seed: 7,
-    file: 'src/cluster/voters/autopilot.ts',
+    file: 'src/engine/cluster/voters/autopilot.ts',
     edits: [['const forServers = !everyone && stays.some(serves)', 'const forServers = false']],
   },
 ]
@@ -266,31 +266,31 @@ export const elusive: readonly TestedMutation[] = [
   {
     name: 'configurations are not rolled back with their entries',
     foundBy: ['unit/raft/pitfalls', 'rolled back when its entry is truncated'],
-    file: 'src/raft/follower.ts',
+    file: 'src/engine/raft/follower.ts',
     edits: [['  state.configurations.truncate(from)\n', '']],
   },
   {
     name: 'messages of earlier terms are accepted',
     foundBy: ['golden/raft/raft', 'checkquorum.txt'],
-    file: 'src/raft/raft.ts',
+    file: 'src/engine/raft/raft.ts',
     edits: [['      this.answerStale(message)\n      return\n', '      this.answerStale(message)\n']],
   },
   {
     name: 'configurations change while a change is pending',
     foundBy: ['unit/raft/pitfalls', 'one change at a time'],
-    file: 'src/raft/leader.ts',
+    file: 'src/engine/raft/leader.ts',
     edits: [["if (mustWait) return { ok: false, reason: 'pending' }", '']],
   },
   {
     name: 'a snapshot has no configuration',
     foundBy: ['unit/raft/pitfalls', 'from a snapshot'],
-    file: 'src/raft/follower.ts',
+    file: 'src/engine/raft/follower.ts',
     edits: [['    state.configurations = new ConfigurationHistory(base, [])\n', '']],
   },
   {
     name: 'a repeated write is executed again',
     foundBy: ['unit/raft/raft-group/apply', 'a repeated serial'],
-    file: 'src/raft-group/state-machine/sessions.ts',
+    file: 'src/engine/raft-group/state-machine/sessions.ts',
     edits: [
       [
         'return this.outcomes.get(serial) ?? (serial < this.floor ? stale : undefined)',
@@ -305,13 +305,13 @@ export const missedByWorkloads: readonly TestedMutation[] = [
   {
     name: 'a local read does not wait for own writes',
     foundBy: ['simulation/tabs/shared-tabs', 'RPC10 answers no local read'],
-    file: 'src/rpc/tab-space.ts',
+    file: 'src/kv/rpc/tab-space.ts',
     edits: [['return this.caughtUpOn === connection', 'return true']],
   },
   {
     name: 'a run of past versions is deleted while a merge reads it',
     foundBy: ['unit/storage/history', 'gives up a merge'],
-    file: 'src/storage/mvcc/history-runs.ts',
+    file: 'src/engine/storage/mvcc/history-runs.ts',
     edits: [['if (this.merge?.inputs.includes(oldest) === true) this.cancelMerge()', '']],
   },
 ]
@@ -323,7 +323,7 @@ export const mutations: readonly NamedMutation[] = [...ofConsensus, ...ofCluster
 export const ofSpaces: readonly (NamedMutation & { readonly run: keyof typeof runs })[] = [
   {
     name: 'a peer that leaves is told so when the database alone has changed',
-    file: 'src/cluster/spaces/spaces.ts',
+    file: 'src/engine/cluster/spaces/spaces.ts',
     edits: [
       ['return isComplete && this.reconciler.haveFollowed(', 'return isComplete || this.reconciler.haveFollowed('],
       ["return ids.includes(self) || (kind === 'demote' && changePending)", 'return false && ids.includes(self)'],
@@ -332,13 +332,13 @@ export const ofSpaces: readonly (NamedMutation & { readonly run: keyof typeof ru
   },
   {
     name: 'a quiesced space does not wake for the member that it missed',
-    file: 'src/raft-group/replica.ts',
+    file: 'src/engine/raft-group/replica.ts',
     edits: [['if (isMissed || !isLed) this.wake()', 'if (isMissed && !isLed) this.wake()']],
     run: 'a quiesced space wakes for a member that returns',
   },
   {
     name: 'deadlocks across spaces are prevented in one lock table only',
-    file: 'src/database/transaction/own-locks.ts',
+    file: 'src/kv/database/transaction/own-locks.ts',
     edits: [
       ['const isAcross = this.spaces.length > 1', 'const isAcross = this.spaces.length > 1 && this.spaces[0] !== core'],
     ],
@@ -346,7 +346,7 @@ export const ofSpaces: readonly (NamedMutation & { readonly run: keyof typeof ru
   },
   {
     name: 'reader threads answer while a transaction across spaces is undecided',
-    file: 'src/peer-core/local-space.ts',
+    file: 'src/kv/peer/local-space.ts',
     edits: [
       ['calm === undefined ? undefined : await threads.getMany', 'await threads.getMany'],
       ['entries !== undefined && calm === this.clients.calm', 'entries !== undefined'],

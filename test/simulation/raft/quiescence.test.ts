@@ -6,7 +6,7 @@ import { describe, expect, it } from 'vitest'
 import { insideOf } from '../../../platform/simulation/cluster.ts'
 import { type SimulatedPeer, simulate } from '../../../platform/simulation/entry.ts'
 import { World } from '../../../platform/simulation/world.ts'
-import { membersOf } from '../../../src/raft/configuration.ts'
+import { membersOf } from '../../../src/engine/raft/configuration.ts'
 import { Host, type HostOptions, hosts } from '../hosts/simulated-host.ts'
 import { MixedRoom, releasedBuild, thisBuild } from '../releases/mixed-builds.ts'
 

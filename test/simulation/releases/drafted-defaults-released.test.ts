@@ -1,6 +1,6 @@
 /** A draft stores the defaults that it has shown, also if a tab of 0.5 sends it (D9). */
 import { beforeAll, expect, test } from 'vitest'
-import { patch } from '../../../src/collections/operators.ts'
+import { patch } from '../../../src/app/collections/operators.ts'
 import type { App } from '../laws/model/app.ts'
 import type { Field } from '../laws/model/schema.ts'
 import { preload, Site } from '../laws/site.ts'

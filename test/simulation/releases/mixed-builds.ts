@@ -9,8 +9,8 @@ import { type SimulatedCluster, simulate } from '../../../platform/simulation/en
 import type { SimulatedProcess } from '../../../platform/simulation/process.ts'
 import type { Encryption } from '../../../src/base/encryption.ts'
 import { buildLevel } from '../../../src/base/levels.ts'
-import { encryptedDirectory } from '../../../src/database/encryption.ts'
 import type { DatabaseEvent, JoinOptions, LocalCore } from '../../../src/index.ts'
+import { encryptedDirectory } from '../../../src/kv/database/encryption.ts'
 import { type App, collections, mutators, room } from '../../released/app.ts'
 import type { Bank } from '../../released/bank.ts'
 import { type Files, putFiles, readFixture } from '../../released/fixture.ts'
@@ -38,7 +38,7 @@ export const nextBuild = async (): Promise<Build> =>
 export const firstReleaseLookalike = async (): Promise<Build> =>
   load(
     await bundle(entry, {
-      file: 'src/mesh/handshake.ts',
+      file: 'src/engine/mesh/handshake.ts',
       edits: [
         ['export const protocolVersion = 2', 'export const protocolVersion = 1'],
         ['instance, abilities }', 'instance }'],

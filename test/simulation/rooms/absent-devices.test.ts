@@ -1,7 +1,7 @@
 /** What a device brings to a moved room that has dropped a space, or has forgotten its epochs. */
 import { describe, expect, test } from 'vitest'
 import { insideOf, type SimulatedPeer } from '../../../platform/simulation/cluster.ts'
-import type { Epoch } from '../../../src/raft-group/state-machine/epochs.ts'
+import type { Epoch } from '../../../src/engine/raft-group/state-machine/epochs.ts'
 import { via, witnessWorld } from '../witnesses/witness-world.ts'
 
 /** In place of `epochsMax`, which takes a thousand starts to reach. */

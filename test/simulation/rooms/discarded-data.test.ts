@@ -4,7 +4,7 @@ import { z } from 'zod'
 import { coreOf } from '../../../platform/simulation/cluster.ts'
 import { type PeerOptions, type SimulatedPeer, simulate } from '../../../platform/simulation/entry.ts'
 import type { Mutator } from '../../../src/api/types.ts'
-import { joinOnOpen } from '../../../src/database/joins.ts'
+import { joinOnOpen } from '../../../src/kv/database/cluster/joins.ts'
 
 test('a transaction that has read the old data is not committed in the room, where versions mean other data', async () => {
   const cluster = simulate('discard')

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { z } from 'zod'
 import { simulate } from '../../../platform/simulation/cluster.ts'
-import { collection } from '../../../src/collections/define.ts'
+import { collection } from '../../../src/app/collections/define.ts'
 import type { Transaction } from '../../../src/index.ts'
 
 const local = { consistency: 'local' } as const

@@ -2,8 +2,8 @@
 import { expect, test } from 'vitest'
 import { coreOf } from '../../../platform/simulation/cluster.ts'
 import { simulate } from '../../../platform/simulation/entry.ts'
-import { joinOnOpen } from '../../../src/database/joins.ts'
 import type { Database } from '../../../src/index.ts'
+import { joinOnOpen } from '../../../src/kv/database/cluster/joins.ts'
 import { isDeep } from '../../support/seeds.ts'
 import { advanceUntil } from '../../support/virtual-time.ts'
 

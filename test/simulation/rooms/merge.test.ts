@@ -1,13 +1,13 @@
-/** `onConflict: 'merge'`: the STAGE rules of `peer-core/merge/staging.ts`. */
+/** `onConflict: 'merge'`: the STAGE rules of `kv/peer/merge/staging.ts`. */
 
 import { expect, test } from 'vitest'
 import { z } from 'zod'
 import { coreOf } from '../../../platform/simulation/cluster.ts'
 import { type SimulatedCluster, simulate } from '../../../platform/simulation/entry.ts'
-import type { Life } from '../../../src/cluster/life/driver.ts'
-import { encodeKey } from '../../../src/core-ports/encoding/key.ts'
+import type { Life } from '../../../src/engine/cluster/life/driver.ts'
 import { collection, type Database, type MergeConflict, type Transaction } from '../../../src/index.ts'
-import { settled } from '../../../src/peer-core/writes.ts'
+import { encodeKey } from '../../../src/kv/encoding/key.ts'
+import { settled } from '../../../src/kv/peer/writes/writes.ts'
 import { isDeep, seedsOf } from '../../support/seeds.ts'
 import { advanceUntil } from '../../support/virtual-time.ts'
 

@@ -9,7 +9,7 @@
 import { insideOf, type SimulatedPeer } from '../../../platform/simulation/cluster.ts'
 import { isHarmonyError } from '../../../src/base/errors.ts'
 import type { PeerId } from '../../../src/base/ids.ts'
-import { votersOf } from '../../../src/raft/configuration.ts'
+import { votersOf } from '../../../src/engine/raft/configuration.ts'
 
 const game = ['game', 7]
 

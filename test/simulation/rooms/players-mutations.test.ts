@@ -7,10 +7,10 @@ import { play } from './players-run.ts'
 const mutations: Record<string, Mutation & { readonly seed: number }> = {
   'the role in the hello': {
     seed: 6,
-    file: 'src/mesh/mesh.ts',
+    file: 'src/engine/mesh/mesh.ts',
     edits: [['requestedRole: this.advert.requestedRole,', '']],
   },
-  PILOT12: { seed: 45, file: 'src/raft/leader.ts', edits: [[' && !undoesPromotion(state, change)', '']] },
+  PILOT12: { seed: 45, file: 'src/engine/raft/leader.ts', edits: [[' && !undoesPromotion(state, change)', '']] },
 }
 
 afterAll(removeBundles)

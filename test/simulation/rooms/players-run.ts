@@ -10,7 +10,7 @@
  */
 import { insideOf, type SimulatedCluster, type SimulatedPeer, simulate } from '../../../platform/simulation/cluster.ts'
 import type { HarmonyError } from '../../../src/base/errors.ts'
-import type { RaftStatus } from '../../../src/raft/types.ts'
+import type { RaftStatus } from '../../../src/engine/raft/types.ts'
 import { Laws } from './player-laws.ts'
 
 const steps = 8

@@ -1,4 +1,4 @@
-/** Rooms by link: the INVITE rules of `peer-core/room/`. */
+/** Rooms by link: the INVITE rules of `kv/peer/room/`. */
 
 import { expect, test, vi } from 'vitest'
 import { coreOf } from '../../../platform/simulation/cluster.ts'
@@ -8,9 +8,9 @@ import { ByteWriter } from '../../../src/base/byte-codec.ts'
 import { crc32c } from '../../../src/base/checksum.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { randomBytes } from '../../../src/base/random.ts'
-import { decodeLink } from '../../../src/core-ports/link.ts'
-import { joinOnOpen } from '../../../src/database/joins.ts'
-import { LinkFile } from '../../../src/peer-core/room/link-file.ts'
+import { joinOnOpen } from '../../../src/kv/database/cluster/joins.ts'
+import { decodeLink } from '../../../src/kv/encoding/link.ts'
+import { LinkFile } from '../../../src/kv/peer/room/link-file.ts'
 
 const via = 'wss://app.example/signal'
 

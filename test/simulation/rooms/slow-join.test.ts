@@ -4,7 +4,7 @@ import { expect, it, onTestFinished, vi } from 'vitest'
 import { simulate } from '../../../platform/simulation/entry.ts'
 import { World } from '../../../platform/simulation/world.ts'
 import { randomBytes, seededRandom } from '../../../src/base/random.ts'
-import { SnapshotSink } from '../../../src/raft-group/snapshot/sink.ts'
+import { SnapshotSink } from '../../../src/engine/raft-group/snapshot/sink.ts'
 import { Host, hosts } from '../hosts/simulated-host.ts'
 
 /** The newcomer has not joined yet, and will need a snapshot of the photos. */

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { z } from 'zod'
 import { collection } from '../../../platform/node/entry.ts'
 import { simulate } from '../../../platform/simulation/cluster.ts'
-import { defineRules } from '../../../src/sync/rules/typed-rules.ts'
+import { defineRules } from '../../../src/hosting/sync/rules/typed-rules.ts'
 import { sleepIn } from '../../support/virtual-time.ts'
 import { GuestWorld } from '../guests/guest-world.ts'
 

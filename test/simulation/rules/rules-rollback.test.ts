@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest'
 import { z } from 'zod'
 import { simulate } from '../../../platform/simulation/cluster.ts'
-import { collection } from '../../../src/collections/define.ts'
+import { collection } from '../../../src/app/collections/define.ts'
 import type { Database } from '../../../src/index.ts'
 import { HostMachine } from '../../../tools/runs/hosts/machine.ts'
 

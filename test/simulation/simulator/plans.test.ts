@@ -3,9 +3,9 @@
  * trace. `cluster-seeds.ts` checks that faults have an effect.
  */
 import { describe, expect, it } from 'vitest'
+import { checkHistory } from '../../../platform/simulation/checkers/check.ts'
 import { Invariants, type ObservedPeer } from '../../../platform/simulation/invariants.ts'
 import type { TraceLine } from '../../../platform/simulation/trace.ts'
-import { checkHistory } from '../../../tools/checkers/check.ts'
 import { decodePlan, drawPlan, faultKinds, type Plan } from '../../../tools/runs/plan.ts'
 import { runCluster, runPlan } from '../../../tools/runs/run.ts'
 import { kindOf, shrinkPlan } from '../../../tools/runs/shrink.ts'

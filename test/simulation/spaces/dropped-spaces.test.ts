@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { insideOf } from '../../../platform/simulation/cluster.ts'
 import { type SimulatedPeer, simulate } from '../../../platform/simulation/entry.ts'
 import type { Transaction } from '../../../src/api/types.ts'
-import { noSession } from '../../../src/cluster/peer-types.ts'
+import { noSession } from '../../../src/engine/cluster/peer-types.ts'
 import { isDeep } from '../../support/seeds.ts'
 
 test('a transaction whose spaces are dropped in the middle runs again', async () => {

@@ -1,7 +1,7 @@
 /**
  * Mutations of a store that several groups share: deliberate bugs that the simulation of
  * `groups-run.ts` has to find. (What a replay makes of entries that were appended again is tested
- * in `test/unit/storage/peer-files/group-replay.test.ts`.) As in `mutations.ts`, each edit replaces
+ * in `test/unit/storage/recovery/group-replay.test.ts`.) As in `mutations.ts`, each edit replaces
  * a text that occurs exactly once in its file.
  */
 import type { NamedMutation } from '../raft/mutations.ts'
@@ -9,7 +9,7 @@ import type { NamedMutation } from '../raft/mutations.ts'
 export const groupsMutations: readonly NamedMutation[] = [
   {
     name: 'an entry of one group is replayed into another',
-    file: 'src/peer-files/store-replay.ts',
+    file: 'src/engine/recovery/store-replay.ts',
     edits: [
       [
         'const replay = this.others.get(group)\n',
@@ -19,18 +19,18 @@ export const groupsMutations: readonly NamedMutation[] = [
   },
   {
     name: 'the front of the log is dropped as far as any group allows',
-    file: 'src/raft-group/checkpoints.ts',
+    file: 'src/engine/raft-group/checkpoints.ts',
     edits: [['Math.min(...needed', 'Math.max(...needed']],
   },
   {
     name: 'a checkpoint starts while another group is in the middle of an entry',
     seed: 7,
-    file: 'src/raft-group/checkpoints.ts',
+    file: 'src/engine/raft-group/checkpoints.ts',
     edits: [['!(member.isWhole || held.has(member))', 'member.group === 0 && !member.isWhole']],
   },
   {
     name: 'the old rows are still read after a snapshot has been installed',
-    file: 'src/storage/parts.ts',
+    file: 'src/engine/storage/parts.ts',
     edits: [
       [
         'this.tree.readRows(view => operation(this.rows.in(view)), done)',
@@ -41,7 +41,7 @@ export const groupsMutations: readonly NamedMutation[] = [
   {
     name: 'the superblock admits other groups after their first record',
     seed: 36,
-    file: 'src/peer-files/groups.ts',
+    file: 'src/engine/recovery/groups.ts',
     edits: [
       [
         'superblock.admitGroups(refused => {',

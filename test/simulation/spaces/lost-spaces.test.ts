@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest'
 import { insideOf } from '../../../platform/simulation/cluster.ts'
 import { type SimulatedCluster, type SimulatedPeer, simulate } from '../../../platform/simulation/entry.ts'
-import { membersOf } from '../../../src/raft/configuration.ts'
+import { membersOf } from '../../../src/engine/raft/configuration.ts'
 
 type Peers = [SimulatedPeer, SimulatedPeer, SimulatedPeer]
 

@@ -5,11 +5,11 @@
 import { type SimulatedPeer, simulate } from '../../../platform/simulation/entry.ts'
 import { isHarmonyError } from '../../../src/base/errors.ts'
 import { seededRandom } from '../../../src/base/random.ts'
-import type { Life } from '../../../src/cluster/life/driver.ts'
-import { EntryPacker } from '../../../src/core-ports/entries.ts'
-import type { LocalCore } from '../../../src/peer-core/local-core.ts'
-import { entriesOf } from '../../../src/peer-core/page-read.ts'
-import type { ReadThreads } from '../../../src/peer-core/read-threads.ts'
+import type { Life } from '../../../src/engine/cluster/life/driver.ts'
+import type { LocalCore } from '../../../src/kv/peer/local-core.ts'
+import { entriesOf } from '../../../src/kv/peer/reads/page-read.ts'
+import type { ReadThreads } from '../../../src/kv/peer/reads/read-threads.ts'
+import { EntryPacker } from '../../../src/kv/ports/entries.ts'
 
 const spaces = 6
 

@@ -6,7 +6,7 @@
  */
 import { describe, expect, it } from 'vitest'
 import { seededRandom } from '../../../src/base/random.ts'
-import { encryptedDirectory } from '../../../src/database/encryption.ts'
+import { encryptedDirectory } from '../../../src/kv/database/encryption.ts'
 import { fixedKey } from '../../support/fixed-key.ts'
 import { casesOf, isDeep, seedsOf } from '../../support/seeds.ts'
 import { CrashRun, type Encrypt } from './crash-run.ts'

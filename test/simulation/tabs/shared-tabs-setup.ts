@@ -1,7 +1,7 @@
 /** A simulated browser with shared tabs, and the faults that the tests of its rules need. */
 import { coreOf } from '../../../platform/simulation/cluster.ts'
 import { simulate } from '../../../platform/simulation/entry.ts'
-import type { Life } from '../../../src/cluster/life/driver.ts'
+import type { Life } from '../../../src/engine/cluster/life/driver.ts'
 import { createDatabase, type Database, type RpcPort } from '../../../src/index.ts'
 import { SimulatedBrowser, type SimulatedTab } from '../../../tools/runs/workloads/tabs/browser.ts'
 

@@ -2,10 +2,8 @@
 
 import { describe, expect, test } from 'vitest'
 import { z } from 'zod'
-import { collection } from '../../../src/collections/define.ts'
-import { collectionLayer } from '../../../src/collections/layer.ts'
-import { joinOnOpen } from '../../../src/database/joins.ts'
-import { spaceRefOf } from '../../../src/database/space-ref.ts'
+import { collection } from '../../../src/app/collections/define.ts'
+import { collectionLayer } from '../../../src/app/collections/layer.ts'
 import {
   createDatabase,
   createLivePage,
@@ -16,6 +14,8 @@ import {
   type RpcPort,
   serveClient,
 } from '../../../src/index.ts'
+import { joinOnOpen } from '../../../src/kv/database/cluster/joins.ts'
+import { spaceRefOf } from '../../../src/kv/database/space-ref.ts'
 import { MemoryCore, testClock } from '../../conformance/memory-core.ts'
 import { browserWith, delay, room, storeOf } from './shared-tabs-setup.ts'
 

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest'
 import { World } from '../../../platform/simulation/world.ts'
 import { unwrap } from '../../../src/base/errors.ts'
-import { decodeCheckpointNote } from '../../../src/raft-group/state-machine/checkpoint-note.ts'
+import { decodeCheckpointNote } from '../../../src/engine/raft-group/state-machine/checkpoint-note.ts'
 import { Host } from '../hosts/simulated-host.ts'
 
 const tab = (): Host => new Host(new World(1), 'tab', 'profile').open()

@@ -4,22 +4,22 @@ import type { NamedMutation } from '../raft/mutations.ts'
 export const tabMutations: readonly NamedMutation[] = [
   {
     name: 'a repeated write gets a new serial',
-    file: 'src/rpc/tab-space.ts',
+    file: 'src/kv/rpc/tab-space.ts',
     edits: [['    for (;;) {\n', '    this.ended(write)\n    for (;;) {\n']],
   },
   {
     name: 'the floor passes writes without an answer',
-    file: 'src/rpc/tab-space.ts',
+    file: 'src/kv/rpc/tab-space.ts',
     edits: [['floor: session.unanswered.firstSerial', 'floor: serial']],
   },
   {
     name: "the holder uses its own floor in a tab's session",
-    file: 'src/cluster/clients/writes.ts',
+    file: 'src/engine/cluster/clients/writes.ts',
     edits: [['this.clientFloor ?? this.pending.firstSerial', 'this.pending.firstSerial']],
   },
   {
     name: 'a call that may commit is repeated without a key or an id',
-    file: 'src/rpc/reconnect.ts',
+    file: 'src/kv/rpc/reconnect.ts',
     edits: [
       ["=== 'repeat' || hasKey(call)", "!== 'drop'"],
       ['if (!call.maybeCommitted ||', 'if (!hasKey(call) || !call.maybeCommitted ||'],
@@ -27,17 +27,17 @@ export const tabMutations: readonly NamedMutation[] = [
   },
   {
     name: 'a watch goes on from now',
-    file: 'src/rpc/watch-position.ts',
+    file: 'src/kv/rpc/watch-position.ts',
     edits: [['(isSameCluster ? this.versions[source] : undefined)', 'undefined']],
   },
   {
     name: 'a watch goes on from its start',
-    file: 'src/rpc/watch-position.ts',
+    file: 'src/kv/rpc/watch-position.ts',
     edits: [['      this.versions[source] = text\n', '']],
   },
   {
     name: 'a write overtakes a watch that is starting',
-    file: 'src/rpc/reconnect.ts',
+    file: 'src/kv/rpc/reconnect.ts',
     edits: [
       ['if (startsNow) this.starting.add(call)', ''],
       ['startsNow && this.lastAnswered > call.order', 'false'],
@@ -45,12 +45,12 @@ export const tabMutations: readonly NamedMutation[] = [
   },
   {
     name: 'the room is not repeated',
-    file: 'src/rpc/service.ts',
+    file: 'src/kv/rpc/service.ts',
     edits: [['room?.repeat(known)', 'void 0']],
   },
   {
     name: 'a holder closes before it ends its clients',
-    file: 'src/rpc/service.ts',
+    file: 'src/kv/rpc/service.ts',
     edits: [['[...servedOf(core).services]) service.dismiss()', '[]) void service']],
   },
 ]

@@ -1,6 +1,6 @@
 /** Separate tabs of any build in one room, each with a vote. */
 import { simulate } from '../../../platform/simulation/cluster.ts'
-import type { AdoptionMode } from '../../../src/cluster/other-slots.ts'
+import type { AdoptionMode } from '../../../src/engine/cluster/adoption/other-slots.ts'
 import { room } from '../../released/app.ts'
 import type { Build } from '../releases/mixed-builds.ts'
 

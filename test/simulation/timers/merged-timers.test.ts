@@ -1,8 +1,8 @@
 /** Timers that both sides of a merge have had (TIME7, TIME8). */
 import { expect, test } from 'vitest'
 import { coreOf, simulate } from '../../../platform/simulation/cluster.ts'
-import { receiptOf, receiptRow } from '../../../src/database/timers/receipts.ts'
 import type { Transaction } from '../../../src/index.ts'
+import { receiptOf, receiptRow } from '../../../src/kv/database/timers/receipts.ts'
 
 const jobs = {
   ship: async (tx: Transaction) => tx.put('shipped', ((await tx.get<number>('shipped')) ?? 0) + 1),

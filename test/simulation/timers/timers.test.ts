@@ -2,9 +2,9 @@
 import { afterAll, describe, expect, it } from 'vitest'
 import { z } from 'zod'
 import { coreOf, type PeerOptions, type SimulatedPeer, simulate } from '../../../platform/simulation/cluster.ts'
-import { collection } from '../../../src/collections/define.ts'
+import { collection } from '../../../src/app/collections/define.ts'
+import { openTimers } from '../../../src/app/timers/open-timers.ts'
 import type { ActionContext, ScheduleOptions, TimerFailure, Transaction } from '../../../src/index.ts'
-import { openTimers } from '../../../src/timers/open-timers.ts'
 import { bundle, expectToApply, removeBundles } from '../../support/mutated-bundle.ts'
 import { sleepIn } from '../../support/virtual-time.ts'
 import type { NamedMutation } from '../raft/mutations.ts'
@@ -386,7 +386,7 @@ describe('actions', () => {
 const mutations: readonly NamedMutation[] = [
   {
     name: 'TIME2: a job deletes its row without reading it',
-    file: 'src/timers/job.ts',
+    file: 'src/app/timers/job.ts',
     edits: [
       [
         'await bytes.entriesOf([key, ...stopRows], readDefaults, undefined)',

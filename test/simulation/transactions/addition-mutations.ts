@@ -1,18 +1,18 @@
 /** Deliberate bugs in additions, each with the beginning of the name of the scenes that find it. */
 import type { NamedMutation } from '../raft/mutations.ts'
 
-const forecast = 'src/raft-group/additions/forecast.ts'
+const forecast = 'src/engine/raft-group/additions/forecast.ts'
 
 export const additionMutations: readonly (NamedMutation & { readonly scene: string })[] = [
   {
     name: 'a sum does not depend on the version that it was added to',
-    file: 'src/raft-group/additions/plain.ts',
+    file: 'src/engine/raft-group/additions/plain.ts',
     edits: [['    checks.push({ key, at })\n', '']],
     scene: 'ADD7',
   },
   {
     name: 'a refusal ignores undecided transactions',
-    file: 'src/raft-group/state-machine/apply.ts',
+    file: 'src/engine/raft-group/state-machine/apply.ts',
     edits: [["return lock?.type === 'busy' ?", "return lock?.type === 'busy' && false ?"]],
     scene: 'ADD5',
   },
@@ -36,31 +36,31 @@ export const additionMutations: readonly (NamedMutation & { readonly scene: stri
   },
   {
     name: 'commands overtake one whose numbers are being read',
-    file: 'src/cluster/clients/forwarding.ts',
+    file: 'src/engine/cluster/clients/forwarding.ts',
     edits: [['if (this.waiting?.replica === replica)', 'if (this.waiting?.replica === replica && false)']],
     scene: 'ADD8',
   },
   {
     name: 'a bound in another space refuses the repetition of a commit',
-    file: 'src/peer-core/across-spaces.ts',
+    file: 'src/kv/peer/writes/across-spaces.ts',
     edits: [['if (earlier !== undefined) return earlier', '']],
     scene: 'ADD10',
   },
   {
     name: 'a guest adds to a number that it may not read',
-    file: 'src/sync/rules/additions.ts',
+    file: 'src/hosting/sync/rules/additions.ts',
     edits: [['if (refusal !== undefined) throw new ForGuest(refusal)', 'void refusal']],
     scene: 'ADD11',
   },
   {
     name: 'another sum is committed than a rule has seen',
-    file: 'src/sync/rules/additions.ts',
+    file: 'src/hosting/sync/rules/additions.ts',
     edits: [['this.isSumSeen = true', '']],
     scene: 'ADD11',
   },
   {
     name: 'a put overtakes an addition that is repeated',
-    file: 'src/database/addition-order.ts',
+    file: 'src/kv/database/writes/addition-order.ts',
     edits: [['if (this.byKey.size === 0) return undefined', 'if (ops) return undefined']],
     scene: 'ADD13',
   },

@@ -5,8 +5,8 @@
 import { expect, test } from 'vitest'
 import { type SimulatedCluster, type SimulatedPeer, simulate } from '../../../platform/simulation/entry.ts'
 import { isHarmonyError } from '../../../src/base/errors.ts'
+import { type DeadlockPolicy, deadlockPolicies } from '../../../src/engine/locks/lock-kinds.ts'
 import type { OpenTransaction } from '../../../src/index.ts'
-import { type DeadlockPolicy, deadlockPolicies } from '../../../src/locks/lock-kinds.ts'
 import { fewerSeeds } from '../seeds.ts'
 
 const forUpdate = { forUpdate: true } as const

@@ -10,7 +10,7 @@ afterAll(removeBundles)
 
 test.each(Object.keys(scenes))('%s', name => scenes[name]!())
 
-const folder = 'src/database/transaction'
+const folder = 'src/kv/database/transaction'
 
 /** Each with a part of the name of the scenes that find it. */
 const mutations: readonly (NamedMutation & { readonly scene: string })[] = [
@@ -46,7 +46,7 @@ const mutations: readonly (NamedMutation & { readonly scene: string })[] = [
   },
   {
     name: 'a page is not told that its state is presumed',
-    file: 'src/core-ports/methods.ts',
+    file: 'src/kv/ports/methods.ts',
     edits: [['{ name, version, leadership }', '{ name, version }']],
     scene: 'that returns (from a page)',
   },

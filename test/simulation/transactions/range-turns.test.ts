@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { z } from 'zod'
 import { simulate } from '../../../platform/simulation/cluster.ts'
 import type { Transaction, TransactionOptions } from '../../../src/api/types.ts'
-import { collection } from '../../../src/collections/define.ts'
+import { collection } from '../../../src/app/collections/define.ts'
 
 const callers = 40
 const collections = {

@@ -16,70 +16,70 @@ export interface TransactionMutation extends NamedMutation {
 export const transactionMutations: readonly TransactionMutation[] = [
   {
     name: 'ranges that were read are not validated',
-    file: 'src/database/transaction/transaction-reads.ts',
+    file: 'src/kv/database/transaction/transaction-reads.ts',
     edits: [['ranges: seen.ranges }', 'ranges: [] }']],
     workload: 'range-insert',
     isolation: 'serializable',
   },
   {
     name: 'newer keys in a range are not noticed',
-    file: 'src/raft-group/state-machine/validation.ts',
+    file: 'src/engine/raft-group/state-machine/validation.ts',
     edits: [['if (found > at) newer = found', '']],
     workload: 'bank',
     isolation: 'serializable',
   },
   {
     name: 'deleted keys in a range are not noticed',
-    file: 'src/raft-group/state-machine/validation.ts',
+    file: 'src/engine/raft-group/state-machine/validation.ts',
     edits: [['(over && this.seen !== range.count)', '(over && this.seen > range.count)']],
     workload: 'bank',
     isolation: 'serializable',
   },
   {
     name: 'keys that were read are not validated',
-    file: 'src/database/transaction/transaction-reads.ts',
+    file: 'src/kv/database/transaction/transaction-reads.ts',
     edits: [['checks: seen.checks, ranges: seen.ranges }', 'checks: [], ranges: seen.ranges }']],
     workload: 'list-append',
     isolation: 'serializable',
   },
   {
     name: 'a leader reports what a transaction has only read, without a round',
-    file: 'src/database/transaction/transaction.ts',
+    file: 'src/kv/database/transaction/transaction.ts',
     edits: [['(this.writes.size === 0 || this.isAcross || ', '(this.isAcross || ']],
     workload: 'list-append',
     isolation: 'serializable',
   },
   {
     name: 'the first committer does not win',
-    file: 'src/database/transaction/transaction-reads.ts',
+    file: 'src/kv/database/transaction/transaction-reads.ts',
     edits: [['checks: seen.checksOf(changed.map(({ key }) => key))', 'checks: []']],
     workload: 'counter',
     isolation: 'snapshot',
   },
   {
     name: 'blind writes are not validated at snapshot isolation',
-    file: 'src/database/transaction/transaction.ts',
+    file: 'src/kv/database/transaction/transaction.ts',
     edits: [['      if (isSnapshot) await reads.readUnread(writes.plainOps, readDefaults)\n', '']],
     workload: 'bank',
     isolation: 'snapshot',
   },
   {
     name: 'gets do not see own writes',
-    file: 'src/database/transaction/own-writes.ts',
+    file: 'src/kv/database/transaction/own-writes.ts',
     edits: [['return this.byKey.get(key)', 'return key && undefined']],
     workload: 'list-append',
     isolation: 'snapshot',
   },
   {
     name: 'scans do not see own writes',
-    file: 'src/database/transaction/own-writes.ts',
+    file: 'src/kv/database/transaction/own-writes.ts',
     edits: [['return this.sorted.slice(', 'return ([] as CoreOp[]).slice(']],
     workload: 'range-insert',
     isolation: 'serializable',
   },
   {
     name: 'each read sees the newest state',
-    file: 'src/database/transaction/transaction-reads.ts',
+    file: 'src/kv/database/transaction/transaction-reads.ts',
     edits: [
       [
         "if (this.options.isolation === 'read-committed') return undefined",
@@ -91,7 +91,7 @@ export const transactionMutations: readonly TransactionMutation[] = [
   },
   {
     name: 'a transaction may read an old state',
-    file: 'src/database/transaction/transaction-reads.ts',
+    file: 'src/kv/database/transaction/transaction-reads.ts',
     edits: [
       [
         'const taken = (this.presumption ?? this.core).snapshot(options)',
@@ -103,14 +103,14 @@ export const transactionMutations: readonly TransactionMutation[] = [
   },
   {
     name: 'a commit writes only a part',
-    file: 'src/database/transaction/transaction.ts',
+    file: 'src/kv/database/transaction/transaction.ts',
     edits: [['const write = {\n      ops,', 'const write = { ops: ops.slice(0, 1),']],
     workload: 'bank',
     isolation: 'serializable',
   },
   {
     name: 'a rolled back transaction is committed',
-    file: 'src/database/transaction/transaction.ts',
+    file: 'src/kv/database/transaction/transaction.ts',
     edits: [
       [
         'if (!this.committing) this.finish(over())',
@@ -122,7 +122,7 @@ export const transactionMutations: readonly TransactionMutation[] = [
   },
   {
     name: 'a lock advances the snapshot under an open scan',
-    file: 'src/database/transaction/transaction-reads.ts',
+    file: 'src/kv/database/transaction/transaction-reads.ts',
     edits: [
       [
         "this.options.isolation !== 'read-committed' && this.isTracked",
@@ -134,14 +134,14 @@ export const transactionMutations: readonly TransactionMutation[] = [
   },
   {
     name: 'locks are not released',
-    file: 'src/database/transaction/own-locks.ts',
+    file: 'src/kv/database/transaction/own-locks.ts',
     edits: [['    for (const core of this.spaces) core.unlock(this.transaction)\n', '']],
     workload: 'bank',
     isolation: 'serializable',
   },
   {
     name: 'a repeated transaction with an idempotency key is executed again',
-    file: 'src/raft-group/state-machine/apply.ts',
+    file: 'src/engine/raft-group/state-machine/apply.ts',
     edits: [
       [
         "if (bySerial !== undefined || idempotencyKey === undefined || phase?.type === 'settle') return bySerial",
@@ -153,14 +153,14 @@ export const transactionMutations: readonly TransactionMutation[] = [
   },
   {
     name: 'a write ignores prepared transactions',
-    file: 'src/raft-group/state-machine/phased-writes.ts',
+    file: 'src/engine/raft-group/state-machine/phased-writes.ts',
     edits: [['isFree ? undefined : this.prepared', 'isFree || phase === undefined ? undefined : this.prepared']],
     workload: 'prepared-bank',
     isolation: 'snapshot',
   },
   {
     name: 'the reads of a prepared transaction are not locked',
-    file: 'src/raft-group/state-machine/prepared.ts',
+    file: 'src/engine/raft-group/state-machine/prepared.ts',
     edits: [
       ['if (!written.has(keyText(key))) locks.push({ span: keySpan(key), ...owner, isExclusive: false })', ''],
       ['for (const span of joined(ranges)) locks.push({ span, ...owner, isExclusive: false })', ''],
@@ -170,49 +170,49 @@ export const transactionMutations: readonly TransactionMutation[] = [
   },
   {
     name: 'a prepare may have read what another prepared transaction will write',
-    file: 'src/raft-group/state-machine/prepared.ts',
+    file: 'src/engine/raft-group/state-machine/prepared.ts',
     edits: [['if (phase === undefined && this.joined === 0) return undefined', 'if (phase !== null) return undefined']],
     workload: 'prepared-list-append',
     isolation: 'serializable',
   },
   {
     name: 'the first decision does not win',
-    file: 'src/raft-group/state-machine/prepared.ts',
+    file: 'src/engine/raft-group/state-machine/prepared.ts',
     edits: [["const isSame = (known.decision === 'committed') === (decision === 'committed')", 'const isSame = true']],
     workload: 'prepared-list-append',
     isolation: 'snapshot',
   },
   {
     name: 'prepared transactions do not expire',
-    file: 'src/cluster/clients/prepared-deadlines.ts',
+    file: 'src/engine/cluster/clients/prepared-deadlines.ts',
     edits: [['nowMs - sinceMs >= holdMs', 'nowMs - sinceMs >= Number.POSITIVE_INFINITY']],
     workload: 'prepared-bank',
     isolation: 'serializable',
   },
   {
     name: 'a transaction that only read in several spaces is not checked at its end',
-    file: 'src/database/transaction/across-spaces.ts',
+    file: 'src/kv/database/transaction/across-spaces.ts',
     edits: [['if (isOneState || isolation', 'if (true || isOneState || isolation']],
     workload: 'spaces-bank',
     isolation: 'serializable',
   },
   {
     name: 'a read does not wait for the decision about a transaction across spaces',
-    file: 'src/raft-group/undecided.ts',
+    file: 'src/engine/raft-group/undecided.ts',
     edits: [['if (met !== undefined) throw new MetUndecided(met[1])', 'void met']],
     workload: 'spaces-list-append',
     isolation: 'serializable',
   },
   {
     name: 'a snapshot may lack a transaction that took effect before',
-    file: 'src/cluster/clients/guarded-reads.ts',
+    file: 'src/engine/cluster/clients/guarded-reads.ts',
     edits: [['if (!keys.some(matters)) return done(taken)', 'if (keys !== undefined) return done(taken)']],
     workload: 'spaces-list-append',
     isolation: 'serializable',
   },
   {
     name: 'a snapshot from another peer hides that transactions across spaces are undecided',
-    file: 'src/cluster/clients/clients.ts',
+    file: 'src/engine/cluster/clients/clients.ts',
     // They are looked up twice: when the state is there, and when it is durable. Until then, the
     // replica's status says that nothing is applied.
     edits: [
@@ -224,14 +224,14 @@ export const transactionMutations: readonly TransactionMutation[] = [
   },
   {
     name: 'the home does not keep the idempotency key of a transaction across spaces',
-    file: 'src/cluster/clients/commit-requests.ts',
+    file: 'src/engine/cluster/clients/commit-requests.ts',
     edits: [['ops, idempotencyKey, phase: {', 'ops, idempotencyKey: idempotencyKey && undefined, phase: {']],
     workload: 'spaces-once',
     isolation: 'serializable',
   },
   {
     name: 'a checkpoint forgets prepared transactions',
-    file: 'src/raft-group/state-machine/prepared.ts',
+    file: 'src/engine/raft-group/state-machine/prepared.ts',
     edits: [
       [
         'for (const { sinceMs, write } of kept) this.keep(',
@@ -243,7 +243,7 @@ export const transactionMutations: readonly TransactionMutation[] = [
   },
   {
     name: 'a past version ends when it began',
-    file: 'src/storage/mvcc/displaced-rows.ts',
+    file: 'src/engine/storage/mvcc/displaced-rows.ts',
     edits: [
       [
         'const at = this.reserve(key, end, 1 + to - from)',

@@ -3,8 +3,8 @@ import { expect, test } from 'vitest'
 import { insideOf } from '../../../platform/simulation/cluster.ts'
 import { type SimulatedPeer, simulate } from '../../../platform/simulation/entry.ts'
 import { groupId } from '../../../src/base/ids.ts'
-import { joinOf } from '../../../src/cluster/clients/commit-requests.ts'
-import type { Group } from '../../../src/cluster/group.ts'
+import { joinOf } from '../../../src/engine/cluster/clients/commit-requests.ts'
+import type { Group } from '../../../src/engine/cluster/group.ts'
 
 test('reads of a received state know at once what is undecided there', async () => {
   const cluster = simulate('undecided in a snapshot')

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { insideOf, type SimulatedPeer } from '../../../platform/simulation/cluster.ts'
 import { buildLevel } from '../../../src/base/levels.ts'
 import { randomBytes } from '../../../src/base/random.ts'
-import { answerCodec } from '../../../src/witness/wire.ts'
+import { answerCodec } from '../../../src/engine/witness/wire.ts'
 import { isDeep } from '../../support/seeds.ts'
 import { via, witnessWorld } from './witness-world.ts'
 

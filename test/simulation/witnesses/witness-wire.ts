@@ -3,11 +3,11 @@
  */
 import type { SimulatedWitness } from '../../../platform/simulation/witness.ts'
 import { index, peerId, term } from '../../../src/base/ids.ts'
-import { makeIdentity } from '../../../src/mesh/identity.ts'
+import { makeIdentity } from '../../../src/engine/mesh/identity.ts'
+import { helloOf } from '../../../src/engine/witness/access.ts'
+import { Channel, type ChannelEvents } from '../../../src/engine/witness/channel.ts'
+import { type Answer, answerCodec, chunkBytes, type Request, requestCodec } from '../../../src/engine/witness/wire.ts'
 import { type EndpointEvents, type Pipe, pipeMessageBytesMax } from '../../../src/platform.ts'
-import { helloOf } from '../../../src/witness/access.ts'
-import { Channel, type ChannelEvents } from '../../../src/witness/channel.ts'
-import { type Answer, answerCodec, chunkBytes, type Request, requestCodec } from '../../../src/witness/wire.ts'
 import type { witnessWorld } from './witness-world.ts'
 
 export type World = Awaited<ReturnType<typeof witnessWorld>>

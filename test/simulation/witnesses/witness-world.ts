@@ -3,7 +3,7 @@ import { expect } from 'vitest'
 import { type PeerOptions, type SimulatedPeer, simulate } from '../../../platform/simulation/entry.ts'
 import { SimulatedWitness } from '../../../platform/simulation/witness.ts'
 import type { ClusterStatus, DatabaseEvent } from '../../../src/api/types.ts'
-import type { WitnessLimits } from '../../../src/witness/server/limits.ts'
+import type { WitnessLimits } from '../../../src/hosting/witness/limits.ts'
 
 export const via = 'wss://signal.example/signal'
 

@@ -1,7 +1,7 @@
 /** What a signal does that fires before a call, or between two of its steps. */
 import { afterEach, expect, test } from 'vitest'
 import type { Database } from '../../../src/api/types.ts'
-import { createDatabase } from '../../../src/assembly/create-database.ts'
+import { createDatabase } from '../../../src/app/assembly/create-database.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 
 const opened: Database[] = []

@@ -1,13 +1,13 @@
 /** What a new user gets wrong first: the error says what to write instead. */
 import { expect, test } from 'vitest'
 import { z } from 'zod'
-import { chunksOf } from '../../../src/backup/streams.ts'
+import { chunksOf } from '../../../src/app/backup/streams.ts'
+import { definitionsOf } from '../../../src/app/collections/schema/definitions.ts'
 import { timestamp } from '../../../src/base/ids.ts'
-import { definitionsOf } from '../../../src/collections/schema/definitions.ts'
-import { encodeKey } from '../../../src/core-ports/encoding/key.ts'
-import { encodeValue } from '../../../src/core-ports/encoding/value-encode.ts'
-import { refusalOf } from '../../../src/core-ports/refusals.ts'
-import { openOptions } from '../../../src/database/options/open-options.ts'
+import { openOptions } from '../../../src/kv/database/options/open-options.ts'
+import { encodeKey } from '../../../src/kv/encoding/key.ts'
+import { encodeValue } from '../../../src/kv/encoding/value-encode.ts'
+import { refusalOf } from '../../../src/kv/ports/refusals.ts'
 
 const any = (wrong: unknown): never => wrong as never
 const schema = z.object({ id: z.string(), name: z.string() })

@@ -2,7 +2,7 @@
 import { runInNewContext } from 'node:vm'
 import { expect, onTestFinished, test } from 'vitest'
 import type { Database, Range } from '../../../src/api/types.ts'
-import { createDatabase } from '../../../src/assembly/create-database.ts'
+import { createDatabase } from '../../../src/app/assembly/create-database.ts'
 import { MemoryCore } from '../../conformance/memory-core.ts'
 import { codeOf } from '../../support/outcomes.ts'
 

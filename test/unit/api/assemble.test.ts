@@ -1,6 +1,6 @@
 /** The order in which a database is put together, and what a failure leaves. */
 import { expect, it, vi } from 'vitest'
-import { assemble } from '../../../src/assembly/assemble.ts'
+import { assemble } from '../../../src/app/assembly/assemble.ts'
 import { MemoryCore } from '../../conformance/memory-core.ts'
 
 const steps = ['join', 'drafts', 'timers']

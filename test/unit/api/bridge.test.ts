@@ -1,8 +1,8 @@
 /** The bridges between a page and its worker. */
 import { releaseProxy } from 'comlink'
 import { expect, it } from 'vitest'
-import { openBridge } from '../../../src/rpc/bridge.ts'
-import type { RpcPort } from '../../../src/rpc/protocol.ts'
+import { openBridge } from '../../../src/kv/rpc/bridge.ts'
+import type { RpcPort } from '../../../src/kv/rpc/protocol.ts'
 
 function pair() {
   const { port1, port2 } = new MessageChannel()

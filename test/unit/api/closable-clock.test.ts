@@ -1,10 +1,10 @@
 /** CLOCK5: a clock that closes with its core. */
 import { expect, it, vi } from 'vitest'
-import { AwakeClock } from '../../../src/cluster/awake-clock.ts'
-import { ClosableClock } from '../../../src/core-ports/closable-clock.ts'
-import { pause } from '../../../src/core-ports/pause.ts'
-import { hangs } from '../../../src/drafts/send/hanging.ts'
-import { PausableClock } from '../../../src/sync/protocol/pausable-clock.ts'
+import { hangs } from '../../../src/app/drafts/send/hanging.ts'
+import { AwakeClock } from '../../../src/engine/cluster/awake-clock.ts'
+import { PausableClock } from '../../../src/hosting/sync/protocol/pausable-clock.ts'
+import { ClosableClock } from '../../../src/kv/clocks/closable-clock.ts'
+import { pause } from '../../../src/kv/clocks/pause.ts'
 import { nextTurn } from '../../support/waiting.ts'
 import { HandClock } from '../hand-clock.ts'
 

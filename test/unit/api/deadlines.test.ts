@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { Deadlines, type Expiring } from '../../../src/database/transaction/deadlines.ts'
+import { Deadlines, type Expiring } from '../../../src/kv/database/transaction/deadlines.ts'
 import { HandClock } from '../hand-clock.ts'
 
 it('each expires once, when its time has come and not before, unless it was taken out', () => {

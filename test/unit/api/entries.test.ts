@@ -2,11 +2,11 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { equalBytes } from '../../../src/base/bytes.ts'
 import { timestamp } from '../../../src/base/ids.ts'
-import { decodeValue } from '../../../src/core-ports/encoding/value-decode.ts'
-import { encodeValue } from '../../../src/core-ports/encoding/value-encode.ts'
-import { EntryPacker, EntryReader, isPacked, ownEntries } from '../../../src/core-ports/entries.ts'
-import { StoredValues } from '../../../src/raft-group/versioned.ts'
-import { type LongValue, nothing } from '../../../src/storage/engine.ts'
+import { StoredValues } from '../../../src/engine/raft-group/versioned.ts'
+import { type LongValue, nothing } from '../../../src/engine/storage/engine.ts'
+import { decodeValue } from '../../../src/kv/encoding/value-decode.ts'
+import { encodeValue } from '../../../src/kv/encoding/value-encode.ts'
+import { EntryPacker, EntryReader, isPacked, ownEntries } from '../../../src/kv/ports/entries.ts'
 
 const entry = fc.option(
   fc.record({

@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest'
 import { groupId, index } from '../../../src/base/ids.ts'
-import { joinOf } from '../../../src/cluster/clients/commit-requests.ts'
-import type { Life } from '../../../src/cluster/life/driver.ts'
-import { readDefaults } from '../../../src/core-ports/options.ts'
-import { HeldSnapshots, type HeldState } from '../../../src/peer-core/held-snapshots.ts'
-import type { EngineSnapshot } from '../../../src/storage/engine.ts'
+import { joinOf } from '../../../src/engine/cluster/clients/commit-requests.ts'
+import type { Life } from '../../../src/engine/cluster/life/driver.ts'
+import type { EngineSnapshot } from '../../../src/engine/storage/engine.ts'
+import { readDefaults } from '../../../src/kv/options/options.ts'
+import { HeldSnapshots, type HeldState } from '../../../src/kv/peer/reads/held-snapshots.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 
 /** Of a state that stays the present one. */

@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest'
 import type { Key, Range } from '../../../src/api/types.ts'
 import { hexDecode, hexEncode } from '../../../src/base/hex.ts'
-import { decodeKey, encodeKey } from '../../../src/core-ports/encoding/key.ts'
-import { encodeRange, isEmptyRange } from '../../../src/core-ports/encoding/range.ts'
-import { keyBytesMax } from '../../../src/core-ports/limits.ts'
+import { decodeKey, encodeKey } from '../../../src/kv/encoding/key.ts'
+import { encodeRange, isEmptyRange } from '../../../src/kv/encoding/range.ts'
+import { keyBytesMax } from '../../../src/kv/options/limits.ts'
 import { thrownBy } from '../../support/errors.ts'
 
 const hex = (key: Key) => hexEncode(encodeKey(key))

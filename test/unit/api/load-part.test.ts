@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { expect, onTestFinished, test } from 'vitest'
-import { loadPart } from '../../../src/database/load-part.ts'
+import { loadPart } from '../../../src/kv/database/layers/load-part.ts'
 
 interface Part {
   readonly state: object

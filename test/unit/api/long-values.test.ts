@@ -1,6 +1,6 @@
 /** Scans of values that fill a page before the limit is reached. */
 import { expect, test } from 'vitest'
-import { createDatabase } from '../../../src/assembly/create-database.ts'
+import { createDatabase } from '../../../src/app/assembly/create-database.ts'
 import { openLoneCore, smallCacheBytes } from '../../support/lone-core.ts'
 
 test('a scan with a limit keeps its state until the limit is reached', async () => {

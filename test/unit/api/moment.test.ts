@@ -2,9 +2,9 @@
 import { expect, it } from 'vitest'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { groupId } from '../../../src/base/ids.ts'
-import type { Moment } from '../../../src/cluster/spaces/settlement.ts'
-import type { CoreSnapshot } from '../../../src/core-ports/ports.ts'
-import { type MomentHost, takeMoment } from '../../../src/peer-core/moment.ts'
+import type { Moment } from '../../../src/engine/cluster/spaces/settlement.ts'
+import { type MomentHost, takeMoment } from '../../../src/kv/peer/reads/moment.ts'
+import type { CoreSnapshot } from '../../../src/kv/ports/ports.ts'
 import { sleep } from '../../support/waiting.ts'
 
 it('a state that arrives after the moment has failed is released', async () => {

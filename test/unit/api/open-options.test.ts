@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import type { OpenOptions } from '../../../src/api/types.ts'
-import { leaseDriftMaxOf, openOptions } from '../../../src/database/options/open-options.ts'
+import { leaseDriftMaxOf, openOptions } from '../../../src/kv/database/options/open-options.ts'
 
 describe('leaseReads', () => {
   test.each<[OpenOptions['leaseReads'], number | undefined]>([

@@ -2,8 +2,8 @@
 
 import { expect, test } from 'vitest'
 import type { Database, OpenTransaction } from '../../../src/api/types.ts'
-import { createDatabase } from '../../../src/assembly/create-database.ts'
-import { openOptions } from '../../../src/database/options/open-options.ts'
+import { createDatabase } from '../../../src/app/assembly/create-database.ts'
+import { openOptions } from '../../../src/kv/database/options/open-options.ts'
 import { MemoryCore } from '../../conformance/memory-core.ts'
 import { secret } from '../../support/room-secret.ts'
 

@@ -1,6 +1,6 @@
 /** A scan of a past version reads a bounded number of rows in each step. */
 import { expect, it } from 'vitest'
-import { createDatabase } from '../../../src/assembly/create-database.ts'
+import { createDatabase } from '../../../src/app/assembly/create-database.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 
 it('a past scan goes on over steps that find only newer keys', async () => {

@@ -1,8 +1,8 @@
 /** REPL5 for a store that cannot be read. */
 import { expect, it } from 'vitest'
 import { HarmonyError } from '../../../src/base/errors.ts'
-import { CallOrder } from '../../../src/core-ports/call-order.ts'
-import { refuseReplica } from '../../../src/peer-core/replica-guard.ts'
+import { refuseReplica } from '../../../src/kv/peer/replica-guard.ts'
+import { CallOrder } from '../../../src/kv/ports/call-order.ts'
 
 it.each([
   ['CORRUPT', 'joined'],

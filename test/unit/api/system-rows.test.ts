@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { type ByteRange, compareBytes } from '../../../src/base/bytes.ts'
 import { hexEncode } from '../../../src/base/hex.ts'
-import { rangesFor, rangesWithout, systemRangesFor, systemRows } from '../../../src/raft-group/system-rows.ts'
+import { rangesFor, rangesWithout, systemRangesFor, systemRows } from '../../../src/engine/raft-group/system-rows.ts'
 
 const shown = (ranges: readonly ByteRange[]): string =>
   ranges.map(({ from, to }) => `${hexEncode(from!)}-${hexEncode(to!)}`).join(' ')

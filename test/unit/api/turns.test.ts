@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { Turns } from '../../../src/peer-core/turns.ts'
+import { Turns } from '../../../src/kv/peer/turns.ts'
 
 test('short turns are seldom measured, and a loop after them still has to wait', () => {
   let nowMs = 0

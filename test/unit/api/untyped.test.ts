@@ -1,7 +1,7 @@
 /** Whatever a program passes, the error is typed. */
 import { expect, test } from 'vitest'
 import type { Database } from '../../../src/api/types.ts'
-import { createDatabase } from '../../../src/assembly/create-database.ts'
+import { createDatabase } from '../../../src/app/assembly/create-database.ts'
 import { MemoryCore } from '../../conformance/memory-core.ts'
 
 const revoked = (target: object = {}): never => {

@@ -1,10 +1,10 @@
 import { runInNewContext } from 'node:vm'
 import { describe, expect, test } from 'vitest'
 import { hexDecode, hexEncode } from '../../../src/base/hex.ts'
-import { decodeValue } from '../../../src/core-ports/encoding/value-decode.ts'
-import { encodeValue } from '../../../src/core-ports/encoding/value-encode.ts'
-import { valueDepthMax } from '../../../src/core-ports/encoding/value-format.ts'
-import { valueBytesMax } from '../../../src/core-ports/limits.ts'
+import { decodeValue } from '../../../src/kv/encoding/value-decode.ts'
+import { encodeValue } from '../../../src/kv/encoding/value-encode.ts'
+import { valueDepthMax } from '../../../src/kv/encoding/value-format.ts'
+import { valueBytesMax } from '../../../src/kv/options/limits.ts'
 import { thrownBy } from '../../support/errors.ts'
 
 function trip(value: unknown): unknown {

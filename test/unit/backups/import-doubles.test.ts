@@ -1,8 +1,8 @@
 /** Files of text in which two documents exclude each other. */
 import { expect, test } from 'vitest'
-import { createDatabase } from '../../../src/assembly/create-database.ts'
-import { SeenKeys } from '../../../src/backup/seen-keys.ts'
-import { encodeKey } from '../../../src/core-ports/encoding/key.ts'
+import { createDatabase } from '../../../src/app/assembly/create-database.ts'
+import { SeenKeys } from '../../../src/app/backup/seen-keys.ts'
+import { encodeKey } from '../../../src/kv/encoding/key.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 
 const definition = { key: 'id', version: 1, isMigrating: false, indexes: [{ on: ['mail'], unique: true }] }

@@ -2,10 +2,10 @@
 import { expect, test } from 'vitest'
 import { z } from 'zod'
 import { collection, open } from '../../../platform/node/entry.ts'
-import { createDatabase } from '../../../src/assembly/create-database.ts'
+import { createDatabase } from '../../../src/app/assembly/create-database.ts'
 import { equalBytes } from '../../../src/base/bytes.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
-import { importRow } from '../../../src/core-ports/backup-rows.ts'
+import { importRow } from '../../../src/kv/rows/backup-rows.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 import { prepareOrder } from '../../support/prepared-order.ts'
 

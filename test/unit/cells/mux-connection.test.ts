@@ -5,9 +5,9 @@ import { World } from '../../../platform/simulation/world.ts'
 import { ByteWriter } from '../../../src/base/byte-codec.ts'
 import { hexEncode } from '../../../src/base/hex.ts'
 import { clusterId, peerId } from '../../../src/base/ids.ts'
-import type { CellSocket, SocketEvents } from '../../../src/host/cell/mux-connection.ts'
-import { MuxConnections } from '../../../src/host/cell/mux-connections.ts'
-import { decodeBatch, type Frame, writeFrame } from '../../../src/host/cell/wire.ts'
+import type { CellSocket, SocketEvents } from '../../../src/hosting/host/cell/mux-connection.ts'
+import { MuxConnections } from '../../../src/hosting/host/cell/mux-connections.ts'
+import { decodeBatch, type Frame, writeFrame } from '../../../src/hosting/host/cell/wire.ts'
 
 const room = 'ab'.repeat(16)
 const peer = peerId('cd'.repeat(16))

@@ -7,7 +7,7 @@ import {
   defaultPolicy,
   type MemberView,
   planMembership,
-} from '../../../src/cluster/voters/autopilot.ts'
+} from '../../../src/engine/cluster/voters/autopilot.ts'
 import { type Row, serverRows } from './autopilot-rows.ts'
 
 const id = (name: string) => peerId(name.padEnd(32, '0'))

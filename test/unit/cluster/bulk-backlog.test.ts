@@ -1,6 +1,6 @@
 /** Large messages that wait for room in the bulk lane. */
 import { expect, it } from 'vitest'
-import { BulkBacklog } from '../../../src/cluster/bulk-backlog.ts'
+import { BulkBacklog } from '../../../src/engine/cluster/network/bulk-backlog.ts'
 import { idOf } from '../raft/model-node.ts'
 
 const peer = idOf(1)

@@ -2,9 +2,9 @@
 import { expect, it } from 'vitest'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { groupId, type Index, index, timestamp } from '../../../src/base/ids.ts'
-import { Clients, type ClientsHost } from '../../../src/cluster/clients/clients.ts'
-import type { ReadLevel } from '../../../src/cluster/peer-types.ts'
-import { MemoryEngine } from '../../../src/storage/memory-engine.ts'
+import { Clients, type ClientsHost } from '../../../src/engine/cluster/clients/clients.ts'
+import type { ReadLevel } from '../../../src/engine/cluster/peer-types.ts'
+import { MemoryEngine } from '../../../src/engine/storage/memory-engine.ts'
 import { HandClock } from '../hand-clock.ts'
 
 const key = Uint8Array.of(40)

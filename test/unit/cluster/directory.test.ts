@@ -2,10 +2,10 @@ import { expect, it } from 'vitest'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { clusterId, groupId, timestamp } from '../../../src/base/ids.ts'
 import { keyText } from '../../../src/base/key-map.ts'
-import { Directory, type DirectoryHost } from '../../../src/cluster/spaces/space-list.ts'
-import { DirectoryChanges, type DirectoryChangesHost } from '../../../src/cluster/spaces/space-list-changes.ts'
-import { noMembers } from '../../../src/peer-files/group-replay.ts'
-import { noSpaces, type SpaceRows } from '../../../src/raft-group/space-rows.ts'
+import { Directory, type DirectoryHost } from '../../../src/engine/cluster/spaces/space-list.ts'
+import { DirectoryChanges, type DirectoryChangesHost } from '../../../src/engine/cluster/spaces/space-list-changes.ts'
+import { noSpaces, type SpaceRows } from '../../../src/engine/raft-group/space-rows.ts'
+import { noMembers } from '../../../src/engine/recovery/group-replay.ts'
 
 it('takes only spaces without a row for dropped: neither the database itself nor newer ones', () => {
   const row = { name: Uint8Array.of(1), group: groupId(1), floor: noSpaces.floor, at: noSpaces.at }

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { groupId } from '../../../src/base/ids.ts'
-import { GuardedReads } from '../../../src/cluster/clients/guarded-reads.ts'
+import { GuardedReads } from '../../../src/engine/cluster/clients/guarded-reads.ts'
+import { Undecided } from '../../../src/engine/raft-group/undecided.ts'
+import { MemoryEngine } from '../../../src/engine/storage/memory-engine.ts'
 import type { Clock } from '../../../src/platform.ts'
-import { Undecided } from '../../../src/raft-group/undecided.ts'
-import { MemoryEngine } from '../../../src/storage/memory-engine.ts'
 
 const key = Uint8Array.of(40)
 const id = '7'.repeat(32)

@@ -2,9 +2,9 @@
 import { expect, it } from 'vitest'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { timestamp } from '../../../src/base/ids.ts'
-import type { Watching } from '../../../src/cluster/clients/clients.ts'
-import type { WatchedCommit } from '../../../src/cluster/clients/watchers.ts'
-import { type MergedCommit, MergedWatch } from '../../../src/cluster/spaces/merged-watch.ts'
+import type { Watching } from '../../../src/engine/cluster/clients/clients.ts'
+import type { WatchedCommit } from '../../../src/engine/cluster/clients/watchers.ts'
+import { type MergedCommit, MergedWatch } from '../../../src/engine/cluster/spaces/merged-watch.ts'
 import type { Done } from '../../../src/platform.ts'
 import { HandClock } from '../hand-clock.ts'
 

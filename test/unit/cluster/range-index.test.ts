@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { compareBytes } from '../../../src/base/bytes.ts'
-import { RangeIndex } from '../../../src/cluster/clients/range-index.ts'
+import { RangeIndex } from '../../../src/engine/cluster/clients/range-index.ts'
 
 const key = fc.uint8Array({ minLength: 1, maxLength: 2 }).map(bytes => bytes.map(byte => byte % 8))
 const bound = fc.option(key, { nil: undefined })

@@ -1,9 +1,9 @@
 /** To whom a leader passes leadership because of peers that it has no way to. */
 import { expect, it } from 'vitest'
 import type { PeerId } from '../../../src/base/ids.ts'
-import { Reach } from '../../../src/cluster/voters/reach.ts'
-import type { Advert } from '../../../src/mesh/types.ts'
-import type { RaftStatus } from '../../../src/raft/types.ts'
+import { Reach } from '../../../src/engine/cluster/voters/reach.ts'
+import type { Advert } from '../../../src/engine/mesh/types.ts'
+import type { RaftStatus } from '../../../src/engine/raft/types.ts'
 
 const [self, other, third, ...guests] = [...'abcdef'].map(letter => letter.repeat(32)) as [
   PeerId,

@@ -1,7 +1,7 @@
 /** Rounds of linearizable reads, over a consensus core whose answers the test chooses. */
 import { describe, expect, it } from 'vitest'
 import { index } from '../../../src/base/ids.ts'
-import { Reads } from '../../../src/cluster/clients/reads.ts'
+import { Reads } from '../../../src/engine/cluster/clients/reads.ts'
 
 function reads() {
   const asked: number[] = []

@@ -1,8 +1,8 @@
 /** How the groups of spaces follow the group of the database itself (RECON rules). */
 import { expect, it } from 'vitest'
 import type { PeerId } from '../../../src/base/ids.ts'
-import type { Group } from '../../../src/cluster/group.ts'
-import { Reconciler } from '../../../src/cluster/voters/reconciler.ts'
+import type { Group } from '../../../src/engine/cluster/group.ts'
+import { Reconciler } from '../../../src/engine/cluster/voters/reconciler.ts'
 
 const [self, other] = ['a'.repeat(32), 'b'.repeat(32)] as [PeerId, PeerId]
 

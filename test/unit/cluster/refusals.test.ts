@@ -1,9 +1,9 @@
 /** What a user is told who cannot write. */
 import { describe, expect, test } from 'vitest'
 import type { PeerId } from '../../../src/base/ids.ts'
-import type { Links } from '../../../src/cluster/links.ts'
-import { noQuorumError } from '../../../src/cluster/refusals.ts'
-import { Troubles } from '../../../src/cluster/troubles.ts'
+import type { Links } from '../../../src/engine/cluster/network/links.ts'
+import { Troubles } from '../../../src/engine/cluster/network/troubles.ts'
+import { noQuorumError } from '../../../src/engine/cluster/refusals.ts'
 
 const voters = ['a', 'b', 'c', 'd', 'e'] as PeerId[]
 

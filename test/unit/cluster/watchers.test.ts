@@ -1,7 +1,7 @@
 /** Watches of a replica, without a cluster. */
 import { expect, it } from 'vitest'
 import { index, timestamp } from '../../../src/base/ids.ts'
-import { Watchers, type WatchersHost } from '../../../src/cluster/clients/watchers.ts'
+import { Watchers, type WatchersHost } from '../../../src/engine/cluster/clients/watchers.ts'
 
 it('WATCH3: small commits are not kept for long, because their objects take more than their bytes', () => {
   const fromLog: number[] = []

@@ -5,11 +5,11 @@
 import { expect, it, vi } from 'vitest'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { groupId, timestamp } from '../../../src/base/ids.ts'
-import { settleOf } from '../../../src/cluster/clients/commit-requests.ts'
-import { decisionOf } from '../../../src/cluster/clients/prepared-deadlines.ts'
-import { type WriteResult, Writes } from '../../../src/cluster/clients/writes.ts'
+import { settleOf } from '../../../src/engine/cluster/clients/commit-requests.ts'
+import { decisionOf } from '../../../src/engine/cluster/clients/prepared-deadlines.ts'
+import { type WriteResult, Writes } from '../../../src/engine/cluster/clients/writes.ts'
+import type { Command } from '../../../src/engine/raft-group/state-machine/command.ts'
 import type { Clock } from '../../../src/platform.ts'
-import type { Command } from '../../../src/raft-group/state-machine/command.ts'
 
 const clock: Clock = { now: () => 0, wall: () => 0, after: () => () => {}, soon: run => run() }
 

@@ -1,9 +1,9 @@
 /** `alphabetical` beside `orderBy`. `sorted-model.test.ts` has it in random queries. */
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { z } from 'zod'
-import { collection } from '../../../src/collections/define.ts'
-import { anyText, needsLoading, provideTextRules } from '../../../src/collections/words/loaded.ts'
-import { textRules } from '../../../src/collections/words/text-rules.ts'
+import { collection } from '../../../src/app/collections/define.ts'
+import { anyText, needsLoading, provideTextRules } from '../../../src/app/collections/words/loaded.ts'
+import { textRules } from '../../../src/app/collections/words/text-rules.ts'
 import { offlineDevice } from '../drafts/device.ts'
 
 const name = z.union([z.string(), z.number(), z.array(z.string())]).nullable()

@@ -1,6 +1,6 @@
 /** K9: how long the defaults of calls with idempotency keys are kept. */
 import { expect, it } from 'vitest'
-import { CallDefaults } from '../../../src/collections/schema/call-defaults.ts'
+import { CallDefaults } from '../../../src/app/collections/schema/call-defaults.ts'
 
 /** Begins a call that fills in the ids of so many documents, and returns its end. */
 function begin(calls: CallDefaults, key: string, documents: number): () => void {

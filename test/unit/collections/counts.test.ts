@@ -1,9 +1,9 @@
 /** Counts of more entries than one message reads. `query-model.test.ts` draws the small ones. */
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { z } from 'zod'
-import { createDatabase } from '../../../src/assembly/create-database.ts'
-import { collection } from '../../../src/collections/define.ts'
-import { collectionLayer } from '../../../src/collections/layer.ts'
+import { createDatabase } from '../../../src/app/assembly/create-database.ts'
+import { collection } from '../../../src/app/collections/define.ts'
+import { collectionLayer } from '../../../src/app/collections/layer.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 
 const schema = z.object({ id: z.number(), tags: z.array(z.number()) })

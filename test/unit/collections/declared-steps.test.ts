@@ -3,14 +3,14 @@ import { type } from 'arktype'
 import * as v from 'valibot'
 import { describe, expect, it } from 'vitest'
 import { z } from 'zod'
-import { collectionLayer } from '../../../src/collections/layer.ts'
+import { collectionLayer } from '../../../src/app/collections/layer.ts'
 import {
   convertField,
   deriveFields,
   dropField,
   keepMutators,
   renameField,
-} from '../../../src/collections/migrations/define.ts'
+} from '../../../src/app/collections/migrations/define.ts'
 
 const same = (value: unknown) => value
 const none = () => ({})

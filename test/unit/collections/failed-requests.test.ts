@@ -1,14 +1,14 @@
 /** Calls of collections whose requests to the core fail, lose conflicts, or answer late. */
 import { expect, vi } from 'vitest'
 import { z } from 'zod'
-import { createDatabase } from '../../../src/assembly/create-database.ts'
+import { createDatabase } from '../../../src/app/assembly/create-database.ts'
+import { collection } from '../../../src/app/collections/define.ts'
+import { blanksOf, catalogKey } from '../../../src/app/collections/format/layout.ts'
+import { collectionLayer } from '../../../src/app/collections/layer.ts'
 import { equalBytes } from '../../../src/base/bytes.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { levelRefusal } from '../../../src/base/levels.ts'
-import { collection } from '../../../src/collections/define.ts'
-import { blanksOf, catalogKey } from '../../../src/collections/format/layout.ts'
-import { collectionLayer } from '../../../src/collections/layer.ts'
-import type { Core } from '../../../src/core-ports/ports.ts'
+import type { Core } from '../../../src/kv/ports/ports.ts'
 import { type Device, onDevice } from './device.ts'
 
 const schema = z.object({ id: z.number(), text: z.string() })

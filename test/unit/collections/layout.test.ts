@@ -1,10 +1,10 @@
 /** All builds have to compute the same index entries. These are compared with their definition. */
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
+import { assertEntriesFit, encodePart, entryKeys, isMissing } from '../../../src/app/collections/format/layout.ts'
 import { concatBytes } from '../../../src/base/bytes.ts'
 import { keyText } from '../../../src/base/key-map.ts'
-import { assertEntriesFit, encodePart, entryKeys, isMissing } from '../../../src/collections/format/layout.ts'
-import { keyBytesMax } from '../../../src/core-ports/limits.ts'
+import { keyBytesMax } from '../../../src/kv/options/limits.ts'
 
 const number = 0x1234
 const id = encodePart(7, 'id')

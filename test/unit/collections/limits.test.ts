@@ -1,9 +1,9 @@
 /** What ids, indexes, totals and the catalog can hold. A refused write stores nothing. */
 import { expect } from 'vitest'
 import { z } from 'zod'
-import { collection } from '../../../src/collections/define.ts'
-import { encodeCatalog } from '../../../src/collections/format/catalog.ts'
-import { catalogKey } from '../../../src/collections/format/layout.ts'
+import { collection } from '../../../src/app/collections/define.ts'
+import { encodeCatalog } from '../../../src/app/collections/format/catalog.ts'
+import { catalogKey } from '../../../src/app/collections/format/layout.ts'
 import { onDevice } from './device.ts'
 
 const schema = z.object({ id: z.any(), tag: z.any() })

@@ -1,11 +1,11 @@
 /** How many messages a call sends to the core: between a page and its worker, each one counts. */
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { z } from 'zod'
-import { createDatabase } from '../../../src/assembly/create-database.ts'
-import { collection } from '../../../src/collections/define.ts'
-import { collectionLayer } from '../../../src/collections/layer.ts'
-import type { Core, CoreScan } from '../../../src/core-ports/ports.ts'
-import type { LocalCore } from '../../../src/peer-core/local-core.ts'
+import { createDatabase } from '../../../src/app/assembly/create-database.ts'
+import { collection } from '../../../src/app/collections/define.ts'
+import { collectionLayer } from '../../../src/app/collections/layer.ts'
+import type { LocalCore } from '../../../src/kv/peer/local-core.ts'
+import type { Core, CoreScan } from '../../../src/kv/ports/ports.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 
 const notes = collection({

@@ -13,11 +13,11 @@ import {
   open,
   patch,
 } from '../../../platform/node/entry.ts'
-import { draftedEdit } from '../../../src/collections/drafted/edit.ts'
-import { collectionLayer } from '../../../src/collections/layer.ts'
-import { definitionsOf } from '../../../src/collections/schema/definitions.ts'
-import { decodeDraft } from '../../../src/database/draft-format/decode.ts'
-import { decodeArgument, encodeArgument } from '../../../src/drafts/format/arguments.ts'
+import { draftedEdit } from '../../../src/app/collections/drafted/edit.ts'
+import { collectionLayer } from '../../../src/app/collections/layer.ts'
+import { definitionsOf } from '../../../src/app/collections/schema/definitions.ts'
+import { decodeArgument, encodeArgument } from '../../../src/app/drafts/format/arguments.ts'
+import { decodeDraft } from '../../../src/kv/database/draft-format/decode.ts'
 
 type Row = Record<string, unknown>
 const declare = (schema: StandardSchemaV1, more = {}) => ({

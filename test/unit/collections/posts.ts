@@ -1,7 +1,7 @@
 /** The collections of the tests of queries. */
 import { z } from 'zod'
 import type { Document } from '../../../src/api/types.ts'
-import { collection } from '../../../src/collections/define.ts'
+import { collection } from '../../../src/app/collections/define.ts'
 
 export const people = collection({ schema: z.object({ id: z.string(), name: z.string() }), key: 'id' })
 export const schema = z.object({

@@ -1,8 +1,8 @@
 /** A search and a page by `anyOf` read at most twice as much of ten times as many documents. */
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { createDatabase } from '../../../src/assembly/create-database.ts'
-import { collectionLayer } from '../../../src/collections/layer.ts'
-import type { Core } from '../../../src/core-ports/ports.ts'
+import { createDatabase } from '../../../src/app/assembly/create-database.ts'
+import { collectionLayer } from '../../../src/app/collections/layer.ts'
+import type { Core } from '../../../src/kv/ports/ports.ts'
 import { collections, loadNotes, queryCases } from '../../bench/query-cases.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 import { isDeep } from '../../support/seeds.ts'

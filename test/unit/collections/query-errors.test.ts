@@ -1,10 +1,10 @@
 /** Errors for the values in a query or a total say what is wrong with them. */
 import { expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
-import { createDatabase } from '../../../src/assembly/create-database.ts'
-import { collection } from '../../../src/collections/define.ts'
-import { collectionLayer } from '../../../src/collections/layer.ts'
-import { anyOf } from '../../../src/collections/query/any-of.ts'
+import { createDatabase } from '../../../src/app/assembly/create-database.ts'
+import { collection } from '../../../src/app/collections/define.ts'
+import { collectionLayer } from '../../../src/app/collections/layer.ts'
+import { anyOf } from '../../../src/app/collections/query/any-of.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 
 const sales = collection({

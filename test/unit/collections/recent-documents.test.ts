@@ -1,10 +1,10 @@
 /** Documents in the pool give drafts the same bases as those with a buffer of their own. */
 // @vitest-environment-options { "isolated": "collections/recent-documents" }
 import { expect, test, vi } from 'vitest'
+import { documentName, RecentDocuments } from '../../../src/app/collections/drafted/recent-documents.ts'
 import { copyBytes } from '../../../src/base/bytes.ts'
 import { keyText } from '../../../src/base/key-map.ts'
 import { seededRandom } from '../../../src/base/random.ts'
-import { documentName, RecentDocuments } from '../../../src/collections/drafted/recent-documents.ts'
 import { seedsOf } from '../../support/seeds.ts'
 
 function started(): RecentDocuments {

@@ -1,8 +1,8 @@
 /** The declaration of references, and the documents that `include` reads through them. */
 import { expect } from 'vitest'
 import { z } from 'zod'
-import { collection } from '../../../src/collections/define.ts'
-import type { Core } from '../../../src/core-ports/ports.ts'
+import { collection } from '../../../src/app/collections/define.ts'
+import type { Core } from '../../../src/kv/ports/ports.ts'
 import { onDevice } from './device.ts'
 
 const lists = collection({ schema: z.object({ id: z.number() }), key: 'id' })

@@ -2,12 +2,12 @@
 import fc from 'fast-check'
 import { beforeEach, expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
-import { createDatabase } from '../../../src/assembly/create-database.ts'
-import { collection } from '../../../src/collections/define.ts'
-import { collectionLayer } from '../../../src/collections/layer.ts'
-import { Skim } from '../../../src/collections/query/skim.ts'
-import { decodeDraft } from '../../../src/database/draft-format/decode.ts'
-import { createLivePage } from '../../../src/live/live-page.ts'
+import { createDatabase } from '../../../src/app/assembly/create-database.ts'
+import { collection } from '../../../src/app/collections/define.ts'
+import { collectionLayer } from '../../../src/app/collections/layer.ts'
+import { Skim } from '../../../src/app/collections/query/skim.ts'
+import { createLivePage } from '../../../src/app/live/live-page.ts'
+import { decodeDraft } from '../../../src/kv/database/draft-format/decode.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 
 const skims = { areOn: true, ruledOut: 0 }

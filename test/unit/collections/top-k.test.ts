@@ -1,10 +1,10 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
+import type { Fields } from '../../../src/app/collections/format/layout.ts'
+import { Order } from '../../../src/app/collections/query/order.ts'
+import type { QueryPlan } from '../../../src/app/collections/query/plan.ts'
+import { TopMatches } from '../../../src/app/collections/query/top-k.ts'
 import { compareBytes } from '../../../src/base/bytes.ts'
-import type { Fields } from '../../../src/collections/format/layout.ts'
-import { Order } from '../../../src/collections/query/order.ts'
-import type { QueryPlan } from '../../../src/collections/query/plan.ts'
-import { TopMatches } from '../../../src/collections/query/top-k.ts'
 
 const texts = ['', '1', 'a', 'a\0', 'é', '\uffff', '😀', '\ud83d', '\udc00']
 const numbers = [0, -0, -1, 2, 10, Number.NaN, Number.NEGATIVE_INFINITY, new Date(2), 3n]

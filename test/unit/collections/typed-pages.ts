@@ -1,7 +1,7 @@
 /** Compiled, never run: loops over pages, and conditions on a Set. */
 import { z } from 'zod'
 import type { Collection, Database } from '../../../src/api/types.ts'
-import { collection } from '../../../src/collections/define.ts'
+import { collection } from '../../../src/app/collections/define.ts'
 
 const schema = z.object({ id: z.string(), parent: z.string(), tags: z.set(z.string()) })
 const collections = {

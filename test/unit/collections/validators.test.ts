@@ -4,7 +4,7 @@ import type { StandardSchemaV1 } from '@standard-schema/spec'
 import { type } from 'arktype'
 import { expect } from 'vitest'
 import { z } from 'zod'
-import { collection } from '../../../src/collections/define.ts'
+import { collection } from '../../../src/app/collections/define.ts'
 import { increment } from '../../../src/index.ts'
 import { onDevice } from './device.ts'
 

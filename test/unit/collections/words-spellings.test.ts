@@ -1,11 +1,11 @@
 /** A search finds other spellings of its words, with the entries that every release writes. */
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { z } from 'zod'
-import { createDatabase } from '../../../src/assembly/create-database.ts'
-import { collection } from '../../../src/collections/define.ts'
-import { collectionLayer } from '../../../src/collections/layer.ts'
-import type { Core } from '../../../src/core-ports/ports.ts'
-import type { LocalCore } from '../../../src/peer-core/local-core.ts'
+import { createDatabase } from '../../../src/app/assembly/create-database.ts'
+import { collection } from '../../../src/app/collections/define.ts'
+import { collectionLayer } from '../../../src/app/collections/layer.ts'
+import type { LocalCore } from '../../../src/kv/peer/local-core.ts'
+import type { Core } from '../../../src/kv/ports/ports.ts'
 import { spellingSamples } from '../../conformance/spelling-samples.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 

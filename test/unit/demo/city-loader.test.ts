@@ -3,7 +3,7 @@ import { cityTable, loadCities, loadedCities } from '../../../demo/cluster/city-
 import type { CityFile } from '../../../demo/cluster/city-records.ts'
 import type { Session } from '../../../demo/page/session.ts'
 import type { Database } from '../../../src/api/types.ts'
-import { createDatabase } from '../../../src/assembly/create-database.ts'
+import { createDatabase } from '../../../src/app/assembly/create-database.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { MemoryCore } from '../../conformance/memory-core.ts'
 

@@ -1,7 +1,7 @@
 /** K31: a write by query waits for the earlier drafts that may touch its collection. */
 import { expect, it } from 'vitest'
 import { z } from 'zod'
-import { collection } from '../../../src/collections/define.ts'
+import { collection } from '../../../src/app/collections/define.ts'
 import { offlineDevice } from './device.ts'
 
 const list = collection({ schema: z.object({ id: z.number(), done: z.boolean() }), key: 'id' })

@@ -2,11 +2,8 @@
 import * as v from 'valibot'
 import { describe, expect, it, vi } from 'vitest'
 import { z } from 'zod'
-import { draftedEdit, needsBase } from '../../../src/collections/drafted/edit.ts'
-import { definitionsOf } from '../../../src/collections/schema/definitions.ts'
-import { decodeDraft } from '../../../src/database/draft-format/decode.ts'
-import { encodeDraft } from '../../../src/database/draft-format/encode.ts'
-import { noNotes, type UpdateDraft } from '../../../src/database/draft-format/types.ts'
+import { draftedEdit, needsBase } from '../../../src/app/collections/drafted/edit.ts'
+import { definitionsOf } from '../../../src/app/collections/schema/definitions.ts'
 import {
   arrayRemove,
   arrayUnion,
@@ -19,6 +16,9 @@ import {
   patch,
   renameField,
 } from '../../../src/index.ts'
+import { decodeDraft } from '../../../src/kv/database/draft-format/decode.ts'
+import { encodeDraft } from '../../../src/kv/database/draft-format/encode.ts'
+import { noNotes, type UpdateDraft } from '../../../src/kv/database/draft-format/types.ts'
 import { offlineDevice } from './device.ts'
 import type { Row } from './migrations.ts'
 

@@ -1,9 +1,6 @@
 /** `editText` in direct calls and in drafts: schemas, limits, the stored form, and migrations. */
 import { describe, expect, it } from 'vitest'
 import { z } from 'zod'
-import { decodeDraft } from '../../../src/database/draft-format/decode.ts'
-import { encodeDraft, withTexts } from '../../../src/database/draft-format/encode.ts'
-import { noNotes, textsOf } from '../../../src/database/draft-format/types.ts'
 import {
   collection,
   convertField,
@@ -14,6 +11,9 @@ import {
   patch,
   renameField,
 } from '../../../src/index.ts'
+import { decodeDraft } from '../../../src/kv/database/draft-format/decode.ts'
+import { encodeDraft, withTexts } from '../../../src/kv/database/draft-format/encode.ts'
+import { noNotes, textsOf } from '../../../src/kv/database/draft-format/types.ts'
 import { offlineDevice } from './device.ts'
 import type { Row } from './migrations.ts'
 

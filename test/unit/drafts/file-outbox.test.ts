@@ -2,11 +2,11 @@
 
 import { describe, expect, it, vi } from 'vitest'
 import { createMemoryDirectory } from '../../../platform/memory/directory.ts'
+import { openFileOutbox } from '../../../src/app/drafts/outbox/file-outbox.ts'
+import { decodeRecords, encodeRecord } from '../../../src/app/drafts/outbox/outbox-records.ts'
 import { crc32c } from '../../../src/base/checksum.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { seededRandom } from '../../../src/base/random.ts'
-import { openFileOutbox } from '../../../src/drafts/outbox/file-outbox.ts'
-import { decodeRecords, encodeRecord } from '../../../src/drafts/outbox/outbox-records.ts'
 import type { Directory, LogFile } from '../../../src/platform.ts'
 
 const call = (n: number, bytes = 3) => ({ id: `id ${n}`, mutator: 'book', args: new Uint8Array(bytes).fill(n) })

@@ -1,10 +1,10 @@
 /** The drafts for a deleted room stay listed as refused until a tab dismisses them. */
 import { expect, it } from 'vitest'
 import { createMemoryDirectory } from '../../../platform/memory/directory.ts'
+import { encodeArgument } from '../../../src/app/drafts/format/arguments.ts'
+import { FormerDrafts } from '../../../src/app/drafts/former-drafts.ts'
+import { openFileOutbox } from '../../../src/app/drafts/outbox/file-outbox.ts'
 import { seededRandom } from '../../../src/base/random.ts'
-import { encodeArgument } from '../../../src/drafts/format/arguments.ts'
-import { FormerDrafts } from '../../../src/drafts/former-drafts.ts'
-import { openFileOutbox } from '../../../src/drafts/outbox/file-outbox.ts'
 
 it('a draft for a deleted room cannot be withdrawn, and goes when another tab dismisses it', async () => {
   const outbox = await openFileOutbox(createMemoryDirectory(), seededRandom(1))

@@ -1,7 +1,7 @@
 /** A pending write of a field that only its author declares has its effect, or is refused (D29). */
 import { expect, test } from 'vitest'
 import { z } from 'zod'
-import { patch } from '../../../src/collections/operators.ts'
+import { patch } from '../../../src/app/collections/operators.ts'
 import { offlineDevice } from './device.ts'
 import { declaring, type Row, rowsWith } from './migrations.ts'
 

@@ -1,7 +1,7 @@
 /** A pending write crosses `migrate` and then steps. It arrives exactly, or is refused. */
 import { describe, expect, test } from 'vitest'
 import { z } from 'zod'
-import { encodeArgument } from '../../../src/drafts/format/arguments.ts'
+import { encodeArgument } from '../../../src/app/drafts/format/arguments.ts'
 import {
   arrayRemove,
   convertField,

@@ -2,8 +2,8 @@
 import { expect, it } from 'vitest'
 import { z } from 'zod'
 import type { Draft, Transaction } from '../../../src/api/types.ts'
-import { collection } from '../../../src/collections/define.ts'
-import type { LiveResult } from '../../../src/database/live-result.ts'
+import { collection } from '../../../src/app/collections/define.ts'
+import type { LiveResult } from '../../../src/kv/database/live/live-result.ts'
 import { offlineDevice, shownBy } from './device.ts'
 
 const notes = collection({ schema: z.object({ id: z.number(), title: z.string(), text: z.string() }), key: 'id' })

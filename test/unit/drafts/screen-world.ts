@@ -3,13 +3,8 @@
  * compute one cell from another, and a page. Effects end in any order, or fail.
  */
 import { expect } from 'vitest'
-import { HarmonyError } from '../../../src/base/errors.ts'
-import type { SeededRandom } from '../../../src/base/random.ts'
-import type { CoreOp } from '../../../src/core-ports/ports.ts'
-import { RangeSet } from '../../../src/core-ports/range-set.ts'
-import type { CoreBatch } from '../../../src/core-ports/watch-batches.ts'
-import { rangeOfKey } from '../../../src/drafts/screen/known-reads.ts'
-import { KnownRows } from '../../../src/drafts/screen/known-rows.ts'
+import { rangeOfKey } from '../../../src/app/drafts/screen/known-reads.ts'
+import { KnownRows } from '../../../src/app/drafts/screen/known-rows.ts'
 import {
   type Answer,
   type DraftChange,
@@ -21,7 +16,12 @@ import {
   type Origin,
   type State,
   step,
-} from '../../../src/drafts/screen/machine.ts'
+} from '../../../src/app/drafts/screen/machine.ts'
+import { HarmonyError } from '../../../src/base/errors.ts'
+import type { SeededRandom } from '../../../src/base/random.ts'
+import { RangeSet } from '../../../src/kv/encoding/range-set.ts'
+import type { CoreOp } from '../../../src/kv/ports/ports.ts'
+import type { CoreBatch } from '../../../src/kv/ports/watch-batches.ts'
 
 /** 0 stands for an absent row. The last cell is the watermark. */
 type Cells = readonly number[]

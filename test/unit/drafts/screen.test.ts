@@ -1,8 +1,8 @@
 /** The screen's machine, and the rows that a guest knows, under random inputs. */
 import { describe, expect, it } from 'vitest'
+import { KnownRows } from '../../../src/app/drafts/screen/known-rows.ts'
 import { seededRandom } from '../../../src/base/random.ts'
-import { RangeSet } from '../../../src/core-ports/range-set.ts'
-import { KnownRows } from '../../../src/drafts/screen/known-rows.ts'
+import { RangeSet } from '../../../src/kv/encoding/range-set.ts'
 import { seedsOf } from '../../support/seeds.ts'
 import { ScreenWorld } from './screen-world.ts'
 

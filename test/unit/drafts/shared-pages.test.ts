@@ -1,15 +1,15 @@
 /** A guest's lists over one collection pack and skim each page once. */
 import { expect, test } from 'vitest'
-import { encodeId, type Fields, keyIn, rowsOf } from '../../../src/collections/format/layout.ts'
-import type { QueryPlan } from '../../../src/collections/query/plan.ts'
-import { Skim } from '../../../src/collections/query/skim.ts'
-import type { Definition } from '../../../src/collections/schema/definitions.ts'
-import { encodeValue } from '../../../src/core-ports/encoding/value-encode.ts'
-import { EntryReader, type PackedEntries } from '../../../src/core-ports/entries.ts'
-import { readOptions } from '../../../src/core-ports/options.ts'
-import type { CoreScan } from '../../../src/core-ports/ports.ts'
-import { ResultReads } from '../../../src/drafts/screen/known-reads.ts'
-import { KnownRows } from '../../../src/drafts/screen/known-rows.ts'
+import { encodeId, type Fields, keyIn, rowsOf } from '../../../src/app/collections/format/layout.ts'
+import type { QueryPlan } from '../../../src/app/collections/query/plan.ts'
+import { Skim } from '../../../src/app/collections/query/skim.ts'
+import type { Definition } from '../../../src/app/collections/schema/definitions.ts'
+import { ResultReads } from '../../../src/app/drafts/screen/known-reads.ts'
+import { KnownRows } from '../../../src/app/drafts/screen/known-rows.ts'
+import { encodeValue } from '../../../src/kv/encoding/value-encode.ts'
+import { readOptions } from '../../../src/kv/options/options.ts'
+import { EntryReader, type PackedEntries } from '../../../src/kv/ports/entries.ts'
+import type { CoreScan } from '../../../src/kv/ports/ports.ts'
 
 const ids = [0, 1, 2, 3]
 const keyOf = (id: number) => keyIn(1, encodeId(id, 'id'))

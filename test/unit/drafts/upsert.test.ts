@@ -1,12 +1,12 @@
 /** `db.draft.NAME.upsert` on a device whose drafts wait. */
 import { describe, expect, it } from 'vitest'
 import { z } from 'zod'
-import { isIdempotent } from '../../../src/core-ports/encoding/operator.ts'
-import { decodeDraft } from '../../../src/database/draft-format/decode.ts'
-import { writtenFields } from '../../../src/database/draft-format/types.ts'
-import { decodeArgument } from '../../../src/drafts/format/arguments.ts'
-import type { Outbox } from '../../../src/drafts/outbox/outbox.ts'
+import { decodeArgument } from '../../../src/app/drafts/format/arguments.ts'
+import type { Outbox } from '../../../src/app/drafts/outbox/outbox.ts'
 import { arrayUnion, collection, type Draft, increment, patch, type Transaction } from '../../../src/index.ts'
+import { decodeDraft } from '../../../src/kv/database/draft-format/decode.ts'
+import { writtenFields } from '../../../src/kv/database/draft-format/types.ts'
+import { isIdempotent } from '../../../src/kv/encoding/operator.ts'
 import { offlineDevice, shownBy } from './device.ts'
 
 const uuid = z.string().default(() => crypto.randomUUID())

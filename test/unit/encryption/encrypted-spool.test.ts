@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest'
-import { encryptedSpool } from '../../../src/backup/encrypted-spool.ts'
-import { importFrom } from '../../../src/backup/import.ts'
+import { encryptedSpool } from '../../../src/app/backup/encrypted-spool.ts'
+import { importFrom } from '../../../src/app/backup/import.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { encodeText } from '../../../src/base/text.ts'
-import type { Importing } from '../../../src/database/backup/importing.ts'
+import type { Importing } from '../../../src/kv/database/backup/importing.ts'
 import { fixedKey } from '../../support/fixed-key.ts'
 
 it('returns what was added, however the file is cut into pieces, and keeps nothing readable', async () => {

@@ -3,11 +3,11 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, it, vi } from 'vitest'
 import { nodeClock } from '../../../platform/node/host.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
-import { follow } from '../../../src/core-ports/follow.ts'
-import type { Cursor } from '../../../src/core-ports/ports.ts'
-import { ResumingCursor } from '../../../src/core-ports/resuming-cursor.ts'
-import { packBatches, unpackBatches } from '../../../src/core-ports/watch-batches.ts'
-import { RoutedSource } from '../../../src/sync/client/routed-source.ts'
+import { RoutedSource } from '../../../src/hosting/sync/client/routed-source.ts'
+import type { Cursor } from '../../../src/kv/ports/ports.ts'
+import { ResumingCursor } from '../../../src/kv/ports/resuming-cursor.ts'
+import { packBatches, unpackBatches } from '../../../src/kv/ports/watch-batches.ts'
+import { follow } from '../../../src/kv/rows/follow.ts'
 
 const busy = new HarmonyError('TIMEOUT', 'busy')
 

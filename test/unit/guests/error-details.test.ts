@@ -1,17 +1,17 @@
 /** Code decides by the details of an error, whatever its message says. */
 import { expect, test } from 'vitest'
+import { limitOf } from '../../../src/app/drafts/format/refusal.ts'
 import { errorFromRecord, errorToRecord, HarmonyError } from '../../../src/base/errors.ts'
 import { isLevelRefusal } from '../../../src/base/levels.ts'
-import { notRaised } from '../../../src/cluster/voters/level-requests.ts'
-import { AdditionError } from '../../../src/core-ports/addition-error.ts'
-import { limitOf } from '../../../src/drafts/format/refusal.ts'
-import { refusalReasons } from '../../../src/raft-group/additions/addition.ts'
-import { errorOf } from '../../../src/sync/client/link-errors.ts'
-import { noAccess, userWithoutAccess } from '../../../src/sync/protocol/access.ts'
-import { decodeHostMessage, encodeHostMessage } from '../../../src/sync/protocol/answers.ts'
-import { errorAnswer, ForGuest, LimitError, overLimit } from '../../../src/sync/protocol/errors.ts'
-import { isOutage } from '../../../src/sync/protocol/outage.ts'
-import { concealed, type RefusedWrite } from '../../../src/sync/rules/total-refusals.ts'
+import { notRaised } from '../../../src/engine/cluster/voters/level-requests.ts'
+import { refusalReasons } from '../../../src/engine/raft-group/additions/addition.ts'
+import { errorOf } from '../../../src/hosting/sync/client/link-errors.ts'
+import { noAccess, userWithoutAccess } from '../../../src/hosting/sync/protocol/access.ts'
+import { decodeHostMessage, encodeHostMessage } from '../../../src/hosting/sync/protocol/answers.ts'
+import { errorAnswer, ForGuest, LimitError, overLimit } from '../../../src/hosting/sync/protocol/errors.ts'
+import { isOutage } from '../../../src/hosting/sync/protocol/outage.ts'
+import { concealed, type RefusedWrite } from '../../../src/hosting/sync/rules/total-refusals.ts'
+import { AdditionError } from '../../../src/kv/ports/addition-error.ts'
 
 const transports = {
   rpc: (error: HarmonyError, change: object) =>

@@ -2,10 +2,10 @@
 // @vitest-environment-options { "isolated": "guests/fair-shares" }
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { Shares } from '../../../src/base/shares.ts'
-import { Admissions } from '../../../src/sync/server/fair/admissions.ts'
-import { MessageMemory } from '../../../src/sync/server/fair/message-memory.ts'
-import { FairSemaphore } from '../../../src/sync/server/fair/semaphore.ts'
-import { Tenants } from '../../../src/sync/server/fair/tenants.ts'
+import { Admissions } from '../../../src/hosting/sync/server/fair/admissions.ts'
+import { MessageMemory } from '../../../src/hosting/sync/server/fair/message-memory.ts'
+import { FairSemaphore } from '../../../src/hosting/sync/server/fair/semaphore.ts'
+import { Tenants } from '../../../src/hosting/sync/server/fair/tenants.ts'
 
 beforeEach(() => void vi.useFakeTimers())
 afterEach(() => void vi.useRealTimers())

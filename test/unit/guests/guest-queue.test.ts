@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { GuestQueue } from '../../../src/sync/server/guest-queue.ts'
+import { GuestQueue } from '../../../src/hosting/sync/server/guest-queue.ts'
 
 it('HOST6 the rooms take turns in the queue, and the jobs of each keep their order', () => {
   const turns: (() => void)[] = []

@@ -1,13 +1,13 @@
 /** Which rows a host takes for those of the collections that its guests may use. */
 import { expect, it, vi } from 'vitest'
 import { z } from 'zod'
-import { createDatabase } from '../../../src/assembly/create-database.ts'
-import { collection } from '../../../src/collections/define.ts'
-import { catalogKey, prefixOf } from '../../../src/collections/format/layout.ts'
-import { collectionLayer } from '../../../src/collections/layer.ts'
-import { importRow } from '../../../src/core-ports/backup-rows.ts'
-import { timeoutMsDefault } from '../../../src/core-ports/options.ts'
-import { HostDocuments } from '../../../src/sync/rules/host-documents.ts'
+import { createDatabase } from '../../../src/app/assembly/create-database.ts'
+import { collection } from '../../../src/app/collections/define.ts'
+import { catalogKey, prefixOf } from '../../../src/app/collections/format/layout.ts'
+import { collectionLayer } from '../../../src/app/collections/layer.ts'
+import { HostDocuments } from '../../../src/hosting/sync/rules/host-documents.ts'
+import { timeoutMsDefault } from '../../../src/kv/options/options.ts'
+import { importRow } from '../../../src/kv/rows/backup-rows.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 
 it('no rows belong to a collection while an import replaces all data', async () => {

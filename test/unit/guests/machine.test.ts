@@ -17,8 +17,8 @@ import {
   sourceOf,
   step,
   type Token,
-} from '../../../src/sync/client/machine.ts'
-import { noAccess } from '../../../src/sync/protocol/access.ts'
+} from '../../../src/hosting/sync/client/machine.ts'
+import { noAccess } from '../../../src/hosting/sync/protocol/access.ts'
 
 const tokenOf = (hint: string): Token => ({
   hint,

@@ -1,7 +1,7 @@
 /** Time is charged to the write that has used it. */
 import { expect, it } from 'vitest'
 import { nextTurn } from '../../../platform/node/host.ts'
-import { OwnTurns } from '../../../src/sync/server/own-turns.ts'
+import { OwnTurns } from '../../../src/hosting/sync/server/own-turns.ts'
 
 it('charges each turn with its own microtasks, and lets others in after a long one', async () => {
   let nowMs = 0

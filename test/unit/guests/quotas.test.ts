@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { defaultLimits } from '../../../src/sync/rules/limits.ts'
-import { type Quota, Quotas } from '../../../src/sync/server/quotas.ts'
+import { defaultLimits } from '../../../src/hosting/sync/rules/limits.ts'
+import { type Quota, Quotas } from '../../../src/hosting/sync/server/quotas.ts'
 
 function setUp() {
   const clock = { nowMs: 0, now: () => clock.nowMs, after: () => () => {} }

@@ -1,12 +1,12 @@
 /** Guests that share a watch get each commit once and in order, however far behind they are. */
 import { expect, it } from 'vitest'
-import { createDatabase } from '../../../src/assembly/create-database.ts'
+import { createDatabase } from '../../../src/app/assembly/create-database.ts'
 import { concatBytes } from '../../../src/base/bytes.ts'
 import { seededRandom } from '../../../src/base/random.ts'
-import { encodeRange } from '../../../src/core-ports/encoding/range.ts'
-import { unpackBatches } from '../../../src/core-ports/watch-batches.ts'
-import { parseVersion } from '../../../src/raft-group/versioned.ts'
-import { type SharedWatch, SharedWatches } from '../../../src/sync/server/shared-watches.ts'
+import { parseVersion } from '../../../src/engine/raft-group/versioned.ts'
+import { type SharedWatch, SharedWatches } from '../../../src/hosting/sync/server/shared-watches.ts'
+import { encodeRange } from '../../../src/kv/encoding/range.ts'
+import { unpackBatches } from '../../../src/kv/ports/watch-batches.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 import { seedsOf } from '../../support/seeds.ts'
 

@@ -11,7 +11,7 @@ import * as react from '../../../integrations/bindings/react.ts'
 import { withTypedBlanks } from '../../../integrations/bindings/text-positions.ts'
 import { type SaveText, useField } from '../../../integrations/bindings/vue.ts'
 import type { Key, Transaction } from '../../../src/api/types.ts'
-import { collection } from '../../../src/collections/define.ts'
+import { collection } from '../../../src/app/collections/define.ts'
 import { offlineDevice } from '../drafts/device.ts'
 
 afterEach(() => {

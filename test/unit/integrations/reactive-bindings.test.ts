@@ -5,7 +5,7 @@ import { createRenderer, effectScope, h, KeepAlive, nextTick, reactive, ref, Sus
 import { z } from 'zod'
 import { useCluster, useDatabase, useLive, usePresence, useValue } from '../../../integrations/bindings/vue.ts'
 import { open } from '../../../platform/node/entry.ts'
-import { collection } from '../../../src/collections/define.ts'
+import { collection } from '../../../src/app/collections/define.ts'
 
 const notes = collection({ schema: z.object({ id: z.string(), any: z.any() }), key: 'id' })
 const openNotes = () => open({ name: 'reactive', storage: 'memory', collections: { notes }, offline: true })

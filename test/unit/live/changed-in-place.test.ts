@@ -4,7 +4,7 @@ import { effectScope, watch } from 'vue'
 import { z } from 'zod'
 import { useValue } from '../../../integrations/bindings/vue.ts'
 import type { Live, Transaction } from '../../../src/api/types.ts'
-import { collection } from '../../../src/collections/define.ts'
+import { collection } from '../../../src/app/collections/define.ts'
 import { offlineDevice } from '../drafts/device.ts'
 
 const schema = z.object({

@@ -2,8 +2,8 @@
 import { describe, expect, it } from 'vitest'
 import { z } from 'zod'
 import type { Live, Transaction } from '../../../src/api/types.ts'
-import { collection } from '../../../src/collections/define.ts'
-import { sharedWith } from '../../../src/database/equal-results.ts'
+import { collection } from '../../../src/app/collections/define.ts'
+import { sharedWith } from '../../../src/kv/database/live/equal-results.ts'
 import { offlineDevice, shownBy } from '../drafts/device.ts'
 
 const tasks = collection({

@@ -2,11 +2,11 @@
 import { afterEach, describe, expect, it } from 'vitest'
 import { nodeClock } from '../../../platform/node/host.ts'
 import type { Database } from '../../../src/api/types.ts'
-import { createDatabase } from '../../../src/assembly/create-database.ts'
-import { createLivePage } from '../../../src/live/live-page.ts'
-import { connectCore } from '../../../src/rpc/client.ts'
-import type { RpcPort } from '../../../src/rpc/protocol.ts'
-import { exposeCore } from '../../../src/rpc/service.ts'
+import { createDatabase } from '../../../src/app/assembly/create-database.ts'
+import { createLivePage } from '../../../src/app/live/live-page.ts'
+import { connectCore } from '../../../src/kv/rpc/client.ts'
+import type { RpcPort } from '../../../src/kv/rpc/protocol.ts'
+import { exposeCore } from '../../../src/kv/rpc/service.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 
 const here = async () => createDatabase(await openLoneCore(), undefined, { live: createLivePage })

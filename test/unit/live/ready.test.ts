@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest'
 import { z } from 'zod'
 import { arrivalOf } from '../../../integrations/bindings/live-value.ts'
-import { collection } from '../../../src/collections/define.ts'
+import { collection } from '../../../src/app/collections/define.ts'
 import { sleep } from '../../support/waiting.ts'
 import { offlineDevice } from '../drafts/device.ts'
 

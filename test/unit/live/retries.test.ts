@@ -1,9 +1,9 @@
 /** Live results that have failed, and whether they are read again without a commit. */
 import { afterEach, expect, it, vi } from 'vitest'
 import type { Database } from '../../../src/api/types.ts'
-import { createDatabase } from '../../../src/assembly/create-database.ts'
+import { createDatabase } from '../../../src/app/assembly/create-database.ts'
+import { createLivePage } from '../../../src/app/live/live-page.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
-import { createLivePage } from '../../../src/live/live-page.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 import { patiently } from '../../support/patiently.ts'
 

@@ -16,15 +16,15 @@ import {
   FrameWriter,
   frameCrc,
   frameTypes,
-} from '../../../src/mesh/frame.ts'
-import { Inbox } from '../../../src/mesh/inbox.ts'
+} from '../../../src/engine/mesh/frame.ts'
+import { Inbox } from '../../../src/engine/mesh/inbox.ts'
 import {
   decodeSignal,
   encodeSignal,
   type Signal,
   signalFromBytes,
   signalToBytes,
-} from '../../../src/mesh/introduction.ts'
+} from '../../../src/engine/mesh/introduction.ts'
 import { patterned } from './mesh-kit.ts'
 
 function one(type: FrameType, payload: Uint8Array): ReturnType<typeof decodeFrames> {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { equalBytes } from '../../../src/base/bytes.ts'
 import { peerId } from '../../../src/base/ids.ts'
-import { encodeSignal } from '../../../src/mesh/introduction.ts'
+import { encodeSignal } from '../../../src/engine/mesh/introduction.ts'
 import type { Rendezvous } from '../../../src/platform.ts'
 import { identityOf, type Node, PuppetRendezvous, patterned, Room } from './mesh-kit.ts'
 

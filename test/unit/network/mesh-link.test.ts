@@ -9,8 +9,8 @@ import {
   FrameWriter,
   frameCrc,
   messageBytesMax,
-} from '../../../src/mesh/frame.ts'
-import { deriveRoomKey } from '../../../src/mesh/room-key.ts'
+} from '../../../src/engine/mesh/frame.ts'
+import { deriveRoomKey } from '../../../src/engine/mesh/room-key.ts'
 import type { Lane } from '../../../src/platform.ts'
 import { patterned } from './mesh-kit.ts'
 import { bench, LinkUnderTest } from './mesh-link-kit.ts'

@@ -1,7 +1,7 @@
 /** What strangers can do who know the name of a room, and speak there for its members. */
 import { expect, it } from 'vitest'
-import { LinkAttempt } from '../../../src/mesh/attempt.ts'
-import { encodeSignal } from '../../../src/mesh/introduction.ts'
+import { LinkAttempt } from '../../../src/engine/mesh/attempt.ts'
+import { encodeSignal } from '../../../src/engine/mesh/introduction.ts'
 import type { Introduction, Platform, Rendezvous } from '../../../src/platform.ts'
 import { identityOf, type Node, PuppetRendezvous, Room } from './mesh-kit.ts'
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { equalBytes } from '../../../src/base/bytes.ts'
-import { LinkAttempt } from '../../../src/mesh/attempt.ts'
+import { LinkAttempt } from '../../../src/engine/mesh/attempt.ts'
 import type { ConnectionEvents, Introduction, Transport } from '../../../src/platform.ts'
 import { advert, identityOf, patterned, Room } from './mesh-kit.ts'
 

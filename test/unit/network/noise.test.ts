@@ -5,8 +5,8 @@ import { ByteWriter } from '../../../src/base/byte-codec.ts'
 import { crc32c } from '../../../src/base/checksum.ts'
 import { hexEncode } from '../../../src/base/hex.ts'
 import { x25519, x25519InScript, x25519PublicKey } from '../../../src/base/x25519.ts'
-import { decrypt, encrypt, initiate, respond } from '../../../src/mesh/paths/noise.ts'
-import { decodePathMessage, encodePathMessage, marker, type PathMessage } from '../../../src/mesh/paths/wire.ts'
+import { decrypt, encrypt, initiate, respond } from '../../../src/engine/mesh/paths/noise.ts'
+import { decodePathMessage, encodePathMessage, marker, type PathMessage } from '../../../src/engine/mesh/paths/wire.ts'
 import { patterned } from './mesh-kit.ts'
 
 const options = { prologue: patterned(5), psk: patterned(32, 1) }

@@ -1,6 +1,6 @@
 /** How the outbox of a link cuts the bulk lane into channel messages. */
 import { expect, it } from 'vitest'
-import { Outbox } from '../../../src/mesh/outbox.ts'
+import { Outbox } from '../../../src/engine/mesh/outbox.ts'
 import type { Endpoint, Lane } from '../../../src/platform.ts'
 
 it('lets messages of one packet follow each message of the consensus lane, and sends full chunks otherwise', () => {

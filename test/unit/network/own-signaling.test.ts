@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import type { Signaling } from '../../../src/api/types.ts'
 import { peerId } from '../../../src/base/ids.ts'
-import { rendezvousOf } from '../../../src/database/own-signaling.ts'
+import { rendezvousOf } from '../../../src/kv/database/cluster/own-signaling.ts'
 import type { Clock } from '../../../src/platform.ts'
 import { sleep } from '../../support/waiting.ts'
 

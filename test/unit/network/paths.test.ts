@@ -1,7 +1,9 @@
-/** Links that start over a pipe, move to a direct path, and fall back (`src/mesh/paths/`). */
+/**
+ * Links that start over a pipe, move to a direct path, and fall back (`src/engine/mesh/paths/`).
+ */
 import { describe, expect, it } from 'vitest'
 import type { NetworkOptions } from '../../../platform/simulation/conditions.ts'
-import type { MeshOptions } from '../../../src/mesh/types.ts'
+import type { MeshOptions } from '../../../src/engine/mesh/types.ts'
 import type { Lane, Platform, Transport } from '../../../src/platform.ts'
 import { type Node, patterned, Room } from './mesh-kit.ts'
 import { tapped } from './tapped-pipes.ts'

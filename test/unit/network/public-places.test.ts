@@ -1,8 +1,8 @@
 /** Peers listen first where no stranger speaks, so they have to know which places are public. */
 import { expect, it } from 'vitest'
 import { announcedHere } from '../../../platform/browser/tabs/presence.ts'
-import { meetingsOn } from '../../../src/mesh/meeting.ts'
-import { underAllNames } from '../../../src/peer-core/room/names.ts'
+import { meetingsOn } from '../../../src/engine/mesh/meeting.ts'
+import { underAllNames } from '../../../src/kv/peer/room/names.ts'
 import type { Rendezvous } from '../../../src/platform.ts'
 
 const server: Rendezvous = { connect: () => ({ send() {}, close() {} }) }

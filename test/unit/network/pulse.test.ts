@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { defaultTiming } from '../../../src/mesh/mesh.ts'
-import { Pulse } from '../../../src/mesh/pulse.ts'
-import type { Pace } from '../../../src/mesh/types.ts'
+import { defaultTiming } from '../../../src/engine/mesh/mesh.ts'
+import { Pulse } from '../../../src/engine/mesh/pulse.ts'
+import type { Pace } from '../../../src/engine/mesh/types.ts'
 
 /** One end of a link, looked at every 100 ms. Its pings are answered while `line.isUp`. */
 function pulseOn(roundTripMs: number) {

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
 import { simulate } from '../../../platform/simulation/cluster.ts'
 import { seededRandom } from '../../../src/base/random.ts'
-import { Hub } from '../../../src/presence/hub.ts'
-import { graceMs, presenceBytesMax } from '../../../src/presence/limits.ts'
-import { Roster } from '../../../src/presence/roster.ts'
+import { Hub } from '../../../src/engine/presence/hub.ts'
+import { graceMs, presenceBytesMax } from '../../../src/engine/presence/limits.ts'
+import { Roster } from '../../../src/engine/presence/roster.ts'
 import {
   decodeFrame,
   decodeHeard,
@@ -15,7 +15,7 @@ import {
   noBytes,
   noNews,
   type OwnMessage,
-} from '../../../src/presence/wire.ts'
+} from '../../../src/engine/presence/wire.ts'
 import { seedsOf } from '../../support/seeds.ts'
 
 const idOf = (n: number): string => `${n}`.padStart(32, '0')

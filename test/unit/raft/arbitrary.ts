@@ -4,8 +4,8 @@
  */
 import fc from 'fast-check'
 import { index, type PeerId, term } from '../../../src/base/ids.ts'
-import { encodeConfiguration } from '../../../src/raft/configuration.ts'
-import type { Entry, Message } from '../../../src/raft/types.ts'
+import { encodeConfiguration } from '../../../src/engine/raft/configuration.ts'
+import type { Entry, Message } from '../../../src/engine/raft/types.ts'
 import { configurationOf, idOf } from './model-node.ts'
 
 const natural = fc.oneof(

@@ -7,9 +7,9 @@ import {
   encodeConfiguration,
   leaveJoint,
   nextConfiguration,
-} from '../../../src/raft/configuration.ts'
-import { majorityReached, tally, tallyJoint } from '../../../src/raft/quorum.ts'
-import type { Configuration } from '../../../src/raft/types.ts'
+} from '../../../src/engine/raft/configuration.ts'
+import { majorityReached, tally, tallyJoint } from '../../../src/engine/raft/quorum.ts'
+import type { Configuration } from '../../../src/engine/raft/types.ts'
 import { configurationOf, idOf } from './model-node.ts'
 
 const change = (voters: number[], learners: number[] = []) => ({

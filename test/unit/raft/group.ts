@@ -6,7 +6,7 @@ import type {
   RaftLimits,
   RaftStatus,
   ReadState,
-} from '../../../src/raft/types.ts'
+} from '../../../src/engine/raft/types.ts'
 import { configurationOf, data, idOf, ModelNode, numberOf, textOf } from './model-node.ts'
 
 export interface GroupOptions {

@@ -1,6 +1,6 @@
 /**
  * What a leader may conclude from a read round, and the voters' promise that this depends on.
- * `src/raft-group/lease.ts` derives the lease from it.
+ * `src/engine/raft-group/lease.ts` derives the lease from it.
  */
 import { describe, expect, test } from 'vitest'
 import { index, term } from '../../../src/base/ids.ts'

@@ -1,10 +1,10 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { index, term } from '../../../src/base/ids.ts'
-import { Appends } from '../../../src/raft/appends.ts'
-import { entryBytes, RaftLog } from '../../../src/raft/log.ts'
-import { Inflight } from '../../../src/raft/progress.ts'
-import type { Entry } from '../../../src/raft/types.ts'
+import { Appends } from '../../../src/engine/raft/appends.ts'
+import { entryBytes, RaftLog } from '../../../src/engine/raft/log.ts'
+import { Inflight } from '../../../src/engine/raft/progress.ts'
+import type { Entry } from '../../../src/engine/raft/types.ts'
 import { configurationOf, restoredLog } from './model-node.ts'
 
 const entry = (at: number, of: number): Entry => ({

@@ -1,11 +1,11 @@
 /**
  * One peer for tests: a consensus core with a model of its disk and state machine. It fulfils the
- * duties of the caller (RAFT1 to RAFT4 in `src/raft/types.ts`). Appends complete when the test says
- * so, and a crash loses the others.
+ * duties of the caller (RAFT1 to RAFT4 in `src/engine/raft/types.ts`). Appends complete when the
+ * test says so, and a crash loses the others.
  */
 import { type Index, index, type PeerId, peerId, type Term, term } from '../../../src/base/ids.ts'
-import { decodeConfiguration } from '../../../src/raft/configuration.ts'
-import { Raft } from '../../../src/raft/raft.ts'
+import { decodeConfiguration } from '../../../src/engine/raft/configuration.ts'
+import { Raft } from '../../../src/engine/raft/raft.ts'
 import type {
   AppendToken,
   Configuration,
@@ -19,7 +19,7 @@ import type {
   ReadState,
   Ready,
   RestoredLog,
-} from '../../../src/raft/types.ts'
+} from '../../../src/engine/raft/types.ts'
 
 /** Node 1 is 00…01, in hex. */
 export const idOf = (n: number): PeerId => peerId(n.toString(16).padStart(32, '0'))

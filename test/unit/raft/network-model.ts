@@ -17,8 +17,8 @@
  */
 import type { PeerId } from '../../../src/base/ids.ts'
 import { type SeededRandom, seededRandom } from '../../../src/base/random.ts'
-import { isVoter } from '../../../src/raft/configuration.ts'
-import type { Entry, Message, ReadState, Ready } from '../../../src/raft/types.ts'
+import { isVoter } from '../../../src/engine/raft/configuration.ts'
+import type { Entry, Message, ReadState, Ready } from '../../../src/engine/raft/types.ts'
 import { configurationOf, data, idOf, ModelNode, numberOf, textOf } from './model-node.ts'
 
 const messagesMax = 400

@@ -1,5 +1,5 @@
 /** Runs one seed of the hostile network, then checks that the healed one makes progress. */
-import { isVoter } from '../../../src/raft/configuration.ts'
+import { isVoter } from '../../../src/engine/raft/configuration.ts'
 import { data } from './model-node.ts'
 import { handOvers, NetworkModel, pairs, type Weather } from './network-model.ts'
 

@@ -4,7 +4,7 @@
  */
 import { describe, expect, test } from 'vitest'
 import { index, term } from '../../../src/base/ids.ts'
-import type { Message } from '../../../src/raft/types.ts'
+import type { Message } from '../../../src/engine/raft/types.ts'
 import { Group } from './group.ts'
 import { idOf } from './model-node.ts'
 

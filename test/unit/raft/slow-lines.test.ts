@@ -1,6 +1,6 @@
 /** The rules for slow and narrow lines: WAIT in `timeouts.ts`, and SEND in `leader.ts`. */
 import { describe, expect, test } from 'vitest'
-import type { Message } from '../../../src/raft/types.ts'
+import type { Message } from '../../../src/engine/raft/types.ts'
 import { Group } from './group.ts'
 import { idOf, numberOf } from './model-node.ts'
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { type PeerId, peerId } from '../../../src/base/ids.ts'
-import { defaultPolicy, type MemberView } from '../../../src/cluster/voters/autopilot.ts'
-import { planRaise } from '../../../src/cluster/voters/raise.ts'
+import { defaultPolicy, type MemberView } from '../../../src/engine/cluster/voters/autopilot.ts'
+import { planRaise } from '../../../src/engine/cluster/voters/raise.ts'
 
 /** Each letter is a member. The first voter leads, and the room is to get level 2. */
 interface Room {

@@ -59,7 +59,7 @@ const faults: readonly (readonly [rule: string, how: string, scene: keyof typeof
 afterAll(removeBundles)
 
 it.each(faults)('%s is broken if %s', async (rule, _how, scene, from, to) => {
-  const mutation = { file: 'src/peer-core/room/machine.ts', edits: [[from, to]] } as const
+  const mutation = { file: 'src/kv/peer/room/machine.ts', edits: [[from, to]] } as const
   const mutated = (await import(await bundle('test/unit/rooms/scenes.ts', mutation))) as typeof Scenes
   expect(mutated.explore(mutated.scenes[scene]).broken).toContain(`${rule}: `)
 })

@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest'
 import type { JoinOptions } from '../../../src/api/types.ts'
-import { createDatabase } from '../../../src/assembly/create-database.ts'
+import { createDatabase } from '../../../src/app/assembly/create-database.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { MemoryCore } from '../../conformance/memory-core.ts'
 import { secret } from '../../support/room-secret.ts'

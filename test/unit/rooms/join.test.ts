@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest'
 import type { JoinOptions, OpenOptions, Signaling } from '../../../src/api/types.ts'
-import { createDatabase } from '../../../src/assembly/create-database.ts'
+import { createDatabase } from '../../../src/app/assembly/create-database.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
-import type { CoreJoin } from '../../../src/core-ports/ports.ts'
-import { openOptions } from '../../../src/database/options/open-options.ts'
+import { openOptions } from '../../../src/kv/database/options/open-options.ts'
+import type { CoreJoin } from '../../../src/kv/ports/ports.ts'
 import { MemoryCore } from '../../conformance/memory-core.ts'
 
 const secret = 'a secret of the room'

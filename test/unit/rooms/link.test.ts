@@ -4,8 +4,8 @@ import { expect, test } from 'vitest'
 import { base64UrlEncode } from '../../../src/base/base64.ts'
 import { ByteWriter } from '../../../src/base/byte-codec.ts'
 import { crc32c } from '../../../src/base/checksum.ts'
-import { coreJoin } from '../../../src/core-ports/join-options.ts'
-import { decodeLink, encodeLink } from '../../../src/core-ports/link.ts'
+import { decodeLink, encodeLink } from '../../../src/kv/encoding/link.ts'
+import { coreJoin } from '../../../src/kv/ports/join-options.ts'
 
 const room = {
   room: '0123456789abcdef0123',

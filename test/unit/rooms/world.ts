@@ -3,11 +3,9 @@
  * the life machine and the staged copy are models, and each of their moves can come at any time.
  */
 import { HarmonyError } from '../../../src/base/errors.ts'
-import { type Home, roomHash } from '../../../src/cluster/life/home.ts'
-import { coreJoin } from '../../../src/core-ports/join-options.ts'
-import { decodeLink, encodeLink } from '../../../src/core-ports/link.ts'
-import type { CoreJoin } from '../../../src/core-ports/ports.ts'
-import type { Links } from '../../../src/peer-core/room/link-file.ts'
+import { type Home, roomHash } from '../../../src/engine/cluster/life/home.ts'
+import { decodeLink, encodeLink } from '../../../src/kv/encoding/link.ts'
+import type { Links } from '../../../src/kv/peer/room/link-file.ts'
 import {
   type Call,
   type Effect,
@@ -19,7 +17,9 @@ import {
   type State,
   step,
   type View,
-} from '../../../src/peer-core/room/machine.ts'
+} from '../../../src/kv/peer/room/machine.ts'
+import { coreJoin } from '../../../src/kv/ports/join-options.ts'
+import type { CoreJoin } from '../../../src/kv/ports/ports.ts'
 import { type Move, rule } from '../cluster/life/kit.ts'
 
 const signaling = ['wss://app.example/signal']

@@ -1,11 +1,11 @@
 /** What the rule `read` may return. */
 import { expect, it } from 'vitest'
 import { z } from 'zod'
-import { collection } from '../../../src/collections/define.ts'
-import { encodeKey } from '../../../src/core-ports/encoding/key.ts'
-import type { SpaceCore } from '../../../src/core-ports/ports.ts'
-import { HostDocuments } from '../../../src/sync/rules/host-documents.ts'
-import { ReadRights } from '../../../src/sync/rules/read-rights.ts'
+import { collection } from '../../../src/app/collections/define.ts'
+import { HostDocuments } from '../../../src/hosting/sync/rules/host-documents.ts'
+import { ReadRights } from '../../../src/hosting/sync/rules/read-rights.ts'
+import { encodeKey } from '../../../src/kv/encoding/key.ts'
+import type { SpaceCore } from '../../../src/kv/ports/ports.ts'
 
 it('a claim that a guest does not have opens no documents', () => {
   const schema = z.object({ id: z.number(), team: z.string().nullable() })

@@ -1,14 +1,14 @@
 /** What guests may read while a rule is slow. */
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import type { Database, Who } from '../../../src/api/types.ts'
-import { createDatabase } from '../../../src/assembly/create-database.ts'
-import { encodeKey } from '../../../src/core-ports/encoding/key.ts'
-import { createLivePage } from '../../../src/live/live-page.ts'
-import type { LocalCore } from '../../../src/peer-core/local-core.ts'
-import { defaultLimits } from '../../../src/sync/rules/limits.ts'
-import { ReadRule } from '../../../src/sync/rules/read-rule.ts'
-import type { RuleRead } from '../../../src/sync/rules/rules.ts'
-import { RightsWatch } from '../../../src/sync/server/rights-watch.ts'
+import { createDatabase } from '../../../src/app/assembly/create-database.ts'
+import { createLivePage } from '../../../src/app/live/live-page.ts'
+import { defaultLimits } from '../../../src/hosting/sync/rules/limits.ts'
+import { ReadRule } from '../../../src/hosting/sync/rules/read-rule.ts'
+import type { RuleRead } from '../../../src/hosting/sync/rules/rules.ts'
+import { RightsWatch } from '../../../src/hosting/sync/server/rights-watch.ts'
+import { encodeKey } from '../../../src/kv/encoding/key.ts'
+import type { LocalCore } from '../../../src/kv/peer/local-core.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 
 type Read = (who: Who, state: Pick<RuleRead, 'get'>) => Promise<string[]>

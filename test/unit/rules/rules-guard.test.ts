@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest'
-import { encodeValue } from '../../../src/core-ports/encoding/value-encode.ts'
-import { EntryPacker } from '../../../src/core-ports/entries.ts'
-import type { CoreWrite, SpaceCore } from '../../../src/core-ports/ports.ts'
-import { changeRow, valuesOfRows } from '../../../src/database/guest-access.ts'
-import { type RulesInForce, rulesRow } from '../../../src/sync/server/guest-rows.ts'
-import { RulesGuard } from '../../../src/sync/server/rules-guard.ts'
+import { type RulesInForce, rulesRow } from '../../../src/hosting/sync/server/guest-rows.ts'
+import { RulesGuard } from '../../../src/hosting/sync/server/rules-guard.ts'
+import { changeRow, valuesOfRows } from '../../../src/kv/database/cluster/guest-access.ts'
+import { encodeValue } from '../../../src/kv/encoding/value-encode.ts'
+import { EntryPacker } from '../../../src/kv/ports/entries.ts'
+import type { CoreWrite, SpaceCore } from '../../../src/kv/ports/ports.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 
 test('newer rules replace only those that the host has read, not those of a room that it joins meanwhile', async () => {

@@ -1,6 +1,6 @@
 /** U22: which lookups have a condition without a value. */
 import { expect, test } from 'vitest'
-import { gapIn } from '../../../src/sync/rules/strict/conditions.ts'
+import { gapIn } from '../../../src/hosting/sync/rules/strict/conditions.ts'
 
 const places: Record<string, (value: unknown) => object> = {
   'where.a': a => ({ where: { b: 1, a } }),

@@ -3,10 +3,10 @@
 import { expect, it, vi } from 'vitest'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { clusterId, groupId, timestamp } from '../../../src/base/ids.ts'
-import type { WriteResult } from '../../../src/cluster/clients/writes.ts'
-import type { Spaces } from '../../../src/cluster/spaces/spaces.ts'
-import { decideAcrossIn, type HeldSpacesHost, prepareAcrossIn } from '../../../src/peer-core/held-spaces.ts'
-import { versionOf } from '../../../src/raft-group/versioned.ts'
+import type { WriteResult } from '../../../src/engine/cluster/clients/writes.ts'
+import type { Spaces } from '../../../src/engine/cluster/spaces/spaces.ts'
+import { versionOf } from '../../../src/engine/raft-group/versioned.ts'
+import { decideAcrossIn, type HeldSpacesHost, prepareAcrossIn } from '../../../src/kv/peer/writes/held-spaces.ts'
 
 const part = { space: undefined, ops: [], checks: [], ranges: [] }
 const cluster = () => clusterId('1'.repeat(32))

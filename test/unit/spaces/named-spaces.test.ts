@@ -1,10 +1,10 @@
 /** Spaces that a program names without writing there. */
 import { expect, it } from 'vitest'
 import type { KeySpace } from '../../../src/api/types.ts'
-import { createDatabase } from '../../../src/assembly/create-database.ts'
-import { encodeKey } from '../../../src/core-ports/encoding/key.ts'
-import { inState, readDefaults } from '../../../src/core-ports/options.ts'
-import { spaceRefOf } from '../../../src/database/space-ref.ts'
+import { createDatabase } from '../../../src/app/assembly/create-database.ts'
+import { spaceRefOf } from '../../../src/kv/database/space-ref.ts'
+import { encodeKey } from '../../../src/kv/encoding/key.ts'
+import { inState, readDefaults } from '../../../src/kv/options/options.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 import { sleep } from '../../support/waiting.ts'
 

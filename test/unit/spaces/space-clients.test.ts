@@ -1,8 +1,8 @@
 /** Clients of a space that does not exist. */
 import { expect, test } from 'vitest'
 import { HarmonyError } from '../../../src/base/errors.ts'
-import type { Watching } from '../../../src/cluster/clients/clients.ts'
-import { SpaceClients, type SpaceClientsHost } from '../../../src/cluster/spaces/space-clients.ts'
+import type { Watching } from '../../../src/engine/cluster/clients/clients.ts'
+import { SpaceClients, type SpaceClientsHost } from '../../../src/engine/cluster/spaces/space-clients.ts'
 
 /** A space whose group does not run here. `changes` are the callbacks that wait for one. */
 function withoutGroup(more: object = {}) {

@@ -1,8 +1,8 @@
 /** Drivers for operations that may meet page misses. */
 import type { HarmonyError } from '../../../src/base/errors.ts'
-import type { BTree, BTreeSnapshot } from '../../../src/storage/btree.ts'
-import { BufferPool } from '../../../src/storage/buffer-pool/buffer-pool.ts'
-import type { Change } from '../../../src/storage/engine.ts'
+import type { BTree, BTreeSnapshot } from '../../../src/engine/storage/btree.ts'
+import { BufferPool } from '../../../src/engine/storage/buffer-pool/buffer-pool.ts'
+import type { Change } from '../../../src/engine/storage/engine.ts'
 import { entryOf } from './engine-kit.ts'
 import type { MemorySource } from './memory-source.ts'
 

@@ -7,11 +7,11 @@ import fc from 'fast-check'
 import { describe, expect, it, vi } from 'vitest'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { type SeededRandom, seededRandom } from '../../../src/base/random.ts'
+import { BufferPool, framesMin } from '../../../src/engine/storage/buffer-pool/buffer-pool.ts'
+import type { PageId, PageSource } from '../../../src/engine/storage/buffer-pool/page-source.ts'
+import { PageTable } from '../../../src/engine/storage/buffer-pool/page-table.ts'
+import { poolMemory } from '../../../src/engine/storage/buffer-pool/pool-memory.ts'
 import type { Done } from '../../../src/platform.ts'
-import { BufferPool, framesMin } from '../../../src/storage/buffer-pool/buffer-pool.ts'
-import type { PageId, PageSource } from '../../../src/storage/buffer-pool/page-source.ts'
-import { PageTable } from '../../../src/storage/buffer-pool/page-table.ts'
-import { poolMemory } from '../../../src/storage/buffer-pool/pool-memory.ts'
 
 const pageBytes = 512
 

@@ -2,9 +2,9 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { seededRandom } from '../../../src/base/random.ts'
-import { BTree } from '../../../src/storage/btree.ts'
-import { BufferPool, framesMin } from '../../../src/storage/buffer-pool/buffer-pool.ts'
-import { CacheBudget } from '../../../src/storage/buffer-pool/cache-budget.ts'
+import { BTree } from '../../../src/engine/storage/btree.ts'
+import { BufferPool, framesMin } from '../../../src/engine/storage/buffer-pool/buffer-pool.ts'
+import { CacheBudget } from '../../../src/engine/storage/buffer-pool/cache-budget.ts'
 import { apply, drive, hex } from './btree-kit.ts'
 import { MemorySource } from './memory-source.ts'
 

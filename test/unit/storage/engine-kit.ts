@@ -3,8 +3,8 @@ import { expect } from 'vitest'
 import { hexEncode } from '../../../src/base/hex.ts'
 import type { Index } from '../../../src/base/ids.ts'
 import type { SeededRandom } from '../../../src/base/random.ts'
+import type { Change, EngineSnapshot, GroupEngine, Row, View } from '../../../src/engine/storage/engine.ts'
 import type { Result } from '../../../src/platform.ts'
-import type { Change, EngineSnapshot, GroupEngine, Row, View } from '../../../src/storage/engine.ts'
 
 /** Maps keys to values, both in hex, which sorts as the bytes do. */
 export type Model = Map<string, string>

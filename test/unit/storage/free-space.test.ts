@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { seededRandom } from '../../../src/base/random.ts'
-import { FreeSpace } from '../../../src/storage/page-file/free-space.ts'
+import { FreeSpace } from '../../../src/engine/storage/page-file/free-space.ts'
 
 /** The search as its description says it, sector by sector. */
 function lowestRun(taken: ReadonlySet<number>, first: number, count: number): number {

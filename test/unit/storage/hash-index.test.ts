@@ -1,7 +1,7 @@
 /** When the hash index is used, and when lookups skip it. */
 import { expect, test } from 'vitest'
-import { HashIndex } from '../../../src/storage/btree/hash-index.ts'
-import type { PageId } from '../../../src/storage/buffer-pool/page-source.ts'
+import { HashIndex } from '../../../src/engine/storage/btree/hash-index.ts'
+import type { PageId } from '../../../src/engine/storage/buffer-pool/page-source.ts'
 
 const leaf = 7 as PageId
 

@@ -2,8 +2,8 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { index } from '../../../src/base/ids.ts'
 import { seededRandom } from '../../../src/base/random.ts'
-import type { EngineSnapshot } from '../../../src/storage/engine.ts'
-import { MemoryEngine } from '../../../src/storage/memory-engine.ts'
+import type { EngineSnapshot } from '../../../src/engine/storage/engine.ts'
+import { MemoryEngine } from '../../../src/engine/storage/memory-engine.ts'
 import { casesOf } from '../../support/seeds.ts'
 import {
   applyTo,

@@ -3,8 +3,8 @@
  */
 import { assert } from '../../../src/base/assert.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
+import type { PageId, PageSource } from '../../../src/engine/storage/buffer-pool/page-source.ts'
 import type { Done } from '../../../src/platform.ts'
-import type { PageId, PageSource } from '../../../src/storage/buffer-pool/page-source.ts'
 
 export class MemorySource implements PageSource {
   readonly pageBytes: number

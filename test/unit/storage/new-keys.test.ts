@@ -2,9 +2,9 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { type SeededRandom, seededRandom } from '../../../src/base/random.ts'
-import { BTree, type BTreeSnapshot } from '../../../src/storage/btree.ts'
-import type { Change } from '../../../src/storage/engine.ts'
-import { Displaced } from '../../../src/storage/mvcc/displaced.ts'
+import { BTree, type BTreeSnapshot } from '../../../src/engine/storage/btree.ts'
+import type { Change } from '../../../src/engine/storage/engine.ts'
+import { Displaced } from '../../../src/engine/storage/mvcc/displaced.ts'
 import { apply, drive, hex, poolOf, unhex } from './btree-kit.ts'
 import { MemorySource } from './memory-source.ts'
 

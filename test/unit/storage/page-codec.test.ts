@@ -7,8 +7,8 @@ import { programFile } from '../../../scripts/assemble.mjs'
 import { equalBytes } from '../../../src/base/bytes.ts'
 import { crc32c } from '../../../src/base/checksum.ts'
 import { type SeededRandom, seededRandom } from '../../../src/base/random.ts'
-import { compressedBytesMax } from '../../../src/storage/page-file/compression.ts'
-import { createPageCodec, type PageCodec } from '../../../src/storage/page-file/page-codec.ts'
+import { compressedBytesMax } from '../../../src/engine/storage/page-file/compression.ts'
+import { createPageCodec, type PageCodec } from '../../../src/engine/storage/page-file/page-codec.ts'
 
 const script = createPageCodec(undefined)
 const wasm = createPageCodec(nodeWebAssembly)
@@ -48,7 +48,7 @@ const lengths = fc.oneof(fc.nat(100), fc.nat(9000), fc.constantFrom(8192, 65_536
 
 describe('page codec', () => {
   it('its program is what its source says', async () => {
-    const path = new URL('../../../src/storage/page-file/page-codec-program.ts', import.meta.url)
+    const path = new URL('../../../src/engine/storage/page-file/page-codec-program.ts', import.meta.url)
     expect(readFileSync(path, 'utf8')).toBe(await programFile())
   })
 

@@ -4,9 +4,9 @@ import { equalBytes } from '../../../src/base/bytes.ts'
 import { crc32c } from '../../../src/base/checksum.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { type SeededRandom, seededRandom } from '../../../src/base/random.ts'
-import type { PageId } from '../../../src/storage/buffer-pool/page-source.ts'
-import { FreeSpace } from '../../../src/storage/page-file/free-space.ts'
-import type { PageStore } from '../../../src/storage/page-file/page-store.ts'
+import type { PageId } from '../../../src/engine/storage/buffer-pool/page-source.ts'
+import { FreeSpace } from '../../../src/engine/storage/page-file/free-space.ts'
+import type { PageStore } from '../../../src/engine/storage/page-file/page-store.ts'
 import {
   checkpoint,
   content,

@@ -1,10 +1,10 @@
 /** Reads that begin in one turn, on storage that answers later. */
 import { expect, it } from 'vitest'
 import { index } from '../../../src/base/ids.ts'
+import type { View } from '../../../src/engine/storage/engine.ts'
+import { openPagedEngine } from '../../../src/engine/storage/open-paged-engine.ts'
+import type { PagedEngine } from '../../../src/engine/storage/paged-engine.ts'
 import type { Completion } from '../../../src/platform.ts'
-import type { View } from '../../../src/storage/engine.ts'
-import { openPagedEngine } from '../../../src/storage/open-paged-engine.ts'
-import type { PagedEngine } from '../../../src/storage/paged-engine.ts'
 import { mustOpenStore, TestPages } from './store-kit.ts'
 
 const value = new Uint8Array(100)

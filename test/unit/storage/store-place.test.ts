@@ -9,7 +9,7 @@ import {
   type StoreFormat,
 } from '../../../platform/browser/worker/storage/store-place.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
-import { storeFileKind } from '../../../src/peer-files/files.ts'
+import { storeFileKind } from '../../../src/engine/recovery/files.ts'
 import type { Directory, LogFile, PageFile } from '../../../src/platform.ts'
 import { type Fault, MemorySite } from './memory-site.ts'
 

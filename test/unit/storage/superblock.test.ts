@@ -10,7 +10,7 @@ import {
   type OpenedSuperblock,
   openSuperblock,
   type SuperblockFields,
-} from '../../../src/storage/page-file/superblock.ts'
+} from '../../../src/engine/storage/page-file/superblock.ts'
 import { FakePages } from './fake-pages.ts'
 import { TestPages } from './store-kit.ts'
 

@@ -5,7 +5,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { crc32c } from '../../../src/base/checksum.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
-import { encodeHead, type Position, type WalRecord } from '../../../src/storage/wal/record.ts'
+import { encodeHead, type Position, type WalRecord } from '../../../src/engine/storage/wal/record.ts'
 import { withAndWithoutKey } from '../../support/fixed-key.ts'
 import { FakeLog } from './fake-log.ts'
 import { useKey } from './key-in-use.ts'

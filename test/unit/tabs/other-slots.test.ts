@@ -1,8 +1,10 @@
-/** Which replicas are adopted and when, rule by rule (`src/cluster/other-slots.ts`). */
+/**
+ * Which replicas are adopted and when, rule by rule (`src/engine/cluster/adoption/other-slots.ts`).
+ */
 import { describe, expect, it } from 'vitest'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { clusterId } from '../../../src/base/ids.ts'
-import type { AdoptionMode } from '../../../src/cluster/other-slots.ts'
+import type { AdoptionMode } from '../../../src/engine/cluster/adoption/other-slots.ts'
 import { elsewhere, id, ids, Profile, stored, Tab } from './slots-kit.ts'
 
 /** Tab 1 of three voters is alive, and has no leader. Slot 2 is free. */

@@ -4,10 +4,10 @@
  */
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { clusterId, type PeerId, peerId } from '../../../src/base/ids.ts'
-import type { LeftStore } from '../../../src/cluster/adopted-replica.ts'
-import { encodeHome, roomHash } from '../../../src/cluster/life/home.ts'
-import { type AdoptionMode, OtherSlots, type OwnPeer } from '../../../src/cluster/other-slots.ts'
-import type { PeerJoin, PeerSummary } from '../../../src/cluster/peer-types.ts'
+import type { LeftStore } from '../../../src/engine/cluster/adoption/adopted-replica.ts'
+import { type AdoptionMode, OtherSlots, type OwnPeer } from '../../../src/engine/cluster/adoption/other-slots.ts'
+import { encodeHome, roomHash } from '../../../src/engine/cluster/life/home.ts'
+import type { PeerJoin, PeerSummary } from '../../../src/engine/cluster/peer-types.ts'
 import type { Directory, SlotEntry, SlotEvents, Slots } from '../../../src/platform.ts'
 
 export const id = (name: string): PeerId => peerId(name.repeat(32))

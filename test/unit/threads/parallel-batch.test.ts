@@ -6,16 +6,16 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { isHarmonyError } from '../../../src/base/errors.ts'
 import { type SeededRandom, seededRandom } from '../../../src/base/random.ts'
-import { BTree } from '../../../src/storage/btree.ts'
-import { BufferPool } from '../../../src/storage/buffer-pool/buffer-pool.ts'
-import type { Change } from '../../../src/storage/engine.ts'
-import { helpToWrite, TogetherWriter, type WriteHelpers } from '../../../src/storage/threads/parallel-batch.ts'
+import { BTree } from '../../../src/engine/storage/btree.ts'
+import { BufferPool } from '../../../src/engine/storage/buffer-pool/buffer-pool.ts'
+import type { Change } from '../../../src/engine/storage/engine.ts'
+import { helpToWrite, TogetherWriter, type WriteHelpers } from '../../../src/engine/storage/threads/parallel-batch.ts'
 import {
   type SharedSection,
   sectionMemory,
   sectionPoisoned,
   sectionStateWord,
-} from '../../../src/storage/threads/shared-section.ts'
+} from '../../../src/engine/storage/threads/shared-section.ts'
 import { casesOf } from '../../support/seeds.ts'
 import { entriesOf, hex } from '../storage/btree-kit.ts'
 import { MemorySource } from '../storage/memory-source.ts'

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { timestamp } from '../../../src/base/ids.ts'
-import type { Spaces } from '../../../src/cluster/spaces/spaces.ts'
-import { commitAcrossIn } from '../../../src/peer-core/across-spaces.ts'
+import type { Spaces } from '../../../src/engine/cluster/spaces/spaces.ts'
+import { commitAcrossIn } from '../../../src/kv/peer/writes/across-spaces.ts'
 
 it('a commit has the time that is left after its spaces were created', async () => {
   let nowMs = 0

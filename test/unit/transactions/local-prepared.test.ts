@@ -4,7 +4,7 @@
  */
 import { expect, it } from 'vitest'
 import { timestamp } from '../../../src/base/ids.ts'
-import type { CorePrepare, CoreWrite } from '../../../src/core-ports/ports.ts'
+import type { CorePrepare, CoreWrite } from '../../../src/kv/ports/ports.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 
 const timeoutMs = 5000

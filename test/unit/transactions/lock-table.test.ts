@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
-import { type DeadlockPolicy, deadlockPolicies, type LockMode } from '../../../src/locks/lock-kinds.ts'
-import { type AbortReason, LockTable } from '../../../src/locks/lock-table.ts'
-import { overlap, type Span } from '../../../src/locks/spans.ts'
+import { type DeadlockPolicy, deadlockPolicies, type LockMode } from '../../../src/engine/locks/lock-kinds.ts'
+import { type AbortReason, LockTable } from '../../../src/engine/locks/lock-table.ts'
+import { overlap, type Span } from '../../../src/engine/locks/spans.ts'
 import { seedsOf } from '../../support/seeds.ts'
 import { runSchedule } from './schedules.ts'
 

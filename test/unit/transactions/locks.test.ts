@@ -1,7 +1,7 @@
 /** A peer's locks at the leader, over a link that may fail. */
 import { expect, test } from 'vitest'
 import { type PeerId, peerId, term } from '../../../src/base/ids.ts'
-import { Locks } from '../../../src/locks/locks.ts'
+import { Locks } from '../../../src/engine/locks/locks.ts'
 
 const time = { nowMs: 0 }
 const shared = { clock: { now: () => time.nowMs }, random: { fill: (bytes: Uint8Array) => bytes } }

@@ -8,9 +8,9 @@
  * exclude each other, and no owner waits for ever.
  */
 import { type SeededRandom, seededRandom } from '../../../src/base/random.ts'
-import type { DeadlockPolicy, LockMode } from '../../../src/locks/lock-kinds.ts'
-import { type AbortReason, LockTable } from '../../../src/locks/lock-table.ts'
-import { covers, overlap, type Span } from '../../../src/locks/spans.ts'
+import type { DeadlockPolicy, LockMode } from '../../../src/engine/locks/lock-kinds.ts'
+import { type AbortReason, LockTable } from '../../../src/engine/locks/lock-table.ts'
+import { covers, overlap, type Span } from '../../../src/engine/locks/spans.ts'
 
 interface Owner {
   readonly name: string

@@ -1,8 +1,8 @@
 /** LOCK6: transactions that lock in several tables, none of which sees the others. */
 import { expect, test } from 'vitest'
 import { type SeededRandom, seededRandom } from '../../../src/base/random.ts'
-import { type DeadlockPolicy, deadlockPolicies } from '../../../src/locks/lock-kinds.ts'
-import { LockTable } from '../../../src/locks/lock-table.ts'
+import { type DeadlockPolicy, deadlockPolicies } from '../../../src/engine/locks/lock-kinds.ts'
+import { LockTable } from '../../../src/engine/locks/lock-table.ts'
 import { seedsOf } from '../../support/seeds.ts'
 
 interface Transaction {

@@ -1,8 +1,8 @@
 /** When a leader uploads a snapshot, and when it deletes parts. */
 import { expect, it } from 'vitest'
-import { abandonedParts } from '../../../src/cluster/traffic/upload-plan.ts'
-import { isReplayLong, isSnapshotDue, type Usage } from '../../../src/cluster/witness/quota.ts'
-import { partKey, partRowOf } from '../../../src/raft-group/part-rows.ts'
+import { abandonedParts } from '../../../src/engine/cluster/traffic/upload-plan.ts'
+import { isReplayLong, isSnapshotDue, type Usage } from '../../../src/engine/cluster/witness/quota.ts'
+import { partKey, partRowOf } from '../../../src/engine/raft-group/part-rows.ts'
 
 /** The snapshot has 7 MB of documents in 700 kB. */
 const usage = (entryBytes: number, growth: number): Usage => ({

@@ -1,8 +1,8 @@
 /** What a channel counts against the memory of a witness while its device does not read. */
 import { expect, it } from 'vitest'
+import { Channel } from '../../../src/engine/witness/channel.ts'
+import { answerCodec, chunkBytes, requestCodec } from '../../../src/engine/witness/wire.ts'
 import type { EndpointEvents, Pipe } from '../../../src/platform.ts'
-import { Channel } from '../../../src/witness/channel.ts'
-import { answerCodec, chunkBytes, requestCodec } from '../../../src/witness/wire.ts'
 
 it('WIT8: a short answer counts with its objects until it is sent', () => {
   let [held, buffered] = [0, 1e6]

@@ -5,8 +5,8 @@
  * stored documents, and with `--typed` the cells. Otherwise it is text. A value of JSON keeps its
  * own type against the last two, unless it stands for a date or a bigint, which JSON lacks.
  */
-import type { Fields } from '../../../src/collections/format/layout.ts'
-import { fieldOf, isRecord, type Path } from '../../../src/collections/format/values.ts'
+import type { Fields } from '../../../src/app/collections/format/layout.ts'
+import { fieldOf, isRecord, type Path } from '../../../src/app/collections/format/values.ts'
 import { invalidKey, invalidValue, type KeyPart, valueToText } from '../../../src/index.ts'
 import type { Result } from '../../../src/platform.ts'
 import { ColumnReader } from '../csv/cells.ts'

@@ -1,5 +1,5 @@
 /** What a cell of CSV, or a value of JSON, can mean as the field of a document. */
-import { fieldOf, isRecord, type Path } from '../../../src/collections/format/values.ts'
+import { fieldOf, isRecord, type Path } from '../../../src/app/collections/format/values.ts'
 import { invalidValue, parseJson, parseValue, valueToText } from '../../../src/index.ts'
 import type { Result } from '../../../src/platform.ts'
 import type { ColumnReader } from '../csv/cells.ts'

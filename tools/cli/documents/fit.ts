@@ -5,10 +5,10 @@
  * or makes a value of a missing one. If the schema converts a field, the import does so instead.
  */
 import { inspect, isDeepStrictEqual } from 'node:util'
+import type { Fields } from '../../../src/app/collections/format/layout.ts'
+import { fieldOf, isRecord } from '../../../src/app/collections/format/values.ts'
+import { listed } from '../../../src/app/collections/schema/validation.ts'
 import type { Issue } from '../../../src/base/errors.ts'
-import type { Fields } from '../../../src/collections/format/layout.ts'
-import { fieldOf, isRecord } from '../../../src/collections/format/values.ts'
-import { listed } from '../../../src/collections/schema/validation.ts'
 import { invalidValue } from '../../../src/index.ts'
 import type { Result } from '../../../src/platform.ts'
 import { isNull } from '../csv/census.ts'

@@ -4,8 +4,8 @@
  * coercion or a fallback, whichever type or name it gives to the result.
  */
 import { inspect, isDeepStrictEqual } from 'node:util'
-import type { Fields } from '../../../src/collections/format/layout.ts'
-import { fieldOf, isRecord, type Path, valueAt, withValueAt } from '../../../src/collections/format/values.ts'
+import type { Fields } from '../../../src/app/collections/format/layout.ts'
+import { fieldOf, isRecord, type Path, valueAt, withValueAt } from '../../../src/app/collections/format/values.ts'
 import type { FieldType } from '../import-input.ts'
 import { isBlank, typeOf } from './fields.ts'
 import type { Validator } from './validator.ts'

@@ -1,11 +1,11 @@
 /** Three simulated hosts in a cell, and the sockets between them. */
 import { type SimulatedCluster, simulate } from '../../../platform/simulation/cluster.ts'
 import type { Database } from '../../../src/api/types.ts'
-import { CellOfThree } from '../../../src/host/cell/cell.ts'
-import type { CellSocket, SocketEvents } from '../../../src/host/cell/mux-connection.ts'
-import { HostCore } from '../../../src/host/host.ts'
-import type { HostPlatform } from '../../../src/host/ports.ts'
-import type { LocalCoreOptions } from '../../../src/peer-core/options.ts'
+import { CellOfThree } from '../../../src/hosting/host/cell/cell.ts'
+import type { CellSocket, SocketEvents } from '../../../src/hosting/host/cell/mux-connection.ts'
+import { HostCore } from '../../../src/hosting/host/host.ts'
+import type { HostPlatform } from '../../../src/hosting/host/ports.ts'
+import type { LocalCoreOptions } from '../../../src/kv/peer/options.ts'
 import type { Clock } from '../../../src/platform.ts'
 import { HostMachine, type MachineOptions } from './machine.ts'
 

@@ -5,9 +5,9 @@ import type { SimulatedDisk } from '../../../platform/simulation/disk/disk.ts'
 import { importSource } from '../../../platform/simulation/import-source.ts'
 import type { SimulatedProcess } from '../../../platform/simulation/process.ts'
 import { isId128 } from '../../../src/base/ids.ts'
-import { HostCore, type HostCoreOptions } from '../../../src/host/host.ts'
-import type { HostDisk, HostPlatform } from '../../../src/host/ports.ts'
-import { openLocalCore } from '../../../src/peer-core/local-core.ts'
+import { HostCore, type HostCoreOptions } from '../../../src/hosting/host/host.ts'
+import type { HostDisk, HostPlatform } from '../../../src/hosting/host/ports.ts'
+import { openLocalCore } from '../../../src/kv/peer/local-core.ts'
 
 export const hostKey = `hs1_${'k'.repeat(26)}`
 

@@ -1,8 +1,8 @@
 /** The line of a device: it shapes its links to peers, and carries its sockets to the hosts. */
 
+import type { GuestSocket, SocketEvents } from '../../../src/hosting/sync/client/guest-core.ts'
+import type { GuestConnection, GuestLink } from '../../../src/hosting/sync/server/way-in.ts'
 import type { Clock } from '../../../src/platform.ts'
-import type { GuestSocket, SocketEvents } from '../../../src/sync/client/guest-core.ts'
-import type { GuestConnection, GuestLink } from '../../../src/sync/server/way-in.ts'
 import type { Context } from './context.ts'
 import { deviceNames } from './plan.ts'
 

@@ -2,10 +2,14 @@
 
 import { newAborter } from '../../../platform/simulation/cluster.ts'
 import type { SimulatedProcess } from '../../../platform/simulation/process.ts'
+import { collectionLayer } from '../../../src/app/collections/layer.ts'
+import { openDrafts } from '../../../src/app/drafts/open-drafts.ts'
+import { openTimers } from '../../../src/app/timers/open-timers.ts'
 import { hexDecode, hexEncode } from '../../../src/base/hex.ts'
 import { randomBytes } from '../../../src/base/random.ts'
-import { collectionLayer } from '../../../src/collections/layer.ts'
-import { openDrafts } from '../../../src/drafts/open-drafts.ts'
+import { type Device, type GuestCoreOptions, openGuestCore } from '../../../src/hosting/sync/client/guest-core.ts'
+import { draftsOf, formerDraftsOf } from '../../../src/hosting/sync/client/guest-drafts.ts'
+import { isForApp, loadOwnMerge, Replica } from '../../../src/hosting/sync/replica/replica.ts'
 import {
   assemble,
   type CollectionDefinitions,
@@ -16,10 +20,6 @@ import {
   outsideCore,
 } from '../../../src/index.ts'
 import type { Random } from '../../../src/platform.ts'
-import { type Device, type GuestCoreOptions, openGuestCore } from '../../../src/sync/client/guest-core.ts'
-import { draftsOf, formerDraftsOf } from '../../../src/sync/client/guest-drafts.ts'
-import { isForApp, loadOwnMerge, Replica } from '../../../src/sync/replica/replica.ts'
-import { openTimers } from '../../../src/timers/open-timers.ts'
 import { type AppDatabase, jobs, mutators } from './app.ts'
 import type { OutboxUser, Profile } from './profile.ts'
 

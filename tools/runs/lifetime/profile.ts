@@ -4,8 +4,8 @@
  * in a process that runs while any page does.
  */
 import type { SimulatedProcess } from '../../../platform/simulation/process.ts'
-import { openFileOutbox } from '../../../src/drafts/outbox/file-outbox.ts'
-import type { Outbox, OutboxChange } from '../../../src/drafts/outbox/outbox.ts'
+import { openFileOutbox } from '../../../src/app/drafts/outbox/file-outbox.ts'
+import type { Outbox, OutboxChange } from '../../../src/app/drafts/outbox/outbox.ts'
 import type { Clock } from '../../../src/platform.ts'
 
 export interface OutboxUser {

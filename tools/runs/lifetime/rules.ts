@@ -1,6 +1,6 @@
 /** The rules of the simulated app. They record in whose name each edit first reaches a host. */
 import type { Transaction, Who } from '../../../src/api/types.ts'
-import type { Rules, WriteRule } from '../../../src/sync/rules/rules.ts'
+import type { Rules, WriteRule } from '../../../src/hosting/sync/rules/rules.ts'
 import { collectionsOf, jobs, mutators } from './app.ts'
 import { readableCards } from './cards.ts'
 import type { Context } from './context.ts'

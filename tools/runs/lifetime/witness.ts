@@ -1,6 +1,6 @@
 /** The witness of a lifetime run, and what its operator and the room's users know of it. */
 import { SimulatedWitness } from '../../../platform/simulation/witness.ts'
-import type { WitnessLimits } from '../../../src/witness/server/limits.ts'
+import type { WitnessLimits } from '../../../src/hosting/witness/limits.ts'
 import type { Context } from './context.ts'
 import type { Device } from './device.ts'
 import { type Limits, repair } from './impatience.ts'

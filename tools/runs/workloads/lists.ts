@@ -16,10 +16,11 @@
  *                  range is a list, so that reading an empty place counts as a read.
  *                  (`read-committed`: the whole range is one list, stored as rows.)
  */
+
+import type { CheckedLevel } from '../../../platform/simulation/checkers/list-append.ts'
+import type { Fields } from '../../../platform/simulation/checkers/recorder.ts'
 import type { SeededRandom } from '../../../src/base/random.ts'
 import type { Database, Isolation, Reader, Transaction } from '../../../src/index.ts'
-import type { CheckedLevel } from '../../checkers/list-append.ts'
-import type { Fields } from '../../checkers/recorder.ts'
 import type { WorkloadName } from './names.ts'
 import { readState, type Step, type Style, transact, transactOnce, type Workload } from './workload.ts'
 

@@ -3,12 +3,12 @@
  * history of the clients' calls.
  */
 
+import type { Recorder } from '../../../platform/simulation/checkers/recorder.ts'
 import { insideOf, type SimulatedCluster, type SimulatedPeer } from '../../../platform/simulation/cluster.ts'
 import type { SimulatedProcess } from '../../../platform/simulation/process.ts'
 import { type HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
 import type { SeededRandom } from '../../../src/base/random.ts'
 import type { DatabaseEvent, JoinOptions } from '../../../src/index.ts'
-import type { Recorder } from '../../checkers/recorder.ts'
 import { isDisksFault, type Seat } from '../damage.ts'
 import type { Struck } from '../nemesis.ts'
 import { seatInSpaces } from '../spaces.ts'

@@ -9,9 +9,10 @@
  * All of this happens in the database itself or in one of its spaces. Writes to the other one
  * displace versions, too, which share the runs of the store.
  */
+
+import type { Fields } from '../../../platform/simulation/checkers/recorder.ts'
 import { seededRandom } from '../../../src/base/random.ts'
 import { type Database, isHarmonyError, type KeySpace, type Reader } from '../../../src/index.ts'
-import type { Fields } from '../../checkers/recorder.ts'
 import type { Step, Style, Workload } from './workload.ts'
 
 const keys = 12

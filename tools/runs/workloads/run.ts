@@ -1,15 +1,15 @@
 /**
  * Runs one seed with one workload at one isolation level: a cluster of whole databases under the
- * faults of a plan, with clients on every peer. The checkers in `tools/checkers` check the
- * history. What the level forbids is a violation. What it allows is counted, to show that enough
- * happened, and that the checker sees it.
+ * faults of a plan, with clients on every peer. The checkers in `platform/simulation/checkers`
+ * check the history. What the level forbids is a violation. What it allows is counted, to show that
+ * enough happened, and that the checker sees it.
  */
 
+import { checkCalls } from '../../../platform/simulation/checkers/check.ts'
+import { Recorder } from '../../../platform/simulation/checkers/recorder.ts'
 import { insideOf, type SimulatedCluster, simulate } from '../../../platform/simulation/cluster.ts'
 import { seededRandom } from '../../../src/base/random.ts'
 import type { Isolation } from '../../../src/index.ts'
-import { checkCalls } from '../../checkers/check.ts'
-import { Recorder } from '../../checkers/recorder.ts'
 import { Nemesis } from '../nemesis.ts'
 import { drawPlan, type Plan, type Shape } from '../plan.ts'
 import { listWorkload } from './lists.ts'

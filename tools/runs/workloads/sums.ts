@@ -8,8 +8,9 @@
  *
  * At `read-committed` both lose updates, as that level allows.
  */
+
+import type { Fields } from '../../../platform/simulation/checkers/recorder.ts'
 import type { Database, Range, Reader, Transaction } from '../../../src/index.ts'
-import type { Fields } from '../../checkers/recorder.ts'
 import { readState, type Step, type Style, transact, transactOnce, type Workload } from './workload.ts'
 
 const accounts = 5

@@ -1,7 +1,10 @@
 /**
- * What the clients in a run of transactions do, and which checker of `tools/checkers` checks the
- * history. Each run creates its workload, and gives it random numbers from the seed.
+ * What the clients in a run of transactions do, and which checker of `platform/simulation/checkers`
+ * checks the history. Each run creates its workload, and gives it random numbers from the seed.
  */
+
+import type { CheckOptions } from '../../../platform/simulation/checkers/check.ts'
+import type { Fields } from '../../../platform/simulation/checkers/recorder.ts'
 import type { SeededRandom } from '../../../src/base/random.ts'
 import {
   type Database,
@@ -11,8 +14,6 @@ import {
   type Transaction,
   type TransactionOptions,
 } from '../../../src/index.ts'
-import type { CheckOptions } from '../../checkers/check.ts'
-import type { Fields } from '../../checkers/recorder.ts'
 import type { WorkloadName } from './names.ts'
 
 /** One call of a client, chosen before it begins. */

@@ -1,8 +1,8 @@
 /** A Nostr relay as a Rendezvous, whose sessions the page runs (`network/nostr/wire.ts`). */
 import { transfer } from 'comlink'
+import type { OpenBridge } from '../../../../src/kv/rpc/bridge.ts'
+import type { RpcPort } from '../../../../src/kv/rpc/protocol.ts'
 import type { NostrRelay, Rendezvous } from '../../../../src/platform.ts'
-import type { OpenBridge } from '../../../../src/rpc/bridge.ts'
-import type { RpcPort } from '../../../../src/rpc/protocol.ts'
 import type { RelayCalls, RelayEvents } from '../../../network/nostr/wire.ts'
 import type { RtcCalls } from '../../../network/rtc-host-wire.ts'
 

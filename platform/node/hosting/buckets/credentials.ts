@@ -1,6 +1,6 @@
 /** Caches the credentials that the app's function returns, and renews them before they expire. */
 import { HarmonyError, messageOf } from '../../../../src/base/errors.ts'
-import { invalid } from '../../../../src/core-ports/options.ts'
+import { invalid } from '../../../../src/kv/options/options.ts'
 
 /** As the credential providers of the AWS SDK return them. */
 export interface Credentials {

@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto'
 import { mkdir, open, readdir, readFile, rename, rm, rmdir, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { HarmonyError, messageOf } from '../../../../src/base/errors.ts'
-import type { Bucket, Listed, ListPage } from '../../../../src/host/backup/bucket.ts'
+import type { Bucket, Listed, ListPage } from '../../../../src/hosting/host/backup/bucket.ts'
 import { isMountPoint, mountPointOf } from './mount-point.ts'
 
 /** A mounted file system may hang. */

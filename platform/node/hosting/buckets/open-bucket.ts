@@ -1,9 +1,9 @@
 /** Turns the option `backup` into a bucket. Keys come from the option or the environment only. */
 import { resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { optionsOf } from '../../../../src/core-ports/option-names.ts'
-import { invalid, shown } from '../../../../src/core-ports/options.ts'
-import { type BackupSettings, intervalMsDefault } from '../../../../src/host/backup/backup-host.ts'
+import { type BackupSettings, intervalMsDefault } from '../../../../src/hosting/host/backup/backup-host.ts'
+import { optionsOf } from '../../../../src/kv/options/option-names.ts'
+import { invalid, shown } from '../../../../src/kv/options/options.ts'
 import type { CredentialProvider } from './credentials.ts'
 import { FolderBucket } from './folder-bucket.ts'
 import { S3Bucket, type S3Settings } from './s3-bucket.ts'

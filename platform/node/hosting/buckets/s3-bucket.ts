@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { AwsV4Signer } from 'aws4fetch'
 import { backoffMs } from '../../../../src/base/backoff.ts'
 import { HarmonyError, messageOf } from '../../../../src/base/errors.ts'
-import type { Bucket, ListPage } from '../../../../src/host/backup/bucket.ts'
+import type { Bucket, ListPage } from '../../../../src/hosting/host/backup/bucket.ts'
 import { CredentialCache, type CredentialProvider, type Credentials } from './credentials.ts'
 
 export interface S3Settings {

@@ -1,11 +1,12 @@
 /** Moves the clock of a test host from timer to timer. The room's own runner runs them. */
-import { invalid } from '../../../../src/core-ports/options.ts'
-import { pause } from '../../../../src/core-ports/pause.ts'
-import { scanTimers } from '../../../../src/core-ports/timer-rows.ts'
-import { hostClosed } from '../../../../src/host/hibernation.ts'
-import type { HostCore } from '../../../../src/host/host.ts'
-import type { AwakeRoom } from '../../../../src/host/ports.ts'
-import { locally } from '../../../../src/timers/agenda.ts'
+
+import { locally } from '../../../../src/app/timers/agenda.ts'
+import { hostClosed } from '../../../../src/hosting/host/hibernation.ts'
+import type { HostCore } from '../../../../src/hosting/host/host.ts'
+import type { AwakeRoom } from '../../../../src/hosting/host/ports.ts'
+import { pause } from '../../../../src/kv/clocks/pause.ts'
+import { invalid } from '../../../../src/kv/options/options.ts'
+import { scanTimers } from '../../../../src/kv/rows/timer-rows.ts'
 import type { TestClock } from './test-clock.ts'
 
 /** Of timers that begin at one moment, beyond those that waited for it. */

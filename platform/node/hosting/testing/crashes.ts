@@ -1,13 +1,14 @@
 /** Keeps a bug in the rules from passing for a refusal in a test. */
+
+import { refusedBy } from '../../../../src/app/drafts/format/refusal.ts'
 import { HarmonyError, isHarmonyError } from '../../../../src/base/errors.ts'
-import { shown } from '../../../../src/core-ports/options.ts'
-import { refusedBy } from '../../../../src/drafts/format/refusal.ts'
-import type { Interceptor } from '../../../../src/host/local-user.ts'
-import { decodeHostMessage, encodeHostMessage } from '../../../../src/sync/protocol/answers.ts'
-import { errorAnswer, ForGuest } from '../../../../src/sync/protocol/errors.ts'
-import { decodeRequest } from '../../../../src/sync/protocol/requests.ts'
-import type { Policy } from '../../../../src/sync/rules/policy.ts'
-import { RuleCrash } from '../../../../src/sync/rules/rule-crash.ts'
+import type { Interceptor } from '../../../../src/hosting/host/local-user.ts'
+import { decodeHostMessage, encodeHostMessage } from '../../../../src/hosting/sync/protocol/answers.ts'
+import { errorAnswer, ForGuest } from '../../../../src/hosting/sync/protocol/errors.ts'
+import { decodeRequest } from '../../../../src/hosting/sync/protocol/requests.ts'
+import type { Policy } from '../../../../src/hosting/sync/rules/policy.ts'
+import { RuleCrash } from '../../../../src/hosting/sync/rules/rule-crash.ts'
+import { shown } from '../../../../src/kv/options/options.ts'
 
 /** A rule may refuse one request by throwing an error of the app's own, as a call does. */
 export function isBug(policy: Policy, error: unknown): error is RuleCrash {

@@ -1,6 +1,6 @@
 /** The disk of a test host. A store loses its data when it closes, so its room must not sleep. */
 import { isId128 } from '../../../../src/base/ids.ts'
-import type { HostDisk } from '../../../../src/host/ports.ts'
+import type { HostDisk } from '../../../../src/hosting/host/ports.ts'
 import { createMemoryDirectory } from '../../../memory/directory.ts'
 
 export function memoryDisk(): HostDisk {

@@ -1,8 +1,8 @@
 /** An app's rules as a test host runs them: by its clock, and without limits on rates. */
-import { unthrottled } from '../../../../src/sync/rules/limits.ts'
-import { policyOf } from '../../../../src/sync/rules/policy.ts'
-import { RuleCrash } from '../../../../src/sync/rules/rule-crash.ts'
-import type { Rules } from '../../../../src/sync/rules/rules.ts'
+import { unthrottled } from '../../../../src/hosting/sync/rules/limits.ts'
+import { policyOf } from '../../../../src/hosting/sync/rules/policy.ts'
+import { RuleCrash } from '../../../../src/hosting/sync/rules/rule-crash.ts'
+import type { Rules } from '../../../../src/hosting/sync/rules/rules.ts'
 import type { TestClock } from './test-clock.ts'
 
 type Code = (...args: unknown[]) => unknown

@@ -1,6 +1,6 @@
 /** The collections and rules of a drawn case, as an app would write them, on simulated devices. */
 import { z } from 'zod'
-import type { Change, RuleRead, Rules } from '../../../../src/sync/rules/rules.ts'
+import type { Change, RuleRead, Rules } from '../../../../src/hosting/sync/rules/rules.ts'
 import { thisBuild } from '../../releases/mixed-builds.ts'
 import { limits, Site } from '../site.ts'
 import type { RuleCase } from './draw.ts'

@@ -1,8 +1,8 @@
 /** What the life machine still aims for after a full disk has ended a call. */
 import { expect, it } from 'vitest'
 import { HarmonyError } from '../../../../src/base/errors.ts'
-import { roomHash } from '../../../../src/cluster/life/home.ts'
-import { type Effect, type Event, initialState } from '../../../../src/cluster/life/machine.ts'
+import { roomHash } from '../../../../src/engine/cluster/life/home.ts'
+import { type Effect, type Event, initialState } from '../../../../src/engine/cluster/life/machine.ts'
 import { joinOf, type Sight, send, viewOf } from './kit.ts'
 
 const quota = new HarmonyError('QUOTA', '')

@@ -2,10 +2,16 @@
 import { describe, expect, it } from 'vitest'
 import type { HarmonyError } from '../../../../src/base/errors.ts'
 import type { PeerId } from '../../../../src/base/ids.ts'
-import { roomHash } from '../../../../src/cluster/life/home.ts'
-import { type Effect, type Event, initialState, type State, standingIn } from '../../../../src/cluster/life/machine.ts'
-import type { PeerJoin } from '../../../../src/cluster/peer-types.ts'
-import type { Advert } from '../../../../src/mesh/types.ts'
+import { roomHash } from '../../../../src/engine/cluster/life/home.ts'
+import {
+  type Effect,
+  type Event,
+  initialState,
+  type State,
+  standingIn,
+} from '../../../../src/engine/cluster/life/machine.ts'
+import type { PeerJoin } from '../../../../src/engine/cluster/peer-types.ts'
+import type { Advert } from '../../../../src/engine/mesh/types.ts'
 import { advert, cluster, id, joinOf, type Sight, send } from './kit.ts'
 
 /** Peer 5 joins the room `r`. Its jobs end at once, except `saving`, and its reads never do. */

@@ -1,11 +1,11 @@
 /** What the tests of the life machine share: views, joins, and a search through all orders. */
 import { HarmonyError } from '../../../../src/base/errors.ts'
 import { clusterId, peerId } from '../../../../src/base/ids.ts'
-import { healthOf } from '../../../../src/cluster/life/health.ts'
-import { type Effect, type Event, type State, step } from '../../../../src/cluster/life/machine.ts'
-import type { View } from '../../../../src/cluster/life/view.ts'
-import type { Membership, PeerJoin } from '../../../../src/cluster/peer-types.ts'
-import type { Advert } from '../../../../src/mesh/types.ts'
+import { healthOf } from '../../../../src/engine/cluster/life/health.ts'
+import { type Effect, type Event, type State, step } from '../../../../src/engine/cluster/life/machine.ts'
+import type { View } from '../../../../src/engine/cluster/life/view.ts'
+import type { Membership, PeerJoin } from '../../../../src/engine/cluster/peer-types.ts'
+import type { Advert } from '../../../../src/engine/mesh/types.ts'
 
 export const id = (name: string | number) => peerId(String(name).repeat(32))
 export const cluster = (name: string | number) => clusterId(String(name).repeat(32))

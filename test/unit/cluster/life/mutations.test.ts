@@ -18,7 +18,7 @@ const broken = (
   to: string,
   file = 'machine',
 ): Broken => ({
-  ...{ rule, how, where, file: `src/cluster/life/${file}.ts` },
+  ...{ rule, how, where, file: `src/engine/cluster/life/${file}.ts` },
   edits: [[from, to]],
 })
 

@@ -3,7 +3,7 @@
  * jobs, failures and crashes. The model checks the LIFE rules from what it sees of the effects.
  */
 import { HarmonyError } from '../../../../src/base/errors.ts'
-import { type Home, roomHash } from '../../../../src/cluster/life/home.ts'
+import { type Home, roomHash } from '../../../../src/engine/cluster/life/home.ts'
 import {
   type Call,
   type Effect,
@@ -13,9 +13,9 @@ import {
   type Phase,
   type State,
   standingIn,
-} from '../../../../src/cluster/life/machine.ts'
-import type { Failure, Repair } from '../../../../src/cluster/life/view.ts'
-import type { PeerJoin } from '../../../../src/cluster/peer-types.ts'
+} from '../../../../src/engine/cluster/life/machine.ts'
+import type { Failure, Repair } from '../../../../src/engine/cluster/life/view.ts'
+import type { PeerJoin } from '../../../../src/engine/cluster/peer-types.ts'
 import {
   advert,
   aged,

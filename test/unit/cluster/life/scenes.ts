@@ -1,6 +1,6 @@
 /** The situations from which the searches start. */
-import { type Home, roomHash } from '../../../../src/cluster/life/home.ts'
-import type { PeerJoin } from '../../../../src/cluster/peer-types.ts'
+import { type Home, roomHash } from '../../../../src/engine/cluster/life/home.ts'
+import type { PeerJoin } from '../../../../src/engine/cluster/peer-types.ts'
 import { joinOf } from './kit.ts'
 import type { Disk, Scene } from './one-peer.ts'
 import type { Crowd } from './several-peers.ts'

@@ -3,9 +3,15 @@
  * because `one-peer.ts` has their orders. No run may drop acknowledged data without
  * `discard-local`.
  */
-import type { Home } from '../../../../src/cluster/life/home.ts'
-import { type Effect, type Event, initialState, type State, standingIn } from '../../../../src/cluster/life/machine.ts'
-import type { PeerJoin } from '../../../../src/cluster/peer-types.ts'
+import type { Home } from '../../../../src/engine/cluster/life/home.ts'
+import {
+  type Effect,
+  type Event,
+  initialState,
+  type State,
+  standingIn,
+} from '../../../../src/engine/cluster/life/machine.ts'
+import type { PeerJoin } from '../../../../src/engine/cluster/peer-types.ts'
 import {
   advert,
   aged,

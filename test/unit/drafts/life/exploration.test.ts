@@ -1,7 +1,7 @@
 /** The life of drafts in two tabs, in every order of events. `DEEP=1` adds larger scenes. */
 import { expect, it } from 'vitest'
-import type { Status } from '../../../../src/drafts/life/machine.ts'
-import type { Hold, Phase } from '../../../../src/drafts/life/state.ts'
+import type { Status } from '../../../../src/app/drafts/life/machine.ts'
+import type { Hold, Phase } from '../../../../src/app/drafts/life/state.ts'
 import { reached } from './memory.ts'
 import { deepScenes, explore, knownGaps, scenes } from './scenes.ts'
 

@@ -2,8 +2,8 @@
  * The real machine as a value. `step` changes its state in place, and a search returns to each
  * state many times. So each step is made once, on a copy. Inputs and effects name drafts by id.
  */
-import { step } from '../../../../src/drafts/life/machine.ts'
-import { type Effect, type Input, type Life, State } from '../../../../src/drafts/life/state.ts'
+import { step } from '../../../../src/app/drafts/life/machine.ts'
+import { type Effect, type Input, type Life, State } from '../../../../src/app/drafts/life/state.ts'
 import { rule } from '../../cluster/life/kit.ts'
 
 /** The phases, statuses and holds that the searches have met. */

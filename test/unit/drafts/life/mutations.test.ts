@@ -54,7 +54,7 @@ afterAll(removeBundles)
 
 it.each(faults)('%s: %s', async (rule, _how, scene, from, to) => {
   const script = await bundle('test/unit/drafts/life/scenes.ts', {
-    file: 'src/drafts/life/machine.ts',
+    file: 'src/app/drafts/life/machine.ts',
     edits: [[from, to]],
   })
   const { explore, scenes, deepScenes } = (await import(script)) as typeof Scenes

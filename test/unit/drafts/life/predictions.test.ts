@@ -6,7 +6,7 @@ import {
   isDisplaced,
   mayBeDisplaced,
   predictionOf,
-} from '../../../../src/drafts/life/predictions.ts'
+} from '../../../../src/app/drafts/life/predictions.ts'
 
 it.each<[(string | number)[], boolean]>([
   [[1, 2, 3, 4], true],

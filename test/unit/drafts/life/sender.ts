@@ -2,9 +2,9 @@
  * A model of `sender.ts` and `pipeline.ts`, with one batch in flight. `attempted` is the serial up
  * to which drafts may have run.
  */
-import { dependentsOf, gate, mayHaveDependents, unknownCreators } from '../../../../src/drafts/life/machine.ts'
-import type { Decision } from '../../../../src/drafts/life/state.ts'
-import type { StoredDraft } from '../../../../src/drafts/outbox/outbox.ts'
+import { dependentsOf, gate, mayHaveDependents, unknownCreators } from '../../../../src/app/drafts/life/machine.ts'
+import type { Decision } from '../../../../src/app/drafts/life/state.ts'
+import type { StoredDraft } from '../../../../src/app/drafts/outbox/outbox.ts'
 import { reached } from './memory.ts'
 import { isSettled, type Tab } from './tab.ts'
 

@@ -1,9 +1,9 @@
 /**
  * A model of `driver.ts` and `other-tabs.ts`. What they await is a task, which may end any time.
  */
-import { dependentsOf, withdrawal } from '../../../../src/drafts/life/machine.ts'
-import type { Decision, Effect, Input } from '../../../../src/drafts/life/state.ts'
-import type { OutboxChange, StoredDraft } from '../../../../src/drafts/outbox/outbox.ts'
+import { dependentsOf, withdrawal } from '../../../../src/app/drafts/life/machine.ts'
+import type { Decision, Effect, Input } from '../../../../src/app/drafts/life/state.ts'
+import type { OutboxChange, StoredDraft } from '../../../../src/app/drafts/outbox/outbox.ts'
 import { rule } from '../../cluster/life/kit.ts'
 import type { Memory, Source } from './memory.ts'
 import { including, type Trouble, type World } from './world.ts'

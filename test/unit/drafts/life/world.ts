@@ -1,6 +1,6 @@
 /** What two tabs share: a scene, an outbox, and a room that judges each draft that it gets. */
-import type { Life, Outcome, ShownId } from '../../../../src/drafts/life/state.ts'
-import type { OutboxChange, StoredDraft } from '../../../../src/drafts/outbox/outbox.ts'
+import type { Life, Outcome, ShownId } from '../../../../src/app/drafts/life/state.ts'
+import type { OutboxChange, StoredDraft } from '../../../../src/app/drafts/outbox/outbox.ts'
 import { rule } from '../../cluster/life/kit.ts'
 import type { Source } from './memory.ts'
 

@@ -4,13 +4,23 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { HarmonyError, unwrap } from '../../../../src/base/errors.ts'
 import { timestamp } from '../../../../src/base/ids.ts'
-import { encodeKey } from '../../../../src/core-ports/encoding/key.ts'
-import { encodeValue } from '../../../../src/core-ports/encoding/value-encode.ts'
-import { type Addition, decodeInteger, encodeInteger } from '../../../../src/raft-group/additions/addition.ts'
-import { plainWrite } from '../../../../src/raft-group/additions/plain.ts'
-import { decodeBody, decodeCommand, encodeBody, stampBody } from '../../../../src/raft-group/state-machine/command.ts'
-import { decodeRequest, encodeRequest, type GuestRequest, versionFor } from '../../../../src/sync/protocol/requests.ts'
-import { refusedAddition } from '../../../../src/sync/rules/additions.ts'
+import { type Addition, decodeInteger, encodeInteger } from '../../../../src/engine/raft-group/additions/addition.ts'
+import { plainWrite } from '../../../../src/engine/raft-group/additions/plain.ts'
+import {
+  decodeBody,
+  decodeCommand,
+  encodeBody,
+  stampBody,
+} from '../../../../src/engine/raft-group/state-machine/command.ts'
+import {
+  decodeRequest,
+  encodeRequest,
+  type GuestRequest,
+  versionFor,
+} from '../../../../src/hosting/sync/protocol/requests.ts'
+import { refusedAddition } from '../../../../src/hosting/sync/rules/additions.ts'
+import { encodeKey } from '../../../../src/kv/encoding/key.ts'
+import { encodeValue } from '../../../../src/kv/encoding/value-encode.ts'
 
 const key = Uint8Array.of(0x30, 1)
 const write = { serial: 1, idempotencyKey: undefined, checks: [], ranges: [], ops: [] }

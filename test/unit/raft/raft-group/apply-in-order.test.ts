@@ -1,12 +1,12 @@
 import { expect, it } from 'vitest'
 import { clusterId, groupId, index, term, timestamp } from '../../../../src/base/ids.ts'
-import type { Entry } from '../../../../src/raft/types.ts'
-import { ApplyMachine } from '../../../../src/raft-group/state-machine/apply.ts'
-import { applyInOrder } from '../../../../src/raft-group/state-machine/apply-in-order.ts'
-import { type Command, encodeBody, stampBody } from '../../../../src/raft-group/state-machine/command.ts'
-import type { Phase } from '../../../../src/raft-group/state-machine/phase.ts'
-import { Undecided } from '../../../../src/raft-group/undecided.ts'
-import { MemoryEngine } from '../../../../src/storage/memory-engine.ts'
+import type { Entry } from '../../../../src/engine/raft/types.ts'
+import { ApplyMachine } from '../../../../src/engine/raft-group/state-machine/apply.ts'
+import { applyInOrder } from '../../../../src/engine/raft-group/state-machine/apply-in-order.ts'
+import { type Command, encodeBody, stampBody } from '../../../../src/engine/raft-group/state-machine/command.ts'
+import type { Phase } from '../../../../src/engine/raft-group/state-machine/phase.ts'
+import { Undecided } from '../../../../src/engine/raft-group/undecided.ts'
+import { MemoryEngine } from '../../../../src/engine/storage/memory-engine.ts'
 
 const session = 'a'.repeat(32)
 const id = '7'.repeat(32)

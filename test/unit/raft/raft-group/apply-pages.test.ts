@@ -4,19 +4,19 @@
  */
 import { expect, it } from 'vitest'
 import { clusterId, index, term, timestamp } from '../../../../src/base/ids.ts'
-import type { Completion } from '../../../../src/platform.ts'
-import type { Entry } from '../../../../src/raft/types.ts'
-import { type Applied, ApplyMachine } from '../../../../src/raft-group/state-machine/apply.ts'
-import { applyInOrder } from '../../../../src/raft-group/state-machine/apply-in-order.ts'
+import type { Entry } from '../../../../src/engine/raft/types.ts'
+import { type Applied, ApplyMachine } from '../../../../src/engine/raft-group/state-machine/apply.ts'
+import { applyInOrder } from '../../../../src/engine/raft-group/state-machine/apply-in-order.ts'
 import {
   type Command,
   encodeBody,
   stampBody,
   stampsOf,
   type Write,
-} from '../../../../src/raft-group/state-machine/command.ts'
-import { openPagedEngine } from '../../../../src/storage/open-paged-engine.ts'
-import type { PagedEngine } from '../../../../src/storage/paged-engine.ts'
+} from '../../../../src/engine/raft-group/state-machine/command.ts'
+import { openPagedEngine } from '../../../../src/engine/storage/open-paged-engine.ts'
+import type { PagedEngine } from '../../../../src/engine/storage/paged-engine.ts'
+import type { Completion } from '../../../../src/platform.ts'
 import { mustOpenStore, TestPages } from '../../storage/store-kit.ts'
 
 const pageBytes = 512

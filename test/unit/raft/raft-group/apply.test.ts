@@ -3,8 +3,8 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { ByteWriter } from '../../../../src/base/byte-codec.ts'
 import { clusterId, index, term, timestamp } from '../../../../src/base/ids.ts'
-import type { Entry } from '../../../../src/raft/types.ts'
-import { type Applied, type AppliedWrite, ApplyMachine } from '../../../../src/raft-group/state-machine/apply.ts'
+import type { Entry } from '../../../../src/engine/raft/types.ts'
+import { type Applied, type AppliedWrite, ApplyMachine } from '../../../../src/engine/raft-group/state-machine/apply.ts'
 import {
   type Command,
   decodeBody,
@@ -14,9 +14,9 @@ import {
   stampsOf,
   type Write,
   type WritesCommand,
-} from '../../../../src/raft-group/state-machine/command.ts'
-import { payloadOf, timestampOf } from '../../../../src/raft-group/versioned.ts'
-import { MemoryEngine } from '../../../../src/storage/memory-engine.ts'
+} from '../../../../src/engine/raft-group/state-machine/command.ts'
+import { payloadOf, timestampOf } from '../../../../src/engine/raft-group/versioned.ts'
+import { MemoryEngine } from '../../../../src/engine/storage/memory-engine.ts'
 
 const session = 'a'.repeat(32)
 const other = 'b'.repeat(32)

@@ -4,12 +4,12 @@ import { World } from '../../../../platform/simulation/world.ts'
 import { HarmonyError } from '../../../../src/base/errors.ts'
 import { clusterId, type GroupId, groupId, index, type Lsn, term } from '../../../../src/base/ids.ts'
 import { seededRandom } from '../../../../src/base/random.ts'
-import { noMembers } from '../../../../src/peer-files/group-replay.ts'
-import { openStore, type Store } from '../../../../src/peer-files/store.ts'
-import { type CheckpointMember, Checkpoints } from '../../../../src/raft-group/checkpoints.ts'
-import { EntryOffsets } from '../../../../src/raft-group/entry-offsets.ts'
-import { GroupLog } from '../../../../src/raft-group/group-log.ts'
-import { readParts } from '../../../../src/storage/parts.ts'
+import { type CheckpointMember, Checkpoints } from '../../../../src/engine/raft-group/checkpoints.ts'
+import { EntryOffsets } from '../../../../src/engine/raft-group/entry-offsets.ts'
+import { GroupLog } from '../../../../src/engine/raft-group/group-log.ts'
+import { noMembers } from '../../../../src/engine/recovery/group-replay.ts'
+import { openStore, type Store } from '../../../../src/engine/recovery/store.ts'
+import { readParts } from '../../../../src/engine/storage/parts.ts'
 
 const [home, space] = [groupId(0), groupId(1)]
 

@@ -1,9 +1,9 @@
 /** The order of a group's records, of which a power failure may keep any prefix. */
 import { expect, it } from 'vitest'
 import { clusterId, index, term } from '../../../../src/base/ids.ts'
-import { group0, noMembers } from '../../../../src/peer-files/group-replay.ts'
-import type { Entry } from '../../../../src/raft/types.ts'
-import { GroupLog, newGroup } from '../../../../src/raft-group/group-log.ts'
+import type { Entry } from '../../../../src/engine/raft/types.ts'
+import { GroupLog, newGroup } from '../../../../src/engine/raft-group/group-log.ts'
+import { group0, noMembers } from '../../../../src/engine/recovery/group-replay.ts'
 import { FakeLog } from '../../storage/fake-log.ts'
 import { mustOpen } from '../../storage/wal-kit.ts'
 

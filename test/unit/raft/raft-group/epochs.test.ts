@@ -2,9 +2,9 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { index, term, timestamp } from '../../../../src/base/ids.ts'
-import { contradicts, type LeaderPosition } from '../../../../src/raft-group/position.ts'
-import { type EpochTable, epochsMax, withEpoch } from '../../../../src/raft-group/state-machine/epochs.ts'
-import { splitExtension, withExtension } from '../../../../src/raft-group/state-machine/note-extension.ts'
+import { contradicts, type LeaderPosition } from '../../../../src/engine/raft-group/position.ts'
+import { type EpochTable, epochsMax, withEpoch } from '../../../../src/engine/raft-group/state-machine/epochs.ts'
+import { splitExtension, withExtension } from '../../../../src/engine/raft-group/state-machine/note-extension.ts'
 
 type Kind = 'noop' | 'command' | 'configuration'
 

@@ -5,16 +5,16 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { clusterId, type Index, index, lsn, term, timestamp } from '../../../../src/base/ids.ts'
-import type { Configuration, FollowerStatus, RaftStatus } from '../../../../src/raft/types.ts'
-import { chooseBase } from '../../../../src/raft-group/checkpoints.ts'
-import { EntryOffsets } from '../../../../src/raft-group/entry-offsets.ts'
-import { encodeNote } from '../../../../src/raft-group/state-machine/apply-note.ts'
+import type { Configuration, FollowerStatus, RaftStatus } from '../../../../src/engine/raft/types.ts'
+import { chooseBase } from '../../../../src/engine/raft-group/checkpoints.ts'
+import { EntryOffsets } from '../../../../src/engine/raft-group/entry-offsets.ts'
+import { encodeNote } from '../../../../src/engine/raft-group/state-machine/apply-note.ts'
 import {
   decodeCheckpointNote,
   encodeCheckpointNote,
   type LogBegin,
-} from '../../../../src/raft-group/state-machine/checkpoint-note.ts'
-import { noSettlements } from '../../../../src/raft-group/state-machine/settlements.ts'
+} from '../../../../src/engine/raft-group/state-machine/checkpoint-note.ts'
+import { noSettlements } from '../../../../src/engine/raft-group/state-machine/settlements.ts'
 import { damaged } from '../../../support/damaged.ts'
 import { anyConfiguration } from '../arbitrary.ts'
 import { configurationOf, idOf } from '../model-node.ts'

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { index, term, timestamp } from '../../../../src/base/ids.ts'
-import { History } from '../../../../src/raft-group/history.ts'
-import { encodeBody, stampBody } from '../../../../src/raft-group/state-machine/command.ts'
+import { History } from '../../../../src/engine/raft-group/history.ts'
+import { encodeBody, stampBody } from '../../../../src/engine/raft-group/state-machine/command.ts'
 
 it('finds the last entry before a version in a log of any length that answers at once', () => {
   const entries = 20_000

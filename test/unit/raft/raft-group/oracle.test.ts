@@ -1,7 +1,7 @@
 /** Timestamps across a change of leader, where only the log is left of the former leader. */
 import { expect, it } from 'vitest'
 import { index, term, timestamp } from '../../../../src/base/ids.ts'
-import { LocalOracle } from '../../../../src/raft-group/oracle.ts'
+import { LocalOracle } from '../../../../src/engine/raft-group/oracle.ts'
 
 it('pitfall 36, 37: a new leader issues timestamps above those of its predecessors, once it knows them all', () => {
   const former = new LocalOracle()

@@ -5,10 +5,10 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { clusterId, groupId, index, type Timestamp, term, timestamp } from '../../../../src/base/ids.ts'
-import type { Entry } from '../../../../src/raft/types.ts'
-import { type Commit, History, type LoggedCommit } from '../../../../src/raft-group/history.ts'
-import { type Applied, type AppliedWrite, ApplyMachine } from '../../../../src/raft-group/state-machine/apply.ts'
-import { decodeNote } from '../../../../src/raft-group/state-machine/apply-note.ts'
+import type { Entry } from '../../../../src/engine/raft/types.ts'
+import { type Commit, History, type LoggedCommit } from '../../../../src/engine/raft-group/history.ts'
+import { type Applied, type AppliedWrite, ApplyMachine } from '../../../../src/engine/raft-group/state-machine/apply.ts'
+import { decodeNote } from '../../../../src/engine/raft-group/state-machine/apply-note.ts'
 import {
   type Command,
   decodeBody,
@@ -20,17 +20,21 @@ import {
   type Write,
   type WriteCheck,
   type WriteOp,
-} from '../../../../src/raft-group/state-machine/command.ts'
+} from '../../../../src/engine/raft-group/state-machine/command.ts'
 import {
   acrossId,
   type Decide,
   type Decision,
   isStored,
   type Phase,
-} from '../../../../src/raft-group/state-machine/phase.ts'
-import { decidedMax, preparedBytesMax, preparedMax } from '../../../../src/raft-group/state-machine/prepared-limits.ts'
-import { payloadOf } from '../../../../src/raft-group/versioned.ts'
-import { MemoryEngine } from '../../../../src/storage/memory-engine.ts'
+} from '../../../../src/engine/raft-group/state-machine/phase.ts'
+import {
+  decidedMax,
+  preparedBytesMax,
+  preparedMax,
+} from '../../../../src/engine/raft-group/state-machine/prepared-limits.ts'
+import { payloadOf } from '../../../../src/engine/raft-group/versioned.ts'
+import { MemoryEngine } from '../../../../src/engine/storage/memory-engine.ts'
 import { casesOf } from '../../../support/seeds.ts'
 
 const session = 'a'.repeat(32)

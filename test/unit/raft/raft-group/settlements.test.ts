@@ -1,19 +1,19 @@
 /** The home's memory of transactions across spaces (SET rules), and the formats that it needs. */
 import { expect, it } from 'vitest'
 import { clusterId, groupId, index, term, timestamp } from '../../../../src/base/ids.ts'
-import { ApplyMachine } from '../../../../src/raft-group/state-machine/apply.ts'
-import { decodeNote } from '../../../../src/raft-group/state-machine/apply-note.ts'
+import { ApplyMachine } from '../../../../src/engine/raft-group/state-machine/apply.ts'
+import { decodeNote } from '../../../../src/engine/raft-group/state-machine/apply-note.ts'
 import {
   type Command,
   decodeCommand,
   encodeBody,
   stampBody,
   type Write,
-} from '../../../../src/raft-group/state-machine/command.ts'
-import type { Phase } from '../../../../src/raft-group/state-machine/phase.ts'
-import type { Outcome } from '../../../../src/raft-group/state-machine/sessions.ts'
-import { commitsMax, rollbacksMax } from '../../../../src/raft-group/state-machine/settlements.ts'
-import { MemoryEngine } from '../../../../src/storage/memory-engine.ts'
+} from '../../../../src/engine/raft-group/state-machine/command.ts'
+import type { Phase } from '../../../../src/engine/raft-group/state-machine/phase.ts'
+import type { Outcome } from '../../../../src/engine/raft-group/state-machine/sessions.ts'
+import { commitsMax, rollbacksMax } from '../../../../src/engine/raft-group/state-machine/settlements.ts'
+import { MemoryEngine } from '../../../../src/engine/storage/memory-engine.ts'
 
 const session = 'a'.repeat(32)
 const cluster = clusterId('c'.repeat(32))

@@ -8,19 +8,19 @@ import { ByteWriter } from '../../../../src/base/byte-codec.ts'
 import { crc32c } from '../../../../src/base/checksum.ts'
 import { HarmonyError } from '../../../../src/base/errors.ts'
 import { clusterId, groupId, index, type PeerId, peerId, term, timestamp } from '../../../../src/base/ids.ts'
-import type { LogFile } from '../../../../src/platform.ts'
-import { type ReceivedSnapshot, SnapshotSink } from '../../../../src/raft-group/snapshot/sink.ts'
-import { SnapshotSource } from '../../../../src/raft-group/snapshot/source.ts'
+import { type ReceivedSnapshot, SnapshotSink } from '../../../../src/engine/raft-group/snapshot/sink.ts'
+import { SnapshotSource } from '../../../../src/engine/raft-group/snapshot/source.ts'
 import {
   isStillNeeded,
   type SnapshotAsk,
   type SnapshotPiece,
   stillNeeded,
-} from '../../../../src/raft-group/snapshot/wire.ts'
-import { encodeNote } from '../../../../src/raft-group/state-machine/apply-note.ts'
-import { noSettlements } from '../../../../src/raft-group/state-machine/settlements.ts'
-import type { Change } from '../../../../src/storage/engine.ts'
-import { MemoryEngine } from '../../../../src/storage/memory-engine.ts'
+} from '../../../../src/engine/raft-group/snapshot/wire.ts'
+import { encodeNote } from '../../../../src/engine/raft-group/state-machine/apply-note.ts'
+import { noSettlements } from '../../../../src/engine/raft-group/state-machine/settlements.ts'
+import type { Change } from '../../../../src/engine/storage/engine.ts'
+import { MemoryEngine } from '../../../../src/engine/storage/memory-engine.ts'
+import type { LogFile } from '../../../../src/platform.ts'
 import { configurationOf } from '../model-node.ts'
 
 const pieceBytesMax = 1000

@@ -4,7 +4,7 @@
  */
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { type CheckOptions, checkHistory, historyModels } from '../../../../tools/checkers/check.ts'
+import { type CheckOptions, checkHistory, historyModels } from '../../../../platform/simulation/checkers/check.ts'
 import { casesOf } from '../../../support/seeds.ts'
 
 type Line = Readonly<Record<string, unknown>>

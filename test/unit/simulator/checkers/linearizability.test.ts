@@ -7,7 +7,7 @@ import {
   type RegisterInput,
   type RegisterOutput,
   registerModel,
-} from '../../../../tools/checkers/linearizability.ts'
+} from '../../../../platform/simulation/checkers/linearizability.ts'
 
 type Op = Operation<RegisterInput, RegisterOutput>
 

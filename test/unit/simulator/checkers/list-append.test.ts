@@ -4,8 +4,8 @@
  */
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { checkHistory } from '../../../../tools/checkers/check.ts'
-import { type CheckedLevel, isolationLevels } from '../../../../tools/checkers/list-append.ts'
+import { checkHistory } from '../../../../platform/simulation/checkers/check.ts'
+import { type CheckedLevel, isolationLevels } from '../../../../platform/simulation/checkers/list-append.ts'
 
 type Micro = ['append', string, number] | ['read', string] | ['read', string, number[]]
 interface Txn {

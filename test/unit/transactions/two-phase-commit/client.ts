@@ -3,10 +3,10 @@
  * the database does, and records what it was told.
  */
 import type { GroupId } from '../../../../src/base/ids.ts'
-import type { Part } from '../../../../src/cluster/clients/commit-requests.ts'
-import type { WriteResult } from '../../../../src/cluster/clients/writes.ts'
-import { Settlement } from '../../../../src/cluster/spaces/settlement.ts'
-import { noRanges, type RangeCheck, type WriteCheck } from '../../../../src/raft-group/state-machine/command.ts'
+import type { Part } from '../../../../src/engine/cluster/clients/commit-requests.ts'
+import type { WriteResult } from '../../../../src/engine/cluster/clients/writes.ts'
+import { Settlement } from '../../../../src/engine/cluster/spaces/settlement.ts'
+import { noRanges, type RangeCheck, type WriteCheck } from '../../../../src/engine/raft-group/state-machine/command.ts'
 import { type Found, keyOf, keysOfGroup, type ModelGroup, putList } from './model-group.ts'
 import { idOf, type Network, Sender } from './network.ts'
 

@@ -3,21 +3,21 @@
  * finishes commits whose coordinator is gone.
  */
 import { type GroupId, groupId, index, type Timestamp, term, timestamp } from '../../../../src/base/ids.ts'
-import { GuardedReads, type Reads } from '../../../../src/cluster/clients/guarded-reads.ts'
-import { UnfinishedCommits } from '../../../../src/cluster/clients/unfinished-commits.ts'
-import { type Applied, ApplyMachine } from '../../../../src/raft-group/state-machine/apply.ts'
-import { decodeNote } from '../../../../src/raft-group/state-machine/apply-note.ts'
+import { GuardedReads, type Reads } from '../../../../src/engine/cluster/clients/guarded-reads.ts'
+import { UnfinishedCommits } from '../../../../src/engine/cluster/clients/unfinished-commits.ts'
+import { type Applied, ApplyMachine } from '../../../../src/engine/raft-group/state-machine/apply.ts'
+import { decodeNote } from '../../../../src/engine/raft-group/state-machine/apply-note.ts'
 import {
   type Command,
   encodeBody,
   stampBody,
   type Write,
   type WriteOp,
-} from '../../../../src/raft-group/state-machine/command.ts'
-import type { Outcome } from '../../../../src/raft-group/state-machine/sessions.ts'
-import { Undecided } from '../../../../src/raft-group/undecided.ts'
-import { payloadOf, timestampOf } from '../../../../src/raft-group/versioned.ts'
-import { MemoryEngine } from '../../../../src/storage/memory-engine.ts'
+} from '../../../../src/engine/raft-group/state-machine/command.ts'
+import type { Outcome } from '../../../../src/engine/raft-group/state-machine/sessions.ts'
+import { Undecided } from '../../../../src/engine/raft-group/undecided.ts'
+import { payloadOf, timestampOf } from '../../../../src/engine/raft-group/versioned.ts'
+import { MemoryEngine } from '../../../../src/engine/storage/memory-engine.ts'
 import { type Network, Sender } from './network.ts'
 
 const cluster = 'c'.repeat(32) as Parameters<ApplyMachine['note']>[0]

@@ -3,14 +3,14 @@ import type { Mutation } from '../../../support/mutated-bundle.ts'
 
 /** Lets a home forget rollbacks within a short run. */
 export const shortMemory: Mutation = {
-  file: 'src/raft-group/state-machine/settlements.ts',
+  file: 'src/engine/raft-group/state-machine/settlements.ts',
   edits: [['rollbacksMax = 4096', 'rollbacksMax = 1']],
 }
 
 export const commitMutations: readonly (Mutation & { readonly name: string })[] = [
   {
     name: 'a write may depend on what an undecided transaction replaces',
-    file: 'src/raft-group/state-machine/prepared.ts',
+    file: 'src/engine/raft-group/state-machine/prepared.ts',
     edits: [
       ['if (phase === undefined && this.joined === 0) return undefined', 'if (phase === undefined) return undefined'],
     ],
@@ -29,7 +29,7 @@ export const commitMutations: readonly (Mutation & { readonly name: string })[] 
   },
   {
     name: 'a participant rolls back by itself',
-    file: 'src/two-phase-commit/settler.ts',
+    file: 'src/engine/two-phase-commit/settler.ts',
     edits: [
       [
         "commands.push({ type: 'undo', id, home })",
@@ -39,7 +39,7 @@ export const commitMutations: readonly (Mutation & { readonly name: string })[] 
   },
   {
     name: 'a decision lacks what was prepared',
-    file: 'src/raft-group/state-machine/prepared.ts',
+    file: 'src/engine/raft-group/state-machine/prepared.ts',
     edits: [
       ["if (decision === 'committed' && !areSame(held.write.ops, ops)) return { type: 'unready' }", ''],
       ['return { ...write, ops: held.write.ops }', 'return write'],
@@ -47,37 +47,37 @@ export const commitMutations: readonly (Mutation & { readonly name: string })[] 
   },
   {
     name: 'the home forgets a commit before all participants have applied it',
-    file: 'src/two-phase-commit/coordinator.ts',
+    file: 'src/engine/two-phase-commit/coordinator.ts',
     edits: [['if (this.participants.size > 0) return nothing', 'if (this.participants.size > 1) return nothing']],
   },
   {
     name: 'the home is asked to commit before all have prepared',
-    file: 'src/two-phase-commit/coordinator.ts',
+    file: 'src/engine/two-phase-commit/coordinator.ts',
     edits: [['if (this.isAnyWaiting) return nothing', '']],
   },
   {
     name: 'a transaction is rolled back although the home may have committed it',
-    file: 'src/two-phase-commit/coordinator.ts',
+    file: 'src/engine/two-phase-commit/coordinator.ts',
     edits: [["if (reply !== 'unanswered') return this.conclude(reply === 'committed')", 'return this.conclude(false)']],
   },
   {
     name: 'the age of a transaction is taken after its first join',
-    file: 'src/cluster/spaces/settlement.ts',
+    file: 'src/engine/cluster/spaces/settlement.ts',
     edits: [['const commit = { startTimestamp,', 'const commit = { startTimestamp: this.host.newest(home.group),']],
   },
   {
     name: 'a checkpoint forgets how far rollbacks are forgotten',
-    file: 'src/raft-group/state-machine/apply-note.ts',
+    file: 'src/engine/raft-group/state-machine/apply-note.ts',
     edits: [['writer.u64(forgotten)', 'writer.u64(0)']],
   },
   {
     name: 'the idempotency key is not kept at the home',
-    file: 'src/cluster/clients/commit-requests.ts',
+    file: 'src/engine/cluster/clients/commit-requests.ts',
     edits: [['ops, idempotencyKey, phase: {', 'ops, idempotencyKey: idempotencyKey && undefined, phase: {']],
   },
   {
     name: 'a refused commit is not remembered',
-    file: 'src/raft-group/state-machine/phased-writes.ts',
+    file: 'src/engine/raft-group/state-machine/phased-writes.ts',
     edits: [
       [
         "if (phase?.type === 'settle') this.settlements.decide(phase, refusal !== undefined, at)",
@@ -87,17 +87,17 @@ export const commitMutations: readonly (Mutation & { readonly name: string })[] 
   },
   {
     name: 'a read does not wait for a decision',
-    file: 'src/raft-group/undecided.ts',
+    file: 'src/engine/raft-group/undecided.ts',
     edits: [['if (met !== undefined) throw new MetUndecided(met[1])', 'void met']],
   },
   {
     name: 'a transaction that only read does not look whether its keys are being written',
-    file: 'src/cluster/clients/guarded-reads.ts',
+    file: 'src/engine/cluster/clients/guarded-reads.ts',
     edits: [['this.host.isInstalling() || undecided.keys.touches(reads)', 'false']],
   },
   {
     name: 'a transaction that only read ignores the ranges that it read',
-    file: 'src/raft-group/undecided.ts',
+    file: 'src/engine/raft-group/undecided.ts',
     edits: [[', ...ranges.map(({ from, to }) => rangeSpan(from, to))]', '].concat(ranges.length > 0 ? [] : [])']],
   },
   {

@@ -3,10 +3,10 @@
  * the history must be strictly serializable, and in the end nothing may be undecided.
  */
 
+import { checkCalls } from '../../../../platform/simulation/checkers/check.ts'
+import { History } from '../../../../platform/simulation/checkers/events.ts'
 import type { GroupId } from '../../../../src/base/ids.ts'
 import { seededRandom } from '../../../../src/base/random.ts'
-import { checkCalls } from '../../../../tools/checkers/check.ts'
-import { History } from '../../../../tools/checkers/events.ts'
 import { Client, type World } from './client.ts'
 import { ModelGroup } from './model-group.ts'
 import { Network } from './network.ts'

@@ -1,5 +1,5 @@
 /** A user moves the room to a new link, and brings that link to the other devices. */
-import { decodeLink } from '../../../../src/core-ports/link.ts'
+import { decodeLink } from '../../../../src/kv/encoding/link.ts'
 import { during } from '../course.ts'
 import { type Events, occupy, type Scene } from './scene.ts'
 

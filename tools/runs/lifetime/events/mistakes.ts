@@ -3,7 +3,7 @@
  * early. The hosts must keep their promises, or say that they do not.
  */
 import { isHarmonyError } from '../../../../src/base/errors.ts'
-import { UnsentAtStop } from '../../../../src/host/backup/backups.ts'
+import { UnsentAtStop } from '../../../../src/hosting/host/backup/backups.ts'
 import { dayMs, SimulatedBucket } from '../../hosts/bucket.ts'
 import { said } from '../context.ts'
 import { type Deviation, sleepAfterMs } from '../server.ts'

@@ -3,8 +3,8 @@
  * `link.ts` has the move of a room with one history.
  */
 import { isHarmonyError } from '../../../../src/base/errors.ts'
-import { decodeLink } from '../../../../src/core-ports/link.ts'
 import { createDatabase } from '../../../../src/index.ts'
+import { decodeLink } from '../../../../src/kv/encoding/link.ts'
 import type { Context } from '../context.ts'
 import { during } from '../course.ts'
 import { type OnConflict, openStore } from '../open.ts'

@@ -4,7 +4,7 @@
  */
 import type { Live } from '../../../../src/api/types.ts'
 import { isHarmonyError } from '../../../../src/base/errors.ts'
-import { decodeLink } from '../../../../src/core-ports/link.ts'
+import { decodeLink } from '../../../../src/kv/encoding/link.ts'
 import type { AppDatabase } from '../app.ts'
 import { codeOf } from '../context.ts'
 import { during } from '../course.ts'

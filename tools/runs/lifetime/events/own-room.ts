@@ -1,6 +1,6 @@
 /** A device with data of its own enters the room by a merge: a new one, or one that has left it. */
 import { isHarmonyError } from '../../../../src/base/errors.ts'
-import { decodeLink } from '../../../../src/core-ports/link.ts'
+import { decodeLink } from '../../../../src/kv/encoding/link.ts'
 import { type AppDatabase, sharedNotes } from '../app.ts'
 import { during } from '../course.ts'
 import { Device } from '../device.ts'

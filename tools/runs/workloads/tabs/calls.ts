@@ -3,9 +3,10 @@
  * commit writes a row of its own in every space that it changes, so that a second execution and a
  * missed commit can be seen (`ledger.ts`).
  */
+
+import type { Fields } from '../../../../platform/simulation/checkers/recorder.ts'
 import type { SeededRandom } from '../../../../src/base/random.ts'
 import type { Database, Isolation, Key, KeySpace, Reader, Transaction } from '../../../../src/index.ts'
-import type { Fields } from '../../../checkers/recorder.ts'
 import { type Ledger, rowKey, spaceCount, spaceOf } from './ledger.ts'
 
 export interface TabStep {

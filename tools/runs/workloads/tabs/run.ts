@@ -6,11 +6,12 @@
  * The plan gives the times of the faults. Their kinds are drawn from the seed and that time, so
  * that a plan can be shrunk.
  */
+
+import { checkCalls } from '../../../../platform/simulation/checkers/check.ts'
+import { Recorder } from '../../../../platform/simulation/checkers/recorder.ts'
 import { simulate } from '../../../../platform/simulation/cluster.ts'
 import { type SeededRandom, seededRandom } from '../../../../src/base/random.ts'
 import { createDatabase, createLivePage, type Database, type Isolation, isHarmonyError } from '../../../../src/index.ts'
-import { checkCalls } from '../../../checkers/check.ts'
-import { Recorder } from '../../../checkers/recorder.ts'
 import type { Plan } from '../../plan.ts'
 import type { WorkloadRun } from '../workload.ts'
 import { SimulatedBrowser, type SimulatedTab } from './browser.ts'

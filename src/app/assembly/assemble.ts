@@ -1,0 +1,55 @@
+/**
+ * Puts a database together over a backend, in the same order on every platform:
+ *
+ * 1. The database is created, with its layers.
+ * 2. A peer joins its room. Alone, it would commit its drafts, and could then never join.
+ * 3. An unfinished merge brings the device's data back, because drafts and timers build on them.
+ * 4. The drafts open.
+ * 5. The timers start.
+ *
+ * Drafts and timers lie above this layer and are loaded on demand, so the platform passes them in.
+ */
+import type { DatabaseEvent } from '../../api/types.ts'
+import { joinOnOpen } from '../../kv/database/cluster/joins.ts'
+import { CoreDatabase } from '../../kv/database/core-database.ts'
+import type { LayersAbove } from '../../kv/database/layers/layers-above.ts'
+import type { GivenJoin } from '../../kv/ports/join-options.ts'
+import type { Backend } from '../../kv/ports/ports.ts'
+import { transfers } from './transfers.ts'
+
+export interface Assembly {
+  readonly layers: Omit<LayersAbove, 'merges' | 'transfers'>
+  /** Gets the errors of a merge that goes on by itself. */
+  readonly onEvent: ((event: DatabaseEvent) => void) | undefined
+  readonly cluster?: GivenJoin | undefined
+  readonly openDrafts?: ((db: CoreDatabase) => Promise<void>) | undefined
+  readonly openTimers?: ((db: CoreDatabase) => unknown) | undefined
+  /** Called before `assemble` returns, so that a deletion can close the database during a step. */
+  readonly onCreated?: (db: CoreDatabase) => void
+  /** Called after step 3. */
+  readonly onJoined?: () => void
+  /** A step has failed, and the database is about to close. */
+  readonly onFailed?: (error: unknown) => void
+  /** Called once, after the backend has closed or failed to close. */
+  readonly onClosed?: () => unknown
+}
+
+/** @throws The error of a step. The database and its backend are closed by then. */
+export async function assemble(backend: Backend, assembly: Assembly): Promise<CoreDatabase> {
+  const { layers, onEvent, cluster, openDrafts, openTimers } = assembly
+  const db = new CoreDatabase(backend, assembly.onClosed, { ...layers, transfers, merges: { onEvent } })
+  try {
+    assembly.onCreated?.(db)
+    if (cluster !== undefined) await joinOnOpen(backend, cluster, openDrafts !== undefined)
+    if (backend.statusSnapshot().cluster.merge !== undefined)
+      await (backend.isPeer ? db.merges?.whileRestoring() : db.merges?.whileAdding())
+    assembly.onJoined?.()
+    if (openDrafts !== undefined) await openDrafts(db)
+    if (openTimers !== undefined) await openTimers(db)
+    return db
+  } catch (error) {
+    assembly.onFailed?.(error)
+    await db.close().catch(() => {})
+    throw error
+  }
+}

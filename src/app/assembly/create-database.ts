@@ -1,0 +1,19 @@
+/** Creates the public `Database` over a core, with the types of its collections and mutators. */
+import type { NoNames } from '../../api/collection-types.ts'
+import type { Database } from '../../api/types.ts'
+import { CoreDatabase } from '../../kv/database/core-database.ts'
+import type { LayersAbove } from '../../kv/database/layers/layers-above.ts'
+import type { Backend } from '../../kv/ports/ports.ts'
+import { transfers } from './transfers.ts'
+
+/**
+ * Creates the database over a core. Closing it closes the core.
+ * @param onClosed Called once, after the core has closed or failed to close.
+ */
+export function createDatabase<C = NoNames, M = NoNames>(
+  core: Backend,
+  onClosed: () => void = () => {},
+  layers: Omit<LayersAbove<C>, 'transfers'> = {},
+): Database<C, M> {
+  return new CoreDatabase(core, onClosed, { ...layers, transfers }) as unknown as Database<C, M>
+}

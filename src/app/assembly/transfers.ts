@@ -1,0 +1,13 @@
+/** Loads the code for exports, imports and merges. Every database gets it from here. */
+import { partOf } from '../../kv/database/layers/load-part.ts'
+import type { TransferLayer } from '../../kv/database/layers/transfers.ts'
+
+export const transfers: TransferLayer = {
+  loadExport: partOf(() => import('../backup/export.ts'), 'chunksOfExport'),
+  loadImport: partOf(() => import('../backup/import.ts'), 'importFrom'),
+  loadMerge: partOf(() => import('../collections/transfer/merge.ts'), 'addBatch'),
+}
+
+/** For platforms in which a call cannot wait for a file. */
+export const loadTransfers = (): Promise<unknown> =>
+  Promise.all([transfers.loadExport(), transfers.loadImport(), transfers.loadMerge()])

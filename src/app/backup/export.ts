@@ -1,0 +1,131 @@
+/** `Database.export()`: one state as a stream, read page by page. */
+
+import type { ByteRange } from '../../base/bytes.ts'
+import { clusterId, timestamp } from '../../base/ids.ts'
+import { encodeText } from '../../base/text.ts'
+import { parseVersion } from '../../engine/raft-group/versioned.ts'
+import type { Chunked } from '../../kv/database/backup/stream-of.ts'
+import type { Exporting } from '../../kv/database/layers/transfers.ts'
+import { aborted } from '../../kv/options/options.ts'
+import { EntryReader, lastKey } from '../../kv/ports/entries.ts'
+import type { CorePage, CoreReadOptions, Data } from '../../kv/ports/ports.ts'
+import { releaseStates, type SavedState, takeStates } from '../../kv/ports/space-snapshots.ts'
+import { documents, importRow, keysAndCatalog, savedRanges, underImport } from '../../kv/rows/backup-rows.ts'
+import { PieceWriter } from './format.ts'
+import { emptyLine, LineWriter } from './text.ts'
+
+/** A page ends earlier if its entries are large. Small pages keep a busy peer responsive. */
+const pageEntries = 2_000
+/** Snapshots that are still to be read are touched this often, so that they do not expire. */
+const touchMs = 60_000
+
+interface Saving extends Exporting {
+  readonly states: readonly SavedState[]
+}
+
+/** Releases the snapshot in the end. @throws CONFLICT during an import of documents. */
+export async function chunksOfExport(exporting: Exporting): Promise<Chunked> {
+  const { core, whole, snapshot, read, format } = exporting
+  const states = await takeStates({ name: new Uint8Array(), core, snapshot }, whole, read)
+  try {
+    // A host saves other ranges. Its backup goes on with the later commits, and gets the catalog.
+    if (exporting.ranges === undefined) for (const state of states) await assertNotImporting(state, read)
+  } catch (error) {
+    releaseStates(states)
+    throw error
+  }
+  const saving = { ...exporting, states }
+  const chunks = format === 'jsonl' ? textOf(saving) : piecesOf(saving)
+  let ended = false
+  return {
+    next: () => chunks.next(),
+    end() {
+      if (!ended) releaseStates(states)
+      ended = true
+    },
+  }
+}
+
+/**
+ * An import writes the catalog last. Without it, a file would have documents that no app finds.
+ * Before its first entry, the file would be empty, and might replace the last good one.
+ */
+async function assertNotImporting({ core, snapshot }: SavedState, read: CoreReadOptions): Promise<void> {
+  const options = { ...read, snapshot: snapshot.name }
+  const row = new EntryReader(await core.getMany([importRow], options))
+  if (!row.next() || !row.present) return
+  const first = { ...options, reverse: false, keysOnly: true, limit: 1, continuation: undefined }
+  const has = async (range: ByteRange) => (await core.scan({ ...first, ...range })).entries.count > 0
+  if ((await has(documents)) || !(await has(keysAndCatalog))) throw underImport()
+}
+
+async function* piecesOf(saving: Saving): AsyncGenerator<Uint8Array> {
+  const { core, states } = saving
+  const cluster = clusterId(core.statusSnapshot().cluster.clusterId)
+  const writer = new PieceWriter()
+  const spaces = states.map(({ name, snapshot }) => ({ name, version: parseVersion(snapshot.version) ?? timestamp(0) }))
+  const savedAtMs = Math.max(0, Math.floor(core.clock.wall()))
+  yield writer.write({ kind: 'head', cluster, savedAtMs, spaces })
+  let count = 0
+  for await (const { place, entries } of pagesOf(saving)) {
+    count += entries.count
+    yield writer.write({ kind: 'entries', place, entries })
+  }
+  yield writer.write({ kind: 'end', entries: count })
+}
+
+async function* textOf(saving: Saving): AsyncGenerator<Uint8Array> {
+  const writers = saving.states.map(({ name }) => new LineWriter(name))
+  let isEmpty = true
+  for await (const { place, entries } of pagesOf(saving)) {
+    const lines = writers[place]?.lines(entries) ?? ''
+    if (lines === '') continue
+    isEmpty = false
+    yield encodeText(lines)
+  }
+  // A blank file may be one that was never written.
+  if (isEmpty) yield encodeText(`${emptyLine}\n`)
+}
+
+interface SavedPage extends Pick<CorePage, 'entries'> {
+  readonly place: number
+}
+
+async function* pagesOf({ states, read, signal, ranges = savedRanges }: Saving): AsyncGenerator<SavedPage> {
+  let touchedMs = states[0]?.core.clock.now() ?? 0
+  for (const [place, { core, snapshot }] of states.entries()) {
+    const assertWanted = (): void => {
+      if (signal?.aborted === true) throw aborted(signal, false)
+    }
+    assertWanted()
+    for await (const entries of pagesIn(core, snapshot.name, ranges, read)) {
+      yield { place, entries }
+      assertWanted()
+      if (core.clock.now() - touchedMs < touchMs) continue
+      touchedMs = core.clock.now()
+      // An unused snapshot expires.
+      for (const state of states.slice(place + 1))
+        await state.core.getMany([], { ...read, snapshot: state.snapshot.name })
+    }
+  }
+}
+
+/** The rows of a snapshot in these ranges. No page is empty. */
+export async function* pagesIn(
+  core: Data,
+  snapshot: string,
+  ranges: readonly ByteRange[],
+  read: CoreReadOptions,
+): AsyncGenerator<CorePage['entries']> {
+  const how = { ...read, snapshot, reverse: false, keysOnly: false, limit: pageEntries }
+  for (const range of ranges) {
+    let after: Uint8Array | undefined
+    for (let done = false; !done; ) {
+      const page = await core.scan({ ...how, ...range, continuation: after && { snapshot, after } })
+      done = page.done
+      if (page.entries.count === 0) continue
+      after = lastKey(page.entries)
+      yield page.entries
+    }
+  }
+}

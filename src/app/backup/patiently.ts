@@ -1,0 +1,24 @@
+/** An import outlasts an election, or a short loss of the connection. */
+import { isHarmonyError } from '../../base/errors.ts'
+import { pause } from '../../kv/clocks/pause.ts'
+import type { Data } from '../../kv/ports/ports.ts'
+
+const patienceMs = 60_000
+const retryPauseMs = 250
+
+/**
+ * Repeats what fails for lack of a quorum, or with an unknown outcome.
+ * @param progress The time begins again when its result changes.
+ */
+export async function patiently<T>(clock: Data['clock'], attempt: () => Promise<T>, progress = () => 0): Promise<T> {
+  for (let untilMs = clock.now() + patienceMs; ; await pause(clock, retryPauseMs)) {
+    const before = progress()
+    try {
+      return await attempt()
+    } catch (error) {
+      if (progress() !== before) untilMs = clock.now() + patienceMs
+      const mayPass = isHarmonyError(error) && (error.retryable || error.code === 'COMMIT_UNKNOWN')
+      if (!mayPass || clock.now() > untilMs) throw error
+    }
+  }
+}

@@ -1,0 +1,288 @@
+/**
+ * An import with `replace`, which is all or nothing. If the file and the deletions fit one commit,
+ * they take one. Otherwise the file is staged in the database first (`kv/replacement/`).
+ */
+
+import * as advice from '../../base/advice.ts'
+import { equalBytes, isInRange } from '../../base/bytes.ts'
+import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import { timestamp } from '../../base/ids.ts'
+import { keyText } from '../../base/key-map.ts'
+import { parseVersion } from '../../engine/raft-group/versioned.ts'
+import type { Importing } from '../../kv/database/backup/importing.ts'
+import { untilOnScreen } from '../../kv/database/live/live-query-registry.ts'
+import { partsOf } from '../../kv/encoding/key.ts'
+import { batchBytesMax, batchOpsMax } from '../../kv/options/limits.ts'
+import { aborted, readDefaults, shownKey, storeReads, transferMs } from '../../kv/options/options.ts'
+import { EntryReader } from '../../kv/ports/entries.ts'
+import type { CoreOp } from '../../kv/ports/ports.ts'
+import { spaceNames } from '../../kv/ports/space-snapshots.ts'
+import { withoutOlderBlocks } from '../../kv/replacement/blocks.ts'
+import { closingOps, deletionOf, Replacement, rowsIn, writeTimeoutMs } from '../../kv/replacement/replacement.ts'
+import {
+  chunkBytes,
+  encodePart,
+  type Head,
+  headRow,
+  isCommitted,
+  type Part,
+  putChunks,
+} from '../../kv/replacement/rows.ts'
+import { catalogRow, importRow, isCatalog, replacedRanges } from '../../kv/rows/backup-rows.ts'
+import { onlyOf } from '../../kv/rows/own-row.ts'
+import { rowBytesOf } from './check.ts'
+import { patiently } from './patiently.ts'
+import type { Batch, Source } from './source.ts'
+import { assertWitnessSpace } from './witness-space.ts'
+
+const partOpsMax = 5_000
+
+const bytesOf = (ops: readonly CoreOp[]): number => ops.reduce((sum, op) => sum + rowBytesOf(op), 0)
+const fitOneCommit = (ops: readonly CoreOp[]): boolean => ops.length < batchOpsMax && bytesOf(ops) < batchBytesMax
+
+const isStored = (op: CoreOp, row: EntryReader): boolean =>
+  row.present && op.type === 'put' && equalBytes(op.value, row.bytes.subarray(row.valueFrom, row.valueTo))
+
+export class ReplacingImport {
+  private readonly importing: Importing
+  private readonly timeline: string | undefined
+  private readonly replacement: Replacement
+  /** The spaces of the file, each with its catalog. The first is that of the call. */
+  private readonly spaces = new Map<string, { readonly name: Uint8Array; catalog: CoreOp }>()
+  /** The rows so far, while they may fit one commit. Undefined once they are staged. */
+  private held: readonly CoreOp[] | undefined = []
+  /** As `Head.id`, once the staging has begun. */
+  private id: number | undefined
+  private longestPartBytes = 0
+
+  constructor(importing: Importing, source: Source) {
+    this.importing = importing
+    this.timeline = importing.lineage ?? importing.core.timeline?.()
+    this.replacement = new Replacement(importing.database, this.timeline)
+    for (const name of [importing.space, ...source.spaces]) this.spaceOf(name)
+  }
+
+  begin(): Promise<void> {
+    return this.assertAllDecided()
+  }
+
+  async write({ space, ops }: Batch): Promise<void> {
+    const target = this.spaceOf(space)
+    target.catalog = ops.findLast(isCatalog) ?? target.catalog
+    const rows = ops.filter(op => !isCatalog(op))
+    const held = this.spaces.size === 1 ? this.held?.concat(rows) : undefined
+    if (held !== undefined && fitOneCommit(held)) this.held = held
+    else {
+      await this.beginStaging()
+      await this.stage({ space: target.name, ops: rows })
+    }
+  }
+
+  async finish(): Promise<void> {
+    const { core } = this.importing
+    if (!(await this.commitAtOnce())) await this.commitStaged()
+    if (core.context.screen !== undefined) await untilOnScreen(core, writeTimeoutMs, storeReads)
+  }
+
+  /** Frees the space of a file that was not committed. If that fails, the file expires. */
+  async abort(): Promise<void> {
+    const { head, at } = this.replacement
+    if (head?.phase === 'staging' && (head.id || at) === this.id) await this.replacement.discard().catch(() => {})
+  }
+
+  private spaceOf(inFile: Uint8Array) {
+    const name = inFile.length === 0 ? this.importing.space : inFile
+    const space = this.spaces.get(keyText(name)) ?? { name, catalog: deletionOf({ key: catalogRow }) }
+    this.spaces.set(keyText(name), space)
+    return space
+  }
+
+  /**
+   * Returns false if the import does not fit one commit.
+   * @param which `all` writes every row, so that a merge takes each for an edit. But a witness
+   *   counts both values of a row at first, so a full room can take only the rows that change.
+   */
+  private async commitAtOnce(which: 'all' | 'changing' = 'all'): Promise<boolean> {
+    const { held } = this
+    const { core, whole, space } = this.importing
+    if (held === undefined || this.spaces.size > 1 || (await this.otherSpaces()).length > 0) return false
+    const { name, version } = await core.snapshot(storeReads)
+    core.release(name)
+    const former = await rowsIn(core, replacedRanges, batchOpsMax)
+    const { catalog } = this.spaceOf(space)
+    const stored = onlyOf(await core.getMany([catalogRow], storeReads))
+    // Watchers read a commit with one catalog, and another catalog may use its numbers differently.
+    if (stored && !isStored(catalog, stored)) return false
+    const rows = [catalog, ...(await withoutOlderBlocks(core, held))]
+    const kept = new Set(rows.map(({ key }) => keyText(key)))
+    const ops = [
+      catalog,
+      ...(which === 'all' ? rows.slice(1) : await this.changing(rows.slice(1))),
+      ...former.filter(({ key }) => !kept.has(keyText(key))).map(deletionOf),
+    ]
+    if (!fitOneCommit(ops)) return false
+    const request = {
+      ops,
+      checks: (whole ? [importRow, headRow] : [importRow]).map(key => ({ key, at: timestamp(0) })),
+      ranges: replacedRanges.map(range => ({
+        ...range,
+        at: parseVersion(version)!,
+        count: former.filter(({ key }) => isInRange(key, range)).length,
+      })),
+      lineage: this.timeline,
+      idempotencyKey: `import ${name} ${core.clock.wall()}`,
+      timeoutMs: writeTimeoutMs + transferMs(ops),
+    }
+    this.assertWanted()
+    // Staging needs no pause of other writers, and less space for deletions.
+    const unlessRefused = (error: unknown) =>
+      isHarmonyError(error) && !error.maybeCommitted && ['CONFLICT', 'QUOTA', 'TOO_LARGE'].includes(error.code)
+        ? error.code
+        : Promise.reject(error)
+    const refusal = await patiently(core.clock, () => core.write(request).then(() => undefined, unlessRefused))
+    return refusal === 'QUOTA' && which === 'all' ? this.commitAtOnce('changing') : refusal === undefined
+  }
+
+  private async changing(rows: readonly CoreOp[]): Promise<readonly CoreOp[]> {
+    const { core } = this.importing
+    const stored = new EntryReader(
+      await core.getMany(
+        rows.map(({ key }) => key),
+        readDefaults,
+      ),
+    )
+    return rows.filter(op => !(stored.next() && isStored(op, stored)))
+  }
+
+  private async commitStaged(): Promise<void> {
+    const { replacement } = this
+    const { core, space, database } = this.importing
+    await this.beginStaging()
+    const spaces = [...this.spaces.values()]
+    for (const { name, catalog } of spaces.toReversed())
+      await this.stagePart({ space: name, ops: [catalog, deletionOf({ key: importRow })] })
+    // A hosted room has no spaces, and must say so before the commit.
+    for (const { name } of spaces.slice(1)) await database.space(name).getMany([importRow], readDefaults)
+    // A witness counts a part twice while it is written.
+    await assertWitnessSpace(database, replacement.head!.bytes + this.longestPartBytes)
+    await this.assertAllDecided()
+    this.assertWanted()
+    await this.advance({ phase: 'dropping', spaces: spaces.map(({ name }) => name) }, [], { space, ops: closingOps })
+    await patiently(
+      core.clock,
+      () => this.inTimeline(replacement.finish()),
+      () => replacement.at,
+    ).catch(error => {
+      throw isHarmonyError(error) && core.timeline?.() === this.timeline ? unfinished(error) : error
+    })
+  }
+
+  private async beginStaging(): Promise<void> {
+    const { held, replacement } = this
+    if (held === undefined) return
+    const { core, whole, space } = this.importing
+    this.held = undefined
+    await patiently(core.clock, async () => {
+      await this.inTimeline(replacement.read())
+      await replacement.discard()
+      if (replacement.head !== undefined) throw otherImport()
+      const counts = { id: 0, next: 0, parts: 0, bytes: 0, wallMs: this.wallMs }
+      await replacement.write({ phase: 'staging', ...counts, isWhole: whole !== undefined, spaces: [] })
+    })
+    this.id = replacement.at
+    await this.stage({ space, ops: held })
+  }
+
+  private async stage({ space, ops }: Part): Promise<void> {
+    for (let from = 0, to = 0; from < ops.length; from = to) {
+      let bytes = space.length + rowBytesOf(ops[to++]!)
+      while (to < ops.length && to - from < partOpsMax && bytes + rowBytesOf(ops[to]!) <= chunkBytes)
+        bytes += rowBytesOf(ops[to++]!)
+      await this.stagePart({ space, ops: ops.slice(from, to) })
+    }
+  }
+
+  private stagePart(part: Part): Promise<void> {
+    this.assertWanted()
+    const { parts, bytes } = this.replacement.head!
+    const added = bytesOf(part.ops)
+    this.longestPartBytes = Math.max(this.longestPartBytes, added)
+    return this.advance({ parts: parts + 1, bytes: bytes + added }, putChunks(parts, encodePart(part)))
+  }
+
+  /** Makes one step of the staging, exactly once. */
+  private advance(change: Partial<Head>, staged: readonly CoreOp[], data?: Part): Promise<void> {
+    const { replacement } = this
+    const head = { ...replacement.head!, ...change, id: this.id!, wallMs: this.wallMs }
+    let mayBeCommitted = false
+    const attempt = async (): Promise<void> => {
+      try {
+        await replacement.write(head, staged, data)
+      } catch (error) {
+        mayBeCommitted ||= isCommitted(head) && isHarmonyError(error) && error.maybeCommitted
+        if (!(await this.inTimeline(replacement.read().catch(() => false)))) throw error
+        if (replacement.head?.id !== head.id || replacement.head.phase === 'discarding') throw otherImport()
+      }
+    }
+    return patiently(this.importing.core.clock, attempt).catch(cause => {
+      if (!isHarmonyError(cause)) throw cause
+      if (mayBeCommitted) throw undecided(cause)
+      if (cause.code === 'QUOTA') throw noSpace(cause)
+      if (!cause.maybeCommitted) throw cause
+      const code = cause.code === 'COMMIT_UNKNOWN' ? 'TIMEOUT' : cause.code
+      throw new HarmonyError(code, 'the import was interrupted, and has changed nothing; try again', { cause })
+    })
+  }
+
+  /** Fails if the timeline has changed: reads in a newly joined room say nothing of this import. */
+  private inTimeline<T>(work: Promise<T>): Promise<T> {
+    return work.finally(() => {
+      if (this.importing.core.timeline?.() !== this.timeline)
+        throw new HarmonyError('CONFLICT', 'this peer has given up its data to join a room; import the file again')
+    })
+  }
+
+  private get wallMs(): number {
+    return Math.max(0, Math.floor(this.importing.core.clock.wall()))
+  }
+
+  private assertWanted(): void {
+    const { signal } = this.importing
+    if (signal?.aborted === true) throw aborted(signal, false)
+  }
+
+  private async otherSpaces(): Promise<readonly Uint8Array[]> {
+    const { whole } = this.importing
+    return whole === undefined ? [] : spaceNames(whole, readDefaults)
+  }
+
+  /** What a prepared transaction has locked cannot be deleted, so the import would wait halfway. */
+  private async assertAllDecided(): Promise<void> {
+    const { core, whole, database } = this.importing
+    const spaces = await this.otherSpaces()
+    const asked = [core, ...spaces.map(name => database.space(name))]
+    const found = await Promise.all(asked.map(space => space.prepared(writeTimeoutMs, whole === undefined)))
+    const at = found.findIndex(({ length }) => length > 0)
+    if (at >= 0) throw isPrepared(found[at]![0]!.id, spaces[at - 1])
+  }
+}
+
+const otherImport = (): HarmonyError =>
+  new HarmonyError('CONFLICT', 'nothing was changed: another import has begun, or this one has paused for too long')
+
+const noSpace = (cause: HarmonyError): HarmonyError =>
+  new HarmonyError('QUOTA', `nothing was changed: the import needs space for its file. ${cause.message}`, { cause })
+
+const undecided = (cause: HarmonyError): HarmonyError =>
+  new HarmonyError('COMMIT_UNKNOWN', 'the database will have all of the file, or keep all its data; look', { cause })
+
+function unfinished(cause: HarmonyError): HarmonyError {
+  const message = `the import is committed, and goes on by itself when the database can write again (${cause.message})`
+  return new HarmonyError(cause.code, message, { cause, maybeCommitted: true })
+}
+
+function isPrepared(id: string, space: Uint8Array | undefined): HarmonyError {
+  const where = space === undefined ? '' : ` in the space ${shownKey(partsOf(space))}`
+  const message = `nothing was deleted, because the transaction ${JSON.stringify(id)} is prepared${where}; commit it or roll it back where it was begun (${advice.decidePrepared}), or wait until it expires, then try again`
+  return new HarmonyError('CONFLICT', message, { retryable: true })
+}

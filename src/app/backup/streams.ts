@@ -1,0 +1,140 @@
+/** Reads streams of the host: chunk by chunk, unpacked, and in pieces of any length. */
+
+import { concatBytes } from '../../base/bytes.ts'
+import { HarmonyError, isHarmonyError, messageOf } from '../../base/errors.ts'
+import { streamOf } from '../../kv/database/backup/stream-of.ts'
+import { invalid, shown } from '../../kv/options/options.ts'
+
+interface ByteReading {
+  read(): Promise<{ readonly done: boolean; readonly value?: Uint8Array }>
+  cancel(reason?: unknown): Promise<void>
+}
+
+interface ByteStream extends ReadableStream<Uint8Array> {
+  getReader(): ByteReading
+  pipeThrough(through: object): ByteStream
+}
+
+const host = globalThis as unknown as { readonly DecompressionStream: new (format: 'gzip') => object }
+
+/** The chunks of a stream. `cancel` ends the iteration, even while it waits for a chunk. */
+export interface Chunks {
+  readonly all: AsyncGenerator<Uint8Array, undefined, undefined>
+  cancel(): void
+}
+
+/** @throws VALIDATION if it is no stream, or one that is being read already. */
+export function chunksOf(stream: unknown): Chunks {
+  const reader = readerOf(stream)
+  return {
+    all: iterate(reader),
+    cancel: () => void reader.cancel().catch(() => {}),
+  }
+}
+
+/** @throws ABORTED if the stream fails; QUOTA if there is no room for a copy of it. */
+async function* iterate(reader: ByteReading): AsyncGenerator<Uint8Array, undefined, undefined> {
+  for (;;) {
+    const { done, value } = await reader.read().catch((cause: unknown) => {
+      // The stream of a temporary copy reports the failure of the first one, or has no room.
+      if (isHarmonyError(cause, 'ABORTED') || isHarmonyError(cause, 'QUOTA')) throw cause
+      throw new HarmonyError('ABORTED', `the stream failed: ${messageOf(cause)}`, { cause })
+    })
+    if (done || value === undefined) return undefined
+    if (!(value instanceof Uint8Array)) throw invalid(`the stream must consist of Uint8Arrays, not ${shown(value)}`)
+    yield value
+  }
+}
+
+const fileAdvice = (path: unknown): string =>
+  typeof path === 'string' ? `; for a file in Node: createReadStream(${shown(path)})` : ''
+
+function readerOf(stream: unknown): ByteReading {
+  const given = (typeof stream === 'object' && stream !== null ? stream : {}) as Partial<ByteStream> &
+    Partial<AsyncIterable<Uint8Array>>
+  if (typeof given.getReader === 'function') {
+    try {
+      return given.getReader()
+    } catch (cause) {
+      throw new HarmonyError('VALIDATION', 'the stream is being read already; pass a new one', { cause })
+    }
+  }
+  // Files in Node are async iterables.
+  const chunks = given[Symbol.asyncIterator]?.()
+  if (chunks === undefined) throw invalid(`import takes a stream or a Blob, not ${shown(stream)}${fileAdvice(stream)}`)
+  return {
+    read: async () => {
+      const { done = false, value } = await chunks.next()
+      return { done, value: value as Uint8Array }
+    },
+    cancel: async () => {
+      await chunks.return?.()
+    },
+  }
+}
+
+/** @throws CORRUPT if the chunks are no gzip file, or only a part of one. */
+export async function* gunzipped(chunks: AsyncGenerator<Uint8Array>): AsyncGenerator<Uint8Array, undefined, undefined> {
+  let failed: unknown
+  const next = () =>
+    chunks.next().catch(error => {
+      failed = error
+      throw error
+    })
+  const packed = streamOf(Promise.resolve({ next, end() {} })) as ByteStream
+  try {
+    yield* chunksOf(packed.pipeThrough(new host.DecompressionStream('gzip'))).all
+  } catch (error) {
+    if (failed !== undefined) throw failed
+    throw new HarmonyError('CORRUPT', 'the file is damaged: gzip cannot unpack it', { cause: error })
+  }
+  return undefined
+}
+
+/** Takes pieces of any length from chunks of any length, and holds one piece in memory. */
+export class Input {
+  /** Bytes taken. */
+  taken = 0
+  private readonly chunks: AsyncGenerator<Uint8Array>
+  private readonly parts: Uint8Array[] = []
+  private available = 0
+
+  constructor(chunks: AsyncGenerator<Uint8Array>) {
+    this.chunks = chunks
+  }
+
+  /** Returns the next bytes, at most `length`, without taking them. There are fewer at the end. */
+  async peek(length: number): Promise<Uint8Array> {
+    while (this.available < length) {
+      const next = await this.chunks.next()
+      if (next.done === true) break
+      if (next.value.length === 0) continue
+      this.parts.push(next.value)
+      this.available += next.value.length
+    }
+    const [first = new Uint8Array()] = this.parts
+    if (first.length >= length || this.parts.length < 2) return first.subarray(0, length)
+    const whole = concatBytes(...this.parts)
+    this.parts.splice(0, this.parts.length, whole)
+    return whole.subarray(0, length)
+  }
+
+  /** Returns fewer bytes at the end. */
+  async take(length: number): Promise<Uint8Array> {
+    const bytes = await this.peek(length)
+    this.taken += bytes.length
+    this.available -= bytes.length
+    const rest = this.parts[0]?.subarray(bytes.length)
+    if (rest !== undefined && rest.length > 0) this.parts[0] = rest
+    else this.parts.shift()
+    return bytes
+  }
+
+  /** Everything that is left, chunk by chunk. */
+  async *rest(): AsyncGenerator<Uint8Array, undefined, undefined> {
+    yield* this.parts.splice(0)
+    this.available = 0
+    yield* this.chunks
+    return undefined
+  }
+}

@@ -1,0 +1,30 @@
+/** What drafts ask about documents, in whichever version those are stored. */
+
+import type { DraftDocuments } from '../../../kv/database/layers/collection-layer.ts'
+import { EntryReader } from '../../../kv/ports/entries.ts'
+import { onlyOf } from '../../../kv/rows/own-row.ts'
+import { collectionAt } from '../format/known-catalog.ts'
+import { catalogKey, encodeId, type Fields, keyIn } from '../format/layout.ts'
+import { storedFields } from '../format/stored-document.ts'
+import { digestsOf } from '../schema/drawn-ids.ts'
+import { documentName, type RecentDocuments } from './recent-documents.ts'
+
+const keysAtOnce = 100
+
+export const draftDocuments = (recent: RecentDocuments): DraftDocuments => ({
+  nameOf: ({ collection, id }) => documentName(collection, id),
+  wasSeen: ({ collection, id }) => recent.wasSeen(documentName(collection, id)),
+  settle: (name, outcome) => recent.settle(name, outcome),
+  partsOf: document => digestsOf(document).parts,
+  async read(collection, ids, entriesOf, versionMax = Number.POSITIVE_INFINITY) {
+    const found = collectionAt(onlyOf(await entriesOf([catalogKey])), collection)
+    const documents: (Fields | undefined)[] = []
+    if (found === undefined || found.version > versionMax) return documents
+    for (let at = 0; at < ids.length; at += keysAtOnce) {
+      const keys = ids.slice(at, at + keysAtOnce).map(id => keyIn(found.number, encodeId(id, 'id')))
+      for (const reader = new EntryReader(await entriesOf(keys)); reader.next(); )
+        documents.push(reader.present ? storedFields(reader, collection) : undefined)
+    }
+    return documents
+  },
+})

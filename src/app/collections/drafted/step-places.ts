@@ -1,0 +1,52 @@
+/** Finds the parts of a document or a change that the path of a step leads to. */
+import { isOperator, isTextEdit, operatorOf } from '../../../kv/encoding/operator.ts'
+import { valueDepthMax } from '../../../kv/encoding/value-format.ts'
+import { isArray } from '../../../kv/options/options.ts'
+import type { Fields } from '../format/layout.ts'
+import { isRecord, type Path } from '../format/values.ts'
+import type { StepPath } from '../migrations/steps.ts'
+import type { Place } from '../schema/watched-fields.ts'
+
+/** Replaces each value at this path. An operator stands for its operand, except `editText`. */
+export function mapAt<T>(
+  value: T,
+  path: StepPath,
+  map: (part: unknown, place: Place) => unknown,
+  place: Place = [],
+): T {
+  if (value === undefined || isTextEdit(value)) return value
+  if (isOperator(value)) return operatorOf(value.kind, mapAt(value.operand, path, map, place)) as T
+  if (path.length === 0) return map(value, place) as T
+  const [name, ...rest] = path
+  if (isArray(value)) return (name === '*' ? value.map(one => mapAt(one, rest, map, place)) : value) as T
+  if (!isRecord(value)) return value
+  const entries = Object.entries(value).map(([key, one]) => [
+    key,
+    name === '*' || key === name ? mapAt(one, rest, map, [...place, key]) : one,
+  ])
+  return Object.fromEntries(entries)
+}
+
+/** The JSON texts of the places at this path. Only a value shows whether `*` is a key of a map. */
+export function placesAt(change: Fields, path: StepPath): ReadonlySet<string> {
+  const places = new Set<string>()
+  mapAt(change, path, (_, place) => places.add(JSON.stringify(place)))
+  return places
+}
+
+/** Keeps the fields that pass the test, in objects, lists and patches down to this depth. */
+export function filterFields(
+  fields: Fields,
+  isKept: (path: Path, value: unknown) => boolean,
+  depthMax = valueDepthMax,
+): Fields {
+  const visit = (value: unknown, path: Path): unknown => {
+    if (path.length >= depthMax) return value
+    if (isOperator(value)) return value.kind === 'patch' ? operatorOf('patch', visit(value.operand, path)) : value
+    if (isArray(value)) return value.map((one, i) => visit(one, [...path, i]))
+    if (!isRecord(value)) return value
+    const kept = Object.entries(value).filter(([name, one]) => isKept([...path, name], one))
+    return Object.fromEntries(kept.map(([name, one]) => [name, visit(one, [...path, name])]))
+  }
+  return visit(fields, []) as Fields
+}

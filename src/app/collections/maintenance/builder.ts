@@ -1,0 +1,344 @@
+/**
+ * Brings the catalog to what this app declares: migrates documents, and adds, fills and repairs
+ * indexes, one task at a time. Each call of a collection may start it, and so does the repair of
+ * the documents that a migration has left.
+ *
+ *   state    meaning                                         next
+ *   idle     nothing to do, or a read or write has failed    working, if a call finds a task
+ *   working  it takes the next task from the newest catalog  idle, resting
+ *   resting  the tasks that are left would fail again        as idle, after five seconds or a repair
+ */
+
+import { assert } from '../../../base/assert.ts'
+import { inEmptyContext } from '../../../base/async-context.ts'
+import { HarmonyError, isHarmonyError } from '../../../base/errors.ts'
+import { isLevelRefusal } from '../../../base/levels.ts'
+import { pause } from '../../../kv/clocks/pause.ts'
+import type { SpaceAccess } from '../../../kv/database/layers/collection-layer.ts'
+import { decodeKey } from '../../../kv/encoding/key.ts'
+import { readDefaults } from '../../../kv/options/options.ts'
+import type { Cancel } from '../../../platform.ts'
+import {
+  collectionIn,
+  indexIn,
+  isSameIndex,
+  type StoredCollection,
+  type StoredIndex,
+  unusedIn,
+  withIndex,
+  withMigrated,
+  withNewerSchema,
+  withState,
+} from '../format/catalog.ts'
+import { indexStateIn, isRewritten } from '../format/index-state.ts'
+import type { CatalogMemory, KnownCatalog } from '../format/known-catalog.ts'
+import type { DeclaredIndex, Definition } from '../schema/definitions.ts'
+import { loadTextRules } from '../words/loaded.ts'
+import { heldPauseMs } from '../write/change.ts'
+import type { WriteTarget } from '../write/write.ts'
+import type { Background } from './background.ts'
+import { fill, isAbandoned } from './fill.ts'
+import { whenRepaired } from './left-documents.ts'
+import { isOfDocument, type LeftDocument, Migration } from './migration.ts'
+import { IndexRepairs } from './repair.ts'
+
+/** Meanwhile the application may change the document that is in the way. */
+const restMs = 5000
+
+/** Two documents that have the same values in the columns of a unique index. */
+export interface Duplicate {
+  readonly collection: string
+  readonly index: string
+  readonly ids: readonly [unknown, unknown]
+}
+
+interface MigrationTask {
+  readonly definition: Definition
+  readonly collection: StoredCollection
+  readonly declared?: undefined
+}
+
+/** `next`: the catalog says what is left to do. `stuck`: the same task would fail again. */
+type Outcome = 'next' | 'stuck'
+
+interface Task {
+  readonly definition: Definition
+  readonly declared: DeclaredIndex
+  readonly collection: StoredCollection
+  /** Undefined: it has to be added. */
+  readonly index: StoredIndex | undefined
+}
+
+/** A collection whose migration cannot end, or an index that cannot be added or filled. */
+type Stuck = Definition | DeclaredIndex
+
+type State =
+  /** In the catalog `settled`, there was nothing to do. */
+  | { readonly type: 'idle'; readonly settled?: KnownCatalog }
+  | { readonly type: 'working'; readonly ended: Promise<void> }
+  | { readonly type: 'resting'; readonly untilMs: number }
+
+export class IndexBuilder {
+  private readonly core: SpaceAccess['core']
+  private readonly catalogs: CatalogMemory
+  private readonly definitions: readonly Definition[]
+  private readonly onDuplicate: (duplicate: Duplicate) => void
+  private readonly onError: (error: HarmonyError) => void
+  private readonly background: Background
+  private readonly newBackground: () => Background
+  private readonly repairs: IndexRepairs
+  private readonly migrations: ReadonlyMap<Definition, Migration>
+  /** Undefined for a space: a watch would keep it open, and each of its readers has a builder. */
+  private readonly watches: Map<Definition, Cancel> | undefined
+  private state: State = { type: 'idle' }
+  /**
+   * What this handle has done for an index, by its number.
+   * - `building`: it builds the index, and need not wait for another peer.
+   * - `failed`: it has found a duplicate. Only the next handle tries again.
+   */
+  private readonly attempts = new Map<number, 'building' | 'failed'>()
+  /** The calls of `startUnique` under way. */
+  private readonly starting = new Map<Definition, Promise<void>>()
+  /** Unique indexes that the room cannot take. Only the background work tries them again. */
+  private readonly refused = new Set<DeclaredIndex>()
+  /** Saves each write the comparison of the indexes. */
+  private readonly started = new WeakSet<StoredCollection>()
+  /** The messages of errors that were reported. */
+  private readonly reported = new Set<string>()
+
+  constructor(
+    newBackground: () => Background,
+    definitions: readonly Definition[],
+    writing: () => WriteTarget,
+    onDuplicate: (duplicate: Duplicate) => void,
+    onError: (error: HarmonyError) => void,
+    isOfSpace: boolean,
+  ) {
+    const background = newBackground()
+    this.newBackground = newBackground
+    this.core = background.core
+    this.catalogs = background.catalogs
+    this.definitions = definitions
+    this.onDuplicate = onDuplicate
+    this.onError = onError
+    this.watches = isOfSpace ? undefined : new Map()
+    this.migrations = new Map(
+      definitions.map(one => [
+        one,
+        new Migration(background, writing, one, (index, ids) => this.onFailed(one, index, ids)),
+      ]),
+    )
+    this.background = background
+    this.repairs = new IndexRepairs(this.background)
+  }
+
+  /**
+   * Whether all that is left has failed, and would fail again. Otherwise the caller waits for the
+   * work, so this resumes it after an interruption.
+   */
+  isStuck(): boolean {
+    if (this.state.type === 'idle') this.notice()
+    return this.state.type === 'resting'
+  }
+
+  /** Called after each call that has read the catalog. */
+  notice(): void {
+    const { newest } = this.catalogs
+    const { state } = this
+    if (newest === undefined || state.type === 'working') return
+    if (state.type === 'resting' && this.core.clock.now() < state.untilMs) return
+    if (state.type === 'idle' && state.settled === newest) return
+    if (this.nextTask(newest) === undefined) this.state = { type: 'idle', settled: newest }
+    else void this.start()
+  }
+
+  /** The declared unique indexes that this handle has yet to make `building`. */
+  unstartedIn(definition: Definition, collection: StoredCollection): readonly DeclaredIndex[] {
+    if (this.started.has(collection)) return noIndexes
+    const unstarted = definition.indexes.filter(declared => {
+      if (!declared.unique || this.refused.has(declared)) return false
+      const state = indexStateIn(collection, declared)
+      return state === 'absent' || (state === 'failed' && !collection.isMigrating && this.isDue(collection, declared))
+    })
+    if (unstarted.length === 0) this.started.add(collection)
+    return unstarted
+  }
+
+  /** Makes them `building` at once, for a write that waits (K18). Other work may take long. */
+  startUnique(definition: Definition): Promise<void> {
+    const starting =
+      this.starting.get(definition) ??
+      this.addUnique(definition).finally(() => {
+        this.starting.delete(definition)
+        this.notice()
+      })
+    this.starting.set(definition, starting)
+    return starting
+  }
+
+  private async addUnique(definition: Definition): Promise<void> {
+    const { name, version, key } = definition
+    const { clock } = this.core
+    const { newest } = this.catalogs
+    const seen = newest && collectionIn(newest.catalog, name)
+    // A transaction asks for each of its documents, because it goes on with the former catalog.
+    if (seen !== undefined && this.unstartedIn(definition, seen).length === 0) return
+    const background = this.newBackground()
+    for (const untilMs = clock.now() + readDefaults.timeoutMs; ; ) {
+      const known = await background.readCatalog()
+      const collection = collectionIn(known.catalog, name)
+      if (collection?.version !== version || collection.key !== key) return
+      const [declared] = this.unstartedIn(definition, collection)
+      if (declared === undefined) return
+      try {
+        await this.add(known, { definition, declared, collection, index: indexIn(collection, declared) }, background)
+      } catch (cause) {
+        if (isLasting(cause)) this.refused.add(declared)
+        else if (!isHarmonyError(cause) || !(cause.retryable || cause.maybeCommitted)) throw cause
+        else if (clock.now() < untilMs) await pause(clock, heldPauseMs)
+        else {
+          const message = `this write was not sent, because the unique index "${declared.name}" of "${name}" could not be added first: ${cause.message}`
+          throw new HarmonyError('TIMEOUT', message, { cause })
+        }
+      }
+    }
+  }
+
+  private report(error: HarmonyError): void {
+    if (this.reported.has(error.message)) return
+    this.reported.add(error.message)
+    this.onError(error)
+  }
+
+  private onFailed({ name, indexes }: Definition, index: StoredIndex, [a, b]: readonly [Uint8Array, Uint8Array]): void {
+    this.attempts.set(index.number, 'failed')
+    const declared = indexes.find(one => isSameIndex(one, index))
+    this.onDuplicate({ collection: name, index: declared?.name ?? index.on.join(), ids: [idOf(a), idOf(b)] })
+  }
+
+  private isDue(collection: StoredCollection, declared: DeclaredIndex): boolean {
+    const index = indexIn(collection, declared)
+    const state = indexStateIn(collection, declared, index)
+    if (state === 'failed') return this.attempts.get(index!.number) !== 'failed'
+    return state === 'shared' ? !this.repairs.hasRepaired(index!) : state !== 'ready'
+  }
+
+  private nextTask({ catalog }: KnownCatalog, stuck?: ReadonlySet<Stuck>): Task | MigrationTask | undefined {
+    for (const definition of this.definitions) {
+      const collection = collectionIn(catalog, definition.name)
+      // Calls of these collections fail.
+      if (collection === undefined || collection.version > definition.version) continue
+      if (collection.key !== definition.key || definition.lacksCode) continue
+      const isOlder = collection.version < definition.version
+      if (!isOlder && !collection.isMigrating) definition.migrated?.clear()
+      else if (!stuck?.has(definition)) return { definition, collection }
+      else if (isOlder || !isRewritten(collection)) continue
+      const declared = definition.indexes.find(one => !stuck?.has(one) && this.isDue(collection, one))
+      if (declared !== undefined) return { definition, declared, collection, index: indexIn(collection, declared) }
+    }
+    return undefined
+  }
+
+  /** Rejects if the database cannot be read or written now. The next call begins the work again. */
+  private start(): Promise<void> {
+    assert(this.state.type !== 'working', 'a builder does one task at a time')
+    const work = inEmptyContext(() => this.work())
+    this.state = { type: 'working', ended: work.catch(() => {}) }
+    return work
+  }
+
+  private async work(): Promise<void> {
+    const stuck = new Set<Stuck>()
+    try {
+      await loadTextRules(...this.definitions)
+      for (;;) {
+        const known = await this.background.readCatalog()
+        const task = this.nextTask(known, stuck)
+        if (task === undefined) break
+        const running = task.declared === undefined ? this.migrate(known, task) : this.advance(known, task)
+        const outcome = await running.catch((error): Outcome => {
+          if (!isLasting(error)) throw error
+          this.report(error)
+          return 'stuck'
+        })
+        if (outcome === 'stuck') stuck.add(task.declared ?? task.definition)
+      }
+    } finally {
+      this.state = stuck.size === 0 ? { type: 'idle' } : { type: 'resting', untilMs: this.core.clock.now() + restMs }
+    }
+  }
+
+  private watch({ definition, collection }: MigrationTask, left: readonly LeftDocument[]): void {
+    const resume = async (): Promise<void> => {
+      // Work that is under way may have passed this migration already.
+      while (this.state.type === 'working') await this.state.ended
+      await this.start()
+    }
+    this.watches?.get(definition)?.()
+    this.watches?.set(definition, whenRepaired(this.core, collection, left, resume))
+  }
+
+  private async advance(known: KnownCatalog, task: Task): Promise<Outcome> {
+    const { definition, collection, index } = task
+    if (index?.state === 'ready') await this.repairs.advance(known, collection, index)
+    else if (index?.state !== 'building') await this.add(known, task)
+    else if (this.attempts.has(index.number) || (await isAbandoned(this.background, index))) {
+      this.adopt(index)
+      const end = await fill(this.background, collection, index)
+      if (end === 'postponed') return 'stuck'
+      if (end !== 'over') this.onFailed(definition, index, end)
+    }
+    return 'next'
+  }
+
+  private adopt({ number, state }: StoredIndex): void {
+    if (state === 'building' && !this.attempts.has(number)) this.attempts.set(number, 'building')
+  }
+
+  private async migrate(known: KnownCatalog, { definition, collection }: MigrationTask): Promise<Outcome> {
+    const { background } = this
+    const { name, version } = definition
+    if (collection.version < version) {
+      await background.writeCatalog(withNewerSchema(known.catalog, definition), known)
+      return 'next'
+    }
+    const left = await this.migrations.get(definition)!.run(collection)
+    for (const { error } of left) this.report(error)
+    if (left.length > 0) this.watch({ definition, collection }, left)
+    const now = await background.readCatalog()
+    const migrated = collectionIn(now.catalog, name)
+    if (migrated?.version !== version) return 'next'
+    if (left.length === 0) {
+      const gone = [...unusedIn(migrated, definition), ...(migrated.totals ?? [])].filter(
+        ({ state }) => state === 'failed',
+      )
+      for (const index of gone) if (!(await background.clear(index, now))) return 'next'
+      if (!(await background.writeCatalog(withMigrated(now.catalog, name, gone), now))) return 'next'
+    }
+    // No peer builds an index during the pass.
+    for (const index of migrated.indexes) this.adopt(index)
+    return left.length === 0 ? 'next' : 'stuck'
+  }
+
+  private async add(
+    known: KnownCatalog,
+    { collection, declared, index }: Task,
+    background = this.background,
+  ): Promise<void> {
+    if (index !== undefined && !(await background.clear(index, known))) return
+    const catalog = index
+      ? withState(known.catalog, index, 'building')
+      : withIndex(known.catalog, collection.name, declared)
+    if (await background.writeCatalog(catalog, known))
+      this.attempts.set(index?.number ?? known.catalog.next, 'building')
+  }
+}
+
+const isLasting = (error: unknown): boolean => isOfDocument(error) || (isHarmonyError(error) && isLevelRefusal(error))
+
+const idOf = (id: Uint8Array): unknown => {
+  const parts = decodeKey(id)
+  return parts.ok ? parts.value[0] : undefined
+}
+
+const noIndexes: readonly DeclaredIndex[] = []

@@ -1,0 +1,44 @@
+/**
+ * Waits for the repair of the documents that a migration has left. Any peer or member may repair
+ * them, and no call need follow here: the reads of guests do not pass their host's collections.
+ */
+import { keySuccessor } from '../../../base/bytes.ts'
+import { isHarmonyError } from '../../../base/errors.ts'
+import { readDefaults } from '../../../kv/options/options.ts'
+import { EntryReader } from '../../../kv/ports/entries.ts'
+import type { Data } from '../../../kv/ports/ports.ts'
+import { follow } from '../../../kv/rows/follow.ts'
+import type { Cancel } from '../../../platform.ts'
+import type { StoredCollection } from '../format/catalog.ts'
+import { keyIn } from '../format/layout.ts'
+import { isOutdated } from '../format/stored-document.ts'
+import type { LeftDocument } from './migration.ts'
+
+/** Short, because a pending retry keeps a process alive after `close`. */
+const backoff = { minMs: 200, maxMs: 1000 } as const
+
+/** @param resume Runs when all are deleted or replaced, and again after a transient error. */
+export function whenRepaired(
+  core: Data,
+  collection: StoredCollection,
+  left: readonly LeftDocument[],
+  resume: () => Promise<void>,
+): Cancel {
+  const keys = left.map(({ id }) => keyIn(collection.number, id))
+  const check = async (): Promise<void> => {
+    for (const row = new EntryReader(await core.getMany(keys, readDefaults)); row.next(); )
+      if (row.present && isOutdated(row, collection)) return
+    await resume()
+    stop()
+  }
+  const stop = follow(core, {
+    ranges: keys.map(from => ({ from, to: keySuccessor(from) })),
+    backoff,
+    load: check,
+    apply: check,
+    onError(error) {
+      if (!isHarmonyError(error) || error.code === 'CLOSED' || !(error.retryable || error.maybeCommitted)) stop()
+    },
+  })
+  return stop
+}

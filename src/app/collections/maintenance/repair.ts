@@ -1,0 +1,155 @@
+/**
+ * Compound indexes and empty arrays. A document with `[]` in a column has an entry as if the value
+ * were missing. Earlier builds give it none, and they maintain every index in the catalog.
+ *
+ * K11 An earlier build never queries an index with such entries: it would leave them behind when it
+ *     changes the documents. It does not recognize that index (`format/catalog.ts`), and builds a
+ *     copy.
+ *
+ * So an index of an earlier build is taken over and repaired once. A copy shows that such a build
+ * still writes. Queries then check each entry against its document, and each `open` repairs again.
+ */
+import { equalBytes } from '../../../base/bytes.ts'
+import type { WriteCheck } from '../../../engine/raft-group/state-machine/command.ts'
+import { EntryReader } from '../../../kv/ports/entries.ts'
+import type { CoreOp } from '../../../kv/ports/ports.ts'
+import {
+  collectionIn,
+  copiesOf,
+  indexIn,
+  isShared,
+  type StoredCollection,
+  type StoredIndex,
+  withReplaced,
+} from '../format/catalog.ts'
+import type { KnownCatalog } from '../format/known-catalog.ts'
+import { catalogKey, entryKeys, hasMissingColumn, isEmptyArray, keyIn, prefixBytes, rowsOf } from '../format/layout.ts'
+import { storedFields } from '../format/stored-document.ts'
+import { type Background, pagesOf } from './background.ts'
+
+const rowsAtOnce = 500
+/** A copy costs each write another entry. An earlier build that still runs makes a new one. */
+const copyKeptMs = 7 * 24 * 3600 * 1000
+
+export class IndexRepairs {
+  private readonly background: Background
+  /** Numbers of the shared indexes that this handle has repaired. */
+  private readonly repaired = new Set<number>()
+
+  constructor(background: Background) {
+    this.background = background
+  }
+
+  hasRepaired({ number }: StoredIndex): boolean {
+    return this.repaired.has(number)
+  }
+
+  /** Takes the next step. The caller reads the catalog again afterwards. */
+  async advance(known: KnownCatalog, collection: StoredCollection, index: StoredIndex): Promise<void> {
+    const { background } = this
+    const replace = (one: StoredIndex, by: StoredIndex | undefined): Promise<boolean> =>
+      background.writeCatalog(withReplaced(known.catalog, one, by), known)
+    const now = background.core.clock.wall()
+    const [copy] = copiesOf(collection, index)
+    if (index.empties === undefined) await replace(index, { ...index, empties: 'repairing' })
+    else if (copy !== undefined && index.sharedSince === undefined) await replace(index, { ...index, sharedSince: now })
+    else if (copy === undefined || now < index.sharedSince! + copyKeptMs) await this.repair(collection, index)
+    else if (copy.state !== 'failed') await replace(copy, { ...copy, state: 'failed' })
+    else if (await background.clear(copy, known)) {
+      // A new copy is kept for the whole time again.
+      const without = withReplaced(known.catalog, copy, undefined)
+      await background.writeCatalog(withReplaced(without, index, { ...index, sharedSince: now }), known)
+    }
+  }
+
+  private async repair(collection: StoredCollection, index: StoredIndex): Promise<void> {
+    const { background } = this
+    for await (const suspects of suspectsIn(background, collection, index))
+      if (!(await corrected(background, collection, index, suspects))) return
+    for (;;) {
+      const known = await background.readCatalog()
+      const found = stillIn(known, collection, index)
+      if (found === undefined) return
+      const { sharedSince, ...alone } = found.index
+      const isCopied = copiesOf(found.collection, found.index).length > 0
+      const done: StoredIndex = { ...(isCopied ? found.index : alone), empties: 'kept' }
+      const isUnchanged = found.index.empties === 'kept' && done.sharedSince === sharedSince
+      if (isUnchanged || (await background.writeCatalog(withReplaced(known.catalog, found.index, done), known))) break
+    }
+    if (isShared(collection, index)) this.repaired.add(index.number)
+  }
+}
+
+/** Undefined if the index was given up meanwhile, or other data have replaced it. */
+function stillIn({ catalog }: KnownCatalog, { name, number }: StoredCollection, wanted: StoredIndex) {
+  const collection = collectionIn(catalog, name)
+  const index = collection?.number === number ? indexIn(collection, wanted) : undefined
+  const isThere = index?.number === wanted.number && index.state === 'ready' && index.empties !== undefined
+  return isThere ? { collection: collection!, index } : undefined
+}
+
+/** An entry that may be absent although its document needs it, or the other way round. */
+interface Suspect {
+  readonly entry: Uint8Array
+  readonly id: Uint8Array
+}
+
+async function* suspectsIn(
+  { core }: Background,
+  collection: StoredCollection,
+  index: StoredIndex,
+): AsyncGenerator<readonly Suspect[], undefined, undefined> {
+  for await (const page of pagesOf(core, rowsOf(collection.number), rowsAtOnce)) {
+    const found: Suspect[] = []
+    for (const row = new EntryReader(page); row.next(); ) {
+      const document = storedFields(row, collection.name)
+      if (!index.on.some(column => isEmptyArray(document[column]))) continue
+      const id = row.key().slice(prefixBytes)
+      found.push(...entryKeys(index, document, id).map(entry => ({ entry, id })))
+    }
+    while (found.length > 0) yield found.splice(0, rowsAtOnce)
+  }
+  if (!isShared(collection, index)) return undefined
+  for await (const page of pagesOf(core, rowsOf(index.number), rowsAtOnce)) {
+    const found: Suspect[] = []
+    for (const row = new EntryReader(page); row.next(); ) {
+      const entry = row.key()
+      if (hasMissingColumn(entry, index)) found.push({ entry, id: row.bytes.slice(row.valueFrom, row.valueTo) })
+    }
+    if (found.length > 0) yield found
+  }
+  return undefined
+}
+
+/** Makes these entries agree with their documents. Returns false if the index is gone. */
+async function corrected(
+  background: Background,
+  collection: StoredCollection,
+  index: StoredIndex,
+  suspects: readonly Suspect[],
+): Promise<boolean> {
+  const rowOf = (id: Uint8Array): Uint8Array => keyIn(collection.number, id)
+  background.begin()
+  const reader = await background.read([catalogKey, ...suspects.flatMap(({ entry, id }) => [rowOf(id), entry])])
+  reader.next()
+  const known = background.catalogs.take(reader)
+  if (stillIn(known, collection, index) === undefined) return false
+  const ops: CoreOp[] = []
+  const checks: WriteCheck[] = [{ key: catalogKey, at: known.at }]
+  for (const { entry, id } of suspects) {
+    reader.next()
+    const at = reader.timestamp()
+    const keys = reader.present ? entryKeys(index, storedFields(reader, collection.name), id) : []
+    const isNeeded = keys.some(key => equalBytes(key, entry))
+    reader.next()
+    if (isNeeded === reader.present) continue
+    ops.push(isNeeded ? { type: 'put', key: entry, value: id } : { type: 'delete', key: entry })
+    checks.push({ key: rowOf(id), at }, { key: entry, at: reader.timestamp() })
+  }
+  if (ops.length === 0 || (await background.write(ops, checks))) return true
+  // Documents that change all the time must not hold up the others.
+  const half = Math.ceil(suspects.length / 2)
+  for (const part of [suspects.slice(0, half), suspects.slice(half)])
+    if (part.length > 0 && !(await corrected(background, collection, index, part))) return false
+  return true
+}

@@ -1,0 +1,119 @@
+/**
+ * The steps of a migration, as an app creates them. A page loads this file before `open`, so it
+ * imports no code, and `open` checks the arguments (`declared.ts`).
+ */
+import type { MigrationStep } from '../../../api/migration-types.ts'
+
+export type GivenStep =
+  | { readonly kind: 'addField'; readonly name: string; readonly value: unknown }
+  | { readonly kind: 'renameField'; readonly path: string; readonly to: string }
+  | { readonly kind: 'dropField'; readonly path: string }
+  | { readonly kind: 'convertField'; readonly path: string; readonly convert: unknown }
+  | { readonly kind: 'deriveFields'; readonly inputs: unknown; readonly outputs: unknown; readonly derive: unknown }
+  | { readonly kind: 'keepMutators'; readonly names: readonly string[] }
+
+const step = (given: GivenStep): MigrationStep => given as unknown as MigrationStep
+
+/** The compiler does not know the types of a former version. */
+// biome-ignore lint/suspicious/noExplicitAny: `unknown` would need a cast in each step.
+type Former = any
+
+/** The names in any variant of a type. An index signature and `any` have none. */
+type NamesIn<T> = T extends unknown ? (string extends keyof T ? never : keyof T & string) : never
+
+/** Assignability alone would accept an optional parameter, and a further field in the result. */
+type Derivation<Input extends string, Output extends string, Given, Result> = [
+  Exclude<NamesIn<Given>, Input>,
+  Exclude<NamesIn<Result>, Output>,
+] extends [never, never]
+  ? unknown
+  : {
+      readonly undeclaredInputs: Exclude<NamesIn<Given>, Input>
+      readonly undeclaredOutputs: Exclude<NamesIn<Result>, Output>
+    }
+
+/**
+ * A migration step that fills in an absent top-level field. Present values stay, also `null`.
+ * @param value A constant, as it is stored: the default of this release. Each document gets a copy.
+ * @example
+ * ```ts
+ * import { addField } from 'harmonydb'
+ *
+ * const migrations = { 2: [addField('isPrivate', true)] }
+ * ```
+ */
+export const addField = (name: string, value: unknown): MigrationStep => step({ kind: 'addField', name, value })
+
+/**
+ * A migration step that gives a field another name in the same object.
+ * @param path Dotted. `*` stands for each element of a list, or entry of a map.
+ * @param to The new last name.
+ * @example
+ * ```ts
+ * import { renameField } from 'harmonydb'
+ *
+ * const migrations = { 2: [renameField('title', 'name'), renameField('items.*.qty', 'count')] }
+ * ```
+ */
+export const renameField = (path: string, to: string): MigrationStep => step({ kind: 'renameField', path, to })
+
+/**
+ * A migration step that deletes a field. No field is deleted without it.
+ * @param path Dotted. `*` stands for each element of a list, or entry of a map.
+ * @example
+ * ```ts
+ * import { dropField } from 'harmonydb'
+ *
+ * const migrations = { 2: [dropField('items.*.seen')] }
+ * ```
+ */
+export const dropField = (path: string): MigrationStep => step({ kind: 'dropField', path })
+
+/**
+ * A migration step that replaces the value of a field. It skips absent values and `null`.
+ * @param path Dotted. `*` stands for each element of a list, or entry of a map.
+ * @param convert Pure and synchronous.
+ * @example
+ * ```ts
+ * import { convertField } from 'harmonydb'
+ *
+ * const migrations = { 2: [convertField('price', (euros: number) => Math.round(euros * 100))] }
+ * ```
+ */
+export const convertField = (path: string, convert: (value: Former) => unknown): MigrationStep =>
+  step({ kind: 'convertField', path, convert })
+
+/**
+ * A migration step that computes top-level fields from others. It removes no input.
+ * @param derive Pure and synchronous. It gets only the inputs. An output that it omits is cleared.
+ * @example
+ * ```ts
+ * import { deriveFields } from 'harmonydb'
+ *
+ * const migrations = {
+ *   2: [deriveFields(['first', 'last'], ['name'], ({ first, last }) => ({ name: `${first} ${last}` }))],
+ * }
+ * ```
+ */
+export const deriveFields = <
+  const Input extends string,
+  const Output extends string,
+  Given = Record<Input, Former>,
+  Result extends object = object,
+>(
+  inputs: readonly Input[],
+  outputs: readonly Output[],
+  derive: ((fields: Given) => Result) & NoInfer<Derivation<Input, Output, Given, Result>>,
+): MigrationStep => step({ kind: 'deriveFields', inputs, outputs, derive })
+
+/**
+ * Names the mutators whose arguments mean the same after this version as before it. Their pending
+ * calls run. Those of other mutators are refused.
+ * @example
+ * ```ts
+ * import { keepMutators, renameField } from 'harmonydb'
+ *
+ * const migrations = { 2: [renameField('title', 'name'), keepMutators('toggle')] }
+ * ```
+ */
+export const keepMutators = (...names: string[]): MigrationStep => step({ kind: 'keepMutators', names })

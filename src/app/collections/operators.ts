@@ -1,0 +1,92 @@
+/**
+ * The operators of `update`, as an app creates them. A page loads this file before `open`, so it
+ * imports no code, and `update` checks the operands (`schema/operators.ts`).
+ */
+import type { ArrayOperator, Increment, Operand, Patch, TextEdit } from '../../api/operator-types.ts'
+import type { OperatorKind } from '../../kv/encoding/operator.ts'
+
+type Elements<Expected, Given extends unknown[]> = [Expected] extends [never] ? Given : Expected[]
+
+/** In the form that `kv/encoding/operator.ts` describes. */
+const operator = (kind: OperatorKind, operand: unknown): never =>
+  Object.assign(Object.create({ [Symbol.for('harmonydb.operator')]: true }), { kind, operand }) as never
+
+/**
+ * Adds to a number in `update`. A missing field counts as 0, and a bigint takes a bigint.
+ * @example
+ * ```ts
+ * import { increment } from 'harmonydb'
+ *
+ * db.draft.tasks.update('milk', { likes: increment(1) })
+ * ```
+ */
+export function increment(amount: number): Increment<number>
+/** Adds to a bigint in `update`. A missing field counts as 0. */
+export function increment(amount: bigint): Increment<bigint>
+export function increment(amount: number | bigint): unknown {
+  return operator('increment', amount)
+}
+
+/**
+ * Appends the elements that an array lacks, in `update`. Elements are compared by content. A
+ * missing field counts as `[]`.
+ * @example
+ * ```ts
+ * import { arrayUnion } from 'harmonydb'
+ *
+ * db.draft.tasks.update('milk', { tags: arrayUnion('home', 'urgent') })
+ * ```
+ */
+export const arrayUnion = <Expected = never, E extends unknown[] = never>(
+  ...elements: Elements<NoInfer<Expected>, E>
+): ArrayOperator<Operand<Expected, NoInfer<E[number]>>> => operator('arrayUnion', elements)
+
+/**
+ * Removes all elements that equal one of these, in `update`. A missing field counts as `[]`.
+ * Fails if an element with a generated `id` has changed since you read it.
+ * @example
+ * ```ts
+ * import { arrayRemove } from 'harmonydb'
+ *
+ * db.draft.tasks.update('milk', { tags: arrayRemove('urgent') })
+ * ```
+ */
+export const arrayRemove = <Expected = never, E extends unknown[] = never>(
+  ...elements: Elements<NoInfer<Expected>, E>
+): ArrayOperator<Operand<Expected, NoInfer<E[number]>>> => operator('arrayRemove', elements)
+
+/**
+ * Changes some fields of a nested object in `update`, and keeps the others. They may have operators
+ * again. A missing field counts as `{}`.
+ * @example
+ * ```ts
+ * import { patch } from 'harmonydb'
+ *
+ * db.draft.tasks.update('milk', { place: patch({ city: 'Rome' }) })
+ * ```
+ */
+export const patch = <Expected = never, F extends object = never>(
+  fields: Operand<NoInfer<Expected>, F>,
+): Patch<Operand<Expected, NoInfer<F>>> => operator('patch', fields)
+
+/**
+ * Changes a text in `update`, and keeps what others have changed in it meanwhile. Where both have
+ * changed the same words, both versions of those lines stay. A missing field gets `to`.
+ * @param from The text as you have read it.
+ * @param to The text with your changes.
+ * @example
+ * ```ts
+ * import { editText } from 'harmonydb'
+ *
+ * db.draft.tasks.update('milk', { title: editText('Buy milk', 'Buy oat milk') })
+ * ```
+ */
+export const editText = (from: string, to: string): TextEdit =>
+  Object.defineProperties(operator('editText', { from, to }), {
+    toString: { value: refuseConversion },
+    toJSON: { value: refuseConversion },
+  })
+
+function refuseConversion(): never {
+  throw new TypeError('editText() is an operator, not a string; pass it to update as it is')
+}

@@ -1,0 +1,40 @@
+/**
+ * A transaction may read only so many keys. Each document that an index leads to is one of them,
+ * but a page of a scan counts once. So the planner gets a share of that limit, and then scans.
+ */
+import { keyText } from '../../../base/key-map.ts'
+import { batchOpsMax } from '../../../kv/options/limits.ts'
+import { encodeId, type Fields } from '../format/layout.ts'
+import type { Definition } from '../schema/definitions.ts'
+import type { GivenQuery } from './given.ts'
+
+class Exceeded extends Error {}
+
+export class KeyBudget {
+  private left = batchOpsMax / 4
+
+  /** Ends the query instead, which `run` then starts again. */
+  spend(keys: number): void {
+    if (keys > this.left) throw new Exceeded()
+    this.left -= keys
+  }
+
+  /** The query's `filter` sees each document once, also if it runs twice. */
+  async run<T>(
+    { key }: Definition,
+    given: GivenQuery | undefined,
+    read: (budget: KeyBudget | 'spent', query: GivenQuery | undefined) => Promise<T>,
+  ): Promise<T> {
+    const filter = given?.filter
+    const verdicts = new Map<string, unknown>()
+    const once = (document: Fields): unknown => {
+      const id = keyText(encodeId(document[key], key))
+      if (verdicts.has(id)) return verdicts.get(id)
+      const verdict = (filter as typeof once)(document)
+      if (verdicts.size < batchOpsMax) verdicts.set(id, verdict)
+      return verdict
+    }
+    const query = typeof filter === 'function' ? { ...given, filter: once } : given
+    return read(this, query).catch(error => (error instanceof Exceeded ? read('spent', query) : Promise.reject(error)))
+  }
+}

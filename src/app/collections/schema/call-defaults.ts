@@ -1,0 +1,44 @@
+/** K9 outside transactions: the defaults of the latest calls, by their idempotency keys. */
+import { type FilledDefaults, TransactionDefaults } from '../../../kv/database/transaction/defaults.ts'
+
+const callsKept = 256
+/** Twice as many as one call can have. */
+const documentsKept = 20_000
+
+export class CallDefaults {
+  /** These still refer to their documents. */
+  private readonly running = new Map<string, TransactionDefaults>()
+  /** The oldest first. Only calls for which a schema has filled something in. */
+  private readonly ended = new Map<string, readonly FilledDefaults[]>()
+  /** The sum of the lengths in `ended`. */
+  private documents = 0
+
+  begin(key: string): TransactionDefaults {
+    const defaults = new TransactionDefaults()
+    defaults.earlier = this.running.get(key)?.made() ?? this.ended.get(key) ?? []
+    this.forget(key)
+    this.running.set(key, defaults)
+    return defaults
+  }
+
+  /** Releases the documents of the call, and keeps what the schema has filled in. */
+  end(key: string, defaults: TransactionDefaults): void {
+    if (this.running.get(key) !== defaults) return
+    this.running.delete(key)
+    const made = defaults.made()
+    if (made.length === 0) return
+    this.ended.set(key, made)
+    this.documents += made.length
+    for (const [oldest, { length }] of this.ended) {
+      if (this.ended.size > callsKept) this.forget(oldest)
+      else if (this.documents <= documentsKept) return
+      // A few long lists must not evict the single writes beside them.
+      else if (length > 1) this.forget(oldest)
+    }
+  }
+
+  private forget(key: string): void {
+    this.documents -= this.ended.get(key)?.length ?? 0
+    this.ended.delete(key)
+  }
+}

@@ -1,0 +1,350 @@
+/** What the collections in the data of one space share: the catalog, and the write path. */
+
+import type { DatabaseEvent } from '../../api/types.ts'
+import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import { isLevelRefusal } from '../../base/levels.ts'
+import type { RangeCheck } from '../../engine/raft-group/state-machine/command.ts'
+import { hasFound } from '../../engine/raft-group/versioned.ts'
+import { pause } from '../../kv/clocks/pause.ts'
+import { timeoutClock } from '../../kv/clocks/timeout-clock.ts'
+import type { DirectWrite, DirectWritePlace, SpaceAccess } from '../../kv/database/layers/collection-layer.ts'
+import { untilShown, writeVisibly } from '../../kv/database/live/live-query-registry.ts'
+import { type InnerCall, innerCall } from '../../kv/database/transaction/inner-writes.ts'
+import { overLowerLimit } from '../../kv/database/transaction/own-writes.ts'
+import { batchOpsMax } from '../../kv/options/limits.ts'
+import { readOptions, timeoutMsDefault, transferMs } from '../../kv/options/options.ts'
+import { LostConflicts } from '../../kv/ports/conflicts.ts'
+import { keysOf, newestIn } from '../../kv/ports/entries.ts'
+import type { Backend, HostCalls, Intended } from '../../kv/ports/ports.ts'
+import { intendedEdit, queryIntentOf } from './drafted/intended.ts'
+import { documentNames } from './drafted/recent-documents.ts'
+import { isReplaced } from './drafted/replaced-write.ts'
+import { collectionIn, emptyCatalog } from './format/catalog.ts'
+import { CatalogMemory, type KnownCatalog, outdatedIn } from './format/known-catalog.ts'
+import { encoded } from './format/values.ts'
+import { ChangedDocuments } from './live/changes.ts'
+import { LiveCollection } from './live/collection.ts'
+import { Background } from './maintenance/background.ts'
+import { IndexBuilder } from './maintenance/builder.ts'
+import { Survey } from './maintenance/survey.ts'
+import { Misfits } from './query/misfits.ts'
+import { CallDefaults } from './schema/call-defaults.ts'
+import type { DefaultsIn } from './schema/defaults.ts'
+import type { Definition } from './schema/definitions.ts'
+import { type Announced, TotalsKeeper } from './totals/keeper.ts'
+import type { QueryWrite } from './write/by-query/query-write.ts'
+import { heldPauseMs, type PlannedWrite } from './write/change.ts'
+import type { Edit } from './write/edits.ts'
+import type { Intent } from './write/intent.ts'
+import type { PlacedWrite, WriteOrder } from './write/order.ts'
+import { ReservedValues } from './write/reserved-values.ts'
+import { UnbuiltUnique } from './write/unbuilt-unique.ts'
+import type { WriteTarget } from './write/write.ts'
+
+const background = { idempotencyKey: undefined, timeoutMs: timeoutMsDefault, allowsForSize: true }
+
+interface Writing {
+  readonly idempotencyKey: string | undefined
+  readonly timeoutMs: number
+  /** A large write gets more time. Default: false. */
+  readonly allowsForSize?: boolean
+}
+
+export class CollectionSpace {
+  /** As `SpaceRef.name`. */
+  readonly name: string
+  readonly order: WriteOrder
+  readonly core: SpaceAccess['core']
+  readonly source: SpaceAccess['source']
+  readonly catalogs: CatalogMemory
+  readonly changes: ChangedDocuments
+  /** Undefined for previews, whose core has drafts. */
+  readonly misfits: Misfits | undefined
+  readonly live: SpaceAccess['live']
+  readonly transaction: SpaceAccess['transaction']
+  readonly amongDrafts: SpaceAccess['amongDrafts']
+  private readonly placeAmongDrafts: SpaceAccess['placeAmongDrafts']
+  private readonly requireLevel: SpaceAccess['requireLevel']
+  private readonly shown = new Map<Definition, LiveCollection>()
+  /** The write under way that creates a collection. All others would conflict with it. */
+  private creating: Promise<unknown> | undefined
+
+  readonly isGuest: boolean
+  /** Undefined for peers and previews. */
+  private readonly host: HostCalls | undefined
+  readonly reserved: ReservedValues | undefined
+  /** Undefined for guests and previews. */
+  readonly totals: TotalsKeeper | undefined
+  private readonly survey: Survey
+  private readonly defaults = new CallDefaults()
+  readonly builder: IndexBuilder
+  private readonly onEvent: (event: DatabaseEvent) => void
+  /** Collections whose schema is newer than this code. */
+  private readonly outdated = new Set<string>()
+
+  constructor(
+    {
+      name,
+      core,
+      source,
+      live,
+      transaction,
+      amongDrafts,
+      placeAmongDrafts,
+      requireLevel,
+      isPreview = false,
+    }: SpaceAccess,
+    definitions: readonly Definition[],
+    onEvent: (event: DatabaseEvent) => void,
+    builds: boolean,
+    order: WriteOrder,
+    announced: Announced,
+  ) {
+    this.name = name
+    this.order = order
+    this.isGuest = !builds
+    this.core = core
+    this.host = isPreview ? undefined : (core as Partial<Backend>).calls
+    this.source = source
+    this.live = live
+    this.transaction = transaction
+    this.amongDrafts = amongDrafts
+    this.placeAmongDrafts = placeAmongDrafts
+    this.requireLevel = requireLevel
+    // Previews run again and again, and the sender meets the same errors.
+    this.onEvent = isPreview ? () => {} : onEvent
+    const timeline = (): string => core.timeline?.() ?? ''
+    this.changes = new ChangedDocuments(timeline)
+    this.misfits = isPreview ? undefined : new Misfits(core)
+    const isFiltered = builds ? undefined : () => core.statusSnapshot().cluster.access === 'guest'
+    this.catalogs = new CatalogMemory(undefined, timeline, isFiltered)
+    const isMember = builds && !isPreview
+    this.survey = new Survey(core, isMember ? definitions : [], error => onEvent({ type: 'error', error }))
+    this.totals = isMember
+      ? new TotalsKeeper(
+          new Background(core, this.catalogs, requireLevel),
+          definitions,
+          announced,
+          () => this.notice(),
+          error => onEvent({ type: 'error', error }),
+        )
+      : undefined
+    this.builder = new IndexBuilder(
+      () => new Background(core, this.catalogs, requireLevel),
+      isMember ? definitions : [],
+      () => this.writing(background),
+      duplicate => onEvent({ type: 'duplicate', ...duplicate }),
+      error => onEvent({ type: 'error', error }),
+      name !== '',
+    )
+    this.reserved = isMember ? new ReservedValues(core, new UnbuiltUnique(core, this.builder)) : undefined
+  }
+
+  /** What live results over a collection share. */
+  liveOf(definition: Definition): LiveCollection {
+    const shown = this.shown.get(definition) ?? new LiveCollection(this.changes, definition)
+    this.shown.set(definition, shown)
+    return shown
+  }
+
+  /** A call that is repeated with its idempotency key gets the defaults of the first one. */
+  async withDefaults<T>(idempotencyKey: string, call: (defaults: DefaultsIn) => Promise<T>): Promise<T> {
+    const defaults = this.defaults.begin(idempotencyKey)
+    try {
+      // A guest may not be allowed to read what it has stored.
+      return await call({ defaults, space: this.name, mayRepeat: !this.isGuest })
+    } finally {
+      this.defaults.end(idempotencyKey, defaults)
+    }
+  }
+
+  /** A transaction has read this catalog. An app may do all its work in transactions. */
+  learn(known: KnownCatalog | undefined): void {
+    // The transaction has created collections, whose documents need no survey.
+    if (known?.at === 0 && this.catalogs.newest === undefined) this.survey.notice({ ...known, catalog: emptyCatalog })
+    if (known === undefined || known.at <= (this.catalogs.newest?.at ?? 0)) return
+    this.catalogs.newest = known
+    this.notice()
+  }
+
+  private notice(): void {
+    this.builder.notice()
+    this.totals?.notice()
+    const { newest } = this.catalogs
+    this.survey.notice(newest)
+    this.reserved?.notice(newest)
+  }
+
+  /** Called after each call: it may have seen a catalog without some of the declared indexes. */
+  async noticed<T>(name: string, work: Promise<T>): Promise<T> {
+    try {
+      return await work
+    } catch (error) {
+      this.failed(name, error)
+      throw error
+    } finally {
+      this.notice()
+    }
+  }
+
+  /** Reports once that newer code has changed the schema of a collection. */
+  readonly failed = (called: string, error: unknown): void => {
+    if (!isHarmonyError(error, 'VERSION_MISMATCH') || isLevelRefusal(error)) return
+    const name = outdatedIn(error) ?? called
+    if (this.outdated.has(name)) return
+    this.outdated.add(name)
+    this.onEvent({ type: 'outdated', collection: name })
+  }
+
+  /** As `SpaceAccess.placeAmongDrafts`. @param edits Returns undefined while they are unknown. */
+  placeOf(
+    definition: Definition,
+    { timeoutMs, isInner, isByQuery, fail }: PlacedWrite,
+    edits: () => readonly Edit[] | undefined,
+  ): DirectWritePlace | undefined {
+    const collection = definition.name
+    const documents = () => {
+      const ids = edits()?.map(({ id }) => id)
+      return ids && documentNames(collection, ids)
+    }
+    const isReplacedBy: DirectWrite['isReplacedBy'] = drafts =>
+      (edits() ?? []).some(edit =>
+        [...documentNames(collection, [edit.id])].some(
+          name => drafts.has(name) && isReplaced(definition, edit, drafts.get(name)!),
+        ),
+      )
+    return this.placeAmongDrafts({ collection, timeoutMs, isInner, isByQuery, documents, isReplacedBy, fail })
+  }
+
+  /** Undefined if this database has to select the documents itself. */
+  intentOf(definition: Definition, write: QueryWrite): Intent | undefined {
+    const { newest } = this.catalogs
+    const isScoped = newest !== undefined && collectionIn(newest.catalog, definition.name)?.open !== undefined
+    const isForHost = this.host !== undefined && !isScoped && innerCall(this.core) === undefined
+    return isForHost ? queryIntentOf(definition, write) : undefined
+  }
+
+  /** Returns the target through which one write is sent, within its time limit. */
+  writing(
+    { idempotencyKey, timeoutMs, allowsForSize = false }: Writing,
+    inner: readonly (InnerCall | undefined)[] = [],
+  ): WriteTarget {
+    const { core, catalogs, host } = this
+    const beganMs = timeoutClock(core.clock).now()
+    let untilMs = beganMs + timeoutMs
+    const leftMs = (): number => Math.max(1, untilMs - timeoutClock(core.clock).now())
+    /** The timeline of the data on which the write is planned. */
+    let timeline = catalogs.timeline()
+    const lost = new LostConflicts()
+    /** Only of a call with many documents. A single one cannot be split. */
+    let plannedKeys = 0
+    const send = async (
+      { ops: all, entriesFrom, additions, checks, creates, level }: PlannedWrite,
+      ranges: readonly RangeCheck[],
+    ): Promise<string | undefined> => {
+      // The host computes the entries itself, and a long text has thousands.
+      const ops = this.isGuest ? all.slice(0, entriesFrom) : all
+      if (level > 1) await this.requireLevel(level, leftMs())
+      // The format level depends on the history too, so the write is bound to the timeline.
+      const bound = (level > 1 || hasFound({ checks, ranges })) && timeline !== '' ? timeline : undefined
+      try {
+        if (allowsForSize) untilMs = Math.max(untilMs, beganMs + timeoutMs + transferMs(ops))
+        const request = { ops, checks, ranges, lineage: bound, idempotencyKey, timeoutMs: leftMs() }
+        const { version } = await writeVisibly(core, additions.length === 0 ? request : { ...request, additions })
+        for (const call of inner) call?.onCommitted(this.name, { ops: all, additions }, version)
+        return version
+      } catch (error) {
+        if (!isHarmonyError(error, 'CONFLICT')) throw lost.explaining(error)
+        const isLate = lost.add(timeoutClock(core.clock).now()) >= untilMs
+        if (plannedKeys > batchOpsMax && lost.haveTakenHalf(untilMs, timeoutMs)) throw overLowerLimit()
+        // A retryable conflict is with a prepared transaction. If that has read the catalog, nobody
+        // else can create a collection.
+        if (error.retryable && (isLate || !creates)) throw error
+        if (error.retryable) await pause(core.clock, Math.min(heldPauseMs, leftMs()))
+        if (!isLate) return undefined
+        throw lost.error('others keep changing the same documents')
+      }
+    }
+    const intend = async (intent: Intent): Promise<Intended | undefined> => {
+      // An intent with an unread Blob cannot be encoded, and goes as an ordinary write.
+      const value = encoded(intent)
+      if (value === undefined) return undefined
+      if (allowsForSize) untilMs += transferMs([{ type: 'put', key: new Uint8Array(), value }])
+      const done = await host!.intend(value, idempotencyKey, leftMs())
+      if (done !== undefined) await untilShown(core, done.version, untilMs)
+      return done
+    }
+    const look = async (keys: readonly Uint8Array[], consistency: 'linearizable' | 'local') => {
+      timeline = catalogs.timeline()
+      try {
+        return await core.getMany(keys, readOptions({ consistency, timeoutMs: leftMs() }))
+      } catch (error) {
+        throw lost.explaining(error)
+      }
+    }
+    return {
+      catalogs,
+      peek: key => core.peek(key),
+      // A transaction has to learn which rows its inner writes have changed.
+      host: host === undefined || inner.some(Boolean) ? undefined : { intendedEdit, intend },
+      looksFirst: false,
+      isGuest: this.isGuest,
+      reserved: this.reserved,
+      totals: this.totals,
+      onPlanned(keys) {
+        plannedKeys = keys
+      },
+      assertWaiting(total) {
+        if (timeoutClock(core.clock).now() < untilMs) return
+        const message = `this write moves the total "${total}" towards its bound, and timed out while that total was being built, or its documents migrated; it was not sent. Try again`
+        throw new HarmonyError('TIMEOUT', message)
+      },
+      hasWaited(ms) {
+        // Each read of the check has its own time limit, so it makes progress or fails.
+        if (allowsForSize) untilMs += ms
+        if (allowsForSize || timeoutClock(core.clock).now() < untilMs) return
+        const message =
+          'the check of a new unique index did not finish within timeoutMs; this write was not sent. Try again'
+        throw new HarmonyError('TIMEOUT', message)
+      },
+      look: keys => look(keys, 'linearizable'),
+      replica: () =>
+        this.isGuest && core.statusSnapshot().cluster.access === 'member' ? keys => look(keys, 'local') : undefined,
+      async lookAt(from, to) {
+        const options = readOptions({ timeoutMs: leftMs() })
+        const request = { ...options, from, to, limit: 2, reverse: false, keysOnly: true, continuation: undefined }
+        const { entries } = await core.scan({ ...request, once: true })
+        return { keys: keysOf(entries), check: { from, to, count: entries.count, at: newestIn(entries) } }
+      },
+      write: (planned, ranges) =>
+        planned.creates ? this.create(() => send(planned, ranges), leftMs) : send(planned, ranges),
+    }
+  }
+
+  /**
+   * Writes unless another write creates a collection at the moment: then, that one comes first.
+   * Each call waits for it no longer than its own time.
+   */
+  private async create(send: () => Promise<string | undefined>, leftMs: () => number): Promise<string | undefined> {
+    const { creating } = this
+    if (creating !== undefined) {
+      let cancel = (): void => {}
+      const late = new Promise<'late'>(resolve => {
+        cancel = timeoutClock(this.core.clock).after(leftMs(), () => resolve('late'))
+      })
+      const first = await Promise.race([creating, late]).finally(cancel)
+      if (first !== 'late') return undefined
+      throw new HarmonyError(
+        'TIMEOUT',
+        'another write that creates a collection did not finish within timeoutMs; try again',
+      )
+    }
+    const sending = send()
+    this.creating = sending.catch(() => {})
+    try {
+      return await sending
+    } finally {
+      this.creating = undefined
+    }
+  }
+}

@@ -1,0 +1,96 @@
+/** The totals that an app declares, as `open` checks them, and which bounds a write has to keep. */
+
+import { bigintBitsMax, type Integer } from '../../../engine/raft-group/additions/addition.ts'
+import { optionsOf } from '../../../kv/options/option-names.ts'
+import { invalid, isArray, record, shown } from '../../../kv/options/options.ts'
+
+const columnsMax = 16
+
+/** A total as an app declares it. `by` and `sum` identify it. */
+export interface DeclaredTotal {
+  /** For errors. */
+  readonly name: string
+  readonly by: readonly string[]
+  /** Undefined: it counts. */
+  readonly sum: string | undefined
+  readonly min: Integer | undefined
+  readonly max: Integer | undefined
+}
+
+export const isSameTotal = (a: DeclaredTotal, b: DeclaredTotal): boolean =>
+  a.sum === b.sum && a.by.length === b.by.length && a.by.every((column, i) => column === b.by[i])
+
+/** Whether it can be a bound, or the amount of a document. */
+export const isInteger = (value: unknown): value is Integer =>
+  typeof value === 'bigint' ? BigInt.asIntN(bigintBitsMax, value) === value : Number.isSafeInteger(value)
+
+/**
+ * Undefined if there are none.
+ * @throws VALIDATION, naming the wrong part.
+ */
+export function totalsOf(given: object | undefined, at: string): readonly DeclaredTotal[] | undefined {
+  if (isArray(given)) throw invalid(`${at} must have totals by name, such as { taken: { by: ['event'] } }`)
+  const totals = Object.entries(record(given, at)).map(([name, total]) => totalOf(name, total, `${at}.${name}`))
+  for (const total of totals) {
+    const { min, max } = combined(totals, total)!
+    if (min !== undefined && max !== undefined && min > max)
+      throw invalid(`${at}.${total.name} has a min of ${min}, which is greater than its max of ${max}`)
+  }
+  return totals.length === 0 ? undefined : totals
+}
+
+function totalOf(name: string, given: unknown, at: string): DeclaredTotal {
+  if (typeof given !== 'object' || given === null || isArray(given))
+    throw invalid(`${at} must be an object such as { by: ['event'], max: 40 }, not ${shown(given)}`)
+  const names = { by: 1, sum: 1, min: 1, max: 1 }
+  const { by = [], sum, min, max } = optionsOf(given as Partial<Record<keyof typeof names, unknown>>, names, at)
+  if (typeof by === 'string') throw invalid(`${at}.by must be a list of fields, such as [${shown(by)}]`)
+  if (!isArray(by) || by.length > columnsMax || !by.every(column => typeof column === 'string'))
+    throw invalid(`${at}.by must list at most ${columnsMax} names of fields`)
+  if (sum !== undefined && (typeof sum !== 'string' || sum === ''))
+    throw invalid(`${at}.sum must be the name of a field, not ${shown(sum)}`)
+  const bound = (value: unknown, side: string): Integer | undefined => {
+    if (value === undefined || isInteger(value)) return value
+    throw invalid(`${at}.${side} must be a safe integer or a bigint, not ${shown(value)}`)
+  }
+  return { name, by: [...(by as readonly string[])], sum, min: bound(min, 'min'), max: bound(max, 'max') }
+}
+
+export const isBounded = ({ min, max }: DeclaredTotal): boolean => min !== undefined || max !== undefined
+
+/** Has the bounds of both, and the name of the first one that has any. */
+const narrowed = (a: DeclaredTotal, b: DeclaredTotal): DeclaredTotal => ({
+  name: isBounded(a) || !isBounded(b) ? a.name : b.name,
+  by: a.by,
+  sum: a.sum,
+  min: a.min === undefined || (b.min !== undefined && b.min > a.min) ? b.min : a.min,
+  max: a.max === undefined || (b.max !== undefined && b.max < a.max) ? b.max : a.max,
+})
+
+/** All declarations of one total as one. Undefined: there is none. */
+export function combined(
+  declared: readonly DeclaredTotal[] | undefined,
+  total: DeclaredTotal,
+): DeclaredTotal | undefined {
+  const same = declared?.filter(one => isSameTotal(one, total)) ?? []
+  return same.length === 0 ? undefined : same.reduce(narrowed)
+}
+
+/** Each total once, as the catalog is to have it. */
+export const distinctTotals = (declared: readonly DeclaredTotal[] = []): readonly DeclaredTotal[] =>
+  declared
+    .filter((one, i) => declared.findIndex(other => isSameTotal(one, other)) === i)
+    .map(one => combined(declared, one)!)
+
+/**
+ * SUM5  A writer keeps the bounds that it declares, and those in the catalog. Each app stores its
+ *       own there once. Until it has, they replace those that it finds.
+ */
+export function inForce(
+  declared: readonly DeclaredTotal[] | undefined,
+  stored: DeclaredTotal,
+  hasAnnounced: boolean,
+): DeclaredTotal {
+  const own = combined(declared, stored)
+  return own === undefined ? stored : hasAnnounced ? narrowed(own, stored) : own
+}

@@ -1,0 +1,85 @@
+/** The transactions of a three-way merge beside those that add its batches. */
+
+import type { Database } from '../../../api/types.ts'
+import { outsideScope } from '../../../base/async-context.ts'
+import { detailsOf } from '../../../base/error-details.ts'
+import { HarmonyError, isHarmonyError } from '../../../base/errors.ts'
+import { pause } from '../../../kv/clocks/pause.ts'
+import type { DeclaredCollection } from '../../../kv/database/layers/collection-layer.ts'
+import { partsOf } from '../../../kv/encoding/key.ts'
+import type { MergeBatch } from '../../../kv/merge/batch.ts'
+import type { Divergence } from '../../../kv/merge/branch.ts'
+import { refusalRow } from '../../../kv/merge/notes.ts'
+import { collectionName } from '../../../kv/merge/own-batches.ts'
+import { readDefaults } from '../../../kv/options/options.ts'
+import { isFullRoom } from '../../../kv/ports/full-room.ts'
+import type { Backend } from '../../../kv/ports/ports.ts'
+import { rawRows } from '../../../kv/rows/own-row.ts'
+import { type Part, takeState, timeoutMs } from './items.ts'
+
+const attemptsMax = 50
+const retryMs = 100
+
+export interface ForkedMerge {
+  readonly db: Database
+  readonly core: Pick<Backend, 'clock' | 'timeline'>
+  readonly declared: readonly DeclaredCollection[]
+  /** As `Adding.givesWay`. */
+  readonly givesWay: boolean
+  readonly fork: Divergence
+  /** The room's timeline before `fork` was computed. */
+  readonly timeline: string | undefined
+  /** Returns the keys that the device lacked. @param collection Its name; empty for entries. */
+  lacking(collection: string, keys: readonly Uint8Array[]): Promise<readonly Uint8Array[]>
+  isRefusal(error: unknown): error is HarmonyError
+  onProgress?(): void
+}
+
+/** A fork point holds for one history of the room. Call it before each commit. */
+export function assertSameRoom({ core, timeline }: Pick<ForkedMerge, 'core' | 'timeline'>): void {
+  if (core.timeline?.() !== timeline)
+    throw new HarmonyError('CONFLICT', 'the history of the room has changed during a merge', { retryable: true })
+}
+
+/** Runs a transaction in the space of the fork. */
+export async function inRoom<T>(merge: ForkedMerge, work: (part: Part) => Promise<T>): Promise<T> {
+  const { db, core, fork } = merge
+  for (let attempt = 1; ; attempt++) {
+    assertSameRoom(merge)
+    const space = fork.space.length === 0 ? db : db.space(partsOf(fork.space))
+    const tx = await outsideScope(() => space.begin({ timeoutMs }))
+    try {
+      const part = tx as unknown as Part
+      await takeState(part)
+      const result = await work(part)
+      assertSameRoom(merge)
+      await tx.commit()
+      merge.onProgress?.()
+      return result
+    } catch (error) {
+      const isLimited = isHarmonyError(error, 'TIMEOUT') && detailsOf(error).limit === 'writesPerSecond'
+      if (attempt === attemptsMax || !(isLimited || isHarmonyError(error, 'CONFLICT'))) throw error
+    } finally {
+      await tx.rollback()
+    }
+    await pause(core.clock, retryMs)
+  }
+}
+
+/** Commits notes for later merges. A merge that gives way omits those that do not fit (STAGE9). */
+export const writeNotes = (merge: ForkedMerge, work: (part: Part) => Promise<unknown>): Promise<unknown> =>
+  inRoom(merge, work).catch(error => (merge.givesWay && isFullRoom(error) ? undefined : Promise.reject(error)))
+
+/**
+ * Call it before the items become conflicts. The room may take them from another device, for
+ * example from that of their owner.
+ */
+export async function noteRefusals(merge: ForkedMerge, { collection, items }: MergeBatch): Promise<void> {
+  if (!merge.fork.hasNotes || items.length === 0) return
+  const name = collectionName(collection)
+  await writeNotes(merge, async part => {
+    const keys = items.map(({ key }) => refusalRow(name, key))
+    const noted = rawRows(await part.entriesOf(keys, readDefaults, undefined))
+    for (const key of keys.filter((_, n) => !noted[n])) part.change({ type: 'put', key, value: new Uint8Array() })
+  })
+}

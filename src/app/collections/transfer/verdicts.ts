@@ -1,0 +1,43 @@
+/** Stores the verdicts of a merge for the drafts that wait behind it (D41). */
+
+import { outsideScope } from '../../../base/async-context.ts'
+import { concatBytes } from '../../../base/bytes.ts'
+import type { Adding } from '../../../kv/database/layers/transfers.ts'
+import { encodeValue } from '../../../kv/encoding/value-encode.ts'
+import type { PlacedBatch, RejectedItem } from '../../../kv/merge/batch.ts'
+import { collectionName, prefixIn } from '../../../kv/merge/own-batches.ts'
+import { isUnrelated, verdictRow } from '../../../kv/merge/verdicts.ts'
+import { storeReads } from '../../../kv/options/options.ts'
+import { catalogRow } from '../../../kv/rows/backup-rows.ts'
+import { rawRows } from '../../../kv/rows/own-row.ts'
+import { type Part, partOf, takeState, timeoutMs } from './items.ts'
+
+/**
+ * Call it before the items become conflicts: a repeated batch no longer has those.
+ * @throws The errors of a transaction.
+ */
+export async function noteVerdicts(
+  { db }: Adding,
+  batch: PlacedBatch,
+  rejected: readonly RejectedItem[],
+): Promise<void> {
+  const taken = new Set(rejected.flatMap(({ index, refusal }) => (refusal?.code === 'EXISTS' ? index : [])))
+  const tx = await outsideScope(() => db.begin({ timeoutMs }))
+  try {
+    const home = tx as unknown as Part
+    await takeState(home)
+    const part = partOf(home, db, batch)
+    const [catalog] = rawRows(await part.reads.unrecorded([catalogRow], storeReads))
+    const prefix = prefixIn(catalog?.value, collectionName(batch.collection))
+    if (prefix === undefined) return
+    const [peer, value] = [db.cluster.status(), encodeValue(true)]
+    for (const { key } of batch.items.filter(({ index }) => taken.has(index)))
+      home.change({ type: 'put', key: verdictRow(peer, part.ref.name, concatBytes(prefix, key)), value })
+    await tx.commit()
+  } finally {
+    await tx.rollback()
+  }
+}
+
+export const hasVerdicts = (batch: PlacedBatch, rejected: readonly RejectedItem[]): boolean =>
+  isUnrelated(batch) && rejected.some(({ refusal }) => refusal?.code === 'EXISTS')

@@ -1,0 +1,53 @@
+/**
+ * What a guest or a member asks its host to do, in place of rows that it has computed itself. Such
+ * rows hold only if nothing has changed during a round trip, so on busy data they never commit.
+ *
+ * K32 A host that declines an intent has written nothing, and never will. The page then computes
+ *     the rows itself. So the errors of the schema and of the query are always those of the page.
+ */
+
+import type { DraftedWrite, StoredArgument } from '../../../kv/database/draft-format/types.ts'
+import { isOperator } from '../../../kv/encoding/operator.ts'
+import type { Intended } from '../../../kv/ports/ports.ts'
+import { indexKeyOf } from '../format/catalog.ts'
+import type { GivenQuery } from '../query/given.ts'
+import type { Definition } from '../schema/definitions.ts'
+import type { Edit } from './edits.ts'
+
+/**
+ * A call in the form of its draft. An update with texts has a name of its own, so that a host of
+ * 0.7 declines it. As an `update`, it would wait there for a newer host (D28).
+ */
+export type IntendedEdit = readonly [write: DraftedWrite | 'editText', argument: StoredArgument]
+
+/**
+ * Without a query, `steps` has edits of one document, and the result lists the document after
+ * each, encoded. The host may leave out the last ones. With a query, its only edit applies to each
+ * match, and the result is `Matches`.
+ */
+export interface Intent {
+  readonly collection: string
+  /** From `termsOf`. */
+  readonly terms: string
+  readonly steps: readonly IntendedEdit[]
+  readonly query?: GivenQuery
+  /** As in `QueryWriter`. */
+  readonly ids?: readonly Uint8Array[] | undefined
+}
+
+export interface IntentTarget {
+  /** Undefined if the edit is not for a host. */
+  intendedEdit(definition: Definition, edit: Edit): IntendedEdit | undefined
+  /** Undefined: the host has declined. */
+  intend(intent: Intent): Promise<Intended | undefined>
+}
+
+export type Matches = readonly [count: number, bytes: number]
+
+/** What has to be equal in the definitions of the page and of the host. */
+export function termsOf({ version, key, indexes }: Definition, query: GivenQuery = {}): string {
+  const named = indexes.filter(one => one.name === query.index || (one.words && query.match !== undefined))
+  return JSON.stringify([version, key, named.map(indexKeyOf)])
+}
+
+export const hasOperators = ({ change = {} }: Edit): boolean => Object.values(change).some(isOperator)

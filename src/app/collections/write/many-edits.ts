@@ -1,0 +1,93 @@
+/** The edits of `insertMany` and `putMany`, and errors that name one of their documents. */
+import { type ErrorCode, HarmonyError, isHarmonyError } from '../../../base/errors.ts'
+import { keyText } from '../../../base/key-map.ts'
+import { tooMany } from '../../../kv/database/reads/reader.ts'
+import { batchOpsMax } from '../../../kv/options/limits.ts'
+import { invalid, isArray, shown } from '../../../kv/options/options.ts'
+import type { DefaultsIn } from '../schema/defaults.ts'
+import type { Definition } from '../schema/definitions.ts'
+import type { Soon } from '../schema/validation.ts'
+import type { StoredDocument } from './change.ts'
+import { type Edit, insertOf, putOf } from './edits.ts'
+
+export interface ManyEdits {
+  readonly kind: 'insertMany' | 'putMany' | 'updateMany' | 'deleteMany'
+  /** For a write by query: the ids by which errors name the documents. */
+  readonly named?: readonly unknown[]
+  readonly edits: readonly Edit[]
+  /** For a write by query: the documents that it has read already, by position. */
+  readonly stored?: readonly (StoredDocument | undefined)[] | undefined
+  /** The encoded ids of the documents, as text. */
+  readonly ids: ReadonlySet<string>
+  /** As `Edit.mayDiffer`, for any of them. */
+  readonly mayDiffer: boolean
+}
+
+/**
+ * Takes all documents at once, so the caller may change them right after the call.
+ * @throws TOO_LARGE, and the error of the first document that the schema refuses.
+ */
+export function manyOf(
+  kind: 'insertMany' | 'putMany',
+  definition: Definition,
+  documents: unknown,
+  defaults: DefaultsIn | undefined,
+): Soon<ManyEdits> {
+  if (!isArray(documents)) throw invalid(`${kind} takes an array of documents, not ${shown(documents)}`)
+  if (documents.length > batchOpsMax) throw tooManyKeys(kind)
+  const editOf = kind === 'insertMany' ? insertOf : putOf
+  // Each edit would otherwise go through the defaults of all earlier ones.
+  const ofEach = defaults && { ...defaults, mayRepeat: false }
+  const made: Soon<Edit>[] = []
+  try {
+    for (const document of documents) made.push(editOf(definition, document, ofEach))
+  } catch (error) {
+    made.push(Promise.reject(error))
+  }
+  const whole = (edits: readonly Edit[]): ManyEdits => ({
+    kind,
+    edits,
+    ids: new Set(edits.map(({ id }) => keyText(id))),
+    mayDiffer: kind === 'insertMany' && defaults?.mayRepeat === true && defaults.defaults.made().length > 0,
+  })
+  return made.some(edit => edit instanceof Promise) ? allInOrder(made).then(whole) : whole(made as Edit[])
+}
+
+async function allInOrder(made: readonly Soon<Edit>[]): Promise<readonly Edit[]> {
+  return (await Promise.allSettled(made)).map((result, position) => {
+    if (result.status === 'rejected') throw atPosition(result.reason, position)
+    return result.value
+  })
+}
+
+export const tooManyKeys = (kind: ManyEdits['kind']): HarmonyError =>
+  tooMany(
+    `a call of ${kind} writes or reads`,
+    batchOpsMax,
+    'keys, one for each document, total, unique value and referred document',
+  )
+
+const aboutDocument: readonly ErrorCode[] = [
+  'VALIDATION',
+  'EXISTS',
+  'UNIQUE',
+  'ABSENT',
+  'TOO_LARGE',
+  'INVALID_KEY',
+  'INVALID_VALUE',
+]
+
+/** Prefixes the paths of an error's issues with the position, as a schema for an array does. */
+export function atPosition(cause: unknown, position: number, named?: ManyEdits['named']): unknown {
+  if (!isHarmonyError(cause) || !aboutDocument.includes(cause.code)) return cause
+  const { code, message, retryable } = cause
+  const own = cause.issues.length > 0 ? cause.issues : [{ message, path: [] }]
+  if (named !== undefined)
+    return new HarmonyError(code, `the document ${shown(named[position])}: ${message}`, {
+      issues: own,
+      retryable,
+      cause,
+    })
+  const issues = own.map(issue => ({ ...issue, path: [position, ...issue.path] }))
+  return new HarmonyError(code, `documents[${position}]: ${message}`, { issues, retryable, cause })
+}

@@ -1,0 +1,18 @@
+/** Adds drafts to a database that was opened with mutators or `offline`. Only then is it loaded. */
+
+import type { Database } from '../../api/types.ts'
+import { addDrafts, collectionLayerOf } from '../../kv/database/core-database.ts'
+import { Drafts } from './drafts.ts'
+import type { DraftsOptions } from './driver.ts'
+import type { AnyMutator } from './send/sender.ts'
+
+export interface DraftsHost extends Omit<DraftsOptions, 'db' | 'mutators' | 'collections'> {
+  /** `OpenOptions.mutators`, validated. Only the application knows their types. */
+  readonly mutators: object
+}
+
+/** @throws The errors of the outbox. */
+export async function openDrafts(db: object, host: DraftsHost): Promise<void> {
+  const mutators = host.mutators as Readonly<Record<string, AnyMutator>>
+  addDrafts(db, await Drafts.open({ ...host, mutators, collections: collectionLayerOf(db), db: db as Database }))
+}

@@ -1,0 +1,94 @@
+/** What the preview of a draft records: its defaults, and the documents that it creates. */
+
+import type { DocumentRef } from '../../../kv/database/layers/collection-layer.ts'
+import type { AuthorCheck, Insert, TransactionDefaults } from '../../../kv/database/transaction/defaults.ts'
+import { Inheritance } from '../format/inheritance.ts'
+import type { Call } from '../life/call.ts'
+import { absent, displaced, hasFailed, withLostId } from '../life/machine.ts'
+import { insertedOf, isDisplaced } from '../life/predictions.ts'
+import type { Refusal, State } from '../life/state.ts'
+import type { DraftsElsewhere } from '../send/channel.ts'
+import type { Execution, Executions } from './executions.ts'
+
+export interface RecordingHost {
+  readonly elsewhere: DraftsElsewhere | undefined
+  /** `Outbox.id` */
+  readonly outbox: Uint8Array
+  readonly state: Readonly<State<Call>>
+  /** As `DraftDocuments.nameOf`. */
+  nameOf(document: DocumentRef): string
+  /** Whether a guest's preview takes this id for free, although the page has read its document. */
+  isTaken(document: DocumentRef): boolean
+  /** As `Creators.onPreview`. */
+  onPreview(call: Call): void
+  /** As `SentDrafts.authorCheckOf`. */
+  authorCheckOf(call: Call): AuthorCheck | undefined
+}
+
+const failedCreator = (): Refusal => absent('the draft that creates its document fails')
+
+/**
+ * D24: why the draft's document is not the one that its user meant.
+ * @param executions They overrule what a creator has noted, which may be from another preview.
+ * @param former The result for an earlier run.
+ */
+export function failureOfCreator(
+  { creators, target, prediction }: Call,
+  executions: Executions,
+  { state }: RecordingHost,
+  former?: Execution['ofCreator'],
+): Execution['ofCreator'] {
+  const runOf = (id: string) => executions.outcomeOf(id) ?? state.drafts.get(id)
+  if (prediction && isDisplaced(prediction, runOf(prediction.creator)?.inserted)) return displaced
+  for (const id of creators) {
+    const [creator, created] = [state.drafts.get(id), runOf(id)?.created]
+    if (hasFailed(state, id) || created === null) return failedCreator
+    // The creator is committed, which does not bring back the id that it had shown.
+    if (creator === undefined && former && former !== failedCreator) return former
+    if (target === undefined || created?.has(target.name) !== false) continue
+    // A put would bring back a document whose generated id is lost.
+    if (creator?.isOfApp && creator.defaults.some(value => value === target.id)) return withLostId
+  }
+  return undefined
+}
+
+export class PreviewRun {
+  private readonly call: Call
+  private readonly host: RecordingHost
+  private readonly inheritance = new Inheritance()
+  private created = new Set<string>()
+  private inserts: Insert[] = []
+  private takeDefaults = (): boolean => true
+
+  constructor(call: Call, host: RecordingHost) {
+    this.call = call
+    this.host = host
+  }
+
+  /** Call it before the mutator. */
+  begin(defaults: TransactionDefaults): void {
+    const { call, host } = this
+    const { isOfApp, stored, target } = call
+    const shared = isOfApp ? stored && host.elsewhere?.sharedIds?.(host.outbox, stored.serial) : undefined
+    const created = new Set(target?.write === 'insert' ? [target.name] : [])
+    this.created = created
+    call.attempted = created
+    host.onPreview(call)
+    this.inserts = []
+    defaults.onInsert = (insert, wasAbsent) => {
+      if (wasAbsent) created.add(host.nameOf(insert))
+      if (isOfApp && !(wasAbsent && host.isTaken(insert))) this.inserts.push(insert)
+    }
+    defaults.author = host.authorCheckOf(call)
+    this.takeDefaults = call.defaults.lend(defaults, this.inheritance, shared)
+  }
+
+  /** Returns false if the run has to be repeated, with this object. */
+  end(outcome: 'shown' | 'refused' | 'unknown'): boolean {
+    // The writes of a part of a run would pass for all of them (D22).
+    if (outcome === 'shown' && !this.takeDefaults()) return false
+    if (outcome !== 'unknown') this.call.created = outcome === 'shown' ? this.created : null
+    if (outcome === 'shown') this.call.inserted = insertedOf(this.inserts)
+    return true
+  }
+}

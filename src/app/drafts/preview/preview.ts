@@ -1,0 +1,363 @@
+/**
+ * What the drafts would write. They run one after the other on one state of the database, as the
+ * sender would run them. Nothing of it is committed.
+ *
+ * D8  A draft runs again only if something that it has read has changed, or the outcome of its
+ *     creator. Otherwise the next preview takes over its writes.
+ * D14 A draft that fails here says why (`Draft.wouldBeRefused`), unless its run lacked something
+ *     that the sender has.
+ */
+
+import type { Database, DraftRefusal } from '../../../api/types.ts'
+import { type ByteRange, equalBytes, isInRange } from '../../../base/bytes.ts'
+import { type ErrorCode, isHarmonyError } from '../../../base/errors.ts'
+import { KeyMap } from '../../../base/key-map.ts'
+import { partitionPoint } from '../../../base/search.ts'
+import { endsWithin } from '../../../kv/clocks/pause.ts'
+import type { AwaitedRuns } from '../../../kv/database/live/awaited-runs.ts'
+import { calledBy } from '../../../kv/database/transaction/callers.ts'
+import type { CoreTransaction } from '../../../kv/database/transaction/transaction.ts'
+import { RangeSet } from '../../../kv/encoding/range-set.ts'
+import { historyShownBy } from '../../../kv/ports/conflicts.ts'
+import type { CoreOp, CoreSnapshot, Data } from '../../../kv/ports/ports.ts'
+import { hasPassed, type Watermark } from '../../../kv/rows/serial-gaps.ts'
+import { seenBy } from '../format/draft-id.ts'
+import { codeOf, refusalOf } from '../format/refusal.ts'
+import type { Call } from '../life/call.ts'
+import { isPutOrUpsert } from '../life/machine.ts'
+import { commonStart, serialOf } from '../life/ordered.ts'
+import type { Revisions } from '../life/revisions.ts'
+import type { NewSerials } from '../outbox/new-serials.ts'
+import type { ExecutedWatermark } from '../send/executed-watermark.ts'
+import type { AnyMutator } from '../send/sender.ts'
+import { type CommittedState, DraftedState, type TransactionCore, writtenBy } from './drafted-state.ts'
+import { type Execution, Executions } from './executions.ts'
+import { failureOfCreator, PreviewRun, type RecordingHost } from './preview-run.ts'
+import { type Lack, type ReadKey, Trace } from './trace.ts'
+
+export interface PreviewHost extends RecordingHost {
+  /** Only if a screen waits for the preview. */
+  readonly runs?: AwaitedRuns
+  readonly watermark: ExecutedWatermark
+  readonly newSerials: NewSerials
+  readonly revisions: Revisions
+  readonly mutators: ReadonlyMap<string, AnyMutator>
+  /** As `SeenData.assertShowable`, for a draft that was made on other data than the preview's. */
+  assertShowable(tx: CoreTransaction, call: Call, earlier: Executions): Promise<void>
+  /** As `Bases.isAwaited`. */
+  awaitsBase(call: Call): boolean
+  /** Another object at each call, because a mutator may change it. */
+  argumentOf(call: Call, earlier?: Executions): unknown
+  /** Whether the preview leaves out this draft and all later ones. */
+  readonly endsBefore?: ((next: Call) => boolean) | undefined
+  /** Stores the defaults that a run has drawn. Never rejects. */
+  saveDefaults(call: Call): Promise<void>
+  /** `Draft.wouldBeRefused` of some drafts has changed. */
+  onForeseen(): void
+  /** A database like the real one, over another core. */
+  over(core: TransactionCore): Pick<Database, 'transaction'>
+}
+
+/** The state on which drafts run. */
+export interface Ground extends CommittedState {
+  /** Equal for states with the same rows. */
+  readonly identity: unknown
+  /** Above this number, `Preview.ranges` are joined. A guest's stay exact, for its eviction. */
+  readonly rangesMax?: number
+}
+
+export const groundOf = (core: Data, snapshot: CoreSnapshot): Ground => ({
+  core,
+  below: { getMany: (keys, options) => core.getMany(keys, options), scan: request => core.scan(request) },
+  snapshot,
+  identity: `${core.timeline?.()} ${snapshot.version}`,
+  rangesMax: 200,
+})
+
+/** The page waits for the drafts, so one that takes longer is not shown. */
+const runMs = 2000
+/** Errors of the store, not of the draft. Omitting the draft for them would undo it on screen. */
+const ofTheStore: readonly ErrorCode[] = ['SNAPSHOT_TOO_OLD', 'CLOSED', 'STORAGE_LOST']
+/** A mutator that awaits only its transaction ends this soon after it. */
+const endMs = 500
+
+export type ShownCreator = Pick<Execution, 'call' | 'inserted'>
+
+const isCurrent = ({ call, era }: Execution): boolean => call.defaults.era === era
+
+export class Preview {
+  readonly ground: Ground
+  executions = new Executions()
+  /** The drafts of the executions. */
+  calls: readonly Call[] = []
+  /** Cover what the drafts have read. */
+  ranges = new RangeSet([])
+  isPartial = false
+  private state: DraftedState
+  /** At this `Revisions.count`, all executions could be reused. */
+  private revision: number | undefined
+  /** Says which drafts are part of that state. Undefined: it was not read. */
+  private executed: Watermark | undefined
+  /** Pending saves of defaults, which must be stored before they are shown. */
+  private readonly saving: Promise<void>[] = []
+  private db: Pick<Database, 'transaction'> | undefined
+
+  private constructor(ground: Ground) {
+    this.state = new DraftedState(ground, this.executions)
+    this.ground = ground
+  }
+
+  /**
+   * @param calls In the order of their serials.
+   * @param former An earlier preview, of any state. It stays as it is.
+   * @param committed All that has changed in its ranges since its state, if that is known.
+   * @throws SNAPSHOT_TOO_OLD, CLOSED, and other errors of the core.
+   */
+  static async of(
+    ground: Ground,
+    calls: readonly Call[],
+    host: PreviewHost,
+    former = new Preview(ground),
+    committed?: readonly CoreOp[],
+  ): Promise<Preview> {
+    const { below, snapshot } = ground
+    const preview = new Preview(ground)
+    if (calls.length === 0) return preview
+    // D40 and D41 depend on whose data these are, which no trace records.
+    if (former.history !== preview.history) return Preview.of(ground, calls, host)
+    const isSameBase = former.ground.identity === ground.identity
+    // The state may have drafts already whose sender does not know that yet.
+    const executed = (isSameBase ? former.executed : undefined) ?? (await host.watermark.lastIn(below, snapshot))
+    preview.executed = executed
+    const { serial } = executed
+    const upTo = host.newSerials.areUnsent(serial) ? await host.newSerials.executedUpTo(serial) : serial
+    const early = calls.slice(
+      0,
+      partitionPoint(calls, call => serialOf(call) <= upTo),
+    )
+    const isExecuted = (call: Call): boolean => serialOf(call) <= upTo && hasPassed(executed, serialOf(call))
+    const waiting =
+      early.length === 0 ? calls : early.filter(call => !isExecuted(call)).concat(calls.slice(early.length))
+
+    // Usually the former drafts still wait in the same order, except for some at the front.
+    const gone = Math.max(0, former.calls.indexOf(waiting[0]!))
+    const kept = former.reusableFor(waiting, gone, host)
+    if (isSameBase && gone === 0) preview.share(former, former.executions.first(kept))
+    else if (committed !== undefined) await preview.rebase(former, gone, kept, committed, host)
+    const { executions } = preview
+    const reused = executions.length
+    await preview.takeOthers(waiting.slice(reused), former.executions.slice(reused > 0 ? gone + reused : 0), host)
+    await Promise.all(preview.saving)
+    preview.calls = preview.isPartial ? waiting.slice(0, executions.length) : waiting
+    preview.cover(
+      executions.slice(reused).flatMap(({ trace }) => trace.ranges),
+      host,
+    )
+
+    const unchecked = executions.slice(Math.min(reused, host.revisions.unchangedIn(waiting, former.revision)))
+    if (!unchecked.every(isCurrent)) return Preview.of(ground, calls, host, preview)
+    const { count } = host.revisions
+    for (const { call, refusal, error } of unchecked) call.foresee(refusal, error)
+    for (const call of early.filter(isExecuted).concat(waiting.slice(executions.length))) call.foresee(undefined)
+    if (unchecked.every(execution => preview.canReuse(execution, host))) preview.revision = host.revisions.count
+    if (count !== host.revisions.count) host.onForeseen()
+    return preview
+  }
+
+  /** A draft could not read something, so other rows may give it another outcome. */
+  get isBlocked(): boolean {
+    return this.executions.isBlocked
+  }
+
+  /** The drafts of a guest that lack rows which its host may have. */
+  get lacking(): readonly Call[] {
+    return this.executions.lacking.map(({ call }) => call)
+  }
+
+  get lacks(): readonly Lack[] {
+    return this.executions.lacking.flatMap(({ trace }) => trace.lacks)
+  }
+
+  /** Whether a draft that is not committed may have created this document. */
+  creates(document: string): boolean {
+    const creator = this.executions.creatorOf(document)?.call ?? this.executions.firstPutOf(document)
+    return creator !== undefined && (!creator.isDecided || creator.state === 'refused')
+  }
+
+  /** Whether the execution holds here, provided that its reads do. */
+  private canReuse(execution: Execution, host: PreviewHost): boolean {
+    const { call, trace, ofCreator } = execution
+    return (
+      trace.reach !== 'none' &&
+      isCurrent(execution) &&
+      ofCreator === failureOfCreator(call, this.executions, host, ofCreator)
+    )
+  }
+
+  /** For how many of the first of these drafts the executions from `start` on can be reused. */
+  private reusableFor(calls: readonly Call[], start: number, host: PreviewHost): number {
+    const same = commonStart(this.calls.slice(start), calls)
+    const sure = Math.min(same, host.revisions.unchangedIn(calls, this.revision))
+    const outdated = this.executions.slice(start + sure, start + same).findIndex(one => !this.canReuse(one, host))
+    return outdated < 0 ? same : sure + outdated
+  }
+
+  /** Begins with a window on the executions of the former preview. */
+  private share(former: Preview, executions: Executions): void {
+    if (executions.length === 0) return
+    this.executions = executions
+    this.state = new DraftedState(this.ground, executions)
+    this.ranges = former.ranges
+  }
+
+  /**
+   * Shares the kept executions, if this state has what those before them have written, and
+   * nothing else has changed for them. That is the usual result of committing the first drafts.
+   */
+  private async rebase(
+    former: Preview,
+    gone: number,
+    kept: number,
+    committed: readonly CoreOp[],
+    host: PreviewHost,
+  ): Promise<void> {
+    const rest = former.executions.without(gone).first(kept)
+    if (kept === 0 || former.isBlocked || rest.isWasteful) return
+    const isRead = ({ key }: CoreOp): boolean => rest.mayRead(key, former.ranges)
+    const expected = new KeyMap<ReadKey>()
+    for (const { ops } of former.executions.slice(0, gone))
+      for (const op of ops.filter(isRead)) expected.set(op.key, { key: op.key, value: writtenBy(op), isStored: true })
+    if (committed.some(op => isRead(op) && expected.get(op.key) === undefined)) return
+    const reads = Object.assign(new Trace(), { keys: expected.values })
+    await this.state.prepare([reads])
+    const confirmed = await this.state.repeat(reads)
+    if (confirmed === undefined) return
+    this.share(former, rest)
+    // The other drafts now have these values from the state.
+    this.cover(confirmed.ranges, host)
+  }
+
+  /** Adds to `ranges`. The screen compares and watches all of them whenever they change. */
+  private cover(read: readonly ByteRange[], { watermark: { range } }: PreviewHost): void {
+    const added = new RangeSet([range, ...read])
+    if (this.ranges.covers(added)) return
+    const { rangesMax = Number.POSITIVE_INFINITY } = this.ground
+    this.ranges = new RangeSet([...this.ranges.ranges, ...added.ranges])
+    const { ranges } = this.ranges
+    if (ranges.length <= rangesMax) return
+    // No range may span the watermark, because the screen would watch only that key of it.
+    const at = ranges.findIndex(one => isInRange(range.from!, one))
+    const sides = [ranges.slice(0, at), [range], ranges.slice(at + 1)]
+    this.ranges = new RangeSet(sides.flatMap(side => new RangeSet(side).joined(rangesMax / 4).ranges))
+  }
+
+  /** @param executions Of drafts that have run on other data, or after other drafts. */
+  private async takeOthers(calls: readonly Call[], executions: readonly Execution[], host: PreviewHost): Promise<void> {
+    const repeatable = executions.filter(execution => execution.trace.reach === 'any state' && isCurrent(execution))
+    const known = new Map(repeatable.map(execution => [execution.call, execution]))
+    await this.state.prepare(calls.flatMap(call => known.get(call)?.trace ?? []))
+    for (const call of calls) {
+      this.isPartial = host.endsBefore?.(call) === true
+      if (this.isPartial) return
+      const execution = known.get(call)
+      const trace = execution && this.canReuse(execution, host) && (await this.state.repeat(execution.trace))
+      this.executions.push(execution && trace ? { ...execution, trace } : await this.run(call, host))
+    }
+  }
+
+  private get history(): string {
+    return historyShownBy(this.ground.snapshot.name)
+  }
+
+  private isForeign({ id }: Call): boolean {
+    const seen = seenBy(id)?.history
+    return seen !== undefined && seen !== this.history
+  }
+
+  private async run(
+    call: Call,
+    host: PreviewHost,
+    retries = 1,
+    record = new PreviewRun(call, host),
+  ): Promise<Execution> {
+    const { mutators, elsewhere } = host
+    const mutator = call.codeIn(mutators)
+    const trace = new Trace()
+    let ops: readonly CoreOp[] = []
+    // The ids of a guest follow from the serial.
+    if (elsewhere !== undefined) await call.added.catch(() => {})
+    const { era } = call.defaults
+    let ofCreator = failureOfCreator(call, this.executions, host)
+    if (call.isHanging || host.awaitsBase(call)) trace.reach = 'none'
+    if (mutator === undefined || trace.reach === 'none') return { call, trace, ops, era, ofCreator }
+    let running: Promise<unknown> | undefined
+    let own: CoreTransaction | undefined
+    let refusal: DraftRefusal | undefined
+    let failure: unknown
+    let thrown: unknown
+    this.state.trace = trace
+    this.state.onWrite = written => {
+      ops = written
+    }
+    this.db ??= host.over(this.state)
+    const awaited = call.isOfApp ? host.runs?.begin(mutator, this.state) : undefined
+    try {
+      await this.db.transaction(
+        async tx => {
+          own = tx as CoreTransaction
+          own.writes.allowLarge()
+          record.begin(own.defaults)
+          const run = () =>
+            call.inContext(() => mutator(calledBy(tx, elsewhere?.who()), host.argumentOf(call, this.executions)))
+          running = Promise.resolve(awaited === undefined ? run() : awaited.call(run))
+          await running
+          // `begin` may have found another creator.
+          ofCreator = failureOfCreator(call, this.executions, host)
+          failure = ofCreator?.(call.target!).cause
+          if (failure !== undefined) throw failure
+          if (own.defaults.author !== undefined) await own.defaults.author.assertMigrated()
+          if (this.isForeign(call)) await host.assertShowable(own, call, this.executions)
+        },
+        // Another attempt would read the same state.
+        { retries: 0, timeoutMs: runMs },
+      )
+    } catch (error) {
+      if (isHarmonyError(error, 'TIMEOUT')) {
+        // The time also runs out if this page, or the holder of its store, is frozen.
+        if (retries > 0 && (await endsWithin(this.state.clock, endMs, Promise.resolve(running))))
+          return await this.run(call, host, retries - 1)
+        trace.reach = 'none'
+        call.isHanging = true
+        const end = (): void => {
+          call.isHanging = false
+        }
+        Promise.resolve(running).then(end, end)
+      }
+      if (isHarmonyError(error) && ofTheStore.includes(error.code)) throw error
+      thrown = error
+      // The failure of a creator follows from no assumption of this run.
+      if (trace.assumed.length > 0 && failure === undefined) trace.doubt()
+      // A preview has no other spaces, and a guest's host can read what is forbidden to the guest.
+      const reason = trace.reach === 'any state' && own?.hasNamedSpace !== true ? refusalOf(error) : undefined
+      if (reason !== undefined) refusal = { code: codeOf(error), reason }
+    } finally {
+      this.state.trace = undefined
+      awaited?.end()
+    }
+    // What a mutator makes of other data that this device lacks cannot be known.
+    const isGuess = trace.assumed.some(key => !ops.some(op => equalBytes(op.key, key)))
+    if (isGuess) trace.doubt()
+    if (isGuess && call.isOfApp) ops = []
+    if (!record.end(ops.length > 0 ? 'shown' : refusal ? 'refused' : 'unknown'))
+      return this.run(call, host, retries, record)
+    if (!call.defaults.isSaved) {
+      const saving = host.saveDefaults(call)
+      // Another tab may have shown other defaults. The screen does not wait for a draft made here.
+      if (!call.isOwn) this.saving.push(saving)
+    }
+    const ran = { call, trace, ops, refusal, era, ofCreator }
+    if (ops.length === 0) return { ...ran, error: thrown, created: refusal && null, hasNamedSpace: own?.hasNamedSpace }
+    const put = call.target && isPutOrUpsert(call.target) && !call.isOnSeen ? call.target.name : undefined
+    return { created: call.created, inserted: call.inserted, put, ...ran }
+  }
+}

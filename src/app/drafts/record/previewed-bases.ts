@@ -1,0 +1,73 @@
+/** A mutator may write any document, so only a preview has the bases of the drafts after it. */
+import { equalBytes } from '../../../base/bytes.ts'
+import type { DraftTarget, Fields } from '../../../kv/database/layers/collection-layer.ts'
+import type { CoreOp, CoreReadOptions } from '../../../kv/ports/ports.ts'
+import type { Call } from '../life/call.ts'
+import { DraftedState } from '../preview/drafted-state.ts'
+import type { Preview } from '../preview/preview.ts'
+
+export interface PreviewedBase {
+  readonly document: Fields | undefined
+  /** Whether the preview has reached this draft, and a mutator has written the document. */
+  readonly isMutated: boolean
+  /** As `KeptBase.mutated`. */
+  readonly mutated: readonly string[] | undefined
+}
+
+/** Each later draft asks again. A preview keeps a write only while its document is the same. */
+const changesOf = new WeakMap<CoreOp, readonly string[] | undefined>()
+
+/** The fields in which two documents differ. Undefined if one of them is absent. */
+export const changedFields = (edit: DraftTarget, a: Fields | undefined, b: Fields | undefined): string[] | undefined =>
+  a && b && Object.keys({ ...a, ...b }).filter(name => !edit.isSame(a[name], b[name]))
+
+/** Undefined stands for all fields. */
+export const united = (...lists: (readonly string[] | undefined)[]): string[] | undefined =>
+  lists.includes(undefined) ? undefined : [...new Set(lists.flatMap(list => list ?? []))]
+
+/**
+ * Has the bases of the wanted drafts that the preview has run, and of the one that it would run
+ * next. Later ones get what it has so far. A base that cannot be read is left out.
+ * @param waiting All undecided drafts, in order.
+ */
+export async function basesIn(
+  preview: Preview,
+  waiting: readonly Call[],
+  wanted: ReadonlySet<Call>,
+  options: CoreReadOptions,
+): Promise<Map<Call, PreviewedBase>> {
+  /** The base after this many executions. */
+  async function baseOf(edit: DraftTarget, count: number, isReached: boolean): Promise<PreviewedBase> {
+    const writes = preview.executions.first(count)
+    const state = new DraftedState(preview.ground, writes)
+    let key!: Uint8Array
+    // The last key that is read is that of the document.
+    const document = await edit.read(keys => {
+      key = keys[0]!
+      return state.getMany(keys, options)
+    })
+    const documentOf = (op: CoreOp | undefined): Promise<Fields | undefined> => {
+      const alone = new DraftedState(preview.ground, { get: () => op, within: () => [] })
+      return edit.read(keys => (equalBytes(keys[0]!, key) ? alone : state).getMany(keys, options))
+    }
+    const own = writes.mutationsOf(key)
+    for (const { op, former } of own.filter(({ op }) => !changesOf.has(op)))
+      changesOf.set(op, changedFields(edit, await documentOf(former()).catch(() => undefined), await documentOf(op)))
+    const mutated = own.reduce<string[] | undefined>((all, { op }) => united(all, changesOf.get(op)), [])
+    return { document, isMutated: isReached && own.length > 0, mutated }
+  }
+
+  const found = new Map<Call, PreviewedBase>()
+  const { calls } = preview
+  const last = waiting.indexOf(calls.at(-1) as Call)
+  for (const call of wanted) {
+    const at = calls.indexOf(call)
+    if (call.edit === undefined || (at < 0 && !waiting.includes(call, last + 1))) continue
+    const isReached = at >= 0 || (last >= 0 && call === waiting[last + 1])
+    await baseOf(call.edit, at < 0 ? calls.length : at, isReached).then(
+      base => found.set(call, base),
+      () => {},
+    )
+  }
+  return found
+}

@@ -1,0 +1,73 @@
+/**
+ * A *run* has the undecided drafts of one document and one schema version, in order. A draft stores
+ * its base only if that does not follow from the draft before it (D18):
+ *
+ *   draft        its base         stored
+ *   set a to 1   { a: 0, b: 0 }   yes: it is the first
+ *   set a to 2   { a: 1, b: 0 }   no: it is *implied*
+ *   set a to 3   { a: 2, b: 9 }   yes: a commit or a mutator has changed b meanwhile
+ */
+
+import type { Fields } from '../../../kv/database/layers/collection-layer.ts'
+import { gapsIn } from '../../../kv/encoding/blobs.ts'
+import type { Call } from '../life/call.ts'
+import type { KeptBase } from '../life/kept-defaults.ts'
+import type { PreviewHost } from '../preview/preview.ts'
+import { united } from './previewed-bases.ts'
+
+export type Run = readonly Call[]
+
+/** The names of some fields. Undefined stands for all fields. */
+export type FieldNames = readonly string[] | undefined
+
+export const inSameRun = (a: Call, b: Call): boolean => a.edit !== undefined && a.edit.document === b.edit?.document
+
+/** The run of a draft, among these drafts of its document. */
+export const runOf = (call: Call, ofDocument: readonly Call[]): Run => ofDocument.filter(one => inSameRun(call, one))
+
+/** Likewise, up to and including the draft. Empty if it is not among them. */
+export const runUpTo = (call: Call, ofDocument: readonly Call[]): Run =>
+  runOf(call, ofDocument.slice(0, ofDocument.indexOf(call) + 1))
+
+export const lastOfEachRun = (ofDocument: readonly Call[]): Call[] => [
+  ...new Map(ofDocument.map(call => [call.edit?.document, call])).values(),
+]
+
+export const storesBase = (call: Call): boolean => call.defaults.base.document !== undefined
+
+/** A base with an unread Blob cannot be stored, and reading the Blob may fail. */
+export const hasUnreadBlob = (call: Call): boolean => gapsIn(call.bytes) !== undefined
+
+/** What a draft makes of its base. That is the implied base of the next one. */
+export const resultOf = (call: Call, base: Fields | undefined): Fields | undefined =>
+  hasUnreadBlob(call) ? base : call.edit!.after(base, call.defaults.base.made)
+
+/** The base of each draft, stored or implied. */
+export function basesOf(run: Run): (Fields | undefined)[] {
+  let implied: Fields | undefined
+  return run.map(call => {
+    const base = call.defaults.base.document ?? implied
+    implied = resultOf(call, base)
+    return base
+  })
+}
+
+/** The fields that pending mutators have changed in the base that this draft stores. */
+export const mutatedIn = (call: Call | undefined): FieldNames =>
+  call?.defaults.base.isUnmutated ? [] : call?.defaults.base.mutated
+
+export const includesAll = (known: FieldNames, fields: FieldNames): boolean =>
+  united(known, fields)?.length === known?.length
+
+/** The form in which a base is stored. */
+export const keptAs = (document: Fields | undefined, mutated: FieldNames): KeptBase => ({
+  document,
+  mutated: mutated?.length ? mutated : undefined,
+  isUnmutated: mutated?.length === 0,
+})
+
+/** Changes a draft's record at once, and resolves when the outbox has it. Never rejects. */
+export function store(host: Pick<PreviewHost, 'saveDefaults'>, call: Call, parts: KeptBase): Promise<void> {
+  call.defaults.base = { ...call.defaults.base, ...parts }
+  return host.saveDefaults(call)
+}

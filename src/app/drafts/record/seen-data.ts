@@ -1,0 +1,163 @@
+/**
+ * Records what the user saw when a draft was made (D40, D41).
+ *
+ * The id of a draft says which data those were, and whether the page had read its document. That
+ * tells nothing of a mutator, or of a document that was not read. So while a join may discard the
+ * data, the drafts also run on them, and each one that changes a stored row notes that in its base.
+ */
+import { keyText } from '../../../base/key-map.ts'
+import type { CollectionLayer } from '../../../kv/database/layers/collection-layer.ts'
+import type { CoreTransaction } from '../../../kv/database/transaction/transaction.ts'
+import { inState, readOptions } from '../../../kv/options/options.ts'
+import { historyIn, historyShownBy } from '../../../kv/ports/conflicts.ts'
+import type { Backend, StatusSnapshot } from '../../../kv/ports/ports.ts'
+import { catalogRow, isUsers } from '../../../kv/rows/backup-rows.ts'
+import { rawRows } from '../../../kv/rows/own-row.ts'
+import { type Seen, seenBy } from '../format/draft-id.ts'
+import { refusalOf } from '../format/refusal.ts'
+import type { Call } from '../life/call.ts'
+import type { Target } from '../life/state.ts'
+import type { Executions } from '../preview/executions.ts'
+import { groundOf, Preview, type PreviewHost } from '../preview/preview.ts'
+import {
+  changesStored,
+  type DataIn,
+  type ForeignRun,
+  isOfDropped,
+  isOfOtherData,
+  runChecked,
+} from '../send/own-data.ts'
+import type { SenderOptions } from '../send/sender.ts'
+import type { DeviceDocuments } from './device-documents.ts'
+import { Passes } from './passes.ts'
+
+const local = { ...readOptions({ consistency: 'local', timeoutMs: 1000 }), isLive: true }
+const trial = { retries: 0, timeoutMs: local.timeoutMs }
+
+const rowName = (space: string, key: Uint8Array): string => JSON.stringify([space, keyText(key)])
+
+type LayoutOf = CollectionLayer<unknown>['layoutOf'] | undefined
+
+type Store = Pick<SenderOptions, 'db'> & { readonly core: Backend }
+
+export class SeenData {
+  private readonly db: Store['db']
+  private readonly core: Backend
+  private readonly documents: DeviceDocuments
+  private readonly host: PreviewHost
+  private readonly layoutOf: LayoutOf
+  /** Undefined for the user of a host. */
+  private status: StatusSnapshot | undefined
+  private isDiscarding = false
+  /** The rows that drafts on dropped data have written in the room. */
+  private readonly drafted = new Set<string>()
+  /** The preview of the last pass. The next one builds on it. */
+  private latest: Preview | undefined
+  // If the data are gone already, the ids of the drafts are all that is known.
+  readonly checks = new Passes<Call>(calls => this.check(calls).catch(() => {}))
+
+  constructor({ db, core }: Store, documents: DeviceDocuments, host: PreviewHost, layoutOf: LayoutOf) {
+    this.db = db
+    this.core = core
+    this.documents = documents
+    this.host = host
+    this.layoutOf = layoutOf
+  }
+
+  /** @param displayed The name of the snapshot that live results show, if there are any. */
+  of(target: Target | undefined, displayed: string | undefined): Seen | undefined {
+    const data = this.status?.draftData
+    if (data === undefined) return undefined
+    const history = displayed === undefined ? historyIn(data.shown) : historyShownBy(displayed)
+    const hasDocument = target !== undefined && target.write !== 'insert' && this.documents.known.wasSeen(target)
+    return { history, hasDocument }
+  }
+
+  onListed(call: Call): void {
+    if (this.isDiscarding) this.checks.add(call)
+  }
+
+  onStatus(status: StatusSnapshot | undefined): void {
+    if (status === undefined || this.host.elsewhere !== undefined) return
+    this.status = status
+    const isDiscarding = status.draftData?.isDiscarding === true
+    if (isDiscarding === this.isDiscarding) return
+    this.isDiscarding = isDiscarding
+    this.latest = undefined
+    if (isDiscarding) this.drafted.clear()
+    for (const call of this.host.state.undecided.all) this.onListed(call)
+  }
+
+  /** Runs a draft of other data for the sender. @throws ABSENT */
+  async runForSender(tx: CoreTransaction, call: Call, run: ForeignRun): Promise<void> {
+    await runChecked(tx, call, run, this.dataIn, (space, key) => this.drafted.has(rowName(space, key)))
+    if (!isOfDropped(call, run.status)) return
+    for (const { ref, writes } of tx.parts) for (const { key } of writes.ops) this.drafted.add(rowName(ref.name, key))
+  }
+
+  /**
+   * Refuses in a preview what the sender will refuse. Otherwise the room's document would show the
+   * former text, and the next keystroke would store it.
+   * @throws ABSENT
+   */
+  async assertShowable(tx: CoreTransaction, call: Call, earlier: Executions): Promise<void> {
+    const status = this.core.statusSnapshot()
+    if (!isOfOtherData(call, status)) return
+    const run = { status, checked: new Set<object>(), write: () => tx.finishDocuments() }
+    await runChecked(tx, call, run, this.dataIn, (_, key) => earlier.get(key) !== undefined)
+  }
+
+  private readonly dataIn: DataIn = catalog => {
+    const layout = catalog && this.layoutOf?.(catalog)
+    return key => isUsers(key) || layout?.isDocument(key) === true
+  }
+
+  private async check(calls: ReadonlySet<Call>): Promise<void> {
+    const { core, host } = this
+    const snapshot = await core.snapshot(local)
+    try {
+      const history = historyShownBy(snapshot.name)
+      const isOpen = (call: Call): boolean => {
+        const seen = seenBy(call.id)
+        return calls.has(call) && seen?.history === history && !seen.hasDocument && !call.defaults.base.isOnStored
+      }
+      if (![...calls].some(isOpen)) return
+      const read = async (keys: readonly Uint8Array[]) =>
+        rawRows(await core.getMany(keys, inState(local, snapshot.name)))
+      this.latest = await Preview.of(groundOf(core, snapshot), host.state.undecided.all, host, this.latest)
+      // This fails if the data have gone during the preview, which then proves nothing.
+      const isData = this.dataIn((await read([catalogRow]))[0]?.value)
+      const executions = new Map(this.latest.executions.slice().map(execution => [execution.call, execution]))
+      for (const call of [...calls].filter(isOpen)) {
+        const execution = executions.get(call)
+        const isOnStored = execution?.hasNamedSpace
+          ? await this.checkInSpaces(call, history)
+          : (await read(execution?.ops.map(({ key }) => key).filter(isData) ?? [])).some(Boolean)
+        if (isOnStored === undefined || (!isOnStored && !call.isOfApp)) continue
+        call.defaults.base = { ...call.defaults.base, isOnStored }
+        if (!call.isDecided) void host.saveDefaults(call)
+      }
+    } finally {
+      core.release(snapshot.name)
+    }
+  }
+
+  /**
+   * A preview has no other spaces, so this runs the mutator in a transaction that is rolled back.
+   * Undefined if it could not read these data.
+   */
+  private async checkInSpaces(call: Call, history: string): Promise<boolean | undefined> {
+    const { db, core, host } = this
+    let isOnStored: boolean | undefined
+    const run = async (tx: CoreTransaction): Promise<void> => {
+      tx.writes.allowLarge()
+      await call.inContext(() => call.codeIn(host.mutators)!(tx, host.argumentOf(call)))
+      await tx.documentsWritten()
+      isOnStored = await changesStored(tx, this.dataIn)
+      throw new Error('only a trial')
+    }
+    const end = await db.transaction(tx => run(tx as CoreTransaction), trial).catch(refusalOf)
+    const isKnown = end !== undefined && historyIn(core.statusSnapshot().cluster.clusterId) === history
+    return isKnown ? isOnStored === true : undefined
+  }
+}

@@ -1,0 +1,98 @@
+/** The ids that schemas have drawn for the previews of drafts, and which of them are lost (D23). */
+
+import { HarmonyError } from '../../../base/errors.ts'
+import { groupOf, idsOf } from '../../../kv/database/transaction/defaults.ts'
+import { details, detailsIn } from '../../../kv/database/transaction/pairing.ts'
+import { comparable, leavesOf } from '../format/arguments.ts'
+import type { Call } from '../life/call.ts'
+import { namedBy } from '../life/machine.ts'
+import type { Machine, ShownId } from '../life/state.ts'
+import type { DraftsElsewhere } from '../send/channel.ts'
+import type { DeviceDocuments } from './device-documents.ts'
+
+const readMs = 15_000
+
+/** A shorter id, such as that of a counter, may be in an argument by chance. */
+const isDistinct = (value: unknown): boolean => `${comparable(value)}`.length >= 6
+
+export class ShownIds {
+  private readonly life: Machine<Call>
+  private readonly documents: DeviceDocuments
+  private readonly elsewhere: DraftsElsewhere | undefined
+  /** The collections whose lost ids have been reported to the app. */
+  private readonly reported = new Set<string>()
+  /** Resolves when the lookups so far have ended. Never rejects. */
+  settled: Promise<unknown> = Promise.resolve()
+
+  constructor(life: Machine<Call>, documents: DeviceDocuments, elsewhere: DraftsElsewhere | undefined) {
+    this.life = life
+    this.documents = documents
+    this.elsewhere = elsewhere
+  }
+
+  of({ defaults }: Call): ShownId[] {
+    const { documents, elsewhere } = this
+    const isByPosition = elsewhere?.assignsByPosition?.() === true
+    const writes = defaults.wereShown ? defaults.writes : []
+    const needed = isByPosition ? detailsIn(writes.map(write => ({ ...write, group: groupOf(write) }))) : []
+    return writes.flatMap((write, at) => {
+      const detail = needed[at] ?? details.group
+      const telling = write.shown?.filter((part, i, all) => detail === details.input || part === all[i + 1])
+      const parts = detail === details.group ? undefined : telling
+      const { space, collection, fields } = write
+      const key = documents.keyOf(collection)
+      const id = write.key ?? fields.find(([path]) => path[0] === key)?.[1]
+      if (space !== '' || key === undefined || id === undefined) return []
+      // Release 0.4 has not stored which other defaults are random.
+      const ids = idsOf(write).filter(({ path }) => write.ids !== undefined || path[0] === key)
+      return ids.map(({ value }) => {
+        const name = isDistinct(value) ? comparable(value) : documents.known.nameOf({ collection, id: value })
+        const isUnique = isDistinct(value) && parts === undefined
+        return { collection, id, value, name, parts, isUnique, isDrawnAgain: elsewhere?.isSharedId?.(value) === false }
+      })
+    })
+  }
+
+  /**
+   * Finds the ids that these commits lack, and tells the machine. @throws The errors of the core.
+   */
+  async lostBy(committed: readonly Call[]): Promise<ShownId[]> {
+    let shown = committed.flatMap(call => this.of(call))
+    if (shown.length > 0 && !this.documents.hasCopy) {
+      // A guest has to ask its host, and derived ids are seldom lost.
+      const byName = new Map(shown.map(one => [one.name, one]))
+      const named = new Set(this.life.state.undecided.all.flatMap(call => namedBy(call, byName)))
+      shown = shown.filter(one => named.has(one) || one.isDrawnAgain)
+    }
+    const lost = shown.length === 0 ? [] : await this.lostAmong(shown)
+    this.life.dispatch({ type: 'looked up', lost })
+    return lost
+  }
+
+  lookUp(asked: readonly ShownId[]): void {
+    const answer = (lost: ShownId[]) => this.life.dispatch({ type: 'looked up', lost, asked })
+    const lookup = this.lostAmong(asked).then(answer, () => answer([]))
+    this.settled = this.settled.then(() => lookup)
+  }
+
+  /** For a lost id that a draft names. The app gets it once for each collection. */
+  adviceOn({ collection, isDrawnAgain }: ShownId): HarmonyError | undefined {
+    if (!isDrawnAgain || this.reported.has(collection)) return undefined
+    this.reported.add(collection)
+    const message = `the host draws the ids in "${collection}" again, so later drafts cannot name them; pass such an id to its mutator as an argument`
+    return new HarmonyError('ABSENT', message)
+  }
+
+  /** Call it when reads see the commit of their drafts. @throws The errors of the core. */
+  private async lostAmong(ids: readonly ShownId[]): Promise<ShownId[]> {
+    const nameOf = (one: ShownId): string => this.documents.known.nameOf(one)
+    const stored = await this.documents.read([...new Map(ids.map(one => [nameOf(one), one])).values()], readMs)
+    const found = new Map([...stored].map(([one, document]) => [nameOf(one), { document, values: leavesOf(document) }]))
+    return ids.filter(one => {
+      const { document, values } = found.get(nameOf(one)) ?? {}
+      if (!values?.has(comparable(one.value))) return true
+      const parts = one.parts && this.documents.known.partsOf(document!)
+      return one.parts?.some(part => !parts!.includes(part))
+    })
+  }
+}

@@ -1,0 +1,46 @@
+/** Gives a write by query its place between the earlier drafts and the later ones (K31). */
+
+import type { AmongDrafts } from '../../../kv/database/layers/collection-layer.ts'
+import { isFullRoom } from '../../../kv/ports/full-room.ts'
+import type { Call } from '../life/call.ts'
+import { mayTouch } from '../life/machine.ts'
+import type { Machine, QueryWrite } from '../life/state.ts'
+
+export class QueryOrder {
+  private readonly life: Machine<Call>
+  /** The last draft that a full room has not taken. It holds up all others. */
+  private unfit: string | undefined
+  private readonly waiters = new Set<() => void>()
+
+  constructor(life: Machine<Call>) {
+    this.life = life
+  }
+
+  /** As `LayersAbove.amongDrafts`. */
+  readonly enter = (space: string, collection: string): AmongDrafts => {
+    const query = { space, collection }
+    this.life.dispatch({ type: 'query began', query })
+    return { earlier: this.untilDecided(query), admitLater: () => this.life.dispatch({ type: 'query ended', query }) }
+  }
+
+  private untilDecided(query: QueryWrite): Promise<void> | undefined {
+    const calls = this.life.state.undecided.all
+    const touching = calls.filter(call => mayTouch(call, query))
+    if (touching.length === 0 || calls.some(({ id }) => id === this.unfit)) return undefined
+    return new Promise(resolve => {
+      const end = (): void => {
+        this.waiters.delete(end)
+        resolve()
+      }
+      this.waiters.add(end)
+      void Promise.allSettled(touching.map(({ committed }) => committed)).then(end)
+    })
+  }
+
+  /** The write may be the deletion that makes room for these drafts. */
+  onFailing(id: string, why: unknown): void {
+    if (!isFullRoom(why)) return
+    this.unfit = id
+    for (const end of this.waiters) end()
+  }
+}

@@ -1,0 +1,106 @@
+/**
+ * A live function.
+ *
+ * L3  The ranges that a function reads are recorded. A commit in one of them runs it again.
+ */
+
+import { HarmonyError } from '../../base/errors.ts'
+import { timeoutClock } from '../../kv/clocks/timeout-clock.ts'
+import type { AwaitedRuns } from '../../kv/database/live/awaited-runs.ts'
+import { type Originals, originalsOf, sharedWith } from '../../kv/database/live/equal-results.ts'
+import type { LiveFunctions } from '../../kv/database/live/live-functions.ts'
+import type { LiveHost } from '../../kv/database/live/live-query-registry.ts'
+import type { LiveEffect, LiveQuery, LiveResult, RangesGroup } from '../../kv/database/live/live-result.ts'
+import { RangeSet } from '../../kv/encoding/range-set.ts'
+import { timeoutMsDefault } from '../../kv/options/options.ts'
+import type { CoreSnapshot } from '../../kv/ports/ports.ts'
+import { RecordedState } from './recorded-state.ts'
+
+type Outcome = { readonly value: unknown } | { readonly error: unknown }
+
+/** The page waits for these runs, so listeners that keep changing must not prolong them forever. */
+const runsMax = 8
+
+export class FunctionQuery implements LiveQuery {
+  readonly result: LiveResult
+  readonly group: RangesGroup
+  ranges = new RangeSet([])
+  private readonly host: LiveHost
+  private readonly runs: AwaitedRuns
+  private readonly functions: LiveFunctions
+  private outcome: Outcome | undefined
+  private originals: Originals | undefined
+
+  constructor(host: LiveHost, runs: AwaitedRuns, group: RangesGroup, result: LiveResult, functions: LiveFunctions) {
+    this.host = host
+    this.runs = runs
+    this.result = result
+    this.functions = functions
+    this.group = group
+    group.all.add(this)
+  }
+
+  apply(): LiveEffect {
+    return 'due'
+  }
+
+  async read(snapshot: CoreSnapshot, runsLeft = runsMax): Promise<boolean> {
+    const run = this.functions.current
+    const state = new RecordedState(this.host, snapshot, this.result.lackScript)
+    const awaited = this.runs.begin(this.functions, state)
+    const outcome = await this.outcomeOf(state, () => awaited.call(() => run(state)))
+    awaited.end()
+    state.end()
+    if (state.isLost) return false
+    if (!this.functions.accept(run) && runsLeft > 1) return this.read(snapshot, runsLeft - 1)
+    // A function may throw only because a row that it relies on is not known.
+    this.outcome = state.hasMissed || ('error' in outcome && snapshot.isPartial?.()) ? undefined : outcome
+    this.ranges = new RangeSet(state.ranges)
+    return true
+  }
+
+  show(): boolean {
+    const { outcome, result } = this
+    if (outcome === undefined) return false
+    this.outcome = undefined
+    if ('error' in outcome) return result.fail(outcome.error)
+    const value = sharedWith(result.value, outcome.value, this.host.core.isDrafted, this.originals)
+    this.originals = originalsOf(value)
+    const isSame = result.error === undefined && Object.is(result.value, value)
+    result.show(value)
+    return !isSame
+  }
+
+  end(): void {
+    this.group.all.delete(this)
+  }
+
+  /** Times out a function that does not return, because the whole page waits for it. */
+  private outcomeOf(state: RecordedState, run: () => unknown): Promise<Outcome> {
+    return new Promise(resolve => {
+      const clock = timeoutClock(this.host.core.clock)
+      const expire = (): void => {
+        // The reads of a guest wait for its limits, and have their own timeouts.
+        if (state.unanswered > 0 && this.host.core.statusSnapshot().cluster.guest !== undefined) {
+          cancel = clock.after(timeoutMsDefault, expire, 'outlasts')
+          return
+        }
+        const message = `a live function has not returned after ${timeoutMsDefault / 1000} s; read less, or await nothing else in it`
+        // If the function waits for anything but reads, another run would hold up the page again.
+        resolve({ error: new HarmonyError('TIMEOUT', message, { retryable: state.unanswered > 0 }) })
+      }
+      let cancel = clock.after(timeoutMsDefault, expire, 'outlasts')
+      const end = (outcome: Outcome): void => {
+        cancel()
+        resolve(outcome)
+      }
+      state.onGivenUp = () => end({ value: undefined })
+      Promise.resolve()
+        .then(run)
+        .then(
+          value => end({ value }),
+          error => end({ error }),
+        )
+    })
+  }
+}

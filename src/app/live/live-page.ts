@@ -1,0 +1,499 @@
+/**
+ * Keeps the live results of a page up to date.
+ *
+ * L4  All results belong to one commit. When something has to be read, the page takes a snapshot,
+ *     applies the commits up to it to the other results, and then calls all listeners in one go.
+ *     Newer commits wait for their turn. Only a result that lacks a script lags behind.
+ * L6  Reads are `local`: they continue without a quorum.
+ */
+
+import { detailsOf } from '../../base/error-details.ts'
+import { isHarmonyError } from '../../base/errors.ts'
+import { parseVersion } from '../../engine/raft-group/versioned.ts'
+import { pause } from '../../kv/clocks/pause.ts'
+import { timeoutClock } from '../../kv/clocks/timeout-clock.ts'
+import { AwaitedRuns } from '../../kv/database/live/awaited-runs.ts'
+import type { FramedPage, LiveHost, LivePage } from '../../kv/database/live/live-query-registry.ts'
+import {
+  isDenial,
+  type LiveGroup,
+  type LiveQuery,
+  type LiveResult,
+  RangesGroup,
+  tellListeners,
+  tracing,
+} from '../../kv/database/live/live-result.ts'
+import { RangeSet } from '../../kv/encoding/range-set.ts'
+import { readOptions } from '../../kv/options/options.ts'
+import { historyShownBy } from '../../kv/ports/conflicts.ts'
+import type { CoreSnapshot, CoreWrite } from '../../kv/ports/ports.ts'
+import type { CoreBatch } from '../../kv/ports/watch-batches.ts'
+import { AwaitedWrites } from './awaited-writes.ts'
+import { Feed } from './feed.ts'
+import { FunctionQuery } from './function-query.ts'
+import { Retries } from './retries.ts'
+import { ScriptWaits } from './script-waits.ts'
+import { Unshown } from './unshown.ts'
+
+/** How long a result is kept without a listener. */
+const keptMs = 5000
+/** After a failure, for example while the peer is replaced. */
+const pauseMs = 200
+/** How long a snapshot or a watch is asked for again. */
+const patienceMs = 1000
+const local = { ...readOptions({ consistency: 'local' }), isLive: true }
+const numberOf = ({ version }: CoreSnapshot): number => parseVersion(version) ?? 0
+
+export const createLivePage = (host: LiveHost): LivePage => new Page(host)
+
+class Page implements LivePage, FramedPage {
+  private readonly host: LiveHost
+  private readonly feed: Feed
+  private readonly queries = new Map<LiveResult, LiveQuery>()
+  private readonly functions = new RangesGroup()
+  private readonly groups = new Set<LiveGroup>()
+  /** The queries that have to be read. */
+  private readonly due = new Set<LiveQuery>()
+  /** The queries that were read, or have applied commits, since results were last shown. */
+  private readonly changed = new Set<LiveQuery>()
+  /** Commits that no result has taken in. */
+  private queue: readonly CoreBatch[] = []
+  /** The last commit that the results have taken in. */
+  private version = 0
+  /** As `Data.timeline`, before the results were read. Their version means nothing in another. */
+  private timeline: string | undefined
+  /** Everything is shown up to this commit. */
+  private shown = 0
+  /** That of the snapshot whose results were shown last. */
+  private history: string | undefined
+  /** Joins that wait until the results have been read again. */
+  private readonly joins: AwaitedWrites
+  /** Writes that wait until they are shown. */
+  private readonly writes: AwaitedWrites
+  private readonly unshown: Unshown
+  private readonly runs: AwaitedRuns
+  private readonly retries: Retries
+  private readonly scripts: ScriptWaits
+  /** `isDetached` of the snapshot that was read last. */
+  private isDetached = false
+  private isWorking = false
+  private isReading = false
+  /** The feed may watch more than needed, for example because results have gone. */
+  private isWide = false
+  /** Results without listeners and the times of their last use, the oldest first. */
+  private readonly idle = new Map<LiveResult, number>()
+  private isSweeping = false
+  /** The results that had no value yet at the last check. */
+  private readonly pending = new WeakSet<LiveResult>()
+
+  constructor(host: LiveHost) {
+    this.host = host
+    this.feed = new Feed(host.core)
+    this.writes = new AwaitedWrites(timeoutClock(host.core.clock))
+    this.joins = new AwaitedWrites(timeoutClock(host.core.clock))
+    this.unshown = new Unshown(this.writes, host.frames?.draftChanges)
+    this.runs = host.frames?.runs ?? new AwaitedRuns(host.core.clock)
+    this.retries = new Retries(host.core.clock, queries => this.readSoon(queries))
+    this.scripts = new ScriptWaits(timeoutClock(host.core.clock), this.runs, result => {
+      const query = this.queries.get(result)
+      if (query === undefined) this.scripts.forget(result)
+      else this.readSoon([query])
+    })
+    if (host.frames !== undefined) host.frames.page = this
+    if (host.core.overlay === undefined) return
+    host.core.overlay.views = {
+      exist: () => [...this.queries.keys()].some(({ views }) => views.size > 0),
+      tell: () => this.tellViews(),
+    }
+  }
+
+  use(result: LiveResult): void {
+    this.idle.delete(result)
+    if (result.listeners.size === 0) {
+      this.idle.set(result, this.host.core.clock.now())
+      this.sweepLater(keptMs)
+    }
+    if (this.queries.has(result)) return
+    result.overlay = this.host.core.overlay
+    result.scripts = this.scripts
+    const query = this.queryOf(result)
+    this.queries.set(result, query)
+    this.groups.add(query.group)
+    this.readSoon([query])
+  }
+
+  untilCurrent(): Promise<unknown> | undefined {
+    return this.queries.size === 0 || this.host.ended() !== undefined ? undefined : this.unshown.wait()
+  }
+
+  untilStalled(): Promise<void> | 'now' | undefined {
+    return this.runs.untilStalled()
+  }
+
+  restart(): void {
+    const results = [...this.queries.keys()]
+    for (const result of results) {
+      this.endQuery(this.queries.get(result)!)
+      this.queries.delete(result)
+      result.reset()
+      this.use(result)
+    }
+    this.tell(results)
+  }
+
+  copyOf(result: LiveResult): LiveQuery {
+    const query = this.queryOf(result)
+    query.end()
+    return query
+  }
+
+  private queryOf(result: LiveResult): LiveQuery {
+    const { source } = result
+    return 'functions' in source
+      ? new FunctionQuery(this.host, this.runs, this.functions, result, source.functions)
+      : source.open(result, this.host.core)
+  }
+
+  readSoon(queries: readonly LiveQuery[]): void {
+    for (const query of queries) this.due.add(query)
+    if (this.isWorking) this.feed.requestProgress()
+    else void this.work()
+  }
+
+  shows(
+    written: Pick<CoreWrite, 'ops' | 'idempotencyKey'> | undefined,
+    version: string,
+    untilMs: number,
+  ): Promise<void> | undefined {
+    const forScripts = () => this.scripts.forWrite(untilMs)
+    return this.untilShown(written, version, untilMs)?.then(forScripts) ?? forScripts()
+  }
+
+  async showsHistoryOf(snapshot: string, untilMs: number): Promise<void> {
+    const clock = timeoutClock(this.host.core.clock)
+    while (this.queries.size > 0 && this.history !== historyShownBy(snapshot) && clock.now() < untilMs)
+      await this.joins.add(0, false, untilMs)
+  }
+
+  private untilShown(...[written, version, untilMs]: Parameters<LivePage['shows']>): Promise<void> | undefined {
+    const at = parseVersion(version) ?? 0
+    if (this.queries.size === 0 || at <= this.shown) return undefined
+    // While results are being read, it is not known yet what they depend on.
+    const { frames } = this.host
+    const isKnown = written !== undefined && !this.isReading && this.due.size === 0 && this.areWhole
+    if (isKnown && !written.ops.some(({ key }) => this.feed.ranges.has(key))) return undefined
+    if (frames !== undefined) {
+      const shown = this.writes.add(at, true, untilMs)
+      frames.onWrite(this.writes.newest, at)
+      return shown
+    }
+    // A write that repeats an earlier one is no commit.
+    const isReported =
+      isKnown && written.idempotencyKey === undefined && written.ops.some(({ key }) => this.isReported(key))
+    if (!isReported) this.feed.requestProgress()
+    return this.writes.add(at, isReported, untilMs)
+  }
+
+  private get areWhole(): boolean {
+    const results = this.host.frames?.results
+    return results === undefined || [...this.queries.values()].every(query => results.isWhole(query))
+  }
+
+  private isReported(key: Uint8Array): boolean {
+    return !this.isDetached && this.feed.ranges.has(key) && this.host.core.mayHide?.(key) !== true
+  }
+
+  private async work(): Promise<void> {
+    this.isWorking = true
+    while (this.queries.size > 0) {
+      try {
+        this.followTimeline()
+        if (this.due.size > 0) await this.readDue()
+        else if (this.isWide) await this.openFeed()
+        else await this.advance()
+      } catch (error) {
+        this.feed.close()
+        this.renew()
+        this.unshown.release()
+        this.explain(error)
+        // A lost snapshot, as when the holder changes, only delays the results that writes await.
+        if (!isHarmonyError(error, 'SNAPSHOT_TOO_OLD') || this.isReplaced) this.writes.shown(Number.POSITIVE_INFINITY)
+        const ended = this.host.ended()
+        if (ended !== undefined) this.end(ended)
+        else if (!isHarmonyError(error)) this.end(error)
+        else await this.pause()
+      }
+    }
+    this.feed.close()
+    this.writes.shown(Number.POSITIVE_INFINITY)
+    this.joins.shown(0)
+    this.unshown.release()
+    this.host.core.overlay?.retire(Number.POSITIVE_INFINITY)
+    this.host.frames?.onIdle()
+    this.isWorking = false
+  }
+
+  /** A watch that opens just after the history was replaced reports no `resync`. */
+  private followTimeline(): void {
+    if (!this.isReplaced) return
+    this.timeline = this.host.core.timeline?.()
+    this.feed.close()
+    this.renew()
+  }
+
+  private get isReplaced(): boolean {
+    return this.timeline !== this.host.core.timeline?.()
+  }
+
+  /** Without a quorum no data arrives, so pending results get the error. Others keep values. */
+  private explain(error: unknown): void {
+    if (detailsOf(error).awaitsData && this.host.core.statusSnapshot().cluster.health === 'no-quorum')
+      this.tell([...this.queries.keys()].filter(result => result.isPending && result.fail(error)))
+  }
+
+  private pause(): Promise<void> {
+    return pause(this.host.core.clock, pauseMs)
+  }
+
+  /**
+   * The reads of a guest may have used up its requests for a moment. After a failure all results
+   * are read again, which would use them up once more.
+   */
+  private async patiently<T>(ask: () => T | Promise<T>): Promise<T> {
+    const { clock } = this.host.core
+    const endMs = clock.now() + patienceMs
+    for (;;) {
+      try {
+        return await ask()
+      } catch (error) {
+        if (!isHarmonyError(error, 'TIMEOUT') || detailsOf(error).awaitsData || clock.now() >= endMs) throw error
+        await this.pause()
+      }
+    }
+  }
+
+  /** Waits for commits, and takes them in. */
+  private async advance(): Promise<void> {
+    const { frames } = this.host
+    const newest = frames === undefined ? this.writes.newest : this.isHeld ? 0 : frames.passed
+    const isUrgent = frames === undefined ? !this.writes.areReported : this.writes.hasUpTo(newest)
+    const commits = this.queue.length > 0 ? this.queue : await this.feed.next(isUrgent)
+    this.queue = []
+    if (this.isReplaced || commits.some(({ resync }) => resync)) return this.renew()
+    this.applyAll(commits, none)
+    if (this.due.size > 0) return
+    this.show()
+    if (commits.length === 0) this.writes.passed(newest)
+  }
+
+  private async readDue(): Promise<void> {
+    const { core } = this.host
+    let state: CoreSnapshot
+    try {
+      state = await this.patiently(() => core.snapshot(local))
+    } catch (error) {
+      // The guest is no longer admitted.
+      if (isDenial(error)) this.tell([...this.queries.keys()].filter(result => result.fail(error)))
+      if (!isHarmonyError(error, 'CLOSED')) throw error
+      return this.end(error)
+    }
+    if (state.isDetached && !this.isDetached) {
+      this.feed.close()
+      this.renew()
+    }
+    this.isDetached = state.isDetached === true
+    this.isReading = true
+    try {
+      const reading = new Set<LiveQuery>()
+      // A guest's result that cannot be read goes on with its rows, so it needs the commits, too.
+      const first = this.host.frames === undefined ? this.read(state, reading) : true
+      // Reads that are under way must not overtake those of the next round.
+      const isSameHistory = await this.catchUp(state, reading).finally(() => first)
+      if (!isSameHistory || this.isReplaced) return this.renew()
+      if (!(await first) || !(await this.read(state, reading))) {
+        // The snapshot has expired. The feed has kept the other results up to date.
+        for (const query of reading) if (this.queries.get(query.result) === query) this.due.add(query)
+        if (this.host.ended() !== undefined) throw this.host.ended()
+        return await this.pause()
+      }
+      this.version = numberOf(state)
+      for (const query of reading) this.changed.add(query)
+      this.show()
+      this.history = historyShownBy(state.name)
+      this.joins.shown(0)
+      // Only a read changes the ranges of a query.
+      if (!this.feed.isOpen || this.isWide || !this.feed.ranges.covers(this.rangesOf(reading))) await this.openFeed()
+    } finally {
+      this.isReading = false
+      core.release(state.name)
+    }
+  }
+
+  private async read(state: CoreSnapshot, reading: Set<LiveQuery>): Promise<boolean> {
+    const queries = [...this.due]
+    this.due.clear()
+    for (const query of queries) reading.add(query)
+    for (const { result } of queries) this.scripts.onRead(result)
+    const reads = queries.map(query => this.host.frames?.read(query, state) ?? query.read(state))
+    for (const [i, read] of reads.entries()) tracing.tracer?.reading(queries[i]!.result, read)
+    const outcomes = await Promise.all(reads)
+    return !outcomes.includes(false)
+  }
+
+  /**
+   * Applies all commits up to the snapshot, except to what is read from it. Returns false if the
+   * snapshot may be of another history than the results.
+   */
+  private async catchUp(state: CoreSnapshot, reading: ReadonlySet<LiveQuery>): Promise<boolean> {
+    const to = numberOf(state)
+    let commits = this.queue
+    while (this.feed.isOpen) {
+      if (commits.some(({ resync }) => resync)) return false
+      this.applyAll(
+        commits.filter(({ version }) => version <= to),
+        reading,
+      )
+      this.queue = commits.filter(({ version }) => version > to)
+      if (this.queue.length > 0) break
+      commits = await this.feed.next(true)
+      if (commits.length === 0) break
+    }
+    return true
+  }
+
+  private applyAll(commits: readonly CoreBatch[], except: ReadonlySet<LiveQuery>): void {
+    for (const commit of commits) this.apply(commit, except)
+    if (commits.length > 0) for (const query of this.host.frames?.results?.due ?? []) this.due.add(query)
+  }
+
+  private apply({ version, ops }: CoreBatch, except: ReadonlySet<LiveQuery>): void {
+    this.version = version
+    for (const op of ops) {
+      for (const group of this.groups) {
+        for (const query of group.concerned(op)) {
+          if (except.has(query) || (this.due.has(query) && this.host.frames?.results === undefined)) continue
+          const effect = query.apply(op)
+          tracing.tracer?.woken(query.result, op, effect)
+          if (effect === 'changed') this.changed.add(query)
+          else if (effect === 'due') this.due.add(query)
+        }
+      }
+    }
+  }
+
+  /** Changes may be missing: everything has to be read again. */
+  private renew(): void {
+    this.queue = []
+    if (this.host.frames !== undefined) {
+      // The screen has forgotten the ranges, and the version may be one of another history.
+      this.isWide = true
+      this.shown = -1
+    }
+    // The awaited writes wait for these reads. In another history, their versions may never come.
+    this.writes.doubt()
+    for (const query of this.queries.values()) this.due.add(query)
+  }
+
+  private rangesOf(queries: Iterable<LiveQuery>): RangeSet {
+    const whole = [...queries].filter(query => this.host.frames?.results?.isWhole(query) ?? true)
+    return new RangeSet(whole.flatMap(query => query.ranges.ranges))
+  }
+
+  /** Continues after what the results have taken in, with the ranges that they need now. */
+  private async openFeed(): Promise<void> {
+    this.isWide = false
+    this.writes.doubt()
+    await this.patiently(() => this.feed.open(this.rangesOf(this.queries.values()), this.version))
+    this.queue = []
+  }
+
+  /** L4 for a guest: a commit is shown once all results on the screen have their rows for it. */
+  private get isHeld(): boolean {
+    return this.version !== this.shown && this.host.frames?.results?.isAnyShownLoading === true
+  }
+
+  private show(): void {
+    if (this.isHeld) return
+    const results = this.host.frames?.results
+    const changed = [...this.changed].filter(one => this.queries.get(one.result) === one && !results?.isLoading(one))
+    const shown = changed.filter(query => query.show())
+    this.retries.shown(changed)
+    for (const { result } of changed) this.scripts.onShown(result)
+    this.changed.clear()
+    this.shown = this.version
+    this.host.frames?.onShow()
+    if (!results?.isAnyShownLoading) this.unshown.onShown()
+    const hasRetired = !results?.isAnyShownLoading && this.host.core.overlay?.retire()
+    this.tell(shown.map(({ result }) => result))
+    if (hasRetired) this.tellViews()
+    this.writes.shown(this.version)
+  }
+
+  private tellViews(): void {
+    tellListeners(
+      [...this.queries.keys()].map(({ views }) => ({ listeners: views })),
+      this.host.core.clock,
+    )
+  }
+
+  private tell(results: readonly LiveResult[]): void {
+    tellListeners(results, this.host.core.clock)
+  }
+
+  /**
+   * Results that are there stay on the screen if the application itself has closed the database.
+   */
+  end(error: unknown): void {
+    const areKept = this.host.ended() !== undefined && !isDenial(error)
+    const results = [...this.queries.keys()].filter(result => !(areKept && result.isReady) && result.fail(error))
+    for (const query of this.queries.values()) this.endQuery(query)
+    for (const set of [this.queries, this.changed, this.idle]) set.clear()
+    this.tell(results)
+  }
+
+  private endQuery(query: LiveQuery): void {
+    this.due.delete(query)
+    this.retries.forget(query)
+    this.scripts.forget(query.result)
+    this.host.frames?.results?.forget(query)
+    query.end()
+  }
+
+  /** One timer serves all results. */
+  private sweepLater(delayMs: number): void {
+    if (this.isSweeping) return
+    this.isSweeping = true
+    this.host.core.clock.after(delayMs, () => {
+      this.isSweeping = false
+      this.sweep()
+    })
+  }
+
+  private sweep(): void {
+    const now = this.host.core.clock.now()
+    for (const [result, lastUse] of this.idle) {
+      const leftMs = lastUse + keptMs - now
+      if (leftMs > 0) return this.sweepLater(leftMs)
+      // A caller that has waited for its first value needs time to use it.
+      const wasPending = this.pending.delete(result)
+      if (result.isPending) this.pending.add(result)
+      if (result.isPending || wasPending) {
+        this.idle.delete(result)
+        this.idle.set(result, now)
+      } else this.drop(result)
+    }
+  }
+
+  private drop(result: LiveResult): void {
+    const query = this.queries.get(result)
+    this.idle.delete(result)
+    this.queries.delete(result)
+    if (query !== undefined) this.endQuery(query)
+    this.host.drop(result)
+    result.reset()
+    this.isWide = true
+    this.feed.requestProgress()
+  }
+}
+
+const none: ReadonlySet<LiveQuery> = new Set()

@@ -1,0 +1,204 @@
+/**
+ * One try of an action: claim its row, run it, record the result.
+ *
+ * TIME4  An action runs outside of a transaction, so it can run twice. It gets the key of
+ *       its row as `id`. When it has finished, the row is deleted only if it still has that key.
+ *
+ * The claim keeps other peers from running the action, too. Its owner renews it. Others time it by
+ * their own monotonic clocks, so wall clocks need not agree.
+ */
+
+import type { ActionContext, ActionSignal, Database } from '../../api/types.ts'
+import { inEmptyContext } from '../../base/async-context.ts'
+import { backoffMs } from '../../base/backoff.ts'
+import { HarmonyError } from '../../base/errors.ts'
+import { receiptOf } from '../../kv/database/timers/receipts.ts'
+import type { CoreOp, Data } from '../../kv/ports/ports.ts'
+import { changeTimer, type Stop, type TimerRow } from '../../kv/rows/timer-rows.ts'
+import type { Cancel } from '../../platform.ts'
+import { isListed, type Listed } from './agenda.ts'
+import { changeLease, type Lease, leasedToOther, leaseOp } from './lease.ts'
+import { afterFailure, failureOf, type Outcome, triesMax } from './tries.ts'
+import type { TimerTurns } from './turns.ts'
+
+/** A claim that has not changed for this long is abandoned. */
+export const claimMs = 10_000
+const beatMs = 3000
+const runMsMax = 10 * 60_000
+const retryPolicy = { minMs: 100, maxMs: 5000 }
+
+/** Only the application knows the type of the arguments. */
+export type AnyAction = (args: unknown, context: ActionContext) => unknown
+
+/** An `AbortController` of the platform. */
+export interface Aborter {
+  readonly signal: ActionSignal
+  abort(reason: unknown): void
+}
+
+export interface ActionHost {
+  readonly db: Database
+  readonly core: Data
+  readonly stops: readonly Stop[]
+  /** The name of a hosted room. Default: that of the peer's room. */
+  readonly room?: string | undefined
+  readonly newAborter: () => Aborter
+}
+
+type Change = Parameters<typeof changeTimer>[2]
+type Result = { readonly isDone: true } | { readonly isDone: false; readonly cause: unknown }
+
+export class ActionTry {
+  private readonly host: ActionHost
+  private readonly timer: Listed
+  private readonly turns: TimerTurns | undefined
+  private readonly aborter: Aborter
+  private readonly tries: number
+  private lease: Lease
+  private isStopped = false
+  /** Ends the present wait: for the action, or between two writes. */
+  private giveUp: Cancel = () => {}
+
+  constructor(host: ActionHost, timer: Listed, turns?: TimerTurns) {
+    this.turns = turns
+    this.host = host
+    this.timer = timer
+    this.aborter = host.newAborter()
+    this.tries = timer.tries + 1
+    this.lease = { key: timer.key, tries: this.tries, by: host.core.statusSnapshot().cluster.self, beats: 0 }
+  }
+
+  /** The database is about to close. An action that then throws has not failed. */
+  stop(): void {
+    this.isStopped = true
+    this.aborter.abort(new HarmonyError('CLOSED', 'the database closes; this action will run again'))
+  }
+
+  /** After `stop`: waits no longer, and leaves no timeout behind. */
+  abandon(): void {
+    this.giveUp()
+  }
+
+  /**
+   * @param expired A lease on the timer's id that this try may take over.
+   * @throws What keeps the row from being claimed.
+   */
+  async run(action: AnyAction, expired: Lease | undefined): Promise<Outcome> {
+    const { timer, tries } = this
+    const { core } = this.host
+    if (timer.tries >= triesMax) return this.failAbandoned()
+    // Before the claim, because a try counts from there.
+    if (this.turns !== undefined) await this.turns.take()
+    if (this.isStopped) return 'postponed'
+    let args: unknown
+    let unclaimed: Outcome = 'postponed'
+    const claimed = (row: TimerRow): TimerRow | undefined => {
+      if (!isListed(row, timer)) unclaimed = 'changed'
+      if (unclaimed === 'changed' || (row.claim === undefined && core.clock.wall() < row.atMs)) return undefined
+      args = row.args
+      // The try counts from here, so an action that ends its process is given up, too.
+      return { ...row, tries, claim: { by: this.lease.by, beats: 0 } }
+    }
+    const stops = [...this.host.stops, leasedToOther(timer.id, timer.key, expired)]
+    if (!(await changeTimer(core, timer.id, claimed, stops, [leaseOp(timer.id, this.lease)]))) return unclaimed
+    const result = this.isStopped ? { isDone: false, cause: undefined } : await this.resultOf(action, args)
+    // The action may still run, so its claim stays.
+    if (result === undefined) return 'postponed'
+    if (result.isDone) {
+      await this.record(row => (row.key === timer.key ? null : undefined), [receiptOf(timer, core.clock.wall())])
+      return 'done'
+    }
+    if (this.isStopped) {
+      await this.record(this.ifOwn(({ claim: _, ...row }) => ({ ...row, tries: timer.tries })))
+      return 'postponed'
+    }
+    const isRecorded = await this.record(this.ifOwn(row => afterFailure(row, tries, result.cause, core.clock.wall())))
+    return isRecorded ? failureOf(timer, tries, result.cause) : 'changed'
+  }
+
+  /** The peer that had the last try never recorded its end. */
+  private async failAbandoned(): Promise<Outcome> {
+    const { timer } = this
+    const { core } = this.host
+    const cause = new HarmonyError('TIMEOUT', 'the peer that ran this action has stopped')
+    const failed: Change = row =>
+      isListed(row, timer) ? afterFailure(row, timer.tries, cause, core.clock.wall()) : undefined
+    const isRecorded = await changeTimer(core, timer.id, failed, [], [leaseOp(timer.id, null)])
+    return isRecorded ? failureOf(timer, timer.tries, cause) : 'changed'
+  }
+
+  /** Undefined: it was abandoned. */
+  private async resultOf(action: AnyAction, args: unknown): Promise<Result | undefined> {
+    const { db, core, room = core.statusSnapshot().cluster.room } = this.host
+    const { clock } = core
+    const context = { id: this.timer.key, signal: this.aborter.signal, tries: this.tries, db, room }
+    const endMs = clock.now() + runMsMax
+    let cancelBeat: Cancel = () => {}
+    const result = await new Promise<Result | undefined>(resolve => {
+      const fail = (cause: unknown): void => resolve({ isDone: false, cause })
+      const beat = (): void => {
+        if (clock.now() >= endMs) {
+          const cause = new HarmonyError('TIMEOUT', `the action did not return within ${runMsMax} ms`)
+          fail(cause)
+          return this.aborter.abort(cause)
+        }
+        cancelBeat = clock.after(beatMs, beat)
+        // The next beat tries again.
+        this.renew().catch(() => {})
+      }
+      cancelBeat = clock.after(beatMs, beat)
+      this.giveUp = () => resolve(undefined)
+      const inTurn = async (): Promise<unknown> => {
+        if (this.turns !== undefined) await this.turns.take()
+        if (context.signal.aborted) throw context.signal.reason
+        return action(args, context)
+      }
+      inEmptyContext(inTurn).then(() => resolve({ isDone: true }), fail)
+    })
+    cancelBeat()
+    return result
+  }
+
+  private async renew(): Promise<void> {
+    const { core } = this.host
+    const { id } = this.timer
+    const lease = { ...this.lease, beats: this.lease.beats + 1 }
+    this.lease = lease
+    const renewed = this.ifOwn(row => ({ ...row, claim: { ...row.claim!, beats: row.claim!.beats + 1 } }))
+    if (!(await changeTimer(core, id, renewed, [], [leaseOp(id, lease)]))) await changeLease(core, id, lease, lease)
+  }
+
+  /** Changes the row, and releases the lease. A try that still has the claim needs one commit. */
+  private async release(change: Change, also: readonly CoreOp[]): Promise<boolean> {
+    const { core } = this.host
+    const { id } = this.timer
+    if (await changeTimer(core, id, this.ifOwn(change), [], [...also, leaseOp(id, null)])) return true
+    await changeLease(core, id, this.lease, null)
+    return changeTimer(core, id, change, [], also)
+  }
+
+  /** Repeats until it works. Otherwise each outage would make a finished action run again. */
+  private async record(change: Change, also: readonly CoreOp[] = []): Promise<boolean> {
+    const { core } = this.host
+    for (let retries = 0; ; retries++) {
+      try {
+        return await this.release(change, also)
+      } catch (error) {
+        if (this.isStopped) throw error
+        await new Promise<void>((resolve, reject) => {
+          const cancel = core.clock.after(backoffMs(retryPolicy, retries), resolve)
+          this.giveUp = () => {
+            cancel()
+            reject(error)
+          }
+        })
+      }
+    }
+  }
+
+  /** Another peer may have taken over, or the id may have been scheduled anew. */
+  private ifOwn(change: Change): Change {
+    return row =>
+      row.key === this.timer.key && row.tries === this.tries && row.claim !== undefined ? change(row) : undefined
+  }
+}

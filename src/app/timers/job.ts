@@ -1,0 +1,102 @@
+/**
+ * One try of a job.
+ *
+ * TIME2  A job runs in a transaction that reads its row and deletes it. So it takes effect once,
+ *       whichever peers run it, and however often.
+ * TIME3  A job never starts early by the clock of the peer that runs it: its `tx.nowMs` is not
+ *       before the time of its row.
+ */
+
+import type { Database, Transaction, Who } from '../../api/types.ts'
+import { inEmptyContext, inScope } from '../../base/async-context.ts'
+import { type ErrorCode, HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import { receiptOf, timerKeys } from '../../kv/database/timers/receipts.ts'
+import { calledBy } from '../../kv/database/transaction/callers.ts'
+import { isOwnConflict } from '../../kv/database/transaction/inner-writes.ts'
+import type { CoreTransaction } from '../../kv/database/transaction/transaction.ts'
+import { readDefaults, timeoutMsDefault } from '../../kv/options/options.ts'
+import { EntryReader } from '../../kv/ports/entries.ts'
+import type { Data } from '../../kv/ports/ports.ts'
+import { changeTimer, nextStops, rowsOf, type Stop, timerAt, timerRow } from '../../kv/rows/timer-rows.ts'
+import { isListed, type Listed } from './agenda.ts'
+import { afterFailure, failureOf, type Outcome } from './tries.ts'
+import type { TimerTurns } from './turns.ts'
+
+/** Only the application knows the type of the arguments. */
+export type AnyJob = (tx: Transaction, args: unknown) => unknown
+
+export interface JobHost {
+  readonly db: Pick<Database, 'transaction'>
+  readonly core: Data
+  readonly stops: readonly Stop[]
+  /** Undefined: a peer. */
+  readonly who: Who | undefined
+  /** The database is about to close. A job that then throws has not failed. */
+  isStopped(): boolean
+}
+
+/** Unless the job throws them, these say nothing about it. */
+const ofDatabase: readonly ErrorCode[] = ['NO_QUORUM', 'TIMEOUT', 'COMMIT_UNKNOWN', 'CLOSED', 'CONFLICT']
+
+/** @throws What keeps a failure from being recorded. */
+export async function tryJob(host: JobHost, timer: Listed, job: AnyJob, turns?: TimerTurns): Promise<Outcome> {
+  if (turns !== undefined) await turns.take()
+  if (host.isStopped()) return 'postponed'
+  const { db, core, stops, who, isStopped } = host
+  const stopRows = rowsOf(stops)
+  const key = timerRow(timer.id)
+  // The stage of the latest attempt. Earlier ones may still run.
+  let attempt = { stage: 'reading' as 'reading' | 'running' | 'thrown' | 'committing', thrown: undefined as unknown }
+  try {
+    return await db.transaction(async (tx): Promise<Outcome> => {
+      attempt = { stage: 'reading', thrown: undefined }
+      const own = attempt
+      const bytes = tx as CoreTransaction
+      bytes.reads.afterWait = turns?.take
+      // Whatever has woken the runner, it has not called this job.
+      bytes.inner = undefined
+      const entry = new EntryReader(await bytes.entriesOf([key, ...stopRows], readDefaults, undefined))
+      if (turns !== undefined) await turns.take()
+      entry.next()
+      const row = timerAt(entry)
+      if (row === undefined || !isListed(row, timer)) return 'changed'
+      if (stops.some(stop => nextStops(entry, stop))) return 'postponed'
+      if (tx.nowMs < row.atMs) return 'postponed'
+      // First, so that the job can schedule the same id again.
+      bytes.change({ type: 'delete', key })
+      bytes.change(receiptOf(timer, tx.nowMs))
+      bytes.defaults.timerKey = timerKeys(row.key)
+      bytes.defaults.timerShare = row.share
+      own.stage = 'running'
+      try {
+        await inEmptyContext(() => inScope(bytes.body, () => job(calledBy(tx, who), row.args)))
+      } catch (error) {
+        // After the end of the transaction, each of its calls throws.
+        if (!isHarmonyError(bytes.end, 'TIMEOUT')) own.stage = 'thrown'
+        own.thrown = error
+        throw error
+      }
+      own.stage = 'committing'
+      return 'done'
+    })
+  } catch (error) {
+    const { stage } = attempt
+    const isOfDatabase = isHarmonyError(error) && ofDatabase.includes(error.code) && !isOwnConflict(error)
+    // PRESUME1: what the job has thrown does not count if its state could not be confirmed.
+    const mayBeOurs = stage === 'committing' || (stage === 'thrown' && error !== attempt.thrown)
+    if (isStopped() || stage === 'reading' || (mayBeOurs && isOfDatabase)) return 'postponed'
+    const cause = stage === 'running' && isHarmonyError(error, 'TIMEOUT') ? tooSlow() : error
+    // Without a quorum this fails, too. So an outage uses up no tries.
+    const tries = timer.tries + 1
+    const isRecorded = await changeTimer(core, timer.id, row =>
+      isListed(row, timer) ? afterFailure(row, tries, cause, core.clock.wall()) : undefined,
+    )
+    return isRecorded ? failureOf(timer, tries, cause) : 'changed'
+  }
+}
+
+const tooSlow = (): HarmonyError =>
+  new HarmonyError(
+    'TIMEOUT',
+    `the job did not return within ${timeoutMsDefault} ms; make it shorter, or make it an action if it waits for anything but its transaction`,
+  )

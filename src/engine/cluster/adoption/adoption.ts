@@ -1,0 +1,168 @@
+/**
+ * The peers of one process: its own, and the replicas of closed tabs that it has adopted. This file
+ * orders their joins, leaves and ends, and tells `other-slots.ts` what the own peer knows. That
+ * file has the ADOPT rules, and decides which replicas run. A host without slots has one peer.
+ */
+import type { HarmonyError } from '../../../base/errors.ts'
+import type { PeerId } from '../../../base/ids.ts'
+import type { Done, Slots } from '../../../platform.ts'
+import type { Advert } from '../../mesh/types.ts'
+import { membersOf } from '../../raft/configuration.ts'
+import type { Store } from '../../recovery/store.ts'
+import { Life, type LifeOptions } from '../life/driver.ts'
+import { decodeHome, roomHashOf } from '../life/home.ts'
+import { barrierMs } from '../life/timing.ts'
+import { membershipOf, type PeerJoin, votersInAll } from '../peer-types.ts'
+import { openLeftStore } from './adopted-replica.ts'
+import { type AdoptionEvent, type AdoptionMode, OtherSlots, type OwnPeer } from './other-slots.ts'
+import { EntryKeeper } from './slot-list.ts'
+
+/** How long a peer that has left its room, and returns, looks for another database there. */
+const othersMsMax = 5000
+
+export interface AdoptionOptions {
+  /** The storage of this process and of the others of its profile. */
+  readonly slots: Slots
+  readonly mode: AdoptionMode
+  readonly onEvent: (event: AdoptionEvent) => void
+}
+
+interface Join {
+  readonly options: PeerJoin
+  readonly atMs: number
+}
+
+export class Adoption {
+  readonly life: Life
+  private readonly options: LifeOptions
+  private readonly keeper: EntryKeeper | undefined
+  private readonly others: OtherSlots | undefined
+  /** By room. The next join may be called before the peer has left the room that it is in. */
+  private readonly joins = new Map<string, Join>()
+
+  constructor(options: LifeOptions, store: Store, adoption?: AdoptionOptions) {
+    this.options = options
+    if (adoption === undefined) {
+      this.life = new Life(options, store)
+      return
+    }
+    const onChange = (): void => {
+      this.onChange()
+      options.onChange()
+    }
+    const isHeldNearby = (room: string): boolean => this.others?.isHeldNearby(room) === true
+    const expectedPeers = (): readonly PeerId[] => this.others?.expected ?? []
+    this.life = new Life({ ...options, onChange, isHeldNearby, expectedPeers }, store)
+    const keeper = new EntryKeeper(this.life, options.platform.clock, adoption.slots, adoption.slots.own)
+    this.keeper = keeper
+    this.others = new OtherSlots({
+      ...adoption,
+      clock: options.platform.clock,
+      open: (slot, directory, done) => openLeftStore(directory, { options, slots: adoption.slots, slot }, done),
+      onError: error => options.onEvent({ type: 'error', error }),
+      entry: () => keeper.entry,
+      summary: () => this.life.peer.summary(),
+      own: () => this.own(),
+      catchUp: done => this.catchUp(done),
+    })
+  }
+
+  /** The adopted peers that run here. */
+  get adopted(): readonly PeerId[] {
+    return this.others?.adopted ?? []
+  }
+
+  join(options: PeerJoin, done: Done): void {
+    if (this.life.peer.summary().room !== options.room) {
+      this.joins.set(options.room, { options, atMs: this.options.platform.clock.now() })
+      this.others?.onJoin()
+    }
+    if (this.keeper !== undefined) this.keeper.hasLeft = false
+    this.life.join(options, error => {
+      this.onChange()
+      done(error)
+    })
+  }
+
+  /** The adopted replicas close last, because the removal of the own peer may need their votes. */
+  leave(done: Done): void {
+    if (this.keeper !== undefined) this.keeper.hasLeft = true
+    this.life.leave(error => {
+      this.onChange()
+      if (this.others === undefined) done(error)
+      else this.others.leave(() => done(error))
+    })
+  }
+
+  /** ADOPT7 */
+  close(done: Done): void {
+    const { life, others, adopted } = this
+    this.keeper?.stop(true)
+    if (others === undefined) return life.close(done)
+    const hasHeirs = [...life.peer.links.adverts.keys()].some(id => !adopted.includes(id))
+    // No other peer could take a vote, so all keep theirs. The own peer leads until the end.
+    if (!hasHeirs) return others.close('hand-over', () => life.close(done))
+    others.close(undefined, () => {})
+    life.close(error => others.close(undefined, () => done(error)))
+  }
+
+  /** Another process has the lock of the own slot. */
+  lose(why: HarmonyError): void {
+    this.keeper?.stop(false)
+    this.others?.close('hand-over', () => {})
+    this.life.lose(why)
+  }
+
+  private onChange(): void {
+    this.keeper?.onChange()
+    this.others?.onChange()
+  }
+
+  private own(): OwnPeer | undefined {
+    const status = this.life.peer.status()
+    const { id, cluster, room, health, hasData, raft, spaces } = status
+    const join = room === undefined ? undefined : this.joins.get(room)
+    if (join === undefined || health === 'left') return undefined
+    const { inConfiguration, hasOtherMembers } = membershipOf(id, raft)
+    const groups = [raft, ...spaces.map(space => space.raft)]
+    const isStable = health === 'ok' && inConfiguration && groups.every(group => group?.changePending === false)
+    return {
+      id,
+      cluster,
+      join: join.options,
+      joinedMs: join.atMs,
+      voters: votersInAll(status),
+      members: isStable ? groups.flatMap(group => (group ? membersOf(group.configuration) : [])) : undefined,
+      hasLeader: health === 'ok' || health === 'solo',
+      isEmpty: !hasData && inConfiguration && !hasOtherMembers,
+      mayDropData: hasOtherMembers && this.mayDropData(join),
+    }
+  }
+
+  /** ADOPT9 */
+  private mayDropData({ options, atMs }: Join): boolean {
+    const { peer, store } = this.life
+    const home = decodeHome(store.superblock.home)
+    if (home.standing !== 'left') return false
+    if (home.room !== roomHashOf(options)) return true
+    if (options.onConflict === 'fail') return false
+    const isOther = ({ standing, cluster }: Advert): boolean => standing === 'member' && cluster !== peer.cluster
+    return this.options.platform.clock.now() - atMs < othersMsMax || [...peer.links.adverts.values()].some(isOther)
+  }
+
+  /** A linearizable read in every group. */
+  private catchUp(done: (hasCaughtUp: boolean) => void): void {
+    const { peer } = this.life
+    // Space 0 comes first, because it lists the other spaces.
+    peer.clients.reads.barrier(barrierMs, failed => {
+      const groups = [...peer.spaces.groups]
+      if (failed !== undefined || groups.length === 0) return done(failed === undefined)
+      const answers: boolean[] = []
+      for (const { clients } of groups) {
+        clients.reads.barrier(barrierMs, error => {
+          if (answers.push(error === undefined) === groups.length) done(!answers.includes(false))
+        })
+      }
+    })
+  }
+}

@@ -1,0 +1,114 @@
+/**
+ * The entries in the list of slots (`Slots` in `src/platform.ts`): how they are made from a store
+ * or from a running peer, and what they say. With them a process knows the stores of its browser
+ * profile without opening them, also those that a frozen tab holds.
+ */
+
+import type { Cancel, Clock, SlotEntry, Slots } from '../../../platform.ts'
+import type { RestoredGroup } from '../../raft-group/group-log.ts'
+import type { Store } from '../../recovery/store.ts'
+import type { Life } from '../life/driver.ts'
+import { decodeHome, encodeHome, isAtHome, roomHash } from '../life/home.ts'
+
+/** Progress alone is recorded at most this often. Each record is a write to the host's storage. */
+const progressEveryMs = 1000
+
+/** The slot is a member of this room, and has its data. */
+export function isListedFor(entry: SlotEntry, room: string): boolean {
+  const home = decodeHome(entry.home)
+  return entry.hasData && home.standing !== 'left' && home.room === roomHash(room)
+}
+
+/** Each term starts with an empty entry. Only applying the other commands shows if they wrote. */
+const mayHaveData = ({ log }: RestoredGroup): boolean => log.lastIndex > log.termRuns.length + log.configurations.length
+
+const sum = (numbers: readonly number[]): number => numbers.reduce((a, b) => a + b, 0)
+
+/** The entry of a store whose peer does not run. */
+export function entryOfStore({ identity, restored, groups, superblock }: Store, openedMs: number): SlotEntry {
+  return {
+    peer: identity.id,
+    cluster: restored.cluster,
+    home: superblock.home,
+    hasData: mayHaveData(restored),
+    applied: restored.log.hardState.commit,
+    appliedInSpaces: sum(groups.opened.map(({ restored: space }) => space.log.hardState.commit)),
+    openedMs,
+  }
+}
+
+/** Keeps the entry of a slot true while its peer runs in this process. */
+export class EntryKeeper {
+  /** As last recorded. */
+  entry: SlotEntry
+  /** The application has called `leave`. A full disk may keep the superblock from saying so. */
+  hasLeft = false
+  private readonly life: Life
+  private readonly clock: Clock
+  private readonly record: (entry: SlotEntry, room: string | undefined) => void
+  /** The last room of the peer. It outlasts a pause and a failure, which end the peer's links. */
+  private room: string | undefined
+  private cancelProgress: Cancel | undefined
+  private isStopped = false
+
+  constructor(life: Life, clock: Clock, slots: Slots, slot: number) {
+    this.life = life
+    this.clock = clock
+    this.record = (entry, room) => slots.record(slot, entry, room)
+    this.entry = entryOfStore(life.store, clock.wall())
+    this.record(this.entry, undefined)
+  }
+
+  /** Called with every change of the peer, so it must be cheap. */
+  onChange(): void {
+    if (this.isStopped) return
+    const { entry } = this
+    const { id, cluster, room = this.room } = this.life.peer.summary()
+    const home = this.home()
+    const isSamePeer = id === entry.peer && cluster === entry.cluster && this.hasData() === entry.hasData
+    if (!isSamePeer || home !== entry.home || room !== this.room) return this.update(room)
+    // A cluster that was never in a room has one slot, so its progress is compared with no other.
+    if (home === 0) return
+    this.cancelProgress ??= this.clock.after(progressEveryMs, () => this.update(this.room))
+  }
+
+  /** @param isHeld This process still has the slot's lock, and records the last state. */
+  stop(isHeld: boolean): void {
+    if (isHeld && !this.isStopped) this.update(this.room)
+    this.cancelProgress?.()
+    this.isStopped = true
+  }
+
+  private home(): number {
+    const { home } = this.life.store.superblock
+    if (!this.hasLeft || this.room === undefined) return home
+    const room = roomHash(this.room)
+    return isAtHome(decodeHome(home), room) ? encodeHome({ standing: 'left', room }) : home
+  }
+
+  private hasData(): boolean {
+    const { cluster, hasData, raft } = this.life.peer.summary()
+    const { restored } = this.life.store
+    const isReplaying = cluster === restored.cluster && raft.applied < restored.log.lastIndex
+    return hasData || (isReplaying && mayHaveData(restored))
+  }
+
+  private update(room: string | undefined): void {
+    this.cancelProgress?.()
+    this.cancelProgress = undefined
+    const { id, cluster, raft, spaces } = this.life.peer.status()
+    const entry: SlotEntry = {
+      peer: id,
+      cluster,
+      home: this.home(),
+      hasData: this.hasData(),
+      applied: raft.applied,
+      appliedInSpaces: sum(spaces.map(space => space.raft?.applied ?? 0)),
+      openedMs: this.entry.openedMs,
+    }
+    if (room === this.room && JSON.stringify(entry) === JSON.stringify(this.entry)) return
+    this.entry = entry
+    this.room = room
+    this.record(entry, room !== undefined && isListedFor(entry, room) ? room.normalize() : undefined)
+  }
+}

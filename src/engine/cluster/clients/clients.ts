@@ -1,0 +1,608 @@
+/**
+ * The operations of this process's clients on the peer's replica: reads at a chosen consistency,
+ * writes, locks and watches.
+ */
+
+import * as advice from '../../../base/advice.ts'
+import type { ByteRange } from '../../../base/bytes.ts'
+import type { CommitBudget } from '../../../base/commit-budget.ts'
+import { HarmonyError } from '../../../base/errors.ts'
+import { type GroupId, type Index, type PeerId, type Timestamp, timestamp } from '../../../base/ids.ts'
+import type { Clock, Completion, Done, Random } from '../../../platform.ts'
+import { type LockAnswer, type LockParameters, Locks } from '../../locks/locks.ts'
+import { messageBytesMax } from '../../mesh/frame.ts'
+import type { Replica } from '../../raft-group/replica.ts'
+import type { Applied } from '../../raft-group/state-machine/apply.ts'
+import type { Prepare } from '../../raft-group/state-machine/phase.ts'
+import type { FoundHeld, Kept } from '../../raft-group/state-machine/prepared.ts'
+import { Undecided } from '../../raft-group/undecided.ts'
+import type { Compacted, EngineSnapshot, GroupEngine, View } from '../../storage/engine.ts'
+import type { PeerMessage } from '../network/wire.ts'
+import type { ReadLevel } from '../peer-types.ts'
+import { type UploadPolicy, Uploads } from '../traffic/uploads.ts'
+import { type Covers, GuardedReads, type Reads as ReadsOf } from './guarded-reads.ts'
+import { type HeldIn, PreparedDeadlines } from './prepared-deadlines.ts'
+import { Reads } from './reads.ts'
+import { reportingDamage } from './reported-damage.ts'
+import { lockOn } from './sequencer.ts'
+import { TransientWrites } from './transient-writes.ts'
+import { UnfinishedCommits } from './unfinished-commits.ts'
+import { type Watcher, Watchers, watchersMax } from './watchers.ts'
+import { WriteSessions } from './write-sessions.ts'
+import { bytesOf, type WriteRequest, type WriteResult, type WritesHost } from './writes.ts'
+
+/**
+ * `at` is the newest version in the snapshot. `group` is undefined for a space that does not exist.
+ */
+export interface TakenSnapshot {
+  readonly group: GroupId | undefined
+  readonly snapshot: EngineSnapshot
+  readonly at: Timestamp
+}
+
+/** See `Clients.watchFrom`. */
+export interface WatchStart {
+  readonly from: Index | undefined
+  /** The watch already has the commits up to this one, even of entries after `from`. */
+  readonly behind: Timestamp
+  readonly at: Timestamp
+}
+
+/** An open watch. */
+export type Watching = Pick<Watcher, 'next' | 'requestProgress' | 'close'>
+
+export interface ClientsHost {
+  /** For time limits; see `AwakeClock`. */
+  readonly clock: Clock
+  /** For the age of data. */
+  readonly hostClock: Clock
+  readonly random: Random
+  readonly engine: GroupEngine
+  readonly commitBudget?: CommitBudget | undefined
+  readonly uploads: UploadPolicy
+  readonly self: PeerId
+  readonly group: GroupId
+  send(to: PeerId, message: PeerMessage): void
+  /** Undefined while the peer starts a new history. */
+  replica(): Replica | undefined
+  /** Local reads wait for this index. Undefined: for the first catch-up. */
+  localFrom(): Index | undefined
+  /** Why every operation is refused (the peer is closed, or an error stopped it). */
+  unusable(): HarmonyError | undefined
+  /** Why operations that need a quorum are refused. */
+  refusal(): HarmonyError | undefined
+  /** This replica belongs to no room yet: nothing is written or confirmed here. */
+  seeks(): boolean
+  /** The room has moved, so even its leader may lack the newest state. */
+  isSealed(): boolean
+  /** The app has called `partition(true)`. */
+  isCut(): boolean
+  readonly post: WritesHost['post']
+  readonly leaderKeepsOrder: WritesHost['leaderKeepsOrder']
+  readonly progressMs: WritesHost['progressMs']
+  readonly resendAfterMs: WritesHost['resendAfterMs']
+  /** The time for a few round trips to the farthest member; next to nothing on fast connections. */
+  graceMs(): number
+  /** Writes in any group, for a transaction across spaces. */
+  writeIn(group: GroupId, request: WriteRequest, timeoutMs: number, done: (result: WriteResult) => void): void
+  readonly heldIn: HeldIn
+  /** A watch has begun. */
+  onWatch(): void
+  /** A client asks for a lock. */
+  onLock?(): void
+  /** Why no transaction with this home can be decided now; undefined if it can. */
+  obstacleIn(home: GroupId): HarmonyError | undefined
+  /**
+   * The storage returned damaged data. The peer is replaced if others can lead without it, and
+   * continues with the rest if not.
+   */
+  damaged(error: HarmonyError): void
+}
+
+/** With room for the headers of its message, and for the error of `bytesOf`. */
+const writeBytesMax = messageBytesMax.bulk - 128 * 1024
+
+const readableMsMax = 2 ** 31 - 1
+
+const unready = (): HarmonyError => new HarmonyError('TIMEOUT', 'this peer is joining another cluster; try again')
+
+/** A few ticks. */
+const dueWithinMs = 250
+
+export class Clients {
+  readonly writes: WriteSessions
+  readonly uploads: Uploads
+  readonly reads: Reads
+  readonly watchers: Watchers
+  readonly locks: Locks
+  private readonly host: ClientsHost
+  /** Transactions across spaces whose decision has not arrived here. */
+  readonly undecided = new Undecided()
+  private readonly guarded: GuardedReads
+  private readonly transient = new TransientWrites()
+  private readonly unfinished: UnfinishedCommits
+  private readonly deadlines: PreparedDeadlines
+  /** Calls that wait for the replay of the log, or search it, and until when. */
+  private readonly locals = new Map<Done, number>()
+  /** Local reads that wait for the first catch-up, or until they need none (SHOWN3). */
+  private readonly early = new Set<Done>()
+
+  constructor(host: ClientsHost) {
+    this.host = host
+    const { clock, random } = host
+    this.writes = new WriteSessions({
+      clock,
+      random,
+      post: (session, serial, command, after) => (host.seeks() ? 'later' : host.post(session, serial, command, after)),
+      leaderKeepsOrder: () => host.leaderKeepsOrder(),
+      lockOn: write => {
+        const replica = host.replica()
+        return replica && lockOn(replica, write)
+      },
+      progressMs: () => host.progressMs(),
+      resendAfterMs: bytes => host.resendAfterMs(bytes),
+      whenDecided: (id, limitMs, run) => this.undecided.within(clock, id, limitMs, run),
+      obstacleTo: id => this.obstacleTo(id),
+    })
+    this.uploads = new Uploads({
+      ...{ ...host.uploads, clock, engine: host.engine },
+      barrier: (timeoutMs, done) => this.barrier({ consistency: 'linearizable' }, timeoutMs, done),
+      submit: (request, timeoutMs, done) => this.writes.for(request.name).submit(request, timeoutMs, done),
+    })
+    this.unfinished = new UnfinishedCommits({
+      clock,
+      group: host.group,
+      graceMs: () => host.graceMs(),
+      replica: () => host.replica(),
+      write: (group, request, timeoutMs, done) => host.writeIn(group, request, timeoutMs, done),
+    })
+    this.guarded = new GuardedReads({
+      clock,
+      engine: reportingDamage(host.engine, error => host.damaged(error)),
+      undecided: this.undecided,
+      isInstalling: () => host.replica()?.applied === 0 && host.engine.applied > 0,
+      onWait: id => this.unfinished.wanted(id),
+      obstacleTo: id => this.obstacleTo(id),
+    })
+    this.reads = new Reads({
+      firstContext: 1 + this.writes.own.lifeNumber,
+      clock,
+      hostClock: host.hostClock,
+      readIndex: context => {
+        const replica = host.replica()
+        if (replica !== undefined && !host.seeks()) replica.readIndex(context)
+        else this.reads.onReadIndex(context, undefined)
+      },
+      whenApplied: (index, run) => host.replica()?.whenApplied(index, run),
+    })
+    this.locks = new Locks({
+      clock,
+      random,
+      self: host.self,
+      leader: () => (host.seeks() ? undefined : host.replica()?.leader),
+      leads: () => {
+        const status = host.replica()?.status()
+        return status?.role === 'leader' ? status.term : undefined
+      },
+      send: (to, message) => host.send(to, { ...message, group: host.group }),
+    })
+    this.deadlines = new PreparedDeadlines({
+      clock,
+      replica: () => host.replica(),
+      write: (request, timeoutMs, done) => this.write(request, timeoutMs, done),
+      writeIn: (group, request, timeoutMs, done) => host.writeIn(group, request, timeoutMs, done),
+      heldIn: (home, id, timeoutMs, done) => host.heldIn(home, id, timeoutMs, done),
+    })
+    this.watchers = new Watchers({
+      commitBudget: host.commitBudget,
+      replica: () => host.replica(),
+      unusable: () => host.unusable(),
+      onOpen: () => host.onWatch(),
+      whenReadable: done => this.barrier({ consistency: 'local' }, readableMsMax, done),
+    })
+  }
+
+  private obstacleTo(id: string): HarmonyError | undefined {
+    const home = this.undecided.homeOf(id)
+    return home === undefined ? undefined : this.host.obstacleIn(home)
+  }
+
+  /** Called in log order. */
+  applied({ session, writes }: Extract<Applied, { type: 'writes' }>, index: Index): void {
+    this.watchers.applied(index, writes)
+    this.transient.applied(writes)
+    this.writes.of(session).applied(session, writes)
+  }
+
+  /** A snapshot replaced the state, so the entries before it were not applied one by one. */
+  installed(): void {
+    this.started()
+    this.watchers.jumped()
+    this.writes.kick(true)
+  }
+
+  /** See `Undecided.calm`. */
+  get calm(): number | undefined {
+    return this.undecided.calm
+  }
+
+  /** The replica begins with the state of a checkpoint or snapshot. */
+  started(): void {
+    this.undecided.reset(this.host.replica()?.prepared.undecided ?? [])
+    this.transient.replaced()
+  }
+
+  /**
+   * Starts a watch after the version `since`, or now. `at`: the watch reports what follows this
+   * version. Errors: TOO_LARGE, and those of a read.
+   */
+  watch(
+    ranges: readonly ByteRange[],
+    since: Timestamp | undefined,
+    timeoutMs: number,
+    done: (started: { readonly watching: Watching; readonly at: Timestamp } | HarmonyError) => void,
+  ): void {
+    this.watchFrom(since, timeoutMs, start => {
+      if (start instanceof HarmonyError) return done(start)
+      if (this.watchers.size < watchersMax) done({ watching: this.watchers.open(ranges, start), at: start.at })
+      else done(new HarmonyError('TOO_LARGE', `this peer already has ${watchersMax} watches, the limit; end some`))
+    })
+  }
+
+  /**
+   * Finds the start of a watch. Without `since` it is the state that is applied now, so that the
+   * watch misses nothing that is acknowledged after the call. It may also report commits that other
+   * peers acknowledged just before. With `since` it is the entry after that version.
+   * `from` is undefined if the log no longer goes back that far. `at` is the version up to which
+   * the watch is complete.
+   */
+  watchFrom(since: Timestamp | undefined, timeoutMs: number, done: (result: WatchStart | HarmonyError) => void): void {
+    const begun = this.localReady ? this.host.replica()?.applied : undefined
+    const untilMs = this.host.clock.now() + timeoutMs
+    this.barrier({ consistency: 'local' }, timeoutMs, error => {
+      const replica = this.host.replica()
+      if (error !== undefined || replica === undefined) return done(error ?? unready())
+      const { stateTimestamp: at } = replica
+      if (since === undefined) return done({ from: begun ?? this.host.localFrom(), behind: timestamp(0), at })
+      if (since <= at) return this.watchBehind(replica, since, untilMs, done)
+      // The caller read this version on a peer that was ahead, or it belongs to another history, or
+      // it was never assigned.
+      this.barrier({ consistency: 'linearizable' }, this.leftMs(untilMs), unread => {
+        if (unread !== undefined) return done(unread)
+        const { stateTimestamp: newest } = replica
+        if (since > newest || replica !== this.host.replica())
+          done({ from: undefined, behind: timestamp(0), at: newest })
+        else this.watchBehind(replica, since, untilMs, done)
+      })
+    })
+  }
+
+  private watchBehind(
+    replica: Replica,
+    since: Timestamp,
+    untilMs: number,
+    done: (result: WatchStart | HarmonyError) => void,
+  ): void {
+    if (since === replica.stateTimestamp) return done({ from: replica.applied, behind: since, at: since })
+    const recent = this.watchers.find(since)
+    if (recent !== undefined) return done({ from: recent, behind: since, at: since })
+    // The search does not complete if the replica stops.
+    const end: Done = error => done(error ?? unready())
+    this.locals.set(end, untilMs)
+    replica.history.find(since, found => {
+      if (!this.locals.delete(end)) return
+      const isGone = found === 'gone' || replica !== this.host.replica()
+      done({ from: isGone ? undefined : found, behind: since, at: since })
+    })
+  }
+
+  /**
+   * Calls `done` in the event-loop turn in which the result is current. `operation` may run more
+   * than once (see `storage/engine.ts`).
+   */
+  read<T>(
+    level: ReadLevel,
+    timeoutMs: number,
+    operation: (view: View) => T,
+    done: (result: T | HarmonyError) => void,
+  ): void {
+    const untilMs = this.host.clock.now() + timeoutMs
+    this.barrier(level, timeoutMs, error => {
+      if (error !== undefined) done(error)
+      else
+        this.guarded.read(level, untilMs, operation, result => {
+          done(result.ok ? result.value : result.error)
+        })
+    })
+  }
+
+  /** Whether `local` reads wait for other peers. */
+  get awaitsCatchUp(): boolean {
+    return this.host.localFrom() === undefined
+  }
+
+  /** Whether this replica can answer `local` reads at once. */
+  get localReady(): boolean {
+    const from = this.host.localFrom()
+    const replica = this.host.replica()
+    return this.host.unusable() === undefined && from !== undefined && replica?.hasApplied(from) === true
+  }
+
+  /**
+   * Like `read`, but returns undefined if the read would have to wait for other peers or for a
+   * page.
+   * @throws HarmonyError from `unusable`
+   */
+  peek<T>(level: ReadLevel, operation: (view: View) => T): { readonly value: T } | undefined {
+    return this.passes(level) ? this.guarded.peek(level, operation) : undefined
+  }
+
+  /**
+   * Whether a read at this level can run without waiting for other peers.
+   * @throws HarmonyError from `unusable`
+   */
+  passes(level: ReadLevel): boolean {
+    const unusable = this.host.unusable()
+    if (unusable !== undefined) throw unusable
+    return this.isPassed(level)
+  }
+
+  /** Whether the barrier of this level is open right now. */
+  private isPassed({ consistency }: ReadLevel): boolean {
+    if (consistency === 'local') return this.localReady
+    // A leader that is the only voter, or holds a lease, needs no round of heartbeats.
+    const { host } = this
+    return host.replica()?.readable === true && host.unusable() === undefined && !host.seeks() && !host.isSealed()
+  }
+
+  /** Names the term in which this peer leads the group. Undefined if it does not lead. */
+  get leadership(): string | undefined {
+    const { host } = this
+    const replica = host.replica()
+    if (replica?.leadsIn === undefined || host.seeks() || host.isSealed()) return undefined
+    return `${replica.cluster}/${host.group}/${host.self}/${replica.leadsIn}`
+  }
+
+  /**
+   * PRESUME1. The `leadership`, if this replica has the newest state unless it was replaced, and a
+   * linearizable read would wait for a round to find that out.
+   */
+  get presumedLeadership(): string | undefined {
+    const replica = this.host.replica()
+    const gains = replica?.leadsIn !== undefined && !replica.readable && replica.seemsNewest
+    return gains && !this.host.isCut() ? this.leadership : undefined
+  }
+
+  /** For a backup, which reads the log. Undefined while the peer starts a new history. */
+  get replica(): Pick<Replica, 'history' | 'applied' | 'stateTimestamp' | 'cluster' | 'leader'> | undefined {
+    return this.host.replica()
+  }
+
+  /** No version in this replica's state is newer. */
+  get stateTimestamp(): Timestamp {
+    return this.host.replica()?.stateTimestamp ?? timestamp(0)
+  }
+
+  /** Takes a snapshot at the given level. The caller releases it. */
+  snapshot(
+    level: ReadLevel,
+    timeoutMs: number,
+    done: (result: TakenSnapshot | HarmonyError) => void,
+    covers?: Covers,
+  ): void {
+    const taken: Completion<EngineSnapshot> = result => {
+      done(result.ok ? { group: this.host.group, snapshot: result.value, at: this.stateTimestamp } : result.error)
+    }
+    const untilMs = this.host.clock.now() + timeoutMs
+    this.barrier(level, timeoutMs, error => {
+      if (error !== undefined) done(error)
+      else this.guarded.snapshot(level, timeoutMs, taken, covers, untilMs)
+    })
+  }
+
+  /**
+   * For a transaction that only read, in several spaces: whether everything that it read here is
+   * current, and was so at the time of this call. Call it after the last read in any of them, and
+   * for all of them at once.
+   */
+  areCurrent(reads: ReadsOf, timeoutMs: number, done: (result: boolean | HarmonyError) => void): void {
+    const isWritten = this.transient.follow(reads)
+    const end = (result: boolean | HarmonyError): void => {
+      const hasChanged = isWritten()
+      done(result === true ? !hasChanged : result)
+    }
+    this.barrier({ consistency: 'linearizable' }, timeoutMs, error => {
+      if (error !== undefined) end(error)
+      else this.guarded.areCurrent(reads, result => end(result.ok ? result.value : result.error))
+    })
+  }
+
+  /**
+   * Calls back once this replica has applied the decision about a transaction across spaces that is
+   * committed elsewhere, or if the transaction has no part here.
+   */
+  whenSettled(id: string, timeoutMs: number, done: Done): void {
+    const untilMs = this.host.clock.now() + timeoutMs
+    // All its parts had joined before it was committed.
+    this.barrier({ consistency: 'linearizable' }, timeoutMs, error => {
+      if (error !== undefined) return done(error)
+      this.unfinished.wanted(id)
+      const { clock } = this.host
+      const late = new HarmonyError('TIMEOUT', 'a transaction across spaces was not decided in time')
+      this.undecided.within(clock, id, this.leftMs(untilMs), () => {
+        // Watches learn of the decision after those that wait for it.
+        clock.soon(() => done(this.undecided.homeOf(id) === undefined ? undefined : late))
+      })
+    })
+  }
+
+  write(request: WriteRequest, timeoutMs: number, done: (result: WriteResult) => void): void {
+    const refusal = this.host.refusal() ?? this.tooLarge(request)
+    if (refusal !== undefined) return done({ error: refusal })
+    this.uploads.write(request, timeoutMs, done)
+  }
+
+  /** The keys that a transaction has read come on top of its 20 MiB. A lone peer sends nothing. */
+  private tooLarge(request: WriteRequest): HarmonyError | undefined {
+    if (bytesOf(request) <= writeBytesMax) return undefined
+    const { voters = [], learners = [] } = this.host.replica()?.status().configuration ?? {}
+    if (voters.length + learners.length < 2) return undefined
+    const message = 'in a room, a commit has less than 32 MiB with the keys that it has read; read or write fewer keys'
+    return new HarmonyError('TOO_LARGE', message)
+  }
+
+  /** Lists the prepared and undecided transactions, with a linearizable read. */
+  prepared(timeoutMs: number, done: (result: readonly Kept<Prepare>[] | HarmonyError) => void): void {
+    this.barrier({ consistency: 'linearizable' }, timeoutMs, error => {
+      done(error ?? this.host.replica()?.prepared.held ?? unready())
+    })
+  }
+
+  /** Finds a transaction that a user holds or has decided. */
+  held(id: string, timeoutMs: number, done: (found: FoundHeld | HarmonyError) => void): void {
+    const find = (): FoundHeld => this.host.replica()?.prepared.find(id)
+    const here = find()
+    if (here !== undefined) done(here)
+    else this.barrier({ consistency: 'linearizable' }, timeoutMs, error => done(error ?? find()))
+  }
+
+  /** Errors: those of `Locks.lock`, and those of a refused write. */
+  lock(parameters: LockParameters, timeoutMs: number, done: (answer: LockAnswer) => void): void {
+    const refusal = this.host.refusal()
+    if (refusal !== undefined) return done(refusal)
+    this.host.replica()?.wake()
+    this.host.onLock?.()
+    this.locks.lock(parameters, timeoutMs, done)
+  }
+
+  /** The transaction has ended. Its waiting locks fail. */
+  unlock(transaction: number): void {
+    this.locks.unlock(transaction)
+  }
+
+  /** Returns free space of the storage to the host. */
+  compact(done: (result: Compacted | HarmonyError) => void): void {
+    const unusable = this.host.unusable()
+    const replica = this.host.replica()
+    if (unusable !== undefined) done(unusable)
+    else if (replica === undefined) done(unready())
+    else replica.compact(result => done(result.ok ? result.value : result.error))
+  }
+
+  /**
+   * Resumes the operations that wait for a leader.
+   * @param isNew It is another one than the last, or leads in another term.
+   */
+  leaderKnown(isNew: boolean): void {
+    this.writes.kick(isNew)
+    this.reads.kick()
+    this.locks.kick()
+  }
+
+  tick(): void {
+    this.writes.tick()
+    this.uploads.tick()
+    this.reads.tick()
+    if (this.locals.size > 0) this.expireLocals()
+    if (this.early.size > 0 && this.localReady) for (const pass of [...this.early]) pass(undefined)
+    this.watchers.tick()
+    this.locks.tick()
+    this.deadlines.tick()
+    this.unfinished.tick()
+  }
+
+  /** No call waits, and no lock is held. */
+  get isIdle(): boolean {
+    const { writes, reads, locals, locks } = this
+    if (!this.uploads.isIdle) return false
+    return reads.count === 0 && locals.size === 0 && locks.isIdle && [...writes.all].every(({ count }) => count === 0)
+  }
+
+  /** Fails all waiting operations; `maybeCommitted` is true for writes that left this peer. */
+  failAll(why: (maybeCommitted: boolean) => HarmonyError): void {
+    this.failWrites(why)
+    this.reads.failAll(() => why(false))
+    this.guarded.failAll(() => why(false))
+    this.locks.failAll(why(false))
+  }
+
+  /**
+   * ADOPT13. Fails the calls that are about to time out, here or in their transaction, so that they
+   * learn the cause. Locks end with their leader, so they do not wait.
+   */
+  failDue(why: (maybeCommitted: boolean) => HarmonyError): void {
+    const dueMs = this.host.clock.now() + dueWithinMs
+    for (const writes of this.writes.all) writes.failAll(why, dueMs)
+    this.reads.failAll(() => why(false), dueMs)
+    this.locks.failAll(why(false))
+  }
+
+  failWrites(why: (maybeCommitted: boolean) => HarmonyError): void {
+    this.uploads.failAll(why)
+    for (const writes of this.writes.all) writes.failAll(why)
+  }
+
+  /** Like `failAll`, but for good: also fails the operations that wait for this peer's own disk. */
+  close(why: (maybeCommitted: boolean) => HarmonyError): void {
+    this.failAll(why)
+    const waiting = [...this.locals.keys()]
+    this.locals.clear()
+    for (const done of waiting) done(why(false))
+    this.watchers.close(why(false))
+  }
+
+  /** The replica starts a new history. */
+  restart(): void {
+    this.uploads.releaseAll()
+    for (const writes of this.writes.all) writes.restart()
+    this.reads.restart()
+    this.watchers.jumped()
+  }
+
+  private leftMs(untilMs: number): number {
+    return Math.max(1, untilMs - this.host.clock.now())
+  }
+
+  private awaitLocal(replica: Replica, from: Index, timeoutMs: number, done: Done): void {
+    if (replica.hasApplied(from)) return done(undefined)
+    this.locals.set(done, this.host.clock.now() + timeoutMs)
+    replica.whenApplied(from, () => {
+      if (this.locals.delete(done)) done(undefined)
+    })
+  }
+
+  private awaitCatchUp(timeoutMs: number, done: Done): void {
+    const end: Done = error => {
+      if (this.early.delete(end)) done(error)
+    }
+    this.early.add(end)
+    this.barrier({ consistency: 'linearizable' }, timeoutMs, end)
+  }
+
+  private expireLocals(): void {
+    const now = this.host.clock.now()
+    const late = [...this.locals].filter(([, untilMs]) => untilMs <= now)
+    for (const [done] of late) {
+      const message = `this peer has not read its log, or a snapshot, in time; try again, or set ${advice.longerTimeout}`
+      if (this.locals.delete(done)) done(new HarmonyError('TIMEOUT', message))
+    }
+  }
+
+  private barrier(level: ReadLevel, timeoutMs: number, done: Done): void {
+    if (level.consistency === 'local') {
+      const unusable = this.host.unusable()
+      if (unusable !== undefined) return done(unusable)
+      // A write is acknowledged after this replica has applied it, so a local read sees all own
+      // writes.
+      const from = this.host.localFrom()
+      const replica = this.host.replica()
+      if (from !== undefined && replica !== undefined) return this.awaitLocal(replica, from, timeoutMs, done)
+      return this.awaitCatchUp(timeoutMs, done)
+    }
+    if (this.isPassed({ consistency: 'linearizable' })) return done(undefined)
+    const refusal = this.host.refusal()
+    if (refusal !== undefined) return done(refusal)
+    if (level.consistency === 'bounded') this.reads.boundedBarrier(level.maxStalenessMs, timeoutMs, done)
+    else this.reads.barrier(timeoutMs, done)
+  }
+}

@@ -1,0 +1,366 @@
+/**
+ * Brings the clients' commands to the leader: proposes them here if this peer leads, and forwards
+ * them otherwise.
+ *
+ * A link that is up loses nothing, so a command is normally sent again only to another leader, or
+ * over a new link. A timer remains for a leader that has dropped it, such as one that had not
+ * started the group yet. That timer waits for everything that could hold up the answer.
+ *
+ * A command that waits for space on a witness, or for an entry to be applied (SEQ3), stays on the
+ * leader, with later ones behind it. If it were returned, others could take its turn for ever.
+ *
+ * ADD8  While the numbers of a command are read from the disk, later commands wait behind it. So
+ *       writes keep their order.
+ * ADD9  A leader of release 0.2 is sent no additions. The client's own peer replaces them, so
+ *       they need no level.
+ */
+import { unwrap } from '../../../base/errors.ts'
+import type { GroupId, PeerId } from '../../../base/ids.ts'
+import { keyText } from '../../../base/key-map.ts'
+import type { Clock } from '../../../platform.ts'
+import type { ProposeResult } from '../../raft/types.ts'
+import { roughOps } from '../../raft-group/additions/addition.ts'
+import type { StoredNumbers } from '../../raft-group/additions/forecast.ts'
+import { plainWrite } from '../../raft-group/additions/plain.ts'
+import type { Replica } from '../../raft-group/replica.ts'
+import { createsSpace, isReadable, withBirth } from '../../raft-group/space-rows.ts'
+import {
+  type Command,
+  decodeBody,
+  encodeBody,
+  encodeOwnBody,
+  isAdding,
+  type SessionId,
+  stampsOf,
+  type Write,
+  type WritesCommand,
+} from '../../raft-group/state-machine/command.ts'
+import { firstKey } from '../../storage/engine.ts'
+import type { Links } from '../network/links.ts'
+import { stretchedMs } from '../network/margin.ts'
+import type { PeerMessage, ReturnReason } from '../network/wire.ts'
+import { Sequencer } from './sequencer.ts'
+import type { PostResult } from './writes.ts'
+
+/** Time without an answer after which a small command is sent again on a fast connection. */
+const resendMs = 2000
+/** Slower than the slowest connection on which a write meets its default deadline. */
+const slowBytesPerMs = 32
+/** Then the commands are returned, so those whose callers have given up do not pile up. */
+const spaceWaitMsMax = 30_000
+
+/** A command that still meets a lock then is returned, so its client can name the cause. */
+const lockWaitMs = 1000
+
+/** More than any key of a user or an index has, and no more than an engine takes. */
+const keyBytesMax = 0xf000
+
+/**
+ * Whether every replica can execute it. One that no replica can execute would stop them all, and
+ * again at each start. Another member may be of another version, or broken.
+ */
+const isExecutable = (command: Command): boolean =>
+  command.type !== 'writes' ||
+  command.writes.every(write =>
+    roughOps(write).every(op => op.key.length <= keyBytesMax && (op.key[0] ?? 0) >= firstKey[0]! && isReadable(op)),
+  )
+
+/** A command on its way into the log. */
+interface Passing {
+  readonly session: SessionId
+  readonly serial: number
+  readonly command: Command
+  /** Only for an ordered command (SEQ1). */
+  readonly after: number | undefined
+  /** Undefined for a command of this peer. */
+  readonly forwarded?: { readonly from: PeerId; readonly body: Uint8Array } | undefined
+  /** Set once it has met a lock: when it is returned. */
+  readonly lockedUntilMs?: number
+  /** See `kept`. */
+  readonly isKept?: boolean
+}
+
+const isOrdered = (
+  passing: Passing,
+): passing is Passing & { readonly command: WritesCommand; readonly after: number } =>
+  passing.after !== undefined && passing.command.type === 'writes'
+
+const isDecision = ({ phase }: Write): boolean => phase?.type === 'decide' || phase?.type === 'settle'
+
+/** `undefined`: the command is on its way. */
+type Refusal = ReturnReason | undefined
+
+/** Proposes a command with the fields that only the leader can fill in. */
+function propose(replica: Replica, { command, forwarded }: Passing, numbers: StoredNumbers | undefined): ProposeResult {
+  let whole = replica.prepared.filled(command)
+  if (createsSpace(whole)) {
+    const { configuration } = replica.status()
+    // A joint configuration lasts only for a moment.
+    if (configuration.outgoing.length > 0) return { ok: false, reason: 'pending' }
+    whole = withBirth(whole, configuration)
+  }
+  if (numbers !== undefined && isAdding(whole))
+    return replica.propose({ command: whole, numbers }, stampsOf(command), forwarded?.from)
+  const bytes = whole === command && forwarded !== undefined ? forwarded.body : encodeOwnBody(whole)
+  return replica.propose(bytes, stampsOf(command), forwarded?.from)
+}
+
+export interface ForwardingHost {
+  readonly self: PeerId
+  readonly group: GroupId
+  readonly clock: Pick<Clock, 'now' | 'soon'>
+  readonly links: Pick<Links, 'send' | 'qualityOf' | 'bulkBytesFrom' | 'unsentBulkBytes' | 'adverts' | 'keepsOrder'>
+  replica(): Replica | undefined
+  /** Asked on the leader, before it appends. `pending`: it is asked again at `resume`. */
+  refusalOf?(command: Command): Refusal
+  /** Changes while a large entry is on its way to a witness. */
+  witnessProgress?(): number
+  /** A command of this peer had to wait, and was then not accepted. */
+  returned(session: SessionId, serial: number, reason: ReturnReason): void
+}
+
+export class Forwarding {
+  private readonly host: ForwardingHost
+  /** The counters of large messages at the last look, and when they last showed progress. */
+  private transfer = { arrived: 0, unsent: 0, atMs: Number.NEGATIVE_INFINITY }
+  /** Present while numbers are being read (ADD8), or with `untilMs` during any other wait. */
+  private waiting: { readonly replica: Replica; readonly behind: Passing[]; readonly untilMs?: number } | undefined
+  private sequencer: Sequencer | undefined
+  /** Ordered commands that wait for the decision of a transaction across spaces (SEQ2). */
+  private locked: Passing[] = []
+
+  constructor(host: ForwardingHost) {
+    this.host = host
+  }
+
+  /** See `WritesHost.leaderKeepsOrder`. */
+  get leaderKeepsOrder(): boolean {
+    const leader = this.host.replica()?.leader
+    return leader !== undefined && (leader === this.host.self || this.host.links.keepsOrder(leader))
+  }
+
+  post(session: SessionId, serial: number, command: Command, after: number | undefined): PostResult {
+    const replica = this.host.replica()
+    if (replica?.leader === undefined) return 'later'
+    const refusal = this.pass(replica, { session, serial, command, after })
+    if (refusal !== 'quota' && refusal !== 'no-spaces') return refusal === undefined ? 'sent' : 'later'
+    this.host.clock.soon(() => this.giveBack({ session, serial }, refusal))
+    return 'sent'
+  }
+
+  /** Call it when `refusalOf` may have another answer, or entries were applied. */
+  resume(): void {
+    const { waiting, host } = this
+    if (this.locked.length > 0) this.returnLocked()
+    if (waiting?.untilMs === undefined) return
+    const { replica, behind, untilMs } = waiting
+    const isCurrent = replica === host.replica()
+    const isOver = !isCurrent || replica.leader !== host.self || host.clock.now() > untilMs
+    if (!isOver && this.refusalOf(replica, behind[0]!) === 'pending') return
+    this.waiting = undefined
+    if (!isCurrent) return
+    // Other commands bring new doubt. Between those, each ordered one would wait for a commit.
+    const sorted = [...behind.filter(isOrdered), ...behind.filter(next => !isOrdered(next))]
+    const due = isOrdered(behind[0]!) ? sorted : behind
+    for (const next of due) this.giveBack(next, isOver ? 'pending' : this.pass(replica, next))
+  }
+
+  private returnLocked(): void {
+    const { host, locked } = this
+    const nowMs = host.replica()?.leader === host.self ? host.clock.now() : Number.POSITIVE_INFINITY
+    this.locked = locked.filter(({ lockedUntilMs }) => lockedUntilMs! > nowMs)
+    for (const next of locked) if (next.lockedUntilMs! <= nowMs) this.giveBack(next, 'pending')
+  }
+
+  private awaitDecision(passing: Passing, lockedUntilMs: number): undefined {
+    this.locked.push({ ...kept(passing), lockedUntilMs })
+  }
+
+  private sequencerOf(replica: Replica): Sequencer {
+    const { term } = replica
+    if (this.sequencer?.replica !== replica || this.sequencer.term !== term)
+      this.sequencer = new Sequencer(replica, term)
+    return this.sequencer
+  }
+
+  /** On the leader. `pending`: the command has to wait here. */
+  private refusalOf(replica: Replica, passing: Passing): Refusal {
+    const refusal = this.host.refusalOf?.(passing.command)
+    return (
+      refusal ?? (isOrdered(passing) && this.sequencerOf(replica).isInDoubt(passing.command) ? 'pending' : undefined)
+    )
+  }
+
+  /** On the leader. */
+  private append(replica: Replica, passing: Passing, numbers: StoredNumbers | undefined): Refusal {
+    const refusal = this.refusalOf(replica, passing)
+    if (refusal !== undefined) return this.refuse(replica, passing, refusal)
+    const sequencer = this.sequencerOf(replica)
+    const { command } = passing
+    if (isOrdered(passing)) {
+      if (!sequencer.isNext(passing.command, passing.after)) {
+        const untilMs = this.locked.find(({ session }) => session === passing.session)?.lockedUntilMs
+        return untilMs === undefined ? 'pending' : this.awaitDecision(passing, untilMs)
+      }
+      const at = sequencer.firstLocked(passing.command)
+      if (at > 0) return this.split(replica, passing, at)
+      if (at === 0) return this.awaitDecision(passing, passing.lockedUntilMs ?? this.host.clock.now() + lockWaitMs)
+    }
+    // The commands that wait for a lock come right after a decision, before the next lock is taken.
+    const decided = this.locked.length > 0 && command.type === 'writes' ? command.writes.findIndex(isDecision) + 1 : 0
+    if (command.type === 'writes' && decided > 0 && decided < command.writes.length)
+      return this.split(replica, { ...passing, command }, decided)
+    const result = propose(replica, passing, numbers)
+    if (!result.ok) return result.reason
+    sequencer.appended(command, isOrdered(passing), result.index)
+    if (decided > 0) for (const next of this.locked.splice(0)) this.giveBack(next, this.pass(replica, next))
+    return undefined
+  }
+
+  /** Each write is refused by itself, so that a delete does not fail with the put beside it. */
+  private refuse(replica: Replica, passing: Passing, refusal: ReturnReason): Refusal {
+    const { clock } = this.host
+    const { command } = passing
+    if (refusal === 'pending') {
+      this.waiting = { replica, behind: [kept(passing)], untilMs: clock.now() + spaceWaitMsMax }
+      return undefined
+    }
+    if (refusal !== 'quota' || command.type !== 'writes' || command.writes.length < 2) return refusal
+    return this.split(replica, { ...passing, command }, command.writes.length >> 1)
+  }
+
+  /** Passes the writes before this position, and then the others. */
+  private split(replica: Replica, passing: Passing & { readonly command: WritesCommand }, at: number): Refusal {
+    const { command } = passing
+    let { after } = passing
+    for (const writes of [command.writes.slice(0, at), command.writes.slice(at)]) {
+      const part = kept({
+        ...passing,
+        serial: writes[0]!.serial,
+        after,
+        command: { ...command, writes },
+        isKept: false,
+      })
+      const reason = this.pass(replica, part)
+      if (reason !== undefined) this.host.clock.soon(() => this.giveBack(part, reason))
+      // The client then takes back the later writes, too.
+      if (reason !== undefined && reason !== 'quota') break
+      if (after !== undefined) after = writes.at(-1)!.serial
+    }
+    return undefined
+  }
+
+  private pass(replica: Replica, passing: Passing): Refusal {
+    if (this.waiting?.replica === replica) {
+      const { behind, untilMs } = this.waiting
+      if (untilMs === undefined || !behind.some(other => repeats(passing, other))) behind.push(kept(passing))
+      return undefined
+    }
+    const { command } = passing
+    if (!isAdding(command) || !this.addsHere(replica)) return this.deliver(replica, passing, undefined)
+    let atOnce: StoredNumbers | undefined
+    let resume = (numbers: StoredNumbers): void => {
+      atOnce = numbers
+    }
+    replica.readNumbers(command, numbers => resume(numbers))
+    if (atOnce !== undefined) return this.deliver(replica, passing, atOnce)
+    const first = kept(passing)
+    const behind: Passing[] = []
+    this.waiting = { replica, behind }
+    resume = numbers => {
+      if (replica !== this.host.replica()) return
+      this.waiting = undefined
+      this.giveBack(first, this.deliver(replica, first, numbers))
+      for (const next of behind) this.giveBack(next, this.pass(replica, next))
+    }
+    return undefined
+  }
+
+  /** ADD9 */
+  private addsHere({ leader }: Replica): boolean {
+    const { self, links } = this.host
+    const advert = leader === undefined ? undefined : links.adverts.get(leader)
+    return leader === self || (advert !== undefined && advert.level === undefined)
+  }
+
+  /** @param numbers Present if this peer replaces the additions of the command. */
+  private deliver(replica: Replica, passing: Passing, numbers: StoredNumbers | undefined): Refusal {
+    const { self, group, links } = this.host
+    const { leader } = replica
+    const { session, serial, after, command } = passing
+    if (leader === self) return this.append(replica, passing, numbers)
+    if (leader === undefined || passing.forwarded !== undefined) return 'not-leader'
+    replica.wake()
+    const body = encodeBody(numbers !== undefined && isAdding(command) ? unchained(command, numbers) : command)
+    return links.send(leader, { type: 'forward', group, session, serial, after, body }) ? undefined : 'not-leader'
+  }
+
+  private giveBack(
+    { session, serial, forwarded }: Pick<Passing, 'session' | 'serial' | 'forwarded'>,
+    reason: Refusal,
+  ): void {
+    if (reason === undefined) return
+    const { group, links } = this.host
+    if (forwarded === undefined) this.host.returned(session, serial, reason)
+    else links.send(forwarded.from, { type: 'returned', group, session, serial, reason })
+  }
+
+  /** See `WritesHost.progressMs`. */
+  progressMs(): number {
+    const { self, clock, links } = this.host
+    const leader = this.host.replica()?.leader
+    const before = this.transfer
+    if (leader === undefined) return before.atMs
+    const arrived = links.bulkBytesFrom(leader) + (this.host.witnessProgress?.() ?? 0)
+    let unsent = 0
+    for (const peer of leader === self ? links.adverts.keys() : [leader]) unsent += links.unsentBulkBytes(peer)
+    const atMs = arrived !== before.arrived || unsent < before.unsent ? clock.now() : before.atMs
+    this.transfer = { arrived, unsent, atMs }
+    return atMs
+  }
+
+  /** See `WritesHost.resendAfterMs`. */
+  resendAfterMs(bytes: number): number {
+    const { self, clock, links } = this.host
+    const leader = this.host.replica()?.leader
+    // What this peer has proposed stays in its log for as long as it leads.
+    if (leader === undefined || leader === self) return Number.POSITIVE_INFINITY
+    const ms = stretchedMs(links, [leader], resendMs) + bytes / slowBytesPerMs
+    // The command may still be leaving, or its answer may wait behind a large entry.
+    return clock.now() - this.progressMs() < ms ? Number.POSITIVE_INFINITY : ms
+  }
+
+  /** A command from a peer that takes this one for the leader. */
+  received(from: PeerId, { session, serial, after, body }: PeerMessage & { readonly type: 'forward' }): void {
+    const replica = this.host.replica()
+    if (replica === undefined) return
+    const decoded = decodeBody(body)
+    const forwarded = { from, body }
+    if (!decoded.ok || !isExecutable(decoded.value)) return this.giveBack({ session, serial, forwarded }, 'invalid')
+    const passing = { session, serial, after, command: decoded.value, forwarded }
+    this.giveBack(passing, this.pass(replica, passing))
+  }
+}
+
+/** A follower sends a command again while it waits. Both copies would take space. */
+const repeats = (next: Passing, { session, serial, forwarded }: Passing): boolean =>
+  next.serial === serial && next.session === session && next.forwarded?.body.length === (forwarded?.body.length ?? -1)
+
+/** With bytes of its own: those of a caller or a link may be used again while it waits. */
+function kept(passing: Passing): Passing {
+  if (passing.isKept) return passing
+  const body = encodeBody(passing.command)
+  const { forwarded } = passing
+  return {
+    ...passing,
+    isKept: true,
+    command: unwrap(decodeBody(body)),
+    forwarded: forwarded && { from: forwarded.from, body },
+  }
+}
+
+/** Only the leader knows the versions that writes will get, so each adds to the stored number. */
+const unchained = (command: WritesCommand, numbers: StoredNumbers): WritesCommand => ({
+  ...command,
+  writes: command.writes.map(write => plainWrite(write, key => numbers.get(keyText(key))!)),
+})

@@ -1,0 +1,683 @@
+/**
+ * The client side of exactly-once writes. Every write of this process gets a serial in the
+ * process's session. It is sent to the leader until this replica has applied it, and the caller
+ * gets the outcome from there. Sending a write twice is harmless, because the state machine
+ * executes each serial once (`raft-group/state-machine/sessions.ts`).
+ *
+ * Writes submitted in one event-loop turn go out together, in as few commands as can hold them
+ * (`raft-group/state-machine/command.ts`).
+ *
+ * WRITE1  At most `inflightMax` writes or `inflightBytesMax` bytes are with the leader. The rest
+ *       wait here in order, up to `queuedBytesMax`.
+ * WRITE2  Each caller gets one answer: the outcome, or an error that says whether the write may
+ *       still be committed.
+ * WRITE3  A write that meets a lock of an undecided transaction (`busy`) is sent again, as a new
+ *       one, until its time is over. Parts of a commit across spaces are not: the whole transaction
+ *       starts again.
+ * WRITE4  Nothing here survives a restart. The callers of a dead process get no answer, and its
+ *       session expires.
+ * WRITE5  A client that outlives this process owns a session, and names its writes (`WriteName`).
+ *       Each such session has its own `Writes`, which never changes a name: a write that needs
+ *       another one is answered with `busy`, `outdated` or `noSession`. These prove that it was not
+ *       executed.
+ * WRITE6  Ordered writes enter the log in the order of their serials. A command names the
+ *       unanswered one before it, and the leader does the rest (`sequencer.ts`). A leader of 0.8 or
+ *       older cannot, so it gets the next command only when the last one has its answer.
+ * WRITE7  An ordered write waits for such a lock at the leader, and the later ones behind it may
+ *       fill the window. The parts of commits across spaces then pass, because they release locks.
+ */
+
+import * as advice from '../../../base/advice.ts'
+import { withDetails } from '../../../base/error-details.ts'
+import { HarmonyError } from '../../../base/errors.ts'
+import { timestamp } from '../../../base/ids.ts'
+import { SerialWindow } from '../../../base/serial-window.ts'
+import type { Clock, Random } from '../../../platform.ts'
+import { type Addition, type Integer, numberAfter } from '../../raft-group/additions/addition.ts'
+import { type AdditionOutcome, meaningOf } from '../../raft-group/additions/plain.ts'
+import type { AppliedWrite } from '../../raft-group/state-machine/apply.ts'
+import { type Command, needsOwnEntry, type SessionId, type Write } from '../../raft-group/state-machine/command.ts'
+import { isAcrossSpaces } from '../../raft-group/state-machine/phase.ts'
+import { type Outcome, outcomesPerSessionMax } from '../../raft-group/state-machine/sessions.ts'
+import { hasFound } from '../../raft-group/versioned.ts'
+import { randomId } from '../../recovery/store.ts'
+import type { ReturnReason } from '../network/wire.ts'
+import { noSpacesBesideWitness } from '../refusals.ts'
+import { witnessIsFull } from '../witness/standing.ts'
+
+const inflightMax = 1024
+const inflightBytesMax = 4 * 1024 * 1024
+/** A session forgets its oldest answers, and would then refuse a write that has waited. */
+const serialSpanMax = outcomesPerSessionMax / 2
+/** The serial of a write of this process until it leaves the queue. */
+const noSerial = -1
+/** Limits for a command with more than one write. */
+const commandWritesMax = 256
+const commandBytesMax = 64 * 1024
+export const queuedBytesMax = 64 * 1024 * 1024
+/**
+ * Pause after the leader returned a command: a leader that was just elected, or is transferring
+ * leadership, needs a few milliseconds.
+ */
+const returnedPauseMs = 5
+/** After this time a busy write is sent again, even if the decision did not arrive here. */
+const busyPauseMs = 100
+/** A batch closes after this many microtasks without another write. */
+const quietStepsMax = 6
+/** A limit up to this one is never extended. The default limit of a large write is above it. */
+export const strictTimeoutMsMax = 10_000
+/** To the leader and back at 32 kbit/s. */
+const slowestBytesPerMs = 2
+
+export type WriteOutcome = Outcome | AdditionOutcome
+
+/** `sum`: of the first number that the write adds to, if this peer has just applied the write. */
+export type WriteResult =
+  | { readonly outcome: WriteOutcome; readonly sum?: Integer | undefined }
+  | { readonly error: HarmonyError }
+
+/** The identity of a write in the session of a client (WRITE5). */
+export interface WriteName {
+  readonly session: SessionId
+  /** 0 is no write: it opens the session. */
+  readonly serial: number
+  /** The client waits for no answer below this serial. */
+  readonly floor: number
+  /** An earlier process may have sent the write. */
+  readonly isRepeated: boolean
+}
+
+/** The changes that a client submits together; all or none of them take effect. */
+export interface WriteRequest extends Omit<Write, 'serial'> {
+  /** Must not be made in another history, even if it has no condition that depends on this one. */
+  readonly isBound?: boolean | undefined
+  /** WRITE6. Only for a write without a phase. */
+  readonly isOrdered?: boolean | undefined
+  readonly name?: WriteName | undefined
+}
+
+interface Pending extends Write, WriteRequest {
+  serial: number
+  readonly isOrdered: boolean
+  readonly bytes: number
+  readonly timeoutMs: number
+  readonly deadlineMs: number
+  done: (result: WriteResult) => void
+  /** The latest command with this write; undefined while it waits to be sent. */
+  sent: Sent | undefined
+  /** Sent at least once. After that, a missing answer does not prove that the write failed. */
+  everSent: boolean
+  /** It may have been executed in an entry that this replica does not apply while it waits. */
+  mayBeMissed: boolean
+  /** Copies that were sent, and that no leader has returned. */
+  copies: number
+}
+
+/** From a snapshot, only the outcome is known. */
+type Answer = Pick<AppliedWrite, 'serial' | 'outcome'> & Partial<AppliedWrite>
+
+/** A command that was sent. */
+interface Sent {
+  readonly atMs: number
+  readonly writes: readonly Pending[]
+}
+
+/** `later`: there is no leader to send to now. `post` is called again after `kick`. */
+export type PostResult = 'sent' | 'later'
+
+export interface WritesHost {
+  readonly clock: Clock
+  readonly random: Random
+  /**
+   * Passes a command to the leader. `serial` is that of the first write in it; 0: there is none.
+   * @param after Only for an ordered command, and a leader that keeps the order (SEQ1).
+   */
+  post(session: SessionId, serial: number, command: Command, after?: number): PostResult
+  /** False for a leader of 0.8 or older. */
+  leaderKeepsOrder(): boolean
+  /** The undecided transaction whose lock the write would meet on this replica. */
+  lockOn(write: Write): string | undefined
+  /** Time without an answer after which a command is sent again, with so many bytes under way. */
+  resendAfterMs(bytes: number): number
+  /** When a large message to or from the leader last made progress. */
+  progressMs(): number
+  /**
+   * Calls `run` when the undecided transaction is decided, if that happens within `limitMs`, or
+   * else after that time.
+   */
+  whenDecided(id: string, limitMs: number, run: () => void): void
+  /** Why its decision cannot come now; undefined if it can. */
+  obstacleTo(id: string): HarmonyError | undefined
+}
+
+export class Writes {
+  private readonly host: WritesHost
+  private session: SessionId
+  private sessionOpen = false
+  private sessionSentAtMs: number | undefined
+  private nextSerial = 1
+  /** Set if a client owns the session: the highest floor that it has named. */
+  private clientFloor: number | undefined
+  private readonly pending = new SerialWindow<Pending>()
+  private queue: Pending[] = []
+  /** Refused as `busy`, and not sent again yet. */
+  private readonly busy = new Set<Pending>()
+  private pendingBytes = 0
+  private queuedBytes = 0
+
+  /** Some writes in `pending` may have to be sent, or sent again. */
+  private unsent = false
+  private pumpScheduled = false
+  private quietSteps = 0
+  private pausing = false
+
+  /** @param first The first write of a client's session. Default: the session of this process. */
+  constructor(host: WritesHost, first?: WriteName) {
+    this.host = host
+    this.session = first?.session ?? randomId(host.random)
+    this.sessionOpen = first !== undefined && first.serial > 0
+    this.clientFloor = first?.floor
+  }
+
+  /** 32 random bits of this life of the process. */
+  get lifeNumber(): number {
+    return Number.parseInt(this.session.slice(0, 8), 16)
+  }
+  isOf(session: SessionId): boolean {
+    return session === this.session
+  }
+  get count(): number {
+    return this.pending.size + this.queue.length + this.busy.size
+  }
+  get bytes(): number {
+    return this.pendingBytes + this.queuedBytes
+  }
+  get bytesMax(): number {
+    return inflightBytesMax + queuedBytesMax
+  }
+
+  submit(request: WriteRequest, timeoutMs: number, done: (result: WriteResult) => void): void {
+    const { ops, checks, ranges, idempotencyKey, phase, additions, isBound, isOrdered = false, name } = request
+    if (name !== undefined) this.clientFloor = Math.max(name.floor, this.clientFloor ?? 0)
+    const bytes = bytesOf(request)
+    if (this.queuedBytes + bytes > queuedBytesMax)
+      return done({ error: backlogError(this.queue.length, this.queuedBytes) })
+    const deadlineMs = this.host.clock.now() + timeoutMs
+    const write: Pending = {
+      serial: name?.serial ?? noSerial,
+      idempotencyKey,
+      checks,
+      ranges,
+      ops,
+      phase,
+      additions,
+      isBound,
+      isOrdered,
+      bytes,
+      timeoutMs,
+      deadlineMs,
+      done,
+      sent: undefined,
+      everSent: name?.isRepeated === true,
+      mayBeMissed: name?.isRepeated === true,
+      copies: 0,
+    }
+    this.queue.push(write)
+    this.queuedBytes += bytes
+    this.quietSteps = 0
+    if (this.pumpScheduled) return
+    this.pumpScheduled = true
+    this.gather()
+  }
+
+  /** Waits for other writes of this event-loop turn, also for those a few microtasks later. */
+  private gather(): void {
+    this.host.clock.soon(() => {
+      if (++this.quietSteps < quietStepsMax) return this.gather()
+      this.pumpScheduled = false
+      this.pump()
+    })
+  }
+
+  /**
+   * Writes may be able to leave now, because a leader is known or a link opened. `again`: also
+   * resends those that were sent before.
+   */
+  kick(again: boolean): void {
+    if (again) {
+      this.sessionSentAtMs = undefined
+      for (const write of this.pending) this.unsend(write)
+    }
+    this.pump()
+  }
+
+  /** Called regularly: expires writes, and resends those without an answer. */
+  tick(): void {
+    if (this.count === 0 && this.sessionOpen) return
+    const now = this.host.clock.now()
+    const resendAfterMs = this.host.resendAfterMs(this.pendingBytes)
+    const progressMs = this.host.progressMs()
+    const late = [...this.pending, ...this.queue].filter(write => deadlineOf(write, progressMs) <= now)
+    this.failEach(late, write => timeoutError(write.everSent))
+    for (const write of this.busy) if (write.deadlineMs <= now) this.fail(write, busyError())
+    for (const write of this.pending) {
+      if (write.sent !== undefined && now - write.sent.atMs > resendAfterMs + hiddenMs(write.bytes)) this.unsend(write)
+    }
+    if (this.sessionSentAtMs !== undefined && now - this.sessionSentAtMs > resendAfterMs)
+      this.sessionSentAtMs = undefined
+    this.pump()
+  }
+
+  /** The leader did not accept the command. It is sent again if `reason` allows it. */
+  returned(session: SessionId, serial: number, reason: ReturnReason): void {
+    if (session !== this.session) return
+    this.pumpAfterPause()
+    if (serial === 0) {
+      this.sessionSentAtMs = undefined
+      return
+    }
+    const { sent, copies = 0 } = this.pending.get(serial) ?? {}
+    for (const write of sent?.writes ?? []) {
+      if (write.sent !== sent || this.pending.get(write.serial) === undefined) continue
+      // The leader may have split the command, and taken its other writes.
+      if (reason === 'quota' ? write.serial !== serial : write.serial < serial) continue
+      this.unsend(write)
+      // A write with fewer copies was not in the first command, which may be the returned one.
+      if (write.copies >= copies) write.copies--
+      const error = finalRefusal(reason, mayBeExecuted(write)) ?? this.obstacleTo(write)
+      if (error !== undefined) this.fail(write, error)
+    }
+  }
+
+  private pumpAfterPause(): void {
+    if (this.pausing) return
+    this.pausing = true
+    this.host.clock.after(returnedPauseMs, () => {
+      this.pausing = false
+      this.pump()
+    })
+  }
+
+  sessionOpened(session: SessionId): void {
+    if (session !== this.session || this.sessionOpen) return
+    this.sessionOpen = true
+    // The client sends its first write only after this answer.
+    if (this.queue[0]?.serial === 0) this.answer(this.queue[0], { type: 'committed', at: timestamp(0) })
+    this.pump()
+  }
+
+  /**
+   * A snapshot has replaced the state. The writes that it includes get their answers now. After the
+   * end of the group, the caller could not tell them from those that were not executed.
+   */
+  installed(answersOf: (session: SessionId) => ReadonlyMap<number, Outcome> | undefined): void {
+    const answers = answersOf(this.session)
+    if (answers === undefined) {
+      for (const write of this.pending) write.mayBeMissed ||= write.everSent
+      return
+    }
+    const found = [...this.pending].flatMap(({ serial }) => {
+      const outcome = answers.get(serial)
+      return outcome === undefined ? [] : { serial, outcome }
+    })
+    this.applied(this.session, found)
+  }
+
+  applied(session: SessionId, writes: readonly Answer[]): void {
+    if (session !== this.session) return
+    for (const applied of writes) {
+      const { serial, outcome } = applied
+      const write = this.pending.get(serial)
+      if (write === undefined) continue
+      if (outcome.type === 'noSession' && this.clientFloor === undefined) return this.sessionLost()
+      if (outcome.type === 'unready') {
+        this.unsend(write)
+        continue
+      }
+      if (write.additions === undefined) this.answer(write, outcome)
+      else this.answerAdding(write, write.additions, applied)
+    }
+    this.pump()
+  }
+
+  private answerAdding(write: Pending, additions: readonly Addition[], answer: Answer): void {
+    const { outcome, ops, marker, undecided } = answer
+    if (undecided !== undefined) return this.answer(write, { type: 'busy', by: undecided })
+    if (outcome.type !== 'conflict') return this.answer(write, outcome, ops?.[0] && numberAfter(ops[0]))
+    const meaning = meaningOf(write, additions, outcome, marker)
+    // A refused settlement has rolled its transaction back (SET1), so all of that starts again.
+    if (meaning.type !== 'outdated' || this.clientFloor !== undefined || write.phase?.type === 'settle')
+      return this.answer(write, meaning)
+    this.remove(write)
+    this.sendAsNew(write)
+  }
+
+  private sendAsNew(write: Pending): void {
+    this.queue.push({ ...write, serial: noSerial, sent: undefined, everSent: false, copies: 0 })
+    this.queuedBytes += write.bytes
+  }
+
+  private answer(write: Pending, outcome: WriteOutcome, sum?: Integer): void {
+    this.remove(write)
+    if (outcome.type === 'busy' && write.phase === undefined) this.sendLater(write, outcome.by)
+    else if (outcome.type === 'stale') write.done({ error: unknownError('its serial had expired') })
+    else if (outcome.type === 'noSession' && write.mayBeMissed) write.done({ error: sessionGoneError() })
+    else write.done(sum === undefined ? { outcome } : { outcome, sum })
+  }
+
+  /** The write was not executed. Its serial has an answer, so it needs another one. */
+  private sendLater(write: Pending, by: string): void {
+    this.busy.add(write)
+    this.host.whenDecided(by, busyPauseMs, () => {
+      if (!this.busy.has(write)) return
+      const obstacle = this.host.obstacleTo(by)
+      if (obstacle !== undefined) return this.fail(write, obstacle)
+      this.busy.delete(write)
+      if (this.clientFloor !== undefined) return write.done({ outcome: { type: 'busy', by } })
+      this.sendAsNew(write)
+      this.pump()
+    })
+  }
+
+  /** Why a write that the leader has returned cannot get past a lock, as long as that holds. */
+  private obstacleTo(write: Pending): HarmonyError | undefined {
+    const by = write.isOrdered && !mayBeExecuted(write) ? this.host.lockOn(write) : undefined
+    return by === undefined ? undefined : this.host.obstacleTo(by)
+  }
+
+  /** Fails every write with `why`, which receives whether the write ever left this peer. */
+  failAll(why: (everSent: boolean) => HarmonyError, dueMs = Number.POSITIVE_INFINITY): void {
+    const due = [...this.pending, ...this.queue].filter(({ deadlineMs }) => deadlineMs <= dueMs)
+    this.failEach(due, write => why(write.everSent))
+    for (const write of this.busy) if (write.deadlineMs <= dueMs) this.fail(write, why(false))
+  }
+
+  /**
+   * The replica starts a new history. Writes without an answer were not executed there, so they are
+   * sent again. Those that depend on the old history fail: conditions, because the same versions
+   * name other data in the new one, and parts of transactions across spaces, whose other parts are
+   * gone.
+   */
+  restart(): void {
+    const old = [...this.pending, ...this.queue, ...this.busy].filter(
+      write => isAcrossSpaces(write.phase) || needsHistory(write),
+    )
+    this.restartSession()
+    this.failEach(old, discardedError)
+  }
+
+  private restartSession(): void {
+    // The writes of a client's session learn from the new history that it is gone.
+    if (this.clientFloor === undefined) {
+      this.session = randomId(this.host.random)
+      this.sessionOpen = false
+    }
+    this.sessionSentAtMs = undefined
+    for (const write of this.pending) {
+      this.unsend(write)
+      write.everSent = false
+    }
+  }
+
+  /**
+   * The state machine does not know this session, or no longer knows it. Everything in flight has
+   * been refused for that reason, or will be. If the session was open before, a write may have been
+   * executed earlier, and its outcome is lost.
+   */
+  private sessionLost(): void {
+    const opened = this.sessionOpen
+    const sent = [...this.pending].filter(write => write.everSent)
+    this.restartSession()
+    for (const write of sent) {
+      write.everSent = opened
+      // A write with an idempotency key is executed at most once in any session, so it can be
+      // resent. The home of a transaction across spaces answers in another way.
+      if (opened && (write.idempotencyKey === undefined || write.phase !== undefined))
+        this.fail(write, unknownError('its session expired, after thousands of newer ones'))
+    }
+    this.pump()
+  }
+
+  private pump(): void {
+    if (this.queue.length === 0 && !this.unsent) return
+    if (!this.sessionOpen) return this.openSession()
+    let count = 0
+    while (count < this.queue.length && this.hasRoomFor(this.queue[count]!)) this.take(this.queue[count++]!)
+    const taken = this.queue.splice(0, count)
+    const going = this.unsent ? [...this.pending].filter(write => write.sent === undefined) : taken
+    if (this.queue.length > 0 && this.isLocked) {
+      for (const write of this.queue) if (isPart(write)) going.push(this.take(write))
+      this.queue = this.queue.filter(write => !isPart(write))
+    }
+    this.unsent = !this.send(going)
+  }
+
+  /** WRITE7 */
+  private get isLocked(): boolean {
+    for (const write of this.pending) if (write.isOrdered) return this.host.lockOn(write) !== undefined
+    return false
+  }
+
+  private hasRoomFor({ bytes }: Pending): boolean {
+    const { size, firstSerial } = this.pending
+    if (firstSerial === undefined) return true
+    return (
+      size < inflightMax &&
+      this.pendingBytes + bytes <= inflightBytesMax &&
+      this.nextSerial - firstSerial < serialSpanMax
+    )
+  }
+
+  /** Makes a write of the queue pending. */
+  private take(write: Pending): Pending {
+    if (write.serial === noSerial) write.serial = this.nextSerial++
+    this.queuedBytes -= write.bytes
+    const same = this.pending.get(write.serial)
+    if (same !== undefined) this.takeOver(same, write)
+    this.pending.add(write.serial, write)
+    this.pendingBytes += write.bytes
+    return write
+  }
+
+  /** A client has connected to this process again, and repeated a write that is still pending. */
+  private takeOver(former: Pending, write: Pending): void {
+    this.remove(former)
+    write.everSent ||= former.everSent
+    write.mayBeMissed ||= former.mayBeMissed
+    const { done } = write
+    write.done = result => {
+      former.done(result)
+      done(result)
+    }
+  }
+
+  /** The first write does this, unless a caller has done it ahead. */
+  openSession(): void {
+    if (this.sessionOpen || this.sessionSentAtMs !== undefined) return
+    const { session } = this
+    if (this.host.post(session, 0, { type: 'openSession', session }) === 'sent') {
+      this.sessionSentAtMs = this.host.clock.now()
+    }
+  }
+
+  /** Returns false if some of the writes could not be sent. */
+  private send(unsent: readonly Pending[]): boolean {
+    const atMs = this.host.clock.now()
+    const { session } = this
+    const keepsOrder = this.host.leaderKeepsOrder()
+    const last = this.inTurn(unsent, keepsOrder).at(-1)?.serial ?? 0
+    const due = unsent.filter(({ isOrdered, serial }) => !isOrdered || serial <= last)
+    // The ordered ones must then be one command.
+    const writes = keepsOrder ? due : due.sort((a, b) => Number(b.isOrdered) - Number(a.isOrdered))
+    for (let from = 0; from < writes.length; ) {
+      const sent = { atMs, writes: writes.slice(from, commandEnd(writes, from, keepsOrder)) }
+      from += sent.writes.length
+      const first = sent.writes[0] as Pending
+      const floor = this.clientFloor ?? this.pending.firstSerial ?? first.serial
+      const command: Command = { type: 'writes', session, floor, writes: sent.writes }
+      const after = keepsOrder && first.isOrdered ? (this.before(first)?.serial ?? 0) : undefined
+      if (this.host.post(session, first.serial, command, after) === 'later') return false
+      for (const write of sent.writes) {
+        write.sent = sent
+        write.everSent = true
+        write.copies++
+      }
+    }
+    return writes.length === unsent.length
+  }
+
+  /** The ordered writes among these that may leave now (WRITE6). */
+  private inTurn(unsent: readonly Pending[], keepsOrder: boolean): readonly Pending[] {
+    const ordered = unsent.filter(({ isOrdered }) => isOrdered)
+    const [first] = ordered
+    if (first === undefined) return ordered
+    // A leader that has returned a write would do so again, until it has the one before.
+    if ((!keepsOrder || first.everSent) && this.before(first) !== undefined) return []
+    const end = ordered.findIndex((write, at) => at > 0 && this.before(write) !== ordered[at - 1])
+    const free = end < 0 ? ordered : ordered.slice(0, end)
+    return keepsOrder ? free : free.slice(0, commandEnd(free, 0, false))
+  }
+
+  /** The last ordered write before this one that has no answer. */
+  private before({ serial }: Pending): Pending | undefined {
+    for (let at = serial - 1, first = this.pending.firstSerial ?? serial; at >= first; at--) {
+      const write = this.pending.get(at)
+      if (write?.isOrdered) return write
+    }
+    return undefined
+  }
+
+  private unsend(write: Pending): void {
+    write.sent = undefined
+    this.unsent = true
+  }
+
+  /** In one pass over the queue, which may have hundreds of thousands of writes. */
+  private failEach(writes: readonly Pending[], errorOf: (write: Pending) => HarmonyError): void {
+    if (writes.length === 0) return
+    const failed = new Set(writes)
+    const left: Pending[] = []
+    for (const write of this.queue) {
+      if (failed.has(write)) this.queuedBytes -= write.bytes
+      else left.push(write)
+    }
+    this.queue = left
+    for (const write of writes)
+      if (!this.busy.delete(write) && this.pending.delete(write.serial)) this.pendingBytes -= write.bytes
+    for (const write of writes) write.done({ error: errorOf(write) })
+  }
+
+  private fail(write: Pending, error: HarmonyError): void {
+    this.remove(write)
+    write.done({ error })
+  }
+
+  private remove(write: Pending): void {
+    if (this.busy.delete(write)) return
+    if (this.pending.delete(write.serial)) {
+      this.pendingBytes -= write.bytes
+      return
+    }
+    const at = this.queue.indexOf(write)
+    if (at < 0) return
+    this.queue.splice(at, 1)
+    this.queuedBytes -= write.bytes
+  }
+}
+
+export function bytesOf({ ops, additions, checks, ranges }: WriteRequest): number {
+  let bytes = 64
+  for (const op of ops) bytes += op.key.length + (op.type === 'put' ? op.value.length : 0) + 8
+  if (additions !== undefined) for (const { key } of additions) bytes += 2 * key.length + 32
+  for (const check of checks) bytes += check.key.length + 8
+  for (const { from, to } of ranges) bytes += (from?.length ?? 0) + (to?.length ?? 0) + 16
+  return bytes
+}
+
+/** Whether the write means nothing in another history. */
+export const needsHistory = (write: Pick<WriteRequest, 'checks' | 'ranges' | 'isBound'>): boolean =>
+  write.isBound === true || hasFound(write)
+
+/** The window of a relay hides the progress of 512 KiB. This is their time at 128 kbit/s. */
+export const hiddenMs = (bytes: number): number => (bytes < commandBytesMax ? 0 : Math.min(bytes, 512 * 1024) / 16)
+
+/** The limit of a large write counts from the last progress. That may be of other traffic, too. */
+function deadlineOf({ deadlineMs, timeoutMs, bytes, everSent }: Pending, progressMs: number): number {
+  if (!everSent || bytes < commandBytesMax || timeoutMs <= strictTimeoutMsMax) return deadlineMs
+  return Math.min(
+    Math.max(deadlineMs, progressMs + timeoutMs) + hiddenMs(bytes),
+    deadlineMs + bytes / slowestBytesPerMs,
+  )
+}
+
+const isPart = ({ phase }: Pending): boolean => isAcrossSpaces(phase)
+
+const mayBeExecuted = ({ copies, mayBeMissed }: Pending): boolean => copies > 0 || mayBeMissed
+
+/**
+ * The end of the command that starts with writes[from].
+ * @param keepsOrder If not, an ordered command is the only one under way, and may fill the window.
+ */
+function commandEnd(writes: readonly Pending[], from: number, keepsOrder: boolean): number {
+  const first = writes[from] as Pending
+  if (needsOwnEntry(first)) return from + 1
+  const isLimited = keepsOrder || !first.isOrdered
+  let { bytes } = first
+  let to = from + 1
+  for (; to < writes.length; to++) {
+    const write = writes[to] as Pending
+    bytes += write.bytes
+    const isFull = isLimited && (bytes > commandBytesMax || to - from === commandWritesMax)
+    if (isFull || needsOwnEntry(write) || write.isOrdered !== first.isOrdered) break
+  }
+  return to
+}
+
+/** Undefined: the write is sent again. */
+function finalRefusal(reason: ReturnReason, maybeCommitted: boolean): HarmonyError | undefined {
+  if (reason === 'quota')
+    return withDetails(new HarmonyError('QUOTA', witnessIsFull, { maybeCommitted }), { limit: 'bytes' })
+  if (reason === 'no-spaces') return noSpacesBesideWitness()
+  const message = 'the leader does not support this write: update all peers to the same version'
+  return reason === 'invalid' ? new HarmonyError('VERSION_MISMATCH', message) : undefined
+}
+
+export const backlogError = (count: number, bytes: number): HarmonyError =>
+  new HarmonyError(
+    'TIMEOUT',
+    `${count} writes (${bytes} bytes) wait already; await some of them before you send more`,
+    {
+      retryable: true,
+    },
+  )
+
+const unknownError = (why: string): HarmonyError =>
+  new HarmonyError(
+    'COMMIT_UNKNOWN',
+    `it is unknown whether the write was committed: ${why}. Read the key before you try again`,
+  )
+
+export const sessionGoneError = (): HarmonyError =>
+  unknownError('it was under way when another tab took over the database, and its session or its cluster is gone')
+
+const busyError = (): HarmonyError =>
+  new HarmonyError(
+    'CONFLICT',
+    'a transaction across spaces had locked a key of this write, and was not decided in time; nothing was written. Try again',
+    { retryable: true },
+  )
+
+export const discardedError = (): HarmonyError =>
+  new HarmonyError(
+    'CONFLICT',
+    'this peer has given up its data to join another cluster; nothing was written there. Read again and retry',
+    { retryable: false },
+  )
+
+export function timeoutError(everSent: boolean): HarmonyError {
+  if (everSent) return unknownError('no answer came in time')
+  return new HarmonyError(
+    'TIMEOUT',
+    `the write did not reach a leader in time and was not made; try again, or set ${advice.longerTimeout}`,
+  )
+}

@@ -1,0 +1,210 @@
+/**
+ * Checks on each link, and in each term, that the leader's history contains that of this replica
+ * (`raft-group/position.ts`). Links to releases up to 0.3 are not checked.
+ *
+ * FORK2  A leader sends its position before its first message. So the check costs no round trip.
+ * FORK3  A replica takes nothing from a leader before the check has passed. It holds the messages
+ *       back, and asks for a position that is missing or does not reach back far enough.
+ * FORK4  After a contradiction the follower is forked, and the leader goes on. But a leader gives
+ *       way to a larger set of voters that can lead without it: it is a copy from before they came.
+ */
+import { type GroupId, index, type PeerId, type Term } from '../../../base/ids.ts'
+import type { Clock } from '../../../platform.ts'
+import { isWitnessed } from '../../raft/configuration.ts'
+import { isDrawn } from '../../raft/drawn-terms.ts'
+import type { Message } from '../../raft/types.ts'
+import { contradicts, hasAllCommands, type LeaderPosition, shareHistory } from '../../raft-group/position.ts'
+import type { Replica } from '../../raft-group/replica.ts'
+import { epochIdOf } from '../../raft-group/state-machine/epochs.ts'
+import type { Links } from '../network/links.ts'
+import { stretchedMs } from '../network/margin.ts'
+import type { GroupMessage } from '../network/wire.ts'
+import { othersCanLead } from '../peer-types.ts'
+
+/** Sent unasked. A follower that has been away for longer asks for all. */
+const recentEpochs = 16
+/** Further messages are dropped, which Raft tolerates. */
+const heldMax = 64
+const askEveryMs = 200
+
+const ofLeaders: ReadonlySet<Message['type']> = new Set([
+  'append',
+  'heartbeat',
+  'rest',
+  'restWithout',
+  'snapshot',
+  'readIndexReply',
+  'timeoutNow',
+])
+
+/** What is left for the group. */
+export type Checked = Exclude<GroupMessage, { type: 'position' | 'positionAsk' | 'refuted' }>
+
+export interface AncestryHost {
+  readonly group: GroupId
+  readonly replica: Replica
+  readonly clock: Pick<Clock, 'now'>
+  readonly links: Pick<Links, 'send' | 'checksAncestry' | 'adverts' | 'qualityOf'>
+  deliver(from: PeerId, message: Checked): void
+  /** @param isRedundant The other history has every write of this replica. */
+  forked(isRedundant: boolean): void
+}
+
+/** Of one leader, in one term, on one link. */
+interface Check {
+  readonly term: Term
+  stage: 'asking' | 'comparing' | 'passed' | 'refuted'
+  readonly held: Checked[]
+  askedMs: number
+}
+
+export class Ancestry {
+  private readonly host: AncestryHost
+  private readonly checks = new Map<PeerId, Check>()
+  /** The term in which each linked peer was last sent this leader's position. */
+  private readonly told = new Map<PeerId, Term>()
+
+  constructor(host: AncestryHost) {
+    this.host = host
+  }
+
+  /** @param linked The peer with a new link. It may run on other files now. */
+  linksChanged(linked: PeerId | undefined): void {
+    for (const known of [this.checks, this.told])
+      for (const peer of known.keys()) if (peer === linked || !this.host.links.adverts.has(peer)) known.delete(peer)
+  }
+
+  /** FORK2. Called for every message, so it must be cheap. */
+  sending({ type, to, term }: Message): void {
+    if (this.told.get(to) !== term && ofLeaders.has(type)) this.tell(to, recentEpochs)
+  }
+
+  /** Two leaders that do not list each other would otherwise never exchange a message. */
+  tellAll(): void {
+    const { replica, links } = this.host
+    const { role, term } = replica.status()
+    if (role !== 'leader') return
+    for (const [peer, { cluster }] of links.adverts)
+      if (cluster === replica.cluster && this.told.get(peer) !== term) this.tell(peer, recentEpochs)
+  }
+
+  private tell(to: PeerId, epochsMax: number): void {
+    const { group, replica, links } = this.host
+    const before = replica.status()
+    if (before.role !== 'leader') return
+    this.told.set(to, before.term)
+    if (!links.checksAncestry(to)) return
+    replica.whenApplied(before.commit, () => {
+      const { role, term: leadsIn, commit, lastIndex, configuration } = replica.status()
+      const own = replica.position()
+      if (role !== 'leader' || own === undefined) return
+      const recent = { epochs: own.epochs.slice(-epochsMax), isAbridged: own.epochs.length > epochsMax }
+      const position = { ...own, ...recent, leadsIn, commit, lastIndex, voters: configuration.voters.length }
+      links.send(to, { type: 'position', group, position })
+    })
+  }
+
+  received(from: PeerId, message: GroupMessage): void {
+    const { host } = this
+    switch (message.type) {
+      case 'positionAsk':
+        return this.tell(from, Number.POSITIVE_INFINITY)
+      case 'position':
+        return this.onPosition(from, message.position)
+      case 'refuted':
+        return host.forked(false)
+      case 'raft':
+        if (ofLeaders.has(message.message.type)) return this.fromLeader(from, message.message.term, message)
+        break
+      case 'snapshotPiece':
+      case 'state':
+        if (from === host.replica.leader) return this.fromLeader(from, host.replica.status().term, message)
+    }
+    host.deliver(from, message)
+  }
+
+  /** FORK3 */
+  private fromLeader(from: PeerId, term: Term, message: Checked): void {
+    const check = this.checkOf(from, term)
+    const isPassed = check.term === term && check.stage === 'passed'
+    // Raft takes nothing from a former term, and tells the sender that it was replaced.
+    if (isPassed || term < this.host.replica.status().term) return this.host.deliver(from, message)
+    if (check.term !== term) return
+    if (check.held.length < heldMax) check.held.push(message)
+    this.ask(from, check)
+  }
+
+  /** The check of this term, or of a later one. */
+  private checkOf(leader: PeerId, term: Term): Check {
+    const known = this.checks.get(leader)
+    if (known !== undefined && known.term >= term) return known
+    const { links, replica } = this.host
+    const isNeeded = links.checksAncestry(leader) && replica.status().lastIndex > 0
+    const check: Check = { term, stage: isNeeded ? 'asking' : 'passed', held: [], askedMs: Number.NEGATIVE_INFINITY }
+    this.checks.set(leader, check)
+    return check
+  }
+
+  private ask(leader: PeerId, check: Check): void {
+    const { group, clock, links } = this.host
+    if (check.stage !== 'asking' || clock.now() - check.askedMs < stretchedMs(links, [leader], askEveryMs)) return
+    check.askedMs = clock.now()
+    links.send(leader, { type: 'positionAsk', group })
+  }
+
+  private onPosition(from: PeerId, leader: LeaderPosition): void {
+    const { replica } = this.host
+    const check = this.checkOf(from, leader.leadsIn)
+    if (check.term !== leader.leadsIn || check.stage !== 'asking') return
+    // A snapshot is replacing the state. The leader that sent it was checked.
+    if (replica.position() === undefined) return this.pass(from, check)
+    const { commit } = replica.status()
+    if (leader.isAbridged && commit < (leader.epochs[0]?.index ?? 0)) return this.ask(from, check)
+    check.stage = 'comparing'
+    replica.whenApplied(commit, () =>
+      this.compareTail(leader, differs => {
+        if (this.checks.get(from) === check) this.decide(from, check, leader, differs)
+      }),
+    )
+  }
+
+  /**
+   * Raft replaces uncommitted entries that the leader lacks, unless the leader has used their term
+   * again. It would then take them for the leader's own.
+   */
+  private compareTail(leader: LeaderPosition, done: (differs: boolean) => void): void {
+    const { replica } = this.host
+    if (replica.has({ index: index(leader.lastIndex + 1), term: leader.leadsIn })) return done(true)
+    const epoch = leader.epochs.filter(one => one.index > replica.applied && replica.has(one)).at(-1)
+    if (epoch === undefined) return done(false)
+    replica.readEntry(epoch.index, entry => done(entry?.term === epoch.term && epochIdOf(entry) !== epoch.id))
+  }
+
+  /** FORK4 */
+  private decide(from: PeerId, check: Check, leader: LeaderPosition, tailDiffers: boolean): void {
+    const { group, replica, links } = this.host
+    const { id, term, lastIndex, lastTerm, configuration } = replica.status()
+    const own = replica.position()
+    // A deposed leader may lack what was committed after it.
+    if (own === undefined || term > check.term) return this.pass(from, check)
+    // The leader's entries may overtake its position by way of the witness. No other has their
+    // term.
+    const hasItsEntries = isDrawn(lastTerm) && lastTerm === leader.leadsIn
+    if (hasItsEntries ? shareHistory(own, leader) : !(tailDiffers || contradicts(own, leader)))
+      return this.pass(from, check)
+    check.stage = 'refuted'
+    const { voters } = configuration
+    const isThere = (voter: PeerId): boolean => voter === id || links.adverts.get(voter)?.cluster === replica.cluster
+    const isBeforeWitness = isWitnessed(configuration) && !isDrawn(leader.leadsIn)
+    if (isBeforeWitness || (voters.length > leader.voters && othersCanLead(from, configuration, isThere)))
+      return void links.send(from, { type: 'refuted', group })
+    // Two leaders of one term must not drop their data for each other.
+    const follows = term < check.term || !voters.includes(id)
+    this.host.forked(follows && lastIndex === own.index && hasAllCommands(leader, own))
+  }
+
+  private pass(from: PeerId, check: Check): void {
+    check.stage = 'passed'
+    for (const message of check.held.splice(0)) this.host.deliver(from, message)
+  }
+}

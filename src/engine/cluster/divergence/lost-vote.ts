@@ -1,0 +1,76 @@
+/**
+ * Finds a sole voter whose files are a copy from before it got the vote. It waits for the former
+ * voters, and they wait for it. So there is no leader whose position `ancestry.ts` could check.
+ *
+ * FORK7  A sole voter has stored every committed entry. A peer without a leader sends it its commit
+ *       index, once on each link. If the voter's log is shorter, both report that. Neither takes
+ *       the vote, because an absent member may have later commits.
+ */
+import type { PeerId } from '../../../base/ids.ts'
+import type { Replica } from '../../raft-group/replica.ts'
+import type { Links } from '../network/links.ts'
+import type { VoteCheckMessage } from '../network/wire.ts'
+import { membershipOf, type PeerEvent } from '../peer-types.ts'
+import { type LostVote, lostVoteError } from '../refusals.ts'
+
+export interface VoteCheckHost {
+  readonly links: Pick<Links, 'self' | 'send' | 'checksAncestry' | 'adverts'>
+  readonly replica: Replica | undefined
+  changed(): void
+}
+
+export class VoteCheck {
+  private readonly host: VoteCheckHost
+  private readonly onEvent: (event: PeerEvent) => void
+  /** By linked peer. */
+  private readonly checks = new Map<PeerId, 'sent' | LostVote>()
+
+  constructor(host: VoteCheckHost, onEvent: (event: PeerEvent) => void) {
+    this.host = host
+    this.onEvent = onEvent
+  }
+
+  /** Ends with its link, or when a leader appears. */
+  get verdict(): LostVote | undefined {
+    return [...this.checks.values()].find(check => check !== 'sent')
+  }
+
+  /** @param linked The peer with a new link. It may run on other files now. */
+  linksChanged(linked: PeerId | undefined): void {
+    for (const peer of this.checks.keys()) if (peer === linked || !this.isInCluster(peer)) this.checks.delete(peer)
+  }
+
+  tick(): void {
+    const { links, replica } = this.host
+    if (replica === undefined || replica.leader !== undefined || links.adverts.size === 0) return this.checks.clear()
+    const { configuration, changePending, commit } = replica.status()
+    const [voter, second] = configuration.voters
+    if (changePending || voter === undefined || second !== undefined || this.checks.has(voter)) return
+    if (!this.isInCluster(voter) || !links.checksAncestry(voter)) return
+    if (links.send(voter, { type: 'committed', commit })) this.checks.set(voter, 'sent')
+  }
+
+  received(from: PeerId, message: VoteCheckMessage): void {
+    const { links, replica } = this.host
+    if (replica === undefined || replica.leader !== undefined) return
+    if (message.type === 'forgotten') return this.record(from, { voter: from, survivor: links.self })
+    const status = replica.status()
+    // A copy that knows of its vote is about to lead, and its followers then find the fork.
+    if (status.lastIndex >= message.commit || membershipOf(links.self, status).isSoleVoter) return
+    links.send(from, { type: 'forgotten' })
+    this.record(from, { voter: links.self, survivor: from })
+  }
+
+  private record(peer: PeerId, lost: LostVote): void {
+    const isNew = this.verdict === undefined
+    this.checks.set(peer, lost)
+    if (!isNew) return
+    this.host.changed()
+    this.onEvent({ type: 'error', error: lostVoteError('ROOM_CONFLICT', lost) })
+  }
+
+  private isInCluster(peer: PeerId): boolean {
+    const advert = this.host.links.adverts.get(peer)
+    return advert !== undefined && advert.cluster === this.host.replica?.cluster
+  }
+}

@@ -1,0 +1,573 @@
+/**
+ * One Raft group on this peer: its replica, and the clients of this process that use it. Links,
+ * membership and storage belong to the peer (`peer.ts`), which may have several groups.
+ */
+
+import type { CommitBudget } from '../../base/commit-budget.ts'
+import { stagedBytesMin } from '../../base/compression/parts.ts'
+import { HarmonyError } from '../../base/errors.ts'
+import {
+  type ClusterId,
+  type GroupId,
+  type Index,
+  index,
+  type PeerId,
+  type Term,
+  type Timestamp,
+  timestamp,
+} from '../../base/ids.ts'
+import type { Clock, Platform } from '../../platform.ts'
+import type { Message, RaftLimits, RaftLinks, RaftStatus } from '../raft/types.ts'
+import type { Checkpoints } from '../raft-group/checkpoints.ts'
+import type { RestoredGroup } from '../raft-group/group-log.ts'
+import type { Loser } from '../raft-group/lost-entries.ts'
+import type { Progress } from '../raft-group/part-rows.ts'
+import { Replica } from '../raft-group/replica.ts'
+import type { Applied, AppliedWrite } from '../raft-group/state-machine/apply.ts'
+import type { Command, SessionId } from '../raft-group/state-machine/command.ts'
+import { randomUint32, type Store } from '../recovery/store.ts'
+import type { EngineStatus, GroupEngine } from '../storage/engine.ts'
+import { Clients, type ClientsHost } from './clients/clients.ts'
+import { Forwarding } from './clients/forwarding.ts'
+import type { PostResult } from './clients/writes.ts'
+import { Ancestry, type Checked } from './divergence/ancestry.ts'
+import { Comparison } from './divergence/comparison.ts'
+import type { Repair } from './life/view.ts'
+import type { Links } from './network/links.ts'
+import { marginMs, stretchedMs } from './network/margin.ts'
+import type { GroupMessage } from './network/wire.ts'
+import {
+  type AcknowledgedCommits,
+  hasNoMembers,
+  isSole,
+  leaderOf,
+  membershipOf,
+  type PeerTiming,
+  votersOf,
+} from './peer-types.ts'
+import { Download } from './traffic/download.ts'
+import type { WitnessClient } from './witness/client.ts'
+import { silenceMsMax } from './witness/connection.ts'
+
+/** What a group needs from its peer, and what it reports to it. */
+export interface GroupHost {
+  readonly platform: Platform
+  /** For the time limits of clients. */
+  readonly clientClock: Clock
+  readonly self: PeerId
+  readonly links: Links
+  /** Only space 0 has one. */
+  readonly witness?: Pick<
+    WitnessClient,
+    'send' | 'admits' | 'arrivalsFrom' | 'refusalOf' | 'deliveredFragments' | 'packs' | 'freeBytes' | 'standing'
+  >
+  readonly store: Pick<Store, 'directory' | 'wal' | 'generation' | 'superblock'>
+  readonly limits: RaftLimits
+  readonly commitBudget?: CommitBudget | undefined
+  readonly checkpoints: Checkpoints
+  readonly leaseMs: number
+  readonly timing: PeerTiming
+  readonly acknowledged: AcknowledgedCommits | undefined
+  readonly trace: ((message: Message, group: GroupId) => void) | undefined
+  readonly traceReceived: ((message: Message, group: GroupId) => void) | undefined
+  /** Why every operation is refused (the peer is closed, or an error stopped it). */
+  unusable(): HarmonyError | undefined
+  /** Why operations that need a quorum are refused. */
+  refusal(): HarmonyError | undefined
+  /** Asked on the leader. False: the log of the room has ended (SEAL2). */
+  admits(command: Command, group: Group): boolean
+  /** This replica belongs to no room yet: nothing is written or confirmed here. */
+  seeks(): boolean
+  /** SERVERS2 */
+  lacksVotes(group: Group): boolean
+  /** The app has left the room, so nothing more will arrive. */
+  hasLeft(): boolean
+  readonly isSealed: ClientsHost['isSealed']
+  /** Writes in any group, for a transaction across spaces. */
+  readonly writeIn: ClientsHost['writeIn']
+  readonly obstacleIn: ClientsHost['obstacleIn']
+  readonly heldIn: ClientsHost['heldIn']
+  /** The replica's role, term, configuration or log has changed. */
+  onProgress(status: RaftStatus): void
+  /** Another leader is known, or none, or the term has changed. */
+  onLeader(leader: PeerId | undefined): void
+  /** Commits were applied, in log order. */
+  onWrites?(writes: readonly AppliedWrite[]): void
+  /** The first write of a user was executed. */
+  onFirstData(): void
+  /** The group's members join another cluster. */
+  onDissolved(into: ClusterId): void
+  /** A snapshot was installed; the state is that after this entry. */
+  onInstalled(at: Index): void
+  onSnapshotRefused(problem: string): void
+  /** The storage returned damaged data to a client. */
+  damaged(error: HarmonyError): void
+  /** The state differs from that of the leader. */
+  diverged(error: HarmonyError, repair: Repair): void
+  /** The history contradicts that of the room. See `AncestryHost`. */
+  forked(isRedundant: boolean): void
+  onFatal(error: unknown): void
+  /** Something in the group's status has changed. */
+  onChange(): void
+  /** A client asks for a lock, whose time limit needs ticks. */
+  onLock(): void
+}
+
+/** The part that all groups of a peer share. */
+export type SharedHost = Omit<
+  GroupHost,
+  'refusal' | 'onProgress' | 'onLeader' | 'onWrites' | 'onFirstData' | 'onDissolved' | 'onInstalled'
+>
+
+export class Group {
+  readonly id: GroupId
+  readonly clients: Clients
+  /** Undefined while the group starts a new history. */
+  replica: Replica | undefined
+  readonly host: GroupHost
+  readonly engine: GroupEngine
+  private readonly download = new Download()
+  readonly forwarding: Forwarding
+  private readonly comparison: Comparison
+  /** That of the present replica. */
+  private ancestry: Ancestry | undefined
+  /**
+   * Local reads wait for this index: the commit index found on disk, or the end of the first
+   * catch-up.
+   */
+  private localFrom: Index | undefined
+  private lastLeader: { readonly id: PeerId | undefined; readonly term: Term | -1 } = { id: undefined, term: -1 }
+  /** The last leader that this peer has known, even if it knows none now. */
+  private followed: { readonly id: PeerId; readonly term: Term } | undefined
+  /** When this peer last saw a term begin. That happens only if a majority would vote in it. */
+  private termSeenMs = Number.NEGATIVE_INFINITY
+  private hadData = false
+  /** Clients may have seen data in a history or a store that this peer has given up. */
+  private hadOtherData: boolean
+  private hasEnded = false
+  private lastTimestamp = timestamp(0)
+  /** All versions in a space are newer. Undefined for space 0. */
+  readonly floor: Timestamp | undefined
+  /** When this peer last knew a leader. */
+  leaderSeenMs: number
+
+  constructor(id: GroupId, engine: GroupEngine, host: GroupHost, floor?: Timestamp) {
+    this.id = id
+    this.floor = floor
+    this.host = host
+    this.engine = engine
+    this.hadOtherData = host.store.generation > 1 && !host.store.superblock.countsAsNew
+    const { platform, clientClock, self, links } = host
+    const { clock, random } = platform
+    this.leaderSeenMs = clock.now()
+    this.clients = new Clients({
+      clock: clientClock,
+      hostClock: clock,
+      commitBudget: host.commitBudget,
+      random,
+      engine,
+      self,
+      group: id,
+      send: (to, message) => void links.send(to, message),
+      replica: () => this.replica,
+      localFrom: () => this.localFrom ?? (this.servesAsNewcomer ? index(0) : this.admittedFrom),
+      unusable: () => host.unusable(),
+      refusal: () => host.refusal(),
+      seeks: () => host.seeks(),
+      isSealed: () => host.isSealed(),
+      isCut: () => links.isCut(),
+      // The leader may be a peer that declares no servers.
+      post: (...sent) => (host.lacksVotes(this) ? 'later' : this.post(...sent)),
+      leaderKeepsOrder: () => this.forwarding.leaderKeepsOrder,
+      progressMs: () => this.forwarding.progressMs(),
+      resendAfterMs: bytes => this.forwarding.resendAfterMs(bytes),
+      graceMs: () => stretchedMs(links, links.adverts.keys(), 0),
+      writeIn: (...write) => host.writeIn(...write),
+      obstacleIn: home => host.obstacleIn(home),
+      heldIn: (...asked) => host.heldIn(...asked),
+      damaged: error => host.damaged(error),
+      uploads: {
+        isUseful: () => this.uploadsInParts,
+        freeBytes: () => host.witness?.freeBytes,
+        isFull: () => host.witness?.standing?.status === 'full',
+        sweeps: () => links.mayPack && this.leader === self && host.refusal() === undefined,
+        onProgress: () => host.onChange(),
+      },
+      onWatch: () => host.onChange(),
+      onLock: () => host.onLock(),
+    })
+    this.forwarding = new Forwarding({
+      self,
+      group: id,
+      clock: clientClock,
+      links,
+      replica: () => this.replica,
+      witnessProgress: () => host.witness?.deliveredFragments ?? 0,
+      refusalOf: command => host.witness?.refusalOf(command) ?? (this.admits(command) ? undefined : 'not-leader'),
+      returned: (session, serial, reason) => this.clients.writes.of(session).returned(session, serial, reason),
+    })
+    this.comparison = new Comparison(error => host.diverged(error, 'none'))
+  }
+
+  /** The store holds a user key of this group, or once did. */
+  get hasData(): boolean {
+    return this.hadData
+  }
+
+  get neverHadData(): boolean {
+    return !this.hadData && !this.hadOtherData
+  }
+
+  /** It never dissolves into another cluster: its witness would keep the old one alive. */
+  get isKept(): boolean {
+    return this.hadData || this.replica?.witness !== undefined
+  }
+
+  /** The group executes nothing more: it was dropped, or this peer has given it up. */
+  get isOver(): boolean {
+    return this.hasEnded || this.replica?.isDissolved === true
+  }
+
+  get size(): Pick<EngineStatus, 'keys' | 'bytes'> {
+    return this.engine.status()
+  }
+
+  /** No version in the state is newer than this. */
+  get stateTimestamp(): Timestamp {
+    return this.replica?.stateTimestamp ?? this.lastTimestamp
+  }
+
+  /** Why operations that need a quorum are refused. */
+  refusal(): HarmonyError | undefined {
+    return this.host.refusal()
+  }
+
+  /** The leader that this peer follows, or this peer. */
+  get leader(): PeerId | undefined {
+    return this.replica?.leader
+  }
+
+  /** The group is quiesced, and nothing in it waits for a deadline. */
+  get isQuiet(): boolean {
+    return this.replica?.isQuiet === true && this.clients.isIdle
+  }
+
+  /**
+   * The time for something that takes a few round trips to the voters.
+   * @param fixedMs The time on fast connections.
+   */
+  stretchedMs(fixedMs: number): number {
+    const { links } = this.host
+    const configuration = this.replica?.status().configuration
+    const voters = configuration === undefined ? [] : votersOf(configuration)
+    // A newcomer does not know the voters yet.
+    return stretchedMs(links, voters.length > 0 ? voters : links.adverts.keys(), fixedMs)
+  }
+
+  /**
+   * Whether a group without a leader will probably have one soon. An election that fails costs
+   * another election timeout, so a new term prolongs the wait, within a limit.
+   */
+  get isElecting(): boolean {
+    // A sole voter waits only for its disk, unless it waits for its room.
+    if (membershipOf(this.host.self, this.replica?.status()).isSoleVoter && !this.host.seeks()) return true
+    const nowMs = this.host.platform.clock.now()
+    const patienceMs = this.stretchedMs(this.host.timing.noQuorumAfterMs)
+    const isVoting = this.termSeenMs >= this.leaderSeenMs && nowMs - this.termSeenMs < 2 * patienceMs
+    return nowMs - this.leaderSeenMs < (isVoting ? 5 : 1) * patienceMs
+  }
+
+  /** Only a line that carries deltas gains by parts. Any other carries the write twice. */
+  private get uploadsInParts(): boolean {
+    const { links, witness, self } = this.host
+    const configuration = this.replica?.status().configuration
+    if (!links.mayPack || configuration === undefined) return false
+    if (configuration.witness !== undefined) return witness?.packs === true
+    const linked = [...links.adverts.keys()]
+    // A phone that is off now will download the write later.
+    const isAway = (id: PeerId): boolean => id !== self && !linked.includes(id)
+    const isSlow = linked.some(id => links.distanceTo(id) === 'far') || configuration.learners.some(isAway)
+    return isSlow && linked.every(id => links.packsFor(id))
+  }
+
+  get downloaded(): Progress | undefined {
+    return this.replica && this.download.progress(this.replica, () => this.size.bytes)
+  }
+
+  /** False until local reads may be served. */
+  get hasCaughtUp(): boolean {
+    return this.localFrom !== undefined
+  }
+
+  /**
+   * SHOWN3  A peer that never had data goes on serving local reads while it seeks its room, or
+   *       finds no leader there. That may take days, and its live results have drafts to show.
+   *       Any peer that leaves before it has caught up serves what it has, as after a restart.
+   */
+  private get servesAsNewcomer(): boolean {
+    if (this.id !== 0) return false
+    if (this.hadOtherData) return this.host.hasLeft()
+    return this.host.seeks() || (this.leader === undefined && !this.isElecting)
+  }
+
+  /**
+   * SHOWN4  A peer that loses its leader before its first catch-up is confirmed serves local reads
+   *       if its log has its admission. That came with a commit index from after the join began.
+   */
+  private get admittedFrom(): Index | undefined {
+    if (this.id !== 0 || this.leader !== undefined) return undefined
+    const status = this.replica?.status()
+    return membershipOf(this.host.self, status).inConfiguration ? status?.commit : undefined
+  }
+
+  /** Continues from what the store has of this group. */
+  start(restored: RestoredGroup): void {
+    this.replica = this.makeReplica(restored)
+    this.ancestry = this.makeAncestry(this.replica)
+    this.clients.started()
+    this.clients.undecided.remember(this.host.acknowledged?.get(this.id) ?? [])
+    this.replica.linksChanged(this.raftLinks(), undefined)
+    const { hardState, lastIndex } = restored.log
+    const { term } = hardState
+    const commit = isSole(restored, this.host.self) ? lastIndex : hardState.commit
+    // A peer must not serve local reads until it has caught up once: if it is not a member yet, or
+    // if the others have written to this space before it started here.
+    const isBehind = hasNoMembers(restored) || (this.floor !== undefined && term === 0)
+    this.localFrom = isBehind ? undefined : commit
+  }
+
+  /** This peer does not need the group any more, and removes it from the store. */
+  end(): void {
+    this.lastTimestamp = this.stateTimestamp
+    this.hasEnded = true
+    this.discard()
+  }
+
+  /** Discards this history. The peer empties the engine, then calls `start`. */
+  discard(): void {
+    this.replica?.stop()
+    this.replica = undefined
+    this.ancestry = undefined
+    this.followed = undefined
+    this.localFrom = undefined
+    this.hadOtherData ||= this.hadData
+    this.hadData = false
+  }
+
+  /** Waiting operations continue in the history that starts next. */
+  restartClients(): void {
+    this.clients.restart()
+    this.comparison.restart()
+  }
+
+  /** The replica has caught up for the first time, so it may serve local reads. */
+  caughtUp(): void {
+    this.localFrom ??= this.replica?.applied
+  }
+
+  private admits(command: Command): boolean {
+    return (command.type === 'dissolve' || !this.host.lacksVotes(this)) && this.host.admits(command, this)
+  }
+
+  /** Brings a command to the leader. */
+  post(session: SessionId, serial: number, command: Command, after?: number): PostResult {
+    return this.forwarding.post(session, serial, command, after)
+  }
+
+  received(from: PeerId, message: GroupMessage): void {
+    this.ancestry?.received(from, message)
+  }
+
+  private deliver(from: PeerId, message: Checked): void {
+    const { replica, clients } = this
+    if (replica === undefined) return
+    switch (message.type) {
+      case 'raft':
+        // The link authenticates the sender; the message must not claim another one.
+        if (message.message.from !== from || message.message.to !== this.host.self) return
+        if (this.host.witness?.admits(message.message) === false) return
+        this.host.traceReceived?.(message.message, this.id)
+        if (message.message.type === 'appendReply' && !message.message.ok) this.tellSize(replica, from)
+        return this.lost(replica.step(message.message), from)
+      case 'snapshotAsk':
+        // A follower that has restarted amid a snapshot is sent no append that it could refuse.
+        if (message.ask.snapshot === 0) this.tellSize(replica, from)
+        return replica.snapshotAsked(from, message.ask)
+      case 'snapshotPiece':
+        this.host.onChange()
+        return replica.snapshotArrived(message.piece)
+      case 'forward':
+        return this.forwarding.received(from, message)
+      case 'returned':
+        return clients.writes.of(message.session).returned(message.session, message.serial, message.reason)
+      case 'state':
+        // A deposed leader may send the state of an entry that the group never committed.
+        if (from !== replica.leader) return
+        this.download.leaderHas(message.mark, replica, this.size.bytes)
+        return this.comparison.received(replica, from, message.mark)
+      default:
+        return clients.locks.received(from, message)
+    }
+  }
+
+  /** Ahead of the data, so that a follower that is far behind can show its progress. */
+  private tellSize(replica: Replica, to: PeerId): void {
+    const mark = replica.leader === this.host.self ? replica.mark() : undefined
+    if (mark !== undefined && mark.bytes > stagedBytesMin)
+      this.host.links.send(to, { type: 'state', group: this.id, mark })
+  }
+
+  /** A link opened or closed. `linked` is the peer with a new link. */
+  linksChanged(linked: PeerId | undefined): void {
+    this.ancestry?.linksChanged(linked)
+    if (this.id === 0) this.ancestry?.tellAll()
+    // A released peer has no other way to notice a fork.
+    if (linked !== undefined && !this.host.links.checksAncestry(linked)) this.comparison.repeat()
+    // The leader of space 0 decides about voters by who is there.
+    if (this.id === 0) this.replica?.wake()
+    this.replica?.linksChanged(this.raftLinks(), linked)
+    if (linked !== undefined) this.clients.writes.kick(linked === this.followed?.id)
+  }
+
+  private raftLinks(): RaftLinks {
+    const { links } = this.host
+    // In space 0, earlier builds wait for every member. Release 0.1 knows no other way.
+    const waitsForAll = this.id === 0 && [...links.adverts.keys()].some(id => !links.isWatched(id))
+    return {
+      has: id => waitsForAll || links.adverts.has(id) || this.isWitness(id),
+      isWatched: id => links.isWatched(id) || this.isWitness(id),
+    }
+  }
+
+  /** It is also within reach. */
+  private isWitness(id: PeerId): boolean {
+    return this.host.witness?.arrivalsFrom(id) !== undefined
+  }
+
+  /** The leader sends a summary of its state now and then. */
+  compare(): void {
+    const { replica, id: group } = this
+    const { links } = this.host
+    if (replica === undefined) return
+    if (this.download.expire(this.host.platform.clock.now())) this.host.onChange()
+    this.comparison.tick(replica, mark => {
+      for (const to of links.adverts.keys()) links.send(to, { type: 'state', group, mark })
+    })
+  }
+
+  private makeReplica(restored: RestoredGroup): Replica {
+    const { id: group, host, floor } = this
+    const { platform, links, store, limits, self, checkpoints, leaseMs } = host
+    const { clock, random } = platform
+    const replica: Replica = new Replica(self, limits, () => randomUint32(random), restored, {
+      clock,
+      directory: store.directory,
+      wal: store.wal,
+      commitBudget: host.commitBudget,
+      engine: this.engine,
+      checkpoints,
+      leaseMs,
+      floor,
+      watched: () => this.clients.watchers.places(),
+      send: message => this.send(message),
+      sendAsk: (to, ask) => links.send(to, { type: 'snapshotAsk', group, ask }),
+      sendPiece: (to, piece) => links.send(to, { type: 'snapshotPiece', group, piece }),
+      bulkBytesFrom: peer => host.witness?.arrivalsFrom(peer) ?? links.bulkBytesFrom(peer),
+      marginMs: peer => (this.isWitness(peer) ? 2 * silenceMsMax : marginMs(links, peer)),
+      shortestMs: peer => links.qualityOf(peer)?.shortestMs,
+      tickMs: host.timing.tickMs,
+      onReplaced: () => this.clients.started(),
+      onInstalled: () => this.onInstalled(replica),
+      onRefused: problem => host.onSnapshotRefused(problem),
+      onPhases: phases => this.clients.undecided.applied(phases, replica.prepared.undecided),
+      onApplied: (applied, at) => this.onApplied(replica, applied, at),
+      onReadIndex: (context, index) => this.clients.reads.onReadIndex(context, index),
+      onProgress: () => this.onProgress(),
+      onFatal: error => host.onFatal(error),
+    })
+    // A checkpoint may contain all the data, and then no entry is left to replay.
+    this.hadData = replica.hasData
+    return replica
+  }
+
+  private makeAncestry(replica: Replica): Ancestry {
+    const { id: group, host } = this
+    return new Ancestry({
+      ...{ group, replica, clock: host.platform.clock, links: host.links },
+      deliver: (from, message) => this.deliver(from, message),
+      forked: isRedundant => host.forked(isRedundant),
+    })
+  }
+
+  private lost(loser: Loser | undefined, leader: PeerId): void {
+    if (loser === undefined) return
+    if (loser === 'leader') return this.host.forked(false)
+    const message =
+      'this peer lacks log entries that it had confirmed: its files are an old copy, or its disk has lost what was written.'
+    // Only FORK3 shows that the remaining entries are those of the leader.
+    const repair = this.host.links.checksAncestry(leader) ? 'new-id' : 'new-store'
+    this.host.diverged(new HarmonyError('CORRUPT', message), repair)
+  }
+
+  private send(message: Message): void {
+    this.ancestry?.sending(message)
+    // Raft tolerates lost messages: a peer without a link catches up later.
+    this.host.trace?.(message, this.id)
+    if (this.isWitness(message.to)) this.host.witness?.send(message)
+    else this.host.links.send(message.to, { type: 'raft', group: this.id, message })
+  }
+
+  private onApplied(replica: Replica, applied: Applied, at: Index): void {
+    switch (applied.type) {
+      case 'openSession':
+        return this.clients.writes.of(applied.session).sessionOpened(applied.session)
+      case 'writes':
+        this.lookForData(replica)
+        this.host.onWrites?.(applied.writes)
+        if (!this.clients.writes.own.isOf(applied.session))
+          this.download.applied(applied.writes, this.host.platform.clock)
+        return this.clients.applied(applied, at)
+      case 'dissolved':
+        return this.host.onDissolved(applied.into)
+    }
+  }
+
+  private onInstalled(replica: Replica): void {
+    this.lookForData(replica)
+    for (const writes of this.clients.writes.all) writes.installed(session => replica.answersOf(session))
+    this.host.onInstalled(replica.applied)
+    this.clients.installed()
+    this.host.onChange()
+  }
+
+  private lookForData(replica: Replica): void {
+    if (this.hadData || !replica.hasData) return
+    this.hadData = true
+    this.host.onFirstData()
+  }
+
+  private onProgress(): void {
+    const status = this.replica?.status()
+    if (status === undefined) return
+    this.host.onProgress(status)
+    this.forwarding.resume()
+    const leader = leaderOf(status)
+    if (leader !== this.lastLeader.id || status.term !== this.lastLeader.term) {
+      if (this.lastLeader.term !== -1 && status.term > this.lastLeader.term)
+        this.termSeenMs = this.host.platform.clock.now()
+      this.lastLeader = { id: leader, term: status.term }
+      // A leader may pass on its leadership before the next tick has seen it.
+      if (leader !== undefined) this.leaderSeenMs = this.host.platform.clock.now()
+      this.host.onLeader(leader)
+      if (this.id === 0) this.ancestry?.tellAll()
+      if (leader !== undefined) this.follow(leader, status.term)
+    } else this.clients.writes.kick(false)
+    this.host.onChange()
+  }
+
+  private follow(id: PeerId, term: Term): void {
+    const isNew = id !== this.followed?.id || term !== this.followed.term
+    this.followed = { id, term }
+    this.clients.leaderKnown(isNew)
+  }
+}

@@ -1,0 +1,187 @@
+/**
+ * The errors with which the life machine refuses a call, or reports what keeps it out of a room.
+ */
+import * as advice from '../../../base/advice.ts'
+import { HarmonyError } from '../../../base/errors.ts'
+import type { ClusterId } from '../../../base/ids.ts'
+import type { HeardPeer } from '../../mesh/types.ts'
+import { isSuccessor } from '../../recovery/lineage.ts'
+import type { PeerJoin } from '../peer-types.ts'
+import { forkError } from '../refusals.ts'
+import type { Origin } from './choose.ts'
+
+export const closed = (): HarmonyError => new HarmonyError('CLOSED', 'the database is closed; open it again')
+
+export const closedWhileJoining = (): HarmonyError =>
+  new HarmonyError(
+    'CLOSED',
+    'the database was closed while it was joining; open it again, and await the join before you close it',
+  )
+
+export { leftWhileJoining } from './left-while-joining.ts'
+
+export const leftWhileMoving = (): HarmonyError =>
+  new HarmonyError('ABORTED', 'this peer left the room while moving it')
+
+export const inRoomAlready = (room: string): HarmonyError =>
+  new HarmonyError('VALIDATION', `this peer is in the room "${room}" already; leave it before you join another`)
+
+export const recovering = (): HarmonyError =>
+  new HarmonyError('CLOSED', 'this peer is starting a new cluster; try again')
+
+export const givingUpData = (): HarmonyError =>
+  new HarmonyError('CLOSED', 'this peer is giving up its data to join a room; try again')
+
+export const nothingToRecover = (): HarmonyError =>
+  new HarmonyError(
+    'VALIDATION',
+    'there is a leader, or may be one soon: recover only helps after the majority was lost for good (health "no-quorum")',
+  )
+
+export const notAdmitted = (): HarmonyError =>
+  new HarmonyError(
+    'NO_QUORUM',
+    `the room exists, but no leader admitted this peer: the room has lost its majority, or this peer has no way to the leader. Bring its other devices online. If they are gone for good, ${advice.recoverMember}`,
+  )
+
+export const forked = (): HarmonyError => forkError('ROOM_CONFLICT')
+
+export const noRivalLeader = (): HarmonyError =>
+  new HarmonyError(
+    'NO_QUORUM',
+    'the other database in this room has no leader in reach, so this peer has kept its data; join again when the voters of that database are online',
+  )
+
+export const rivalGivesWay = (): HarmonyError =>
+  new HarmonyError('ROOM_CONFLICT', 'another peer is about to take the data of this one, so this peer has kept them')
+
+export const kinNeedsPeer = (): HarmonyError =>
+  new HarmonyError(
+    'ROOM_CONFLICT',
+    `the room holds two databases, and other members are using this peer's: ${advice.leaveAndGiveWay}`,
+  )
+
+export const ownerMustDecide = (): HarmonyError =>
+  new HarmonyError('ROOM_CONFLICT', 'this replica would have to give up its data, which only its owner may do')
+
+/** @param stays This peer stays in the room as a member of its own cluster. */
+function twoDatabases(room: string, other: ClusterId, stays: boolean): HarmonyError {
+  const remedy = stays ? `choose whose data the room keeps, then ${advice.othersGiveWay}` : advice.giveWay
+  return new HarmonyError(
+    'ROOM_CONFLICT',
+    `the room "${room}" holds another database with data (cluster ${other}), and this peer has data, too. They are never merged silently: ${remedy}`,
+  )
+}
+
+/** Undefined unless one of the two clusters was recovered from the other. */
+function recovered(own: ClusterId, other: ClusterId): HarmonyError | undefined {
+  const isBehind = isSuccessor(other, own)
+  if (!isBehind && !isSuccessor(own, other)) return undefined
+  const what = isBehind
+    ? 'which another device has recovered from this one. To follow it, let this device'
+    : 'from which this one was recovered. Let each of its devices'
+  return new HarmonyError(
+    'ROOM_CONFLICT',
+    `the room holds another database with data (cluster ${other}), ${what} ${advice.joinRecovered}`,
+  )
+}
+
+/**
+ * For a declared server. It cannot tell a room at work from servers that have all started with data
+ * of their own, so the last remedy fits both.
+ */
+export function otherData(own: ClusterId, other: ClusterId, servers: number): string {
+  const remedy = isSuccessor(own, other)
+    ? ", from which this one was recovered. Keep this server's data, and start the servers of that cluster with empty directories"
+    : isSuccessor(other, own)
+      ? ', which was recovered from this one. To follow it, start this server with an empty directory'
+      : `, and this server has data, too. Choose which to keep, and start each server that has other data with an empty directory. If all have their own, as after a restore on each, ${servers === 3 ? 'two' : 'four'} must start empty`
+  return `the room holds another database with data (cluster ${other})${remedy}`
+}
+
+/**
+ * This peer and the cluster `other` both have data.
+ * @param stays See `twoDatabases`.
+ */
+export function rivalry({ room, servers }: PeerJoin, own: ClusterId, other: ClusterId, stays: boolean): HarmonyError {
+  if (servers !== undefined) return new HarmonyError('ROOM_CONFLICT', otherData(own, other, servers.count))
+  return recovered(own, other) ?? twoDatabases(room, other, stays)
+}
+
+const stillMember = 'this peer is still a member of another room'
+const foreignData = (room: string): string =>
+  `this peer has data of a room that it has left. They cannot come along to "${room}"`
+const kinAway = (room: string): string =>
+  `this peer has left the room "${room}", and finds none of the members that it left there`
+
+/** The error for the verdict `conflict`. */
+export function conflict(origin: Origin, join: PeerJoin, own: ClusterId, other: ClusterId): HarmonyError {
+  const { room } = join
+  if (origin === 'alone') return rivalry(join, own, other, false)
+  if (origin === 'forked') return forked()
+  const message = {
+    moved: `${stillMember}: leave that one before you join "${room}", or use a new database`,
+    left: `${kinAway(room)}, but another database: ${advice.discardOrAdd}`,
+    leftAnother: `${foreignData(room)}: ${advice.discardOrAddThere}`,
+  }
+  return new HarmonyError('ROOM_CONFLICT', message[origin])
+}
+
+/** The error for the verdict `nobody`. */
+export function nobody(origin: Origin, room: string, isAwaited: boolean, isByLink = false): HarmonyError {
+  if (isByLink && origin === 'alone') {
+    const next = isAwaited ? ', and join again' : '. This peer goes on looking'
+    return new HarmonyError(
+      'TIMEOUT',
+      `no member has answered this invitation. A device that has the data must be online: open the app there${next}`,
+    )
+  }
+  const message = {
+    alone: isAwaited
+      ? `the room "${room}" could not be joined: no member was found; check its name, or let one peer create it ${advice.noBootstrap}`
+      : `no member of the room "${room}" has been found yet, and this peer goes on looking; check the network or, if nobody has created the room, ${advice.bootstrapOnce}`,
+    moved: `${stillMember}, and too few of the others are in "${room}": start them there, too`,
+    left: `${kinAway(room)}: it can return when they are back`,
+    leftAnother: `${foreignData(room)}, where no member was found; create that room with another database`,
+    forked: `no member of the room "${room}" was found, so this peer keeps its own history: join again when one is there`,
+  }
+  return new HarmonyError(origin === 'moved' ? 'NO_QUORUM' : 'TIMEOUT', message[origin])
+}
+
+export const noSignalling = (room: string): HarmonyError =>
+  new HarmonyError(
+    'TIMEOUT',
+    `the room "${room}" could not be joined: no signalling server could be reached. Check its address, that it runs, and this device's network`,
+  )
+
+export const roomFull = (room: string): HarmonyError =>
+  new HarmonyError(
+    'TIMEOUT',
+    `the room "${room}" could not be joined: the signalling server has turned this peer away, because the room is full. Wait until a peer has left, or raise the server's limit (connectionsPerRoomMax, flag --connections-per-room-max)`,
+  )
+
+/** A warning, because an honest first start looks the same. */
+export const foundedWithoutServer = (room: string): string =>
+  `this peer has created the room "${room}" although none of its signalling servers could be reached. If the room exists on another device, there are now two databases. bootstrap: 'auto' is for the tabs of one browser: invite other devices with a link from cluster.share(), or pass bootstrap: true to create the room, and false to join it`
+
+export function noWayTo(members: readonly HeardPeer[], room: string): HarmonyError {
+  const found = members.length === 1 ? '1 member, but no way to it' : `${members.length} members, but no way to them`
+  const failures = new Set(members.map(({ failure }) => failure ?? 'no connection was made'))
+  return new HarmonyError(
+    'TIMEOUT',
+    `the room "${room}" could not be joined: found ${found} (signalling works; WebRTC: ${[...failures].join('; ')}). ` +
+      `Check that no firewall blocks UDP. Between networks, ${advice.iceServers}, and behind strict routers a TURN server`,
+  )
+}
+
+export const fewServers = (room: string, met: number, count: number): HarmonyError =>
+  new HarmonyError(
+    'TIMEOUT',
+    `only ${met} of ${count} servers have met in the room "${room}", and this one goes on waiting. Start the others, or check their signalling`,
+  )
+
+export const serversBesideWitness = (): HarmonyError =>
+  new HarmonyError(
+    'VALIDATION',
+    `a room with a witness cannot declare servers, because only the witness votes there: use one or the other. ${advice.dropWitness}`,
+  )

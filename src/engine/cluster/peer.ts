@@ -1,0 +1,907 @@
+/**
+ * One peer: its storage, its groups (`group.ts`), its links to other peers, and its clients. When
+ * it joins, leaves, restarts or closes is decided by its life (`life/machine.ts`). Everything runs
+ * in one event loop, ports call back into it, and nothing here returns a promise.
+ */
+
+import * as advice from '../../base/advice.ts'
+import { assert } from '../../base/assert.ts'
+import { HarmonyError } from '../../base/errors.ts'
+import { type ClusterId, clusterId, type PeerId, peerId } from '../../base/ids.ts'
+import { markPermanent } from '../../base/permanent-damage.ts'
+import type { Done, Platform } from '../../platform.ts'
+import { hashDomain } from '../mesh/room-key.ts'
+import type { Advert } from '../mesh/types.ts'
+import { hasWitnessVote, isWitnessed } from '../raft/configuration.ts'
+import type { RaftStatus } from '../raft/types.ts'
+import { Checkpoints } from '../raft-group/checkpoints.ts'
+import { newGroup } from '../raft-group/group-log.ts'
+import type { Replica } from '../raft-group/replica.ts'
+import { group0, noMembers } from '../recovery/group-replay.ts'
+import { writeBirth } from '../recovery/groups.ts'
+import { closeStore, randomId, type Store, sole } from '../recovery/store.ts'
+import type { Clients } from './clients/clients.ts'
+import { ClusterNote } from './cluster-note.ts'
+import { VoteCheck } from './divergence/lost-vote.ts'
+import { Group, type SharedHost } from './group.ts'
+import { absence, buildIn, healthOf, holdsRequests, isArriving, isAtRest, type Vitals } from './life/health.ts'
+import { decodeHome } from './life/home.ts'
+import { fullDiskIn, isUnattended, roomOf } from './life/machine.ts'
+import type { Failure, Repair, View } from './life/view.ts'
+import { Lockout, movedError } from './lockout.ts'
+import { isInOwnRoom, LockoutEffects } from './lockout-effects.ts'
+import { Links } from './network/links.ts'
+import type { Order, PeerMessage } from './network/wire.ts'
+import type { PeerHost } from './peer-host.ts'
+import { counts, isInConflict } from './peer-status.ts'
+import {
+  type AcknowledgedCommits,
+  committedIfSole,
+  defaultLimits,
+  defaultTiming,
+  initialStatus,
+  isSole,
+  leaseMs,
+  noSession,
+  type PeerHealth,
+  type PeerJoin,
+  type PeerOptions,
+  type PeerProgress,
+  type PeerStatus,
+  type PeerSummary,
+  type PeerTiming,
+} from './peer-types.ts'
+import { peerView, peerVitals } from './peer-view.ts'
+import { QuorumWait } from './quorum-wait.ts'
+import {
+  downloadingError,
+  fatalError,
+  forkError,
+  forkFailure,
+  missingVoters,
+  noQuorumError,
+  oldCopyError,
+  wouldRestoreQuorum,
+} from './refusals.ts'
+import { changesSpaces, Directory } from './spaces/space-list.ts'
+import { Spaces } from './spaces/spaces.ts'
+import { Ticker } from './ticker.ts'
+import { Administration } from './voters/administration.ts'
+import { DeclaredServers } from './voters/declared-servers.ts'
+import { type DepartureKind, defaultDeparture, transferLeadership } from './voters/departures.ts'
+import { WitnessClient } from './witness/client.ts'
+
+export class Peer {
+  readonly id: PeerId
+  /** The clients of space 0. */
+  readonly clients: Clients
+  readonly spaces: Spaces
+  readonly links: Links
+  readonly voteCheck: VoteCheck
+  readonly witness: WitnessClient
+  readonly lockout: Lockout
+  readonly servers: DeclaredServers
+  /** The cluster whose history the peer has; a join may change it, and so does a fork. */
+  cluster: ClusterId
+  private readonly options: PeerOptions
+  private readonly host: PeerHost
+  private readonly platform: Platform
+  readonly store: Store
+  private readonly timing: PeerTiming
+  /** The Raft group of space 0. */
+  readonly group: Group
+  private readonly directory: Directory
+  private readonly administration: Administration
+  private readonly clusterNote: ClusterNote
+  readonly checkpoints: Checkpoints
+  private readonly lockoutEffects: LockoutEffects
+  private readonly vitals: Vitals
+  private readonly quorumWait: QuorumWait
+  /** Set once the peer has stopped or closed. Every request gets this error from then on. */
+  private end: (Failure & { readonly refusal?: HarmonyError }) | undefined
+  /** The log that was found on disk is applied or discarded. */
+  private isRestored = false
+  private dissolvedInto: ClusterId | undefined
+  private readonly ticker: Ticker
+  private changeAnnounced = false
+  private lastStatus: RaftStatus | undefined
+
+  constructor(options: PeerOptions, host: PeerHost) {
+    const { platform } = options
+    const { store } = host
+    this.options = options
+    this.host = host
+    this.platform = platform
+    this.store = store
+    this.id = store.identity.id
+    this.timing = { ...defaultTiming, ...options.timing }
+    this.cluster = store.superblock.current?.isForked ? clusterId(this.id) : store.restored.cluster
+    const { clock } = platform
+    this.clusterNote = new ClusterNote({
+      store,
+      configuration: () => this.replica?.status().configuration,
+      spaces: () => this.spaces.groups,
+      failed: error => this.fail(error),
+    })
+    this.lockout = new Lockout({
+      engine: store.engine,
+      cluster: () => this.cluster,
+      onChange: () => clock.soon(() => this.end === undefined && this.guarded(() => this.lockoutEffects.onChange())),
+    })
+    this.links = new Links({
+      isSealed: () => this.lockout.isSealed,
+      platform,
+      identity: store.identity,
+      cluster: () => this.cluster,
+      levelFor: peer => this.administration.gate.levelFor(peer),
+      onMessage: (from, message) => this.guarded(() => this.onMessage(from, message)),
+      onChange: linked => this.guarded(() => this.onLinks(linked)),
+      onStatus: () => this.changed(),
+      packing: {
+        isWanted: () => options.compresses?.() !== false,
+        engineOf: id => (id === group0 ? this.group : this.spaces.get(id))?.engine,
+        guarded: run => this.guarded(run),
+        onDropped: by => {
+          for (const { clients, leader } of this.groups) if (leader === by) clients.writes.kick(true)
+        },
+      },
+      onRefused: (error, isStranger) => this.onRefused(error, isStranger),
+      onEvent: options.onEvent,
+    })
+    this.lockoutEffects = new LockoutEffects({
+      ...{ host, lockout: this.lockout, links: this.links },
+      groups: () => this.groups,
+      report: error => options.onEvent({ type: 'error', error }),
+      changed: () => this.changed(),
+    })
+    this.servers = new DeclaredServers(host, {
+      links: this.links,
+      home: () => this.group,
+      spaces: () => this.spaces,
+      cluster: () => this.cluster,
+      inactive: () => this.inactive(),
+      isLasting: () => this.quorumWait.isReported,
+    })
+    this.voteCheck = new VoteCheck(this, options.onEvent)
+    store.engine.setDiskFull(this.paused !== undefined)
+    this.checkpoints = new Checkpoints({
+      ...{ ...options, ...store, clock },
+      mayWrite: () => this.paused === undefined,
+      damaged: error => this.damaged(error),
+    })
+    this.witness = this.makeWitness()
+    this.group = this.makeGroup()
+    this.clients = this.group.clients
+    this.directory = new Directory({
+      engine: store.engine,
+      onChange: () => this.spaces.reconcile(),
+      damaged: error => this.fail(error),
+    })
+    this.spaces = this.makeSpaces()
+    this.administration = new Administration({
+      ...{ self: this.id, clock, policy: options.policy, links: this.links, spaces: this.spaces },
+      ...{ engine: store.engine, refusal: () => this.refusal(), seeks: () => this.holdsRequests },
+      awakeClock: host.clientClock,
+      replica: () => this.replica,
+      build: () => buildIn(host.state(), options.levelMax),
+      votersMin: () => this.servers.count,
+      dismissed: () => host.onDismissed(),
+      witnessFacts: () => ({
+        finding: this.witness.finding.type,
+        address: this.witness.server?.url,
+        hasSpaces: this.directory.spaces.byName.size > 0,
+        newId: () => peerId(randomId(platform.random)),
+      }),
+    })
+    this.vitals = peerVitals(host, this.group, {
+      isRestored: () => this.isRestored,
+      isForked: () => this.isForked,
+      servers: () => this.servers.count,
+    })
+    this.quorumWait = new QuorumWait({
+      clock: { now: () => host.clientClock.now(), wall: () => clock.wall() },
+      links: this.links,
+      missing: () => this.missingVoters(),
+      heardMs: id => (id === this.replica?.witness?.id ? this.witness.server?.heardMs : undefined),
+      changed: () => this.changed(),
+      report: waitingFor =>
+        options.onEvent({ type: 'quorumMissing', waitingFor, message: this.noQuorum(this.group, false).message }),
+    })
+    this.ticker = new Ticker({
+      ...{ clock, clientClock: host.clientClock, ...this.timing },
+      tick: () => {
+        this.guarded(() => this.onTick())
+        return this.isDone ? 'done' : this.links.pace === 'busy' || this.awaitsVoters ? 'busy' : 'quiet'
+      },
+      onSlept: () => {
+        for (const group of this.groups) group.leaderSeenMs = clock.now()
+      },
+    })
+    this.start()
+  }
+
+  private get groups(): readonly Group[] {
+    return [this.group, ...this.spaces.groups]
+  }
+
+  private start(): void {
+    const { restored } = this.store
+    const isAlone = isSole(restored, this.id)
+    this.group.start(this.isForked ? committedIfSole(restored, this.id) : restored)
+    this.directory.reload()
+    this.ticker.start()
+    this.replica?.whenApplied(isAlone ? restored.log.lastIndex : restored.log.hardState.commit, () => {
+      this.isRestored = true
+      this.host.onView()
+    })
+    if (this.isForked) this.platform.clock.soon(() => this.reportFork())
+    if (this.paused !== undefined || this.isForked) this.replica?.applyCommitted()
+    else if (isAlone) this.replica?.campaign()
+    // The links open once the log is applied, and a caller waits for each wake of a hosted room.
+    else if (this.options.limits?.isHasty === true) this.replica?.applyCommitted()
+  }
+
+  /** Undefined while the peer starts a new history. */
+  get replica(): Replica | undefined {
+    return this.group.replica
+  }
+
+  /** Why the storage accepts no writes. Only local reads work then. */
+  private get paused(): HarmonyError | undefined {
+    return fullDiskIn(this.host.state().phase)?.why
+  }
+
+  /** FORK5. A forked peer uses its own id as cluster id, so it sees the room as another cluster. */
+  get isForked(): boolean {
+    return this.cluster === (this.id as string)
+  }
+
+  // Status
+
+  health(): PeerHealth {
+    const health = healthOf(this.host.state(), this.vitals)
+    if (this.lockout.isSealed && health !== 'left') return 'no-quorum'
+    // FORK7. No election will come, and `recover` must work as soon as it is advised.
+    if (health === 'electing' && this.voteCheck.verdict !== undefined) return 'no-quorum'
+    if ((health !== 'electing' && health !== 'no-quorum') || this.paused !== undefined) return health
+    const { outlook, status } = this.witness.standing ?? {}
+    if (outlook !== undefined && status === 'unreachable' && !this.group.isElecting) return 'no-quorum'
+    return outlook === 'never' ? 'no-quorum' : outlook === 'soon' ? 'electing' : health
+  }
+
+  private missingVoters(): readonly PeerId[] | undefined {
+    if (this.health() !== 'no-quorum') return undefined
+    if (this.paused !== undefined || this.holdsRequests || this.lockout.isSealed) return []
+    const { configuration = noMembers } = this.replica?.status() ?? {}
+    // This peer has slept through the move, and any of the devices may vote now.
+    const isRemoved = isWitnessed(configuration) && this.witness.finding.type === 'removed'
+    const known = isRemoved ? { ...configuration, voters: configuration.learners } : configuration
+    return missingVoters(this.id, this.links, known).filter(id => this.witness.arrivalsFrom(id) === undefined)
+  }
+
+  progress(): PeerProgress {
+    const { id, cluster, replica } = this
+    assert(replica !== undefined || this.lastStatus !== undefined, 'a peer without a history')
+    if (replica !== undefined) this.lastStatus = replica.status()
+    const raft = this.lastStatus as RaftStatus
+    return { id, cluster, raft, fingerprint: replica?.fingerprint, receivedBytes: replica?.receivedBytes }
+  }
+
+  summary(): PeerSummary {
+    const { id, cluster, raft, fingerprint, receivedBytes } = this.progress()
+    const runs = this.end === undefined
+    const room = runs && (this.links.open || !this.isForked) ? roomOf(this.host.state()) : undefined
+    const paused = runs ? this.paused : undefined
+    const { hasData } = this.group
+    const health = this.health()
+    const waitingFor = health === 'no-quorum' ? this.quorumWait.waitingFor : undefined
+    const witness = health === 'left' ? undefined : this.witness.standing?.status
+    const transfers = this.links.open ? this.transfers : undefined
+    return {
+      id,
+      cluster,
+      raft,
+      fingerprint,
+      receivedBytes,
+      room,
+      health,
+      hasData,
+      paused,
+      waitingFor,
+      witness,
+      transfers,
+      isSignallingDown: this.links.isSignallingDown(),
+      isInConflict: isInConflict(this.host.state(), this),
+    }
+  }
+
+  private get transfers(): PeerSummary['transfers'] {
+    let up = this.witness.uploaded
+    let down = this.witness.downloaded
+    for (const group of this.groups) {
+      up ??= group.clients.uploads.progress
+      down ??= group.downloaded
+    }
+    return (up ?? down) && { ...(up && { up }), ...(down && { down }) }
+  }
+
+  status(): PeerStatus {
+    const summary = this.summary()
+    return { ...summary, ...counts(this.group, this.spaces, this.directory, this.links, summary.raft) }
+  }
+
+  /** Changes with each part of the cluster's data that arrives. */
+  get received(): number {
+    return (this.replica?.received ?? 0) + this.witness.received
+  }
+
+  get hasData(): boolean {
+    return this.group.hasData
+  }
+
+  /** The peer is alone, has caught up once, or has its admission and no leader (SHOWN4). */
+  get isAdmitted(): boolean {
+    const { inConfiguration, hasOtherMembers } = this.vitals.membership()
+    return inConfiguration && (!hasOtherMembers || this.group.hasCaughtUp || this.group.leader === undefined)
+  }
+
+  get neverHadData(): boolean {
+    return this.groups.every(group => group.neverHadData)
+  }
+
+  /** The acknowledged commits, for the peer that replaces this one. */
+  get acknowledged(): AcknowledgedCommits {
+    return new Map(this.groups.map(of => [of.id, of.clients.undecided.acknowledgedIds]))
+  }
+
+  view(isHeldNearby: () => boolean): View {
+    const { cluster, store, group, links, isRestored, isForked, dissolvedInto, end: failure } = this
+    const { controller } = this.administration
+    const hasFoundingLock = this.platform.foundingLock !== undefined
+    const parts = {
+      store,
+      group,
+      links,
+      witness: this.witness,
+      controller,
+      isHeldNearby,
+      isSeated: () => this.servers.isSeated,
+      hasStagedData: this.host.hasStagedData(),
+    }
+    const facts = {
+      cluster,
+      failure,
+      isRestored,
+      isForked,
+      dissolvedInto,
+      hasFoundingLock,
+      isSealed: this.lockout.isSealed,
+      received: this.received,
+    }
+    return peerView({ health: this.health(), ...facts, ...parts })
+  }
+
+  // Refusals
+
+  /** Why every request is refused. */
+  private unusable(): HarmonyError | undefined {
+    return this.end?.refusal ?? this.end?.error
+  }
+
+  /** Why requests that need a quorum are refused in all spaces. */
+  private inactive(): HarmonyError | undefined {
+    return (
+      this.unusable() ?? this.paused ?? (this.lockout.isSealed ? movedError() : absence(this.host.state(), this.vitals))
+    )
+  }
+
+  /** Why requests that need a quorum are refused in space 0. */
+  refusal(): HarmonyError | undefined {
+    const inactive = this.inactive()
+    if (inactive !== undefined || (this.health() !== 'no-quorum' && !this.servers.isPaused)) return inactive
+    if (this.replica?.witness !== undefined) this.witness.server?.hurry()
+    return this.awaitsAdoption(this.group) ? undefined : this.noQuorum(this.group, false)
+  }
+
+  /** ADOPT13 */
+  private awaitsAdoption({ replica }: Group): boolean {
+    const expected = this.options.expectedPeers?.() ?? []
+    if (expected.length === 0 || replica === undefined) return false
+    if (this.holdsRequests || this.lockout.isSealed || this.servers.isPaused || this.links.isCut()) return false
+    return wouldRestoreQuorum(expected, this.id, this.links, replica.status().configuration)
+  }
+
+  private failCalls(group: Group): void {
+    const why = (sent: boolean): HarmonyError => this.noQuorum(group, sent)
+    if (this.awaitsAdoption(group)) group.clients.failDue(why)
+    else group.clients.failAll(why)
+  }
+
+  private noQuorum({ replica }: Group, maybeCommitted: boolean): HarmonyError {
+    if (this.lockout.isSealed) return movedError(maybeCommitted)
+    if (this.servers.areMissing || this.servers.conflict) return this.servers.missingError(maybeCommitted)
+    if (this.isDownloading) return downloadingError(maybeCommitted)
+    const configuration = (this.holdsRequests ? undefined : replica?.status().configuration) ?? noMembers
+    const standing = hasWitnessVote(configuration) ? this.witness.standing : undefined
+    if (standing !== undefined && (standing.outlook !== undefined || isWitnessed(configuration)))
+      return new HarmonyError('NO_QUORUM', `${standing.explanation}. Reads with ${advice.localReads} still answer`, {
+        maybeCommitted,
+      })
+    const seen = { id: this.id, links: this.links, configuration, isLasting: this.quorumWait.isReported }
+    return noQuorumError({ ...seen, maybeCommitted }, this.voteCheck.verdict)
+  }
+
+  get holdsRequests(): boolean {
+    return holdsRequests(this.host.state(), this.vitals)
+  }
+
+  /** The room has a leader, and this peer holds requests only until it has the data from there. */
+  get isDownloading(): boolean {
+    const { leader } = this.group
+    if (leader === undefined || this.isForked || this.lockout.isSealed) return false
+    return this.links.adverts.has(leader) && this.holdsRequests
+  }
+
+  // Calls of the application
+
+  transferLeadership(to: PeerId | undefined, done: Done): void {
+    transferLeadership(() => this.replica, to, this.platform.clock, this.timing.tickMs, done)
+  }
+
+  /** Works on any peer. Errors: VALIDATION, TIMEOUT, and those of a refused write. */
+  order(order: Order, id: PeerId, done: Done): void {
+    const refusal = this.refusal() ?? (order === 'remove' ? this.servers.refusalToLose(id) : undefined)
+    if (refusal !== undefined) return done(refusal)
+    if (this.links.open) this.administration.orders.begin(order, id, done)
+    else done(new HarmonyError('VALIDATION', 'this peer is in no room: join one first'))
+  }
+
+  /** See `Levels.requireLevel`. */
+  requireLevel(level: number, timeoutMs: number, done: Done): void {
+    this.ticker.rouse()
+    this.administration.levels.begin(level, timeoutMs, done)
+  }
+
+  /** For demonstrations and tests. */
+  partition(cut: boolean): void {
+    this.links.partition(cut || this.lockoutEffects.isInAbandonedRoom)
+    this.witness.partition(cut)
+    for (const { replica } of this.groups) replica?.wake()
+    this.changed()
+  }
+
+  // Effects of the life machine
+
+  openLinks(join: PeerJoin, standing: Advert['standing']): void {
+    const { kind, domain, clock } = this.platform
+    this.group.leaderSeenMs = clock.now()
+    this.links.start(
+      { ...join, rendezvous: this.witness.open(join) },
+      {
+        ...{ kind, cluster: this.cluster, standing, hasData: this.group.isKept, server: join.server === true },
+        domain: domain === undefined ? undefined : hashDomain(join.room, domain),
+        requestedRole: this.host.state().role === 'own' ? join.requestedRole : undefined,
+        ...buildIn(this.host.state(), this.options.levelMax),
+      },
+    )
+    if (this.lockoutEffects.isInAbandonedRoom) this.links.partition(true)
+    if (join.mesh === undefined) this.lockout.reload()
+  }
+
+  closeLinks(): void {
+    this.witness.close()
+    this.links.close()
+  }
+
+  /** Another cluster with data is in the room, or has its witness. */
+  get hasRival(): boolean {
+    return this.links.hasRival || this.witness.finding.type === 'other'
+  }
+
+  advertise(standing: Advert['standing']): void {
+    this.links.advertise({ cluster: this.cluster, standing, hasData: this.group.isKept })
+  }
+
+  proposeDissolution(into: ClusterId): void {
+    this.group.post(noSession, 0, { type: 'dissolve', into })
+  }
+
+  /** A linearizable read, after which the replica may serve local reads. */
+  catchUp(timeoutMs: number, done: Done): void {
+    // A peer that has stopped has no ticks, so the read would not even time out.
+    if (this.end !== undefined) return done(this.end.error)
+    this.clients.reads.barrier(timeoutMs, error => {
+      if (error === undefined) this.group.caughtUp()
+      this.changed()
+      done(error)
+    })
+  }
+
+  /** Hands over this peer's duties, as far as that is possible within a few seconds. */
+  depart(kind: DepartureKind | undefined, done: () => void): void {
+    // A vote that is handed over would let the old room go on.
+    if (this.lockout.isSealed) return done()
+    const { id, cluster, links, platform } = this
+    const own = { id, cluster, ...this.vitals.membership() }
+    const isServer = links.about(id)?.server === true
+    const { learners } = this.replica?.status().configuration ?? noMembers
+    const hasUnmetLearner = learners.some(other => links.about(other) === undefined)
+    const usual = defaultDeparture(platform.kind, own, isServer, links.adverts, hasUnmetLearner)
+    const keepsVote = this.options.policy?.keepsVoterCount === true || this.servers.count > 0
+    this.administration.depart(kind ?? (keepsVote ? 'hand-over' : usual), done)
+  }
+
+  /** INVITE7. Requests that have waited for a room must not run alone once its join has failed. */
+  failHeldRequests(): void {
+    const why = 'the join has ended before this peer had the data of its room; join again, and then retry'
+    const failed = (sent: boolean) => new HarmonyError('NO_QUORUM', why, { maybeCommitted: sent })
+    for (const { clients } of this.groups) clients.failAll(failed)
+  }
+
+  failRequests(): void {
+    const why = 'this peer left the cluster before the answer came'
+    const failed = (sent: boolean) => new HarmonyError('NOT_MEMBER', why, { maybeCommitted: sent })
+    for (const { clients } of this.groups) clients.failAll(failed)
+  }
+
+  /**
+   * Drops this peer's history and starts an empty one. Waiting requests continue there.
+   * @param into The cluster that is to admit the peer. Undefined: it becomes a cluster of its own.
+   */
+  replaceHistory(into: ClusterId | undefined, done: Done): void {
+    const { group, store, platform } = this
+    const cluster = into ?? clusterId(randomId(platform.random))
+    const birth = into === undefined ? sole(this.id) : noMembers
+    // Waiting requests would run on the empty store, before the peer has its data back.
+    if (into === undefined && (this.host.hasStagedData() || this.host.awaitsRoom())) this.failRequests()
+    this.lastStatus = initialStatus(this.id)
+    this.cluster = cluster
+    this.dissolvedInto = undefined
+    this.isRestored = true
+    group.discard()
+    this.spaces.discard()
+    group.leaderSeenMs = platform.clock.now()
+    store.engine.reset()
+    this.directory.reload()
+    group.restartClients()
+    const { lsn: from } = writeBirth(store.wal, group0, cluster, birth)
+    store.groups.forget()
+    store.wal.flush(error => {
+      if (error !== undefined) this.fail(error)
+      if (this.end === undefined) group.start({ ...newGroup(group0, cluster, birth), from })
+      done(error)
+    })
+  }
+
+  /** The disk has space again. */
+  resume(): void {
+    this.store.engine.setDiskFull(false)
+    this.group.leaderSeenMs = this.platform.clock.now()
+    if (isSole(this.store.restored, this.id)) this.replica?.campaign()
+    this.spaces.reconcile()
+  }
+
+  /** Flushes and closes the storage. Requests in flight fail with CLOSED. */
+  close(done: Done): void {
+    if (this.end !== undefined) return closeStore(this.store, done)
+    this.end = { error: new HarmonyError('CLOSED', 'the database is closed; open it again'), repair: 'none' }
+    this.ticker.stop()
+    const why = 'the database was closed before the answer came'
+    const closed = (sent: boolean): HarmonyError => new HarmonyError('CLOSED', why, { maybeCommitted: sent })
+    this.clients.close(closed)
+    this.administration.stop(closed(false))
+    this.replica?.close()
+    this.witness.close()
+    this.spaces.close(closed)
+    this.checkpoints.close(() => closeStore(this.store, done))
+  }
+
+  /** Stops at once and for good; the store stays open. All requests fail with `refusal`. */
+  stop(why: HarmonyError, repair: Repair = 'none', refusal = why): void {
+    if (this.end !== undefined) return
+    this.end = { error: why, repair, refusal }
+    this.ticker.stop()
+    this.replica?.stop()
+    this.witness.close()
+    this.links.end()
+    const stopped = (sent: boolean): HarmonyError =>
+      new HarmonyError(refusal.code, refusal.message, { maybeCommitted: sent, cause: why })
+    this.spaces.stop(stopped)
+    this.clients.close(stopped)
+    this.administration.stop(refusal)
+    this.changed()
+  }
+
+  // Failures
+
+  /** The storage or the state cannot be trusted. To the other members this looks like a crash. */
+  fail(error: unknown, repair: Repair = !this.isForked && this.clusterNote.isSpare() ? 'new-store' : 'none'): void {
+    if (this.end !== undefined) return
+    this.stop(fatalError(error), repair)
+    this.host.onView()
+  }
+
+  /**
+   * A store from before the others could lead is not kept. It may have no members at all, or a
+   * space in which this peer has elected itself.
+   */
+  private diverged(error: HarmonyError, repair: Repair): void {
+    if (repair === 'none' || this.end !== undefined) return this.fail(error, repair)
+    this.stop(error, this.clusterNote.isSpare() ? repair : 'new-store', oldCopyError())
+    this.host.onView()
+  }
+
+  /** FORK5 */
+  forked(isRedundant: boolean): void {
+    if (this.end !== undefined || this.isForked) return
+    // The verdict of one group says nothing about the writes in other spaces.
+    if (isRedundant && this.store.groups.opened.length === 0) return this.fail(forkFailure(true), 'new-store')
+    if (isUnattended(this.host.state())) return this.fail(forkFailure(false), 'none')
+    this.closeLinks()
+    this.cluster = clusterId(this.id)
+    for (const { clients } of this.groups) clients.failAll(sent => forkError('NO_QUORUM', sent))
+    this.store.superblock.markForked(error => (error === undefined ? this.reportFork() : this.fail(error)))
+    this.host.onView()
+  }
+
+  private reportFork(): void {
+    this.options.onEvent({ type: 'error', error: forkError('ROOM_CONFLICT') })
+  }
+
+  /** An exception is a bug. It stops the peer, but not the process of the application. */
+  guarded(run: () => void): void {
+    try {
+      run()
+    } catch (error) {
+      this.fail(error)
+    }
+  }
+
+  /**
+   * A page is damaged. If no other peer could lead now, this peer continues with the rest: it may
+   * be the last one that has the data, and no leader could admit a new member.
+   */
+  private damaged(error: HarmonyError): void {
+    if (this.clusterNote.isSpare(id => this.links.adverts.has(id) || this.witness.arrivalsFrom(id) !== undefined))
+      return this.fail(error)
+    markPermanent(error)
+    this.options.onDamaged?.(error)
+  }
+
+  // Groups and links
+
+  private makeWitness(): WitnessClient {
+    const { platform, id: self, store, options } = this
+    const soon = (run: () => void): void => platform.clock.soon(() => this.end === undefined && this.guarded(run))
+    // A server that only introduces the peers has no say in their room.
+    const isTrusted = (): boolean => isInOwnRoom(this.host) && this.replica?.witness !== undefined
+    return new WitnessClient({
+      ...{ platform, self, directory: store.directory, startTransfer: options.startTransfer },
+      engine: store.engine,
+      compresses: () => this.links.mayPack,
+      cluster: () => this.cluster,
+      replica: () => this.replica,
+      isLinked: peer => this.links.adverts.has(peer),
+      isWorking: () => this.host.state().phase.type === 'member' && this.group.leader !== undefined,
+      isArriving: () => isArriving(this.host.state(), this.host.clientClock.now()),
+      isStranger: () => !isInOwnRoom(this.host) && decodeHome(store.superblock.home).standing !== 'none',
+      guarded: run => this.guarded(run),
+      forked: isRedundant => soon(() => this.forked(isRedundant())),
+      onSameId: () => soon(() => this.isForked || this.takeNewId()),
+      onLink: witness => soon(() => this.group.linksChanged(witness)),
+      onChange: () => {
+        this.ticker.rouse()
+        this.changed()
+      },
+      report: error => soon(() => this.lockout.isSealed || options.onEvent({ type: 'error', error })),
+      isReturning: () => this.lockout.returning.has(self),
+      onRemoved: () => soon(() => isTrusted() && this.host.onDismissed()),
+      onSealed: () => (isTrusted() ? this.lockout.setAbandoned(true) : soon(() => this.lockoutEffects.refuseOldLink())),
+    })
+  }
+
+  private makeGroup(): Group {
+    const { options, host } = this
+    return new Group(group0, this.store.engine, {
+      ...this.groupHost(),
+      witness: this.witness,
+      refusal: () => this.refusal(),
+      onProgress: status => {
+        if (this.paused === undefined && !this.isForked) this.clusterNote.note(this.cluster, status)
+      },
+      onLeader: leader => {
+        if (leader === this.id) this.administration.controller.onElected()
+      },
+      onWrites: writes => {
+        if (changesSpaces(writes)) this.directory.reload()
+        this.lockout.onWrites(writes)
+      },
+      // The machine may drop the history, which must not happen in the middle of an entry.
+      onFirstData: () => this.platform.clock.soon(() => host.onView()),
+      onDissolved: into => {
+        this.dissolvedInto = into
+        host.onView()
+      },
+      onInstalled: index => {
+        this.lockout.reload()
+        this.directory.reload()
+        options.onEvent({ type: 'snapshot', index })
+      },
+    })
+  }
+
+  /** What all groups of this peer share. */
+  private groupHost(): SharedHost {
+    const { platform, options, store, id: self, links, checkpoints } = this
+    const { clientClock, acknowledged } = this.host
+    const limits = { ...defaultLimits, ...options.limits }
+    return {
+      ...{ platform, clientClock, self, links, store, limits, checkpoints, acknowledged },
+      timing: this.timing,
+      leaseMs: leaseMs(options, limits, this.timing),
+      commitBudget: options.commitBudget,
+      trace: options.trace,
+      traceReceived: options.traceReceived,
+      unusable: () => this.unusable(),
+      admits: (command, of) =>
+        !this.lockout.isSealed && (of !== this.group || this.lockout.admits(command, of.replica!)),
+      seeks: () => this.holdsRequests,
+      lacksVotes: of => this.servers.lacksVotes(of),
+      hasLeft: () => this.health() === 'left',
+      isSealed: () => this.lockout.isSealed,
+      writeIn: (...write) => this.spaces.writeIn(...write),
+      obstacleIn: home => this.spaces.obstacleIn(home),
+      heldIn: (...asked) => this.spaces.heldIn(...asked),
+      onSnapshotRefused: message => options.onEvent({ type: 'snapshotRefused', message }),
+      damaged: error => this.damaged(error),
+      diverged: (error, repair) => this.diverged(error, repair),
+      forked: isRedundant => this.forked(isRedundant),
+      onFatal: error => this.fail(error),
+      onChange: () => this.changed(),
+      onLock: () => this.ticker.rouse(),
+    }
+  }
+
+  private makeSpaces(): Spaces {
+    const { platform, id: self, store, group: home, links, directory, host } = this
+    return new Spaces({
+      ...{ clock: platform.clock, clientClock: host.clientClock, self, store, directory, home, links },
+      shown: name => this.options.shownSpace?.(name) ?? 'a space',
+      shared: this.groupHost(),
+      cluster: () => this.cluster,
+      isArriving: () => isArriving(host.state(), host.clientClock.now()),
+      isPaused: () => this.servers.isPaused,
+      departure: () => this.administration.departure,
+      inactive: () => this.inactive(),
+      failCalls: group => this.failCalls(group),
+      awaitsAdoption: group => this.awaitsAdoption(group),
+      noQuorum: (group, maybeCommitted) => this.noQuorum(group, maybeCommitted),
+      onInstalled: index => this.options.onEvent({ type: 'snapshot', index }),
+    })
+  }
+
+  private onLinks(linked: PeerId | undefined): void {
+    this.ticker.rouse()
+    this.voteCheck.linksChanged(linked)
+    if (linked !== undefined) this.administration.controller.onLinked(linked)
+    this.host.onView()
+    this.group.linksChanged(linked)
+    this.spaces.linksChanged(linked)
+    this.changed()
+  }
+
+  /** The witness has all commits and the only vote, so a copy can start as a new device. */
+  private takeNewId(): void {
+    const message = 'another device runs with a copy of this store, so this one joins again with a new id'
+    this.fail(new HarmonyError('LOCKED', message), 'new-id')
+  }
+
+  private onRefused(error: HarmonyError, isStranger: boolean): void {
+    // This peer is a copy of a running one, so it must send nothing more.
+    if (error.code === 'LOCKED') {
+      if (this.replica?.isWitnessed !== true || this.isForked) return this.fail(error, 'none')
+      return this.takeNewId()
+    }
+    this.options.onEvent({ type: 'error', error })
+    // If members are reachable the secret is right, so a stranger's refusal must not end the join.
+    if (!isStranger) this.host.onRefused(error)
+  }
+
+  private onMessage(from: PeerId, message: PeerMessage): void {
+    const { group, administration } = this
+    if (this.replica === undefined || this.lockoutEffects.handles(from, message)) return
+    this.ticker.rouse()
+    administration.heard(from)
+    if (message.type === 'committed' || message.type === 'forgotten') return this.voteCheck.received(from, message)
+    if (!('group' in message)) return administration.received(from, message)
+    // This peer may not know the group yet.
+    const receiver = message.group === group.id ? group : this.spaces.get(message.group)
+    receiver?.received(from, message)
+  }
+
+  // Time
+
+  private onTick(): void {
+    const wasHealth = this.health()
+    const isWritable = this.paused === undefined && !this.isForked
+    if (wasHealth !== 'left' && isWritable) this.replica?.tick()
+    if (this.replica?.leader !== undefined && !this.holdsRequests) this.group.leaderSeenMs = this.platform.clock.now()
+    this.advanceWitness()
+    if (this.lockout.isSealed) this.administration.stop(movedError())
+    else this.administration.tick()
+    // For a witness of 0.4. Before its catch-up, a device may see a removal that has been undone.
+    if (this.host.state().phase.type === 'member' && this.lockout.keepsOut(this.id)) this.host.onDismissed()
+    if (this.end !== undefined) return
+    if (this.links.open) this.group.compare()
+    this.voteCheck.tick()
+    this.quorumWait.tick()
+    this.clients.tick()
+    this.spaces.tick()
+    if (isWritable) this.clusterNote.tick()
+    this.host.onView()
+    const health = this.health()
+    if (health === 'no-quorum' && isWritable) this.failCalls(this.group)
+    if (this.servers.isPaused)
+      for (const { clients } of this.groups) clients.failWrites(sent => this.servers.missingError(sent))
+    if (health !== wasHealth || this.servers.hasChanged(health)) this.changed()
+    this.setPace()
+  }
+
+  private advanceWitness(): void {
+    this.witness.advance()
+    this.group.forwarding.resume()
+    this.hastenOwnJoin()
+  }
+
+  /**
+   * A newcomer that a witness has elected waits for no tick. Its admission, its session and the
+   * read that completes its join share one round trip.
+   */
+  private hastenOwnJoin(): void {
+    const { replica, id, host } = this
+    if (replica?.leader !== id || !replica.isWitnessed) return
+    const { configuration, applied, lastIndex } = replica.status()
+    const { type } = host.state().phase
+    if (applied < lastIndex || (type !== 'asking' && type !== 'catchingUp')) return
+    if (!configuration.learners.includes(id)) {
+      this.clients.writes.own.openSession()
+      this.administration.tick()
+    }
+    host.onView()
+  }
+
+  private setPace(): void {
+    const { group, links, administration } = this
+    const mayRest = group.isQuiet && this.witness.isIdle && isAtRest(this.host.state()) && administration.levels.isIdle
+    // SERVERS4. A resting link would hide for twenty seconds that a server is gone.
+    const isQuiet = mayRest && this.servers.count === 0 && this.groups.every(({ isQuiet }) => isQuiet)
+    if (isQuiet) return links.setPace(this.groups.some(of => of.clients.watchers.size > 0) ? 'watching' : 'resting')
+    links.setPace('busy')
+    if (!this.isDone) this.ticker.rouse()
+  }
+
+  /** PILOT11: only a tick ends the wait for a third member that does not come. */
+  private get awaitsVoters(): boolean {
+    if (this.options.policy?.keepsVoterCount !== true || this.links.adverts.size === 0) return false
+    return this.replica?.status().configuration.voters.length === 1
+  }
+
+  /** The peer is alone, outside any room and without spaces, and no tick would do anything. */
+  private get isDone(): boolean {
+    const { links, replica, clients, directory } = this
+    if (links.open || replica?.isDone !== true || !clients.isIdle || directory.spaces.byName.size > 0) return false
+    return isAtRest(this.host.state()) && this.administration.levels.isIdle && this.groups.length === 1
+  }
+
+  /** Announces that something in `status()` has changed. */
+  changed(): void {
+    if (this.changeAnnounced) return
+    this.changeAnnounced = true
+    this.platform.clock.soon(() => {
+      this.changeAnnounced = false
+      if (this.end === undefined && this.witness.isPossible) this.guarded(() => this.advanceWitness())
+      if (this.links.pace !== 'busy' || this.ticker.isAsleep) this.setPace()
+      this.options.onChange()
+    })
+  }
+}

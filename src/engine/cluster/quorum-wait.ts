@@ -1,0 +1,80 @@
+/**
+ * Which voters a peer without a quorum waits for, and since when. It decides nothing: only the
+ * application can know whether a voter is gone for good.
+ */
+import type { PeerId } from '../../base/ids.ts'
+import type { Clock } from '../../platform.ts'
+import type { Links } from './network/links.ts'
+import type { MissingVoter } from './peer-types.ts'
+import { isReachable } from './refusals.ts'
+
+/** Longer than a reload, a restart or a change of networks takes. */
+const reportAfterMs = 30_000
+const rememberedMax = 1024
+
+export interface QuorumWaitHost {
+  /** `now` stands still while the device is suspended. */
+  readonly clock: Pick<Clock, 'now' | 'wall'>
+  readonly links: Pick<Links, 'adverts' | 'qualityOf'>
+  /** The voters out of reach. Undefined unless the health is `no-quorum`. */
+  missing(): readonly PeerId[] | undefined
+  /** For a witness, which has no link. */
+  heardMs(id: PeerId): number | undefined
+  changed(): void
+  /** Called once for each long outage. */
+  report(waitingFor: readonly MissingVoter[]): void
+}
+
+export class QuorumWait {
+  private readonly host: QuorumWaitHost
+  private readonly startMs: number
+  private readonly reachable = new Set<PeerId>()
+  /** When each peer last went out of reach, by the wall clock. */
+  private readonly lostMs = new Map<PeerId, number>()
+  private outage: { readonly sinceMs: number } | 'reported' | undefined
+
+  constructor(host: QuorumWaitHost) {
+    this.host = host
+    this.startMs = host.clock.wall()
+  }
+
+  get waitingFor(): readonly MissingVoter[] | undefined {
+    const missing = this.host.missing()
+    if (missing === undefined) return undefined
+    this.noteReach()
+    return [...missing]
+      .sort()
+      .map(id => ({ id, lastSeenMs: Math.floor(this.lostMs.get(id) ?? this.host.heardMs(id) ?? this.startMs) }))
+  }
+
+  /** The present outage has been reported as `quorumMissing`. */
+  get isReported(): boolean {
+    return this.outage === 'reported'
+  }
+
+  tick(): void {
+    const { host } = this
+    this.noteReach()
+    const { waitingFor = [] } = this
+    // A full disk, a fork and a search for the room have their own events.
+    if (waitingFor.length === 0) this.outage = undefined
+    else if (this.outage === undefined) this.outage = { sinceMs: host.clock.now() }
+    else if (this.outage !== 'reported' && host.clock.now() - this.outage.sinceMs >= reportAfterMs) {
+      this.outage = 'reported'
+      host.report(waitingFor)
+    }
+  }
+
+  private noteReach(): void {
+    const { host, reachable, lostMs } = this
+    for (const id of [...reachable, ...host.links.adverts.keys()]) {
+      if (isReachable(host.links, id) === reachable.has(id)) continue
+      lostMs.delete(id)
+      if (reachable.delete(id)) lostMs.set(id, host.clock.wall())
+      else reachable.add(id)
+      if (lostMs.size > rememberedMax) lostMs.delete(lostMs.keys().next().value!)
+      // A link that falls silent causes no other change of the status.
+      if (this.outage !== undefined) host.changed()
+    }
+  }
+}

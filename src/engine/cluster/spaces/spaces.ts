@@ -1,0 +1,518 @@
+/**
+ * The spaces of this peer besides space 0. Each has a group of its own, and all of them have the
+ * same members. This peer runs those that its directory lists (`space-list.ts`).
+ *
+ * SPACE1  A group starts when its row arrives: with the configuration in the row, if that includes
+ *       this peer, and empty otherwise. All members of that configuration start from the same
+ *       state, so any of them may campaign. A peer that has just started must read its directory
+ *       with a linearizable read first: an older state could list a space that was dropped since,
+ *       and whose votes this peer has forgotten.
+ * SPACE2  A replica that has started without its data serves no local reads until it has caught up
+ *       (pitfall 29).
+ * SPACE3  A space is dropped in two steps: an entry in its own log, after which its group executes
+ *       nothing more, and then the removal of its row. So no write is acknowledged after the drop.
+ *       If the peer that drops it fails in between, the leader of space 0 removes the row.
+ */
+
+import { HarmonyError } from '../../../base/errors.ts'
+import { type ClusterId, type GroupId, type Index, type PeerId, timestamp } from '../../../base/ids.ts'
+import { keyText } from '../../../base/key-map.ts'
+import type { Cancel, Clock, Random } from '../../../platform.ts'
+import { membersOf, votersOf } from '../../raft/configuration.ts'
+import { readSpaces, type SpaceRow } from '../../raft-group/space-rows.ts'
+import type { OpenedGroup } from '../../recovery/groups.ts'
+import type { Store } from '../../recovery/store.ts'
+import type { GroupEngine } from '../../storage/engine.ts'
+import type { HeldIn } from '../clients/prepared-deadlines.ts'
+import type { WriteRequest, WriteResult } from '../clients/writes.ts'
+import { Group, type SharedHost } from '../group.ts'
+import type { Links } from '../network/links.ts'
+import { committedIfSole, isSole, type SpaceStatus } from '../peer-types.ts'
+import { noSpacesBesideWitness, spaceEnded } from '../refusals.ts'
+import type { DepartureKind } from '../voters/departures.ts'
+import { Reconciler } from '../voters/reconciler.ts'
+import { isVacant } from '../voters/voting.ts'
+import { Settlement } from './settlement.ts'
+import { type DataClients, SpaceClients, type SpaceClientsHost } from './space-clients.ts'
+import type { Directory } from './space-list.ts'
+import { DirectoryChanges } from './space-list-changes.ts'
+
+/** A dropped space whose row is still there after this time has been forgotten by its peer. */
+const forgottenMs = 2000
+const removalMs = 5000
+const catchUpMs = 5000
+
+export interface SpacesHost {
+  readonly clock: Clock
+  /** For the time limits of clients. */
+  readonly clientClock: Clock
+  readonly self: PeerId
+  readonly store: Store
+  readonly directory: Directory
+  /** The group of space 0. */
+  readonly home: Group
+  readonly links: Links
+  /** The name of a space, for error messages. */
+  shown(name: Uint8Array): string
+  readonly shared: SharedHost
+  cluster(): ClusterId
+  /** A join has just begun, so calls wait for it. */
+  isArriving(): boolean
+  /** ADOPT13 */
+  awaitsAdoption(group: Group): boolean
+  /** For a group without a quorum. */
+  failCalls(group: Group): void
+  /** SERVERS2 */
+  isPaused(): boolean
+  /** This peer's own departure. */
+  departure(): DepartureKind | 'no'
+  /** Why operations that need a quorum are refused in all spaces. */
+  inactive(): HarmonyError | undefined
+  noQuorum(group: Group, maybeCommitted: boolean): HarmonyError
+  /** A snapshot of a space was installed. */
+  onInstalled(at: Index): void
+}
+
+export class Spaces implements SpaceClientsHost {
+  readonly directory: Directory
+  readonly changes: DirectoryChanges
+  /** Transactions across spaces that this process commits. */
+  readonly settlement: Settlement
+  private readonly host: SpacesHost
+  private readonly reconciler: Reconciler
+  private readonly running = new Map<GroupId, Group>()
+  /** Groups that the store has, but that the directory has not named yet. */
+  private readonly found = new Map<GroupId, OpenedGroup>()
+  private readonly starting = new Set<GroupId>()
+  /** The directory is no older than in an earlier life of this peer (SPACE1). */
+  private isFresh = false
+  private isRefreshing = false
+  private revisions = 0
+  private waiting = new Set<() => void>()
+  /** Since when the rows of dropped spaces should be gone. */
+  private readonly overSinceMs = new Map<GroupId, number>()
+  private readonly catchingUp = new Set<Group>()
+  private closed: HarmonyError | undefined
+
+  constructor(host: SpacesHost) {
+    this.host = host
+    const { store, home, clock, clientClock, self, links } = host
+    const isLinked = (id: PeerId): boolean => links.adverts.has(id)
+    this.reconciler = new Reconciler({ clock, self, home, isLinked, departure: () => host.departure() })
+    for (const opened of store.groups.opened) this.found.set(opened.restored.group, opened)
+    this.settlement = new Settlement({
+      clock: clientClock,
+      random: host.shared.platform.random,
+      write: (...write) => this.writeIn(...write),
+      newest: id => this.groupWith(id)?.stateTimestamp ?? timestamp(0),
+      onCommitted: (id, others) => {
+        for (const group of others) this.groupWith(group)?.clients.undecided.acknowledge(id)
+      },
+    })
+    this.directory = host.directory
+    this.changes = new DirectoryChanges({
+      clock: clientClock,
+      home: home.clients,
+      cluster: () => host.cluster(),
+      obstacle: () => this.obstacle(),
+    })
+  }
+
+  /** Groups of spaces that exist, as far as this peer knows. */
+  get groups(): Iterable<Group> {
+    return this.running.values()
+  }
+
+  get(id: GroupId): Group | undefined {
+    return this.running.get(id)
+  }
+
+  /** Transactions across spaces that some space still has to hear of, or to decide. */
+  get unfinished(): number {
+    let count = 0
+    for (const { replica } of [this.host.home, ...this.groups])
+      if (replica !== undefined) count += replica.prepared.joined + replica.settlements.open.size
+    return count
+  }
+
+  private groupWith(id: GroupId): Group | undefined {
+    const { home } = this.host
+    return id === home.id ? home : this.running.get(id)
+  }
+
+  /**
+   * Writes a part of a transaction across spaces. If the space was dropped, nothing there waits for
+   * the decision (outcome `unknown`).
+   */
+  writeIn(id: GroupId, request: WriteRequest, timeoutMs: number, done: (result: WriteResult) => void): void {
+    const group = this.groupWith(id)
+    const { phase } = request
+    const dropped: WriteResult = { outcome: { type: 'unknown' } }
+    if (group !== undefined && !(group.isOver && id > 0)) {
+      // Only a commit of the home may have taken effect for good before the space was dropped.
+      const mayLast = phase?.type === 'settle' && phase.commit !== undefined
+      return group.clients.write(request, timeoutMs, result => {
+        if (!('error' in result)) return done(result)
+        const isGone = result.error === spaceEnded() || (!mayLast && this.directory.hasDropped(id))
+        done(isGone ? dropped : result)
+      })
+    }
+    if (group !== undefined || this.directory.hasDropped(id)) return done(dropped)
+    done({ error: new HarmonyError('TIMEOUT', 'a space of this transaction has not started here; try again') })
+  }
+
+  /** Finds a transaction that a user holds there; undefined also if the space was dropped. */
+  readonly heldIn: HeldIn = (home, id, timeoutMs, done) => {
+    const group = this.groupWith(home)
+    if (group !== undefined) return group.clients.held(id, timeoutMs, done)
+    if (this.directory.hasDropped(home)) done(undefined)
+    else done(new HarmonyError('TIMEOUT', 'the home of this transaction has not started here; try again'))
+  }
+
+  /** Why no transaction with this home can be decided now; undefined if it can. */
+  obstacleIn(home: GroupId): HarmonyError | undefined {
+    const why = this.groupWith(home)?.refusal()
+    if (why?.code !== 'NO_QUORUM') return undefined
+    const row = [...this.directory.spaces.byName.values()].find(({ group }) => group === home)
+    const where = row === undefined ? 'the database itself' : `the space ${this.host.shown(row.name)}`
+    const message = `a transaction that writes here has to be decided in ${where}, its home. There, ${why.message}`
+    return new HarmonyError('NO_QUORUM', message)
+  }
+
+  /** The clients of the space with this encoded name, whether it exists or not. */
+  clientsOf(name: Uint8Array): SpaceClients {
+    return new SpaceClients(name, this)
+  }
+
+  get home(): DataClients {
+    return this.host.home.clients
+  }
+  get random(): Random {
+    return this.host.shared.platform.random
+  }
+
+  get clientClock(): Clock {
+    return this.host.clientClock
+  }
+  get revision(): number {
+    return this.revisions
+  }
+
+  groupOf({ group }: SpaceRow): Group | undefined {
+    return this.running.get(group)
+  }
+
+  cluster(): ClusterId {
+    return this.host.cluster()
+  }
+
+  unusable(): HarmonyError | undefined {
+    return this.closed
+  }
+
+  refusal(): HarmonyError | undefined {
+    return this.closed ?? this.host.home.refusal()
+  }
+
+  whenChanged(run: () => void): Cancel {
+    const waiting = this.waiting.add(run)
+    return () => void waiting.delete(run)
+  }
+
+  /** The encoded names of all spaces, with a linearizable read. */
+  names(timeoutMs: number, done: (names: readonly Uint8Array[] | HarmonyError) => void): void {
+    this.home.read({ consistency: 'linearizable' }, timeoutMs, readSpaces, rows => {
+      done(rows instanceof HarmonyError ? rows : [...rows.byName.values()].map(({ name }) => name))
+    })
+  }
+
+  /** The number of a space's group, with a linearizable read; 0 if there is no such space. */
+  idOf(name: Uint8Array, timeoutMs: number, done: (id: number | HarmonyError) => void): void {
+    this.home.read({ consistency: 'linearizable' }, timeoutMs, readSpaces, rows => {
+      done(rows instanceof HarmonyError ? rows : (rows.byName.get(keyText(name))?.group ?? 0))
+    })
+  }
+
+  list(): readonly SpaceStatus[] {
+    return [...this.directory.spaces.byName.values()].map(({ name, group: id }) => {
+      const group = this.running.get(id)
+      const { keys = 0, bytes = 0 } = group?.size ?? {}
+      const isLost = group !== undefined && this.hasNoQuorum(group)
+      const health = group?.leader !== undefined ? 'ok' : isLost ? 'no-quorum' : 'electing'
+      const { replica } = group ?? {}
+      return { name, group: id, health, raft: replica?.status(), keys, bytes, fingerprint: replica?.fingerprint }
+    })
+  }
+
+  /** All groups have the configuration of space 0 (RECON2). */
+  get haveFollowed(): boolean {
+    const { byName } = this.directory.spaces
+    const isComplete = this.directory.isCurrent && [...byName.values()].every(({ group }) => this.running.has(group))
+    return isComplete && this.reconciler.haveFollowed([...this.groups].filter(group => !group.isOver))
+  }
+
+  /** Whether a group still needs this peer, which is leaving. */
+  need(kind: DepartureKind): boolean {
+    const { self } = this.host
+    return [...this.groups].some(group => {
+      const { replica, isOver } = group
+      const status = replica?.status()
+      if (status === undefined || isOver || this.hasNoQuorum(group)) return false
+      if (kind === 'hand-over') return status.role === 'leader'
+      const { configuration, changePending } = status
+      const ids = kind === 'demote' ? votersOf(configuration) : membersOf(configuration)
+      return ids.includes(self) || (kind === 'demote' && changePending)
+    })
+  }
+
+  linksChanged(linked: PeerId | undefined): void {
+    for (const group of this.running.values()) group.linksChanged(linked)
+  }
+
+  tick(): void {
+    const { spaces, isCurrent } = this.directory
+    if (spaces.byName.size === 0) return
+    if (!this.isFresh && isCurrent && [...spaces.byName.values()].some(row => !this.isHere(row))) this.refresh()
+    // Clients that wait for a space learn that there is no quorum.
+    if (this.waiting.size > 0 && this.refusal() !== undefined) this.changed()
+    this.settlement.tick()
+    const now = this.host.clock.now()
+    const isActive = this.host.inactive() === undefined
+    for (const group of [...this.running.values()]) {
+      const { replica, clients } = group
+      if (isActive) replica?.tick()
+      if (replica?.leader !== undefined) group.leaderSeenMs = now
+      if (isActive) this.reconciler.tick(group)
+      clients.tick()
+      if (replica?.leader !== undefined) this.catchUp(group)
+      if (isActive) this.lead(group)
+      if (isActive && this.hasNoQuorum(group)) {
+        this.host.failCalls(group)
+        // Clients that wait for it learn that it has no quorum.
+        if (!group.hasCaughtUp) this.changed()
+      }
+      if (group.isOver) this.finishDrop(group, now)
+    }
+  }
+
+  private refusesCalls(group: Group): boolean {
+    return this.hasNoQuorum(group) && !this.host.awaitsAdoption(group)
+  }
+
+  private hasNoQuorum(group: Group): boolean {
+    return group.leader === undefined && !this.host.isArriving() && !group.isElecting
+  }
+
+  /** A space was dropped, and its group executes nothing more (SPACE3). */
+  private onOver(group: Group, why: (sent: boolean) => HarmonyError): void {
+    group.clients.close(why)
+    this.changed()
+  }
+
+  /** This peer gives up its history. The store is emptied by the caller. */
+  discard(): void {
+    for (const group of this.running.values()) {
+      group.end()
+      group.clients.close(lost)
+    }
+    this.running.clear()
+    this.found.clear()
+    this.starting.clear()
+    this.overSinceMs.clear()
+    this.isFresh = false
+    this.changed()
+  }
+
+  /** Stops all groups in order: the last checkpoint may include them. */
+  close(why: (sent: boolean) => HarmonyError): void {
+    this.end(why)
+    for (const { replica } of this.running.values()) replica?.close()
+  }
+
+  stop(why: (sent: boolean) => HarmonyError): void {
+    this.end(why)
+    for (const { replica } of this.running.values()) replica?.stop()
+  }
+
+  private end(why: (sent: boolean) => HarmonyError): void {
+    this.closed = why(false)
+    for (const { clients } of this.running.values()) clients.close(why)
+    this.changed()
+  }
+
+  private changed(): void {
+    this.revisions++
+    const { waiting } = this
+    this.waiting = new Set()
+    for (const run of waiting) run()
+    this.host.shared.onChange()
+  }
+
+  /** The directory has changed: starts and removes groups. */
+  reconcile(): void {
+    if (this.closed !== undefined) return
+    const { byName, next } = this.directory.spaces
+    // Peers of version 1 know only one group.
+    if (byName.size > 0) this.host.links.require(2)
+    const listed = new Set<GroupId>()
+    for (const row of byName.values()) {
+      listed.add(row.group)
+      if (!this.isHere(row)) this.start(row)
+    }
+    // A group with a greater number was created after the state that this peer has.
+    for (const id of [...this.running.keys(), ...this.found.keys()]) if (id < next && !listed.has(id)) this.remove(id)
+    this.changed()
+  }
+
+  private isHere({ group }: SpaceRow): boolean {
+    return this.running.has(group) || this.starting.has(group)
+  }
+
+  private start(row: SpaceRow): void {
+    const { store, self } = this.host
+    const { group: id, birth } = row
+    const known = this.found.get(id)
+    this.found.delete(id)
+    if (known !== undefined) return this.run(row, known)
+    // Nothing can be written now. `Peer.resume` starts it.
+    if (this.host.inactive() !== undefined) return
+    if (!this.isFresh) return this.refresh()
+    this.starting.add(id)
+    const cluster = this.host.cluster()
+    const isMember = birth.voters.includes(self) || birth.learners.includes(self)
+    store.groups.create(id, cluster, isMember ? birth : { ...birth, voters: [], learners: [] }, created => {
+      // The peer has given up its history meanwhile.
+      if (!this.starting.delete(id) || this.closed !== undefined) return
+      if (!created.ok) return this.host.shared.onFatal(created.error)
+      this.run(row, created.value)
+      this.reconcile()
+    })
+  }
+
+  private refresh(): void {
+    if (this.isRefreshing) return
+    this.isRefreshing = true
+    const { home } = this.host
+    const { replica } = home
+    home.clients.reads.barrier(home.stretchedMs(catchUpMs), error => {
+      this.isRefreshing = false
+      this.isFresh = error === undefined && replica === home.replica
+      if (this.isFresh) this.directory.whenCurrent(() => this.reconcile())
+    })
+  }
+
+  private run(row: SpaceRow, opened: OpenedGroup): void {
+    const { self } = this.host
+    const group = this.makeGroup(row, opened.engine)
+    this.running.set(row.group, group)
+    const isActive = this.host.inactive() === undefined
+    group.start(isActive ? opened.restored : committedIfSole(opened.restored, self))
+    if (!isActive) group.replica?.applyCommitted()
+    else if (isSole(opened.restored, self)) group.replica?.campaign()
+    else this.lead(group)
+  }
+
+  private makeGroup({ group: id, floor }: SpaceRow, engine: GroupEngine): Group {
+    const { shared, inactive, noQuorum, onInstalled } = this.host
+    // Earlier versions are those of a former space with this name.
+    if (engine.applied === 0) engine.restored(floor)
+    const group: Group = new Group(
+      id,
+      engine,
+      {
+        ...shared,
+        refusal: () =>
+          inactive() ?? (this.refusesCalls(group) || this.host.isPaused() ? noQuorum(group, false) : undefined),
+        onProgress: () => {},
+        onLeader: leader => {
+          if (leader !== undefined) this.catchUp(group)
+        },
+        onFirstData: () => {},
+        // What is still waiting was not executed before.
+        onDissolved: () => this.onOver(group, spaceEnded),
+        onInstalled: at => {
+          onInstalled(at)
+          // What is still waiting was not executed, unless its session was forgotten.
+          if (group.isOver) this.onOver(group, lost)
+        },
+      },
+      floor,
+    )
+    return group
+  }
+
+  /** Every member must know spaces before there is one. After that, mesh links need version 2. */
+  private obstacle(): HarmonyError | undefined {
+    if (this.directory.spaces.byName.size > 0) return undefined
+    const { home, links, self } = this.host
+    const configuration = home.replica?.status().configuration
+    if (configuration?.witness?.isLeaving === false) return noSpacesBesideWitness()
+    // Release 0.1 is in no room above level 1.
+    if (configuration?.level !== undefined) return undefined
+    const others =
+      configuration === undefined ? [] : membersOf(configuration).filter(id => id !== self && !isVacant(id))
+    // Peers of the first protocol version do not say whether they are servers.
+    const old = others.filter(id => links.about(id)?.server === undefined)
+    if (old.length === 0) return undefined
+    const message = `spaces need a newer version of HarmonyDB on every member: update ${old.join(', ')}, connect to it if it is up to date, or remove it if it is gone`
+    for (const id of old) if (links.about(id) !== undefined) links.reportOutdated(id, 'other', message)
+    return new HarmonyError('VERSION_MISMATCH', message)
+  }
+
+  private remove(id: GroupId): void {
+    const group = this.running.get(id)
+    this.running.delete(id)
+    this.found.delete(id)
+    this.overSinceMs.delete(id)
+    if (group !== undefined) {
+      group.end()
+      group.clients.close(lost)
+    }
+    this.host.shared.checkpoints.remove(id)
+    this.host.store.groups.remove(id, error => {
+      if (error !== undefined && this.closed === undefined) this.host.shared.onFatal(error)
+    })
+  }
+
+  /**
+   * The leader of space 0 leads a new space, too. The other members may not have started their
+   * groups yet, so it asks them again.
+   */
+  private lead(group: Group): void {
+    const { home, self } = this.host
+    if (home.leader !== self || group.leader !== undefined) return
+    const status = group.replica?.status()
+    if (status?.term === 0 && status.role !== 'candidate') group.replica?.campaign()
+  }
+
+  private catchUp(group: Group): void {
+    if (group.hasCaughtUp || this.catchingUp.has(group)) return
+    this.catchingUp.add(group)
+    group.clients.reads.barrier(group.stretchedMs(catchUpMs), error => {
+      this.catchingUp.delete(group)
+      if (error !== undefined) return
+      group.caughtUp()
+      this.changed()
+    })
+  }
+
+  /** SPACE3: the peer that dropped the space may be gone. */
+  private finishDrop(group: Group, now: number): void {
+    const sinceMs = this.overSinceMs.get(group.id)
+    if (sinceMs === undefined) this.overSinceMs.set(group.id, now)
+    else if (now - sinceMs > forgottenMs && this.host.home.leader === this.host.self) {
+      this.overSinceMs.set(group.id, now)
+      const row = [...this.directory.spaces.byName.values()].find(one => one.group === group.id)
+      const { replica } = group
+      if (row === undefined || replica === undefined) return
+      this.changes.remove(row, replica.stateTimestamp, this.host.clientClock.now() + removalMs, () => {})
+    }
+  }
+}
+
+/** For the clients of a space that is gone. */
+function lost(sent: boolean): HarmonyError {
+  if (!sent) return spaceEnded()
+  const message = 'the space was dropped before the answer came; it is unknown whether the write was committed before'
+  return new HarmonyError('COMMIT_UNKNOWN', message)
+}

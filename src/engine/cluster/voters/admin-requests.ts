@@ -1,0 +1,148 @@
+/**
+ * Administrative requests: promoting a member to voter, removing it, or changing the rule for
+ * voters. Any peer accepts one and repeats it to the leader until its own replica shows the result,
+ * or the time is up.
+ */
+import * as advice from '../../../base/advice.ts'
+import { HarmonyError } from '../../../base/errors.ts'
+import type { PeerId } from '../../../base/ids.ts'
+import type { Done } from '../../../platform.ts'
+import { hasWitnessVote, membersOf } from '../../raft/configuration.ts'
+import type { RaftStatus } from '../../raft/types.ts'
+import { stretchedMs } from '../network/margin.ts'
+import type { Order } from '../network/wire.ts'
+import { leaderAt, type VotersHost } from './host.ts'
+import { type About, isForServers } from './voting.ts'
+
+const askEveryMs = 200
+const patienceMs = 10_000
+const ordersMax = 64
+
+interface Pending {
+  readonly order: Order
+  readonly id: PeerId
+  readonly byMs: number
+  askedMs: number
+  readonly done: Done
+}
+
+export class AdminRequests {
+  private readonly host: VotersHost
+  private readonly take: (order: Order, id: PeerId) => void
+  private pending: Pending[] = []
+
+  /** @param take Called if this peer leads. */
+  constructor(host: VotersHost, take: (order: Order, id: PeerId) => void) {
+    this.host = host
+    this.take = take
+  }
+
+  /**
+   * Errors: VALIDATION (no such member, or it cannot vote in this room), VERSION_MISMATCH, TIMEOUT
+   * (too many requests, or no result in time).
+   * @param id The member; for a rule, this peer.
+   */
+  begin(order: Order, id: PeerId, done: Done): void {
+    const about: About = peer => this.host.links.about(peer)
+    const configuration = this.host.replica()?.status().configuration
+    if (
+      configuration === undefined ||
+      id === configuration.witness?.id ||
+      !(isMove(order) || membersOf(configuration).includes(id))
+    ) {
+      return done(
+        new HarmonyError('VALIDATION', `"${id}" is not a member of this cluster; ${advice.members} lists them`),
+      )
+    }
+    if (order === 'promote' && hasWitnessVote(configuration))
+      return done(new HarmonyError('VALIDATION', `only the witness votes in this room: ${advice.seeWitness}`))
+    if (order === 'promote' && isForServers(configuration, about) && about(id)?.server === false) {
+      const message = `"${id}" is not a server, and only servers vote in this room: ${advice.letVote}`
+      return done(new HarmonyError('VALIDATION', message))
+    }
+    if (this.pending.length >= ordersMax)
+      return done(new HarmonyError('TIMEOUT', 'too many membership changes are pending'))
+    const byMs = this.host.clock.now() + stretchedMs(this.host.links, configuration.voters, patienceMs)
+    this.pending.push({ order, id, byMs, askedMs: Number.NEGATIVE_INFINITY, done })
+    this.tick()
+  }
+
+  tick(): void {
+    if (this.pending.length === 0) return
+    const now = this.host.clock.now()
+    const status = this.host.replica()?.status()
+    const ended: (() => void)[] = []
+    const leader = leaderAt(this.host)
+    const isOldLeader =
+      leader !== undefined && leader !== this.host.self && this.host.links.about(leader)?.server === undefined
+    this.pending = this.pending.filter(one => {
+      if (status !== undefined && isSo(status, one)) ended.push(() => one.done(undefined))
+      else if (isOldLeader && isRule(one.order)) ended.push(() => one.done(this.oldLeader(leader)))
+      else if (now >= one.byMs) ended.push(() => one.done(late(one)))
+      else {
+        if (now - one.askedMs >= askEveryMs) this.ask(one, now)
+        return true
+      }
+      return false
+    })
+    for (const end of ended) end()
+  }
+
+  /** A voter of release 0.1 could not read the rule `everyone`. */
+  failEveryone(error: HarmonyError): void {
+    const failed = this.pending.filter(({ order }) => order === 'everyone')
+    this.pending = this.pending.filter(one => !failed.includes(one))
+    for (const { done } of failed) done(error)
+  }
+
+  failAll(error: HarmonyError): void {
+    const { pending } = this
+    this.pending = []
+    for (const { done } of pending) done(error)
+  }
+
+  private oldLeader(leader: PeerId): HarmonyError {
+    const message = `the leader ${leader} runs an older version without this rule: update it`
+    this.host.links.reportOutdated(leader, 'other', message)
+    return new HarmonyError('VERSION_MISMATCH', message)
+  }
+
+  private ask(one: Pending, now: number): void {
+    const leader = leaderAt(this.host)
+    if (leader === undefined) return
+    one.askedMs = now
+    const { order, id } = one
+    // Also on the leader: the membership controller acts on a tick, and a sleeping peer has none in
+    // time.
+    this.host.replica()?.wake()
+    if (leader === this.host.self) return this.take(order, id)
+    this.host.links.send(leader, { type: 'order', order, id })
+  }
+}
+
+const isRule = (order: Order): boolean => order === 'everyone' || order === 'servers'
+
+const isMove = (order: Order): boolean => order === 'witness' || order === 'noWitness'
+
+function isSo({ configuration, changePending }: RaftStatus, { order, id }: Pending): boolean {
+  // Before level 3, the leader may not know the order.
+  if (order === 'noWitness' && configuration.witness === undefined) return true
+  if (isMove(order)) return !changePending && (configuration.witness?.isLeaving === false) === (order === 'witness')
+  if (configuration.outgoing.length > 0) return false
+  if (isRule(order)) return (configuration.everyone === true) === (order === 'everyone')
+  return order === 'promote' ? configuration.voters.includes(id) : !membersOf(configuration).includes(id)
+}
+
+function late({ order, id }: Pending): HarmonyError {
+  if (isRule(order) || isMove(order)) {
+    return new HarmonyError(
+      'TIMEOUT',
+      'the rule for voters was not changed in time: a majority of the voters must agree',
+    )
+  }
+  const why =
+    order === 'promote'
+      ? 'a voter must be linked and caught up, the number of voters is odd, and of two members only one votes'
+      : 'a majority of the voters must agree'
+  return new HarmonyError('TIMEOUT', `${id} was not ${order === 'promote' ? 'promoted' : 'removed'} in time: ${why}`)
+}

@@ -1,0 +1,34 @@
+/**
+ * Brings a group from its present configuration to another one, step by step, from its leader. A
+ * leader that is to give up its vote transfers leadership first, so that no election is needed, and
+ * its successor makes the change.
+ */
+import type { PeerId } from '../../../base/ids.ts'
+import type { ConfigurationChange, RaftStatus } from '../../raft/types.ts'
+import type { Replica } from '../../raft-group/replica.ts'
+
+/** @param isAlive Whether a member can answer, as far as the leader knows. */
+export function approach(
+  replica: Pick<Replica, 'proposeConfiguration' | 'transferLeadership'>,
+  { id: self, configuration: current, progress }: RaftStatus,
+  change: ConfigurationChange,
+  isAlive: (id: PeerId) => boolean,
+): void {
+  const staysVoter = change.voters.includes(self) || !current.voters.includes(self)
+  if (staysVoter) {
+    replica.proposeConfiguration(change)
+    return
+  }
+  const others = current.voters.filter(id => id !== self)
+  const heirs = others.filter(id => change.voters.includes(id))
+  if (heirs.length > 0) {
+    const match = (id: PeerId): number => progress.find(one => one.id === id)?.match ?? 0
+    // Writes wait during a transfer, so it must not go to a peer that cannot answer.
+    const [heir] = heirs.filter(isAlive).sort((a, b) => match(b) - match(a))
+    if (heir !== undefined) replica.transferLeadership(heir)
+    return
+  }
+  // An odd number of voters until then, if another one is there.
+  const voters = [...change.voters, self, ...others.filter(isAlive).slice(0, 1)].sort()
+  replica.proposeConfiguration({ ...change, voters, learners: change.learners.filter(id => !voters.includes(id)) })
+}

@@ -1,0 +1,179 @@
+/**
+ * Leaves the group in good order: the peer repeats a request to the leader to remove it or its
+ * vote. It gives up after a while, because a closing tab has little time, and the other members
+ * usually cope with a peer that vanishes.
+ */
+import { HarmonyError } from '../../../base/errors.ts'
+import type { ClusterId, PeerId } from '../../../base/ids.ts'
+import type { Clock, Done } from '../../../platform.ts'
+import type { Advert } from '../../mesh/types.ts'
+import { isWitnessed, membersOf, votersOf } from '../../raft/configuration.ts'
+import type { RaftStatus } from '../../raft/types.ts'
+import type { Replica } from '../../raft-group/replica.ts'
+import { stretchedMs } from '../network/margin.ts'
+import { leaderOf, type Membership } from '../peer-types.ts'
+import type { VotersHost } from './host.ts'
+
+/**
+ * `hand-over`: stays a voter and only transfers leadership. `demote`: stays as a learner. `remove`:
+ * leaves for good.
+ */
+export type DepartureKind = 'hand-over' | 'demote' | 'remove'
+
+const askEveryMs = 200
+const patienceMs: Record<DepartureKind, number> = { 'hand-over': 1000, demote: 1500, remove: 5000 }
+/**
+ * For a change of voters that has begun, and for the vote of a server. A hand-over takes five syncs
+ * and more in a row, which can be seconds on a busy machine.
+ */
+const longPatienceMs = 5000
+
+export interface DeparturesHost extends VotersHost {
+  /** Stands still while this process cannot run, because its hand-over does not advance then. */
+  readonly awakeClock: Pick<Clock, 'now'>
+  /** The other groups of this peer, with the same members. */
+  readonly spaces: {
+    /** RECON2 */
+    readonly haveFollowed: boolean
+    /** One of them still has this peer's leadership, vote or membership. */
+    need(kind: DepartureKind): boolean
+  }
+}
+
+export class Departures {
+  private readonly host: DeparturesHost
+  private current:
+    | { readonly kind: DepartureKind; readonly sinceMs: number; askedMs: number; readonly done: () => void }
+    | undefined
+
+  constructor(host: DeparturesHost) {
+    this.host = host
+  }
+
+  /** This peer's own departure, which the autopilot needs while the peer leads. */
+  get kind(): DepartureKind | 'no' {
+    return this.current?.kind ?? 'no'
+  }
+
+  begin(kind: DepartureKind, done: () => void): void {
+    this.finish()
+    this.current = { kind, sinceMs: this.host.awakeClock.now(), askedMs: Number.NEGATIVE_INFINITY, done }
+    this.tick()
+  }
+
+  confirmed(): void {
+    this.finish()
+  }
+
+  tick(): void {
+    const { current } = this
+    if (current === undefined) return
+    const { awakeClock, links } = this.host
+    const { kind } = current
+    const status = this.host.replica()?.status()
+    const now = awakeClock.now()
+    if (status === undefined || this.isOver(kind, status) || now - current.sinceMs >= this.patienceMs(kind, status))
+      return this.finish()
+    if (status.role === 'leader' || kind === 'hand-over') return
+    const leader = leaderOf(status)
+    if (leader === undefined || now - current.askedMs < askEveryMs) return
+    current.askedMs = now
+    links.send(leader, { type: 'depart', remove: kind === 'remove' })
+  }
+
+  /** The others no longer need this peer, or cannot take over from it. */
+  private isOver(kind: DepartureKind, status: RaftStatus): boolean {
+    const { self, links, spaces } = this.host
+    const { configuration, changePending, role } = status
+    const { voters, outgoing } = configuration
+    // The witness tells the others at once when the leader's connection ends.
+    if (isWitnessed(configuration) && kind !== 'remove') return true
+    const members = membersOf(configuration)
+    // Only a voter can take over leadership.
+    const heirs = kind === 'hand-over' ? voters : members
+    if (!heirs.some(id => id !== self && links.adverts.has(id))) {
+      // PILOT12. All that may be left to do is to take the vote back from an heir that has gone.
+      const mayTakeBack =
+        kind !== 'hand-over' && role === 'leader' && members.length > 1 && votersOf(configuration).length <= 2
+      return !mayTakeBack || !this.isChanging(status)
+    }
+    // The change that takes this peer's vote needs a majority of the former voters, too.
+    const isDeciding =
+      outgoing.includes(self) && outgoing.filter(id => links.adverts.has(id)).length * 2 <= outgoing.length
+    if (isDeciding || spaces.need(kind)) return false
+    const isOut = kind === 'demote' && !voters.includes(self) && !changePending
+    return !members.includes(self) || (role !== 'leader' && (kind === 'hand-over' || isOut))
+  }
+
+  /** An even number of voters is only a step, and spaces follow each change (RECON2). */
+  private isChanging({ configuration, changePending }: RaftStatus): boolean {
+    return changePending || configuration.voters.length % 2 === 0 || !this.host.spaces.haveFollowed
+  }
+
+  private patienceMs(kind: DepartureKind, status: RaftStatus): number {
+    const { self, links } = this.host
+    const isLong = kind === 'demote' && (links.about(self)?.server === true || this.isChanging(status))
+    return stretchedMs(links, status.configuration.voters, isLong ? longPatienceMs : patienceMs[kind])
+  }
+
+  private finish(): void {
+    const { current } = this
+    this.current = undefined
+    current?.done()
+  }
+}
+
+/**
+ * How a closing peer departs. A tab gives up its vote. A Node peer will come back, so it keeps the
+ * vote if the others can commit without it. A server keeps it in any case, unless another server
+ * has none. Otherwise the last of three to close would be the only voter.
+ */
+export function defaultDeparture(
+  kind: 'tab' | 'node',
+  { id: self, voters, cluster, everyone }: Pick<Membership, 'voters' | 'everyone'> & { id: PeerId; cluster: ClusterId },
+  isServer: boolean,
+  linked: ReadonlyMap<PeerId, Pick<Advert, 'cluster' | 'server'>>,
+  hasUnmetLearner: boolean,
+): 'demote' | 'hand-over' {
+  const stay = voters.filter(id => id !== self && linked.has(id)).length
+  if (stay * 2 > voters.length) return kind === 'node' || isServer ? 'hand-over' : 'demote'
+  // Two voters are amid a hand-over, which has to end with one (PILOT12).
+  if (!isServer || everyone || voters.length === 2) return 'demote'
+  const servers = [...linked].filter(([, said]) => said.server === true && said.cluster === cluster)
+  // A learner that this peer has never met may be a new server.
+  return servers.some(([id]) => hasUnmetLearner || !voters.includes(id)) ? 'demote' : 'hand-over'
+}
+
+const handOverMsMax = 5000
+
+/**
+ * Transfers leadership to `to`, or to the most advanced voter, and checks every `everyMs` whether
+ * that succeeded.
+ */
+export function transferLeadership(
+  replica: () => Replica | undefined,
+  to: PeerId | undefined,
+  clock: Clock,
+  everyMs: number,
+  done: Done,
+): void {
+  const leader = replica()
+  if (leader?.status().role !== 'leader') {
+    const message = 'only the leader can transfer leadership: call this on the leading peer'
+    return done(new HarmonyError('NOT_MEMBER', message, { retryable: true }))
+  }
+  if (!leader.transferLeadership(to)) {
+    const message = `leadership cannot go to ${to ?? 'another peer'}: it must be a voter other than the leader`
+    return done(new HarmonyError('VALIDATION', message))
+  }
+  const began = clock.now()
+  const look = (): void => {
+    const now = replica()?.status()
+    if (now === undefined || now.role !== 'leader') return done(undefined)
+    if (now.transferee === undefined || clock.now() - began > handOverMsMax) {
+      return done(new HarmonyError('TIMEOUT', 'no other peer took over leadership in time; this peer still leads'))
+    }
+    clock.after(everyMs, look)
+  }
+  look()
+}

@@ -1,0 +1,117 @@
+/**
+ * Calls that need a level. Any peer accepts one, and repeats it to the leader until its own replica
+ * has committed that level, the leader refuses, or the time is up.
+ */
+import * as advice from '../../../base/advice.ts'
+import { HarmonyError } from '../../../base/errors.ts'
+import type { PeerId } from '../../../base/ids.ts'
+import { buildLevel, levelRefusal, levelTooHigh } from '../../../base/levels.ts'
+import type { Done } from '../../../platform.ts'
+import type { LevelObstacle } from '../network/wire.ts'
+import { leaderAt, type VotersHost } from './host.ts'
+
+const askEveryMs = 200
+
+interface Pending {
+  readonly level: number
+  readonly byMs: number
+  readonly done: Done
+}
+
+export interface LevelRequestsHost extends VotersHost {
+  /** Why requests that need a quorum are refused. */
+  refusal(): HarmonyError | undefined
+  /** This peer's history is not that of its room yet, so its level says nothing. */
+  seeks(): boolean
+}
+
+export class LevelRequests {
+  private readonly host: LevelRequestsHost
+  private readonly take: (level: number) => void
+  private pending: Pending[] = []
+  private askedMs = Number.NEGATIVE_INFINITY
+
+  /** @param take Called if this peer leads. */
+  constructor(host: LevelRequestsHost, take: (level: number) => void) {
+    this.host = host
+    this.take = take
+  }
+
+  get isIdle(): boolean {
+    return this.pending.length === 0
+  }
+
+  /** Errors: VERSION_MISMATCH, TIMEOUT, and those of a refused write. */
+  begin(level: number, timeoutMs: number, done: Done): void {
+    if (level <= this.reached()) return done(undefined)
+    if (level > buildLevel) return done(levelTooHigh(level))
+    const { self, clock } = this.host
+    if (level > this.host.build().levelMax) return done(notRaised(level, [{ id: self, why: 'levelMax' }]))
+    this.pending.push({ level, byMs: clock.now() + timeoutMs, done })
+    this.tick()
+  }
+
+  tick(): void {
+    if (this.isIdle) return
+    const now = this.host.clock.now()
+    const reached = this.reached()
+    const refusal = this.host.refusal()
+    this.end(({ level }) => level <= reached, undefined)
+    if (refusal !== undefined) return this.failAll(refusal)
+    this.end(({ byMs }) => now >= byMs, late)
+    if (!this.isIdle && now - this.askedMs >= askEveryMs) this.ask(now)
+  }
+
+  /** The leader cannot raise the room to this level, and so to no higher one. */
+  refused(level: number, voters: readonly LevelObstacle[]): void {
+    const error = notRaised(level, voters)
+    for (const { id, why } of voters) if (why === 'old') this.host.links.reportOutdated(id, 'other', error.message)
+    if (level > 1) this.end(one => one.level >= level, error)
+  }
+
+  failAll(error: HarmonyError): void {
+    this.end(() => true, error)
+  }
+
+  private reached(): number {
+    return this.host.seeks() ? 1 : (this.host.replica()?.status().level ?? 1)
+  }
+
+  private ask(now: number): void {
+    const { self, links } = this.host
+    const leader = leaderAt(this.host)
+    if (leader === undefined || this.host.seeks()) return
+    const level = this.pending.reduce((lowest, one) => Math.min(lowest, one.level), buildLevel)
+    this.askedMs = now
+    this.host.replica()?.wake()
+    if (leader === self) return this.take(level)
+    const said = links.adverts.get(leader)
+    if (said?.level !== undefined) links.send(leader, { type: 'raise', level })
+    // A leader without levels can neither give up its vote nor say so.
+    else if (said !== undefined) this.refused(level, [{ id: leader, why: 'old' }])
+  }
+
+  private end(isOver: (one: Pending) => boolean, error: HarmonyError | (() => HarmonyError) | undefined): void {
+    const over = this.pending.filter(isOver)
+    this.pending = this.pending.filter(one => !isOver(one))
+    for (const { done } of over) done(typeof error === 'function' ? error() : error)
+  }
+}
+
+const late = (): HarmonyError =>
+  new HarmonyError('TIMEOUT', 'the level of the room was not raised in time: a majority of the voters must agree')
+
+const remedies: Record<LevelObstacle['why'], (ids: string) => string> = {
+  old: ids => `the HarmonyDB of ${ids} is too old, and no newer peer can take over the vote: update it`,
+  unknown: ids => `the version of ${ids} is not known: connect to it, or remove it if it is gone`,
+  levelMax: ids => `levelMax of ${ids} is lower: ${advice.raiseLevelMax}`,
+}
+
+/** Names the peers that are in the way, and what to do about each. */
+export function notRaised(level: number, peers: readonly LevelObstacle[]): HarmonyError {
+  const reasons = Object.entries(remedies).flatMap(([reason, remedy]) => {
+    const ids: PeerId[] = peers.flatMap(({ id, why }) => (why === reason ? id : []))
+    return ids.length === 0 ? [] : remedy(ids.join(', '))
+  })
+  return levelRefusal(level, reasons.join('; '))
+}

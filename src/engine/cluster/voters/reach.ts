@@ -1,0 +1,49 @@
+/**
+ * Two peers may have no way to each other, for example behind two strict routers. If one of them
+ * leads, the other has no leader, or is never admitted, although it reaches the rest. So a leader
+ * looks for a voter that reaches such a peer, and all whom the leader reaches itself.
+ *
+ * Leadership cannot go back and forth: each leader reaches more peers than the one before. While
+ * links come and go, no peer may count as apart, so the time is taken for each peer.
+ */
+import type { PeerId } from '../../../base/ids.ts'
+import type { RaftStatus } from '../../raft/types.ts'
+import type { Links } from '../network/links.ts'
+import { hasCaughtUp } from '../peer-types.ts'
+
+type KnownLinks = Pick<Links, 'adverts' | 'neighboursOf' | 'unreached'>
+
+/** Longer than a peer takes to notice that a link is dead, which it then no longer reports. */
+const apartMs = 5000
+
+export class Reach {
+  private readonly links: KnownLinks
+  /** Since when each peer is reached by others only. */
+  private apartSinceMs: ReadonlyMap<PeerId, number> = new Map()
+
+  constructor(links: KnownLinks) {
+    this.links = links
+  }
+
+  /** This peer has begun to lead, or to hand over: all peers count anew. */
+  restart(): void {
+    this.apartSinceMs = new Map()
+  }
+
+  /** Called on every tick of the leader. Undefined if no voter reaches more peers than this one. */
+  heir({ configuration, progress, lastIndex }: RaftStatus, nowMs: number): PeerId | undefined {
+    const { links } = this
+    const known = this.apartSinceMs
+    const now = links.unreached()
+    if (now.length === 0 && known.size === 0) return undefined
+    this.apartSinceMs = new Map(now.map(id => [id, known.get(id) ?? nowMs]))
+    const apart = now.filter(id => nowMs - (known.get(id) ?? nowMs) >= apartMs)
+    if (apart.length === 0) return undefined
+    const near = [...links.adverts.keys()]
+    return progress.find(({ id: heir, active, match }) => {
+      if (!active || !hasCaughtUp(match, lastIndex) || !configuration.voters.includes(heir)) return false
+      const reaches = (id: PeerId): boolean => id === heir || links.neighboursOf(id).has(heir)
+      return near.includes(heir) && apart.some(reaches) && near.every(reaches)
+    })?.id
+  }
+}

@@ -1,0 +1,488 @@
+/**
+ * All that a peer has to do with a witness: it connects to those of its signalling servers, keeps a
+ * session with the log of its cluster, and starts transfers of snapshots. `advance` derives each
+ * next step from the replica and the witness's last report, so no event needs a rule of its own.
+ */
+
+import { Backoff } from '../../../base/backoff.ts'
+import { HarmonyError, isHarmonyError } from '../../../base/errors.ts'
+import type { ClusterId, PeerId } from '../../../base/ids.ts'
+import { formatLevels } from '../../../base/levels.ts'
+import { isGeneratedSecret } from '../../../base/secret.ts'
+import type { Directory, Platform, Rendezvous } from '../../../platform.ts'
+import { hasWitnessVote, isWitnessed, membersOf } from '../../raft/configuration.ts'
+import type { Message, RaftStatus } from '../../raft/types.ts'
+import type { Progress } from '../../raft-group/part-rows.ts'
+import type { Replica } from '../../raft-group/replica.ts'
+import { createsSpace } from '../../raft-group/space-rows.ts'
+import type { Command } from '../../raft-group/state-machine/command.ts'
+import { randomUint32 } from '../../recovery/store.ts'
+import type { GroupEngine } from '../../storage/engine.ts'
+import type { Answer } from '../../witness/wire.ts'
+import type { WitnessView } from '../life/view.ts'
+import type { ReturnReason } from '../network/wire.ts'
+import type { PeerJoin } from '../peer-types.ts'
+import { type ConnectionHost, WitnessConnection } from './connection.ts'
+import { Deletions } from './deletions.ts'
+import { chooseServer, type Finding, findingOf, manifestIn, pending, succeeds } from './finding.ts'
+import { WitnessKeys } from './keys.ts'
+import {
+  admission,
+  costOf,
+  entryCostBytes,
+  freeBytes,
+  isReplayLong,
+  isSnapshotDue,
+  maySnapshotWait,
+  type Usage,
+} from './quota.ts'
+import { WitnessSession } from './session.ts'
+import { Shrinking } from './shrinking.ts'
+import { type Standing, standingOf } from './standing.ts'
+import { type StartTransfer, type Transfer, type TransferKind, WitnessError } from './transfer.ts'
+
+export interface WitnessClientHost extends Pick<ConnectionHost, 'isReturning' | 'onRemoved' | 'onSealed'> {
+  readonly platform: Platform
+  readonly directory: Directory
+  readonly engine: Pick<GroupEngine, 'read'>
+  compresses(): boolean
+  readonly self: PeerId
+  readonly startTransfer: StartTransfer | undefined
+  cluster(): ClusterId
+  replica(): Replica | undefined
+  isLinked(peer: PeerId): boolean
+  /** The peer is a member of its room, and has a leader. */
+  isWorking(): boolean
+  isArriving(): boolean
+  /** The data of the peer are those of another room. */
+  isStranger(): boolean
+  guarded(run: () => void): void
+  forked(isRedundant: () => boolean): void
+  onSameId(): void
+  /** From now on, Raft messages can pass to this witness. Undefined: to no witness. */
+  onLink(witness: PeerId | undefined): void
+  onChange(): void
+  report(error: HarmonyError): void
+}
+
+export class WitnessClient {
+  /** Grows while the witness receives a large message. */
+  deliveredFragments = 0
+  private readonly host: WitnessClientHost
+  /** Undefined outside a room, and in one that cannot have a witness. */
+  private stay: { readonly connections: readonly WitnessConnection[]; keys(): WitnessKeys } | undefined
+  private session: WitnessSession | undefined
+  /** The session for which the spool was last looked at. */
+  private resumed: WitnessSession | undefined
+  private transfer: Transfer | undefined
+  /** When a transfer may follow one that has failed. */
+  private retryMs: number | undefined
+  private readonly backoff = new Backoff({ minMs: 200, maxMs: 30_000 })
+  /**
+   * Why this leader is short of space. A number: it has refused a write of that size. `snapshot`: a
+   * write waits for one. `overflow`: the witness has refused entries that are in the log.
+   */
+  private shortage: number | 'snapshot' | 'overflow' | undefined
+  /** Why the witness has not taken the last upload. */
+  private declined: HarmonyError | undefined
+  /** The log up to this entry takes long to replay, so a snapshot is due. */
+  private replayEnd = 0
+  private readonly deletions = new Deletions()
+  private readonly shrinking: Shrinking
+  private serial = 0
+  private isCut = false
+  private reported: string | undefined
+
+  constructor(host: WitnessClientHost) {
+    this.host = host
+    this.shrinking = new Shrinking({ read: (...read) => host.engine.read(...read) })
+  }
+
+  /** Connects to the witnesses, and returns the rendezvous for the mesh. */
+  open({ room, secret, rendezvous, mesh }: PeerJoin): readonly Rendezvous[] {
+    if (this.host.startTransfer === undefined || mesh !== undefined || !isGeneratedSecret(secret)) return rendezvous
+    const { platform, self, guarded, replica } = this.host
+    const connections: WitnessConnection[] = []
+    let derived: WitnessKeys | undefined
+    const keys = (): WitnessKeys => {
+      derived ??= new WitnessKeys(room, secret, platform.random)
+      return derived
+    }
+    this.stay = { connections, keys }
+    return rendezvous.map(way => {
+      if (way.isPublic || way.isLocal) return way
+      const connection: WitnessConnection = new WitnessConnection({
+        ...{ clock: platform.clock, self, keys },
+        isCut: () => this.isCut,
+        isReturning: this.host.isReturning,
+        onRemoved: () => connection === this.server && this.host.onRemoved(),
+        onSealed: () => connection === this.server && this.host.onSealed(),
+        voter: () => this.voter,
+        isNeeded: () => replica()?.witness !== undefined || !this.host.isWorking(),
+        isLeading: () => (replica()?.status().role ?? 'follower') !== 'follower',
+        onChange: () => guarded(() => this.changed()),
+        onAnswer: (from, answer) => guarded(() => this.receive(from, answer)),
+      })
+      connections.push(connection)
+      return connection.beside(way)
+    })
+  }
+
+  close(): void {
+    const { stay } = this
+    this.stay = undefined
+    for (const connection of stay?.connections ?? []) connection.close()
+    this.advance()
+  }
+
+  partition(cut: boolean): void {
+    if (cut === this.isCut) return
+    this.isCut = cut
+    for (const connection of this.stay?.connections ?? []) connection.reconsider()
+  }
+
+  // What the peer asks
+
+  /** A witness is possible: the room has a generated secret, and links of its own. */
+  get isPossible(): boolean {
+    return this.stay !== undefined
+  }
+
+  get server(): WitnessConnection | undefined {
+    return chooseServer(this.stay?.connections ?? [], this.host.replica())
+  }
+
+  get finding(): Finding {
+    if (this.stay === undefined)
+      return {
+        type: this.host.isArriving() ? 'pending' : 'unreachable',
+        cause: 'this peer has not joined the room of its witness',
+      }
+    const { server, host } = this
+    const state = server?.state ?? { type: 'none' }
+    const found = findingOf(state, host.cluster(), host.replica())
+    // A copy that was made of this room has no claim to its log.
+    if (found.type === 'vacant' && manifestIn(server!.report) && host.isStranger())
+      return findingOf(state, host.cluster(), undefined)
+    return found.type === 'vacant' && server!.precedesVoter ? pending : found
+  }
+
+  /** Undefined in a room without a witness. */
+  get standing(): Standing | undefined {
+    const { session, transfer, host } = this
+    const replica = host.replica()
+    if (replica === undefined || (replica.witness === undefined && !session?.hasMissedMove)) return undefined
+    return standingOf({
+      replica,
+      isForked: replica.cluster !== host.cluster(),
+      finding: this.finding,
+      stage: session?.stage,
+      votes: session?.log.votes === true,
+      isFull: replica.leader === host.self ? typeof this.shortage === 'number' : session?.host.report.state.isFull,
+      isStalled: session?.isStalled === true,
+      declined: this.declined,
+      isDownloading: transfer?.kind === 'download',
+    })
+  }
+
+  /** The witness has a log of this cluster, without commits that this replica has. */
+  get isDiverged(): boolean {
+    return isHarmonyError(this.session?.stage, 'ROOM_CONFLICT')
+  }
+
+  /** The witness has all that this replica knows as committed. */
+  get isChecked(): boolean {
+    return this.session?.isChecked === true
+  }
+
+  /** The witness and its log, which the life machine treats like a linked member of a cluster. */
+  get view(): WitnessView | undefined {
+    const report = this.server?.report
+    if (report === undefined) return undefined
+    const manifest = manifestIn(report)
+    const { type } = this.finding
+    // The witness no longer decides which cluster has the room.
+    if (type === 'removed') return undefined
+    if (manifest === undefined || (type !== 'own' && type !== 'other')) return { log: undefined }
+    const replica = this.host.replica()
+    const own = type === 'other' ? replica?.position() : undefined
+    // Whether the log has all commits of this replica is known once they are applied.
+    if (own !== undefined && replica!.leader === undefined && own.index < replica!.status().commit)
+      return { log: undefined }
+    const isSuccessor =
+      own !== undefined && own.index === replica!.status().commit && succeeds(manifest, replica!.cluster, own)
+    return { log: { id: manifest.log, cluster: manifest.cluster, votes: report.state.log!.votes, isSuccessor } }
+  }
+
+  /** What the data may grow by, as of the last report. */
+  get freeBytes(): number | undefined {
+    const { usage } = this
+    return usage && freeBytes(usage)
+  }
+
+  /** Entries and snapshots go to the witness in the formats of level 4. */
+  get packs(): boolean {
+    return this.host.compresses() && (this.host.replica()?.status().level ?? 0) >= formatLevels.packedEntry
+  }
+
+  /** The upload progress of the first snapshot. No caller waits for a later one. */
+  get uploaded(): Progress | undefined {
+    const { storedBytes: done, bytes: total = 0 } = this.transfer ?? {}
+    return done === undefined || this.session !== undefined ? undefined : { done, total }
+  }
+
+  get downloaded(): Progress | undefined {
+    const { transfer, session } = this
+    if (transfer?.kind !== 'download' || session === undefined) return session?.downloaded
+    const { snapshotBytes, entryBytes } = session.log
+    return { done: Math.min(transfer.bytes, snapshotBytes), total: snapshotBytes + entryBytes }
+  }
+
+  /** No transfer runs, or waits. */
+  get isIdle(): boolean {
+    return this.transfer === undefined && this.retryMs === undefined && this.deletions.isIdle
+  }
+
+  /** Adds to the error of a join that has found no room what the witness says. */
+  explain(error: HarmonyError | undefined): HarmonyError | undefined {
+    if (error?.code !== 'TIMEOUT') return error
+    const { code, cause } = this.finding
+    const isCause = (code !== undefined && code !== 'VALIDATION') || this.server?.report?.state.tombstone !== undefined
+    return isCause ? new HarmonyError('TIMEOUT', `${error.message}. The witness cannot help: ${cause}`) : error
+  }
+
+  /** A server has a witness, whose first answer is due. */
+  get isProbing(): boolean {
+    return this.stay?.connections.some(({ state }) => state.type === 'opening') === true
+  }
+
+  /** Changes while the replica catches up from the witness. */
+  get received(): number {
+    const { transfer, session } = this
+    return transfer?.kind === 'download' ? transfer.host.connection.arrivals : (session?.pulledEntries ?? 0)
+  }
+
+  /** Counts arrivals from the witness. Undefined unless Raft messages can pass to this id. */
+  arrivalsFrom(id: PeerId): number | undefined {
+    return this.session?.id === id && this.session.isChecked ? this.session.host.connection.arrivals : undefined
+  }
+
+  send(message: Message): void {
+    this.session?.send(message)
+  }
+
+  /** False: the replica must not get this message of another device. */
+  admits(message: Message): boolean {
+    const { session, transfer } = this
+    if (transfer?.kind === 'download' && session?.log.votes) return false
+    // The leader repeats its offer of a snapshot.
+    return session?.admits(message) ?? (message.type !== 'snapshot' || !this.isProbing)
+  }
+
+  /** Why the leader must not append this command now. */
+  refusalOf(command: Command): ReturnReason | undefined {
+    const replica = this.host.replica()
+    if (replica?.witness === undefined || command.type !== 'writes') return undefined
+    const { configuration, lastIndex, commit } = replica.status()
+    const votes = hasWitnessVote(configuration)
+    if (createsSpace(command) && (votes || !replica.witness.isLeaving)) return 'no-spaces'
+    const { usage } = this
+    if (!votes || usage === undefined) return undefined
+    const cost = costOf(command)
+    const unconfirmedBytes = replica.uncommittedBytes + (lastIndex - commit) * entryCostBytes
+    let verdict = admission(usage, cost, unconfirmedBytes, replica.applied === lastIndex)
+    if (verdict === 'take') return void (cost.kind === 'put' && this.setShortage(undefined))
+    const shrinks = verdict === 'wait' || cost.kind === 'delete' ? 'grows' : this.shrinking.of(command, lastIndex)
+    if (shrinks === 'reading') return 'pending'
+    if (shrinks !== 'grows') {
+      const bytes = cost.bytes - (this.packs ? shrinks.copiedBytes : 0)
+      verdict = admission(usage, { bytes, kind: 'mixed' }, unconfirmedBytes, true)
+    }
+    if (verdict === 'take') return undefined
+    if (verdict === 'wait') return 'pending'
+    const isRefused = verdict === 'refuse' || this.declined?.code === 'QUOTA'
+    this.setShortage(isRefused ? cost.bytes : 'snapshot')
+    return isRefused ? 'quota' : 'pending'
+  }
+
+  /** Forgets that the last upload was declined, because a caller asks again. */
+  retry(): void {
+    this.declined = undefined
+    this.retryMs = undefined
+    this.advance()
+  }
+
+  // The next step
+
+  /** Call it after every change of the replica, and on every tick. */
+  advance(): void {
+    const { host, server } = this
+    const replica = host.replica()
+    if (
+      server?.report === undefined &&
+      (this.session ?? this.transfer ?? this.retryMs ?? replica?.witness) === undefined
+    )
+      return
+    const { type } = this.finding
+    // Only a new pipe can show that the log is lost.
+    if (type === 'pending' && server?.report !== undefined) return server.open()
+    this.keepSession(type === 'own' ? server : undefined, replica)
+    this.session?.advance()
+    const status = replica?.status()
+    // The witness may have forgotten its vote, so no leadership outlasts its session.
+    if (status?.role === 'leader' && hasWitnessVote(status.configuration) && !this.session?.isChecked)
+      replica?.dropLeader()
+    if (this.session?.isRemoved) server?.send({ type: 'remove', log: this.session.id })
+    const { usage, shortage } = this
+    if (typeof shortage === 'number' && usage !== undefined && freeBytes(usage) >= shortage) this.setShortage(undefined)
+    this.keepTransfer(server, replica, status && this.dueTransfer(type, status))
+    const { code, explanation: message = '' } = this.standing ?? {}
+    const error = code === undefined ? this.unreadable : { code, message }
+    if (error !== undefined && error.message !== this.reported) host.report(new HarmonyError(error.code, error.message))
+    if (error !== undefined || status?.leader !== undefined) this.reported = error?.message
+  }
+
+  /** A newcomer has no configuration yet, and would not hear why it finds no room. */
+  private get unreadable(): HarmonyError | undefined {
+    const manifest = this.server?.report?.manifest
+    return manifest instanceof HarmonyError && this.host.replica()?.witness === undefined ? manifest : undefined
+  }
+
+  private get voter(): PeerId | undefined {
+    const configuration = this.host.replica()?.status().configuration
+    return configuration && hasWitnessVote(configuration) ? configuration.witness?.id : undefined
+  }
+
+  private changed(): void {
+    this.advance()
+    if (this.server?.report?.state.log ?? this.host.replica()?.witness) this.host.onChange()
+  }
+
+  private receive(from: WitnessConnection, answer: Answer): void {
+    const session = this.session?.host.connection === from ? this.session : undefined
+    const { transfer } = this
+    if (answer.type === 'refused' && answer.code === 'QUOTA') this.shortage = 'overflow'
+    else if (answer.type === 'alive') this.deliveredFragments++
+    else if (answer.type === 'state') session?.onState()
+    else if (answer.type === 'pulled') session?.onPulled(answer)
+    else if (answer.type === 'raft' && session !== undefined) {
+      const { message } = answer
+      if (message.type === 'voteReply' && message.granted) this.onElected(session, message)
+      session.onRaft(message)
+    } else if ('snapshot' in answer && transfer?.host.connection === from) transfer.receive(answer)
+    this.changed()
+  }
+
+  private onElected({ host: { replica, connection, report }, log }: WitnessSession, { term }: Message): void {
+    if (term !== replica.status().term) return
+    if (this.shortage === 'overflow') replica.dropRefused(log.last)
+    this.shortage = undefined
+    if (report.state.isFull) connection.send({ type: 'full', isFull: false })
+  }
+
+  private setShortage(shortage: number | 'snapshot' | undefined): void {
+    if (shortage === this.shortage) return
+    const isFull = typeof shortage === 'number'
+    if (isFull !== (typeof this.shortage === 'number')) this.session?.host.connection.send({ type: 'full', isFull })
+    this.shortage = shortage
+    this.host.onChange()
+  }
+
+  private get usage(): Usage | undefined {
+    if (this.session?.stage !== 'current') return undefined
+    const { report, replica } = this.session.host
+    const { allowedBytes, reserveBytes } = report.state
+    const { dataBytes } = manifestIn(report)!
+    return { allowedBytes, reserveBytes, log: this.session.log, dataBytes, growth: replica.dataBytes - dataBytes }
+  }
+
+  private keepSession(connection: WitnessConnection | undefined, replica: Replica | undefined): void {
+    const { host, session } = this
+    const report = connection?.report
+    if (session !== undefined) {
+      if (session.host.report === report && session.id === report.state.log?.id && session.host.replica === replica)
+        return
+      session.end()
+      this.session = undefined
+      this.deletions.reset()
+      host.onLink(undefined)
+    }
+    if (connection === undefined || report === undefined || replica === undefined) return
+    const { clock, random } = host.platform
+    this.session = new WitnessSession({
+      ...{ ...host, clock, connection, report, replica, keys: this.stay!.keys() },
+      random: () => randomUint32(random) / 2 ** 32,
+      onChange: () => this.changed(),
+      onCopied: ({ index }, bytes) => {
+        if (this.usage !== undefined && isReplayLong(this.usage, index, bytes)) this.replayEnd = index
+      },
+      nextSerial: () => ++this.serial,
+      onChecked: () => host.onLink(report.state.log?.id),
+    })
+  }
+
+  private dueTransfer(finding: Finding['type'], status: RaftStatus): TransferKind | 'none' | undefined {
+    const { session, usage, host } = this
+    const { configuration, role, applied, firstIndex, changePending } = status
+    const { witness } = configuration
+    if (session?.needsSnapshot) return 'download'
+    if (witness === undefined || !membersOf(configuration).includes(witness.id)) return undefined
+    // WIT6, WIT7: only a log that has never voted is created, and not by a newcomer to the room.
+    if (finding === 'vacant' && !hasWitnessVote(configuration))
+      return role === 'leader' && !changePending && this.host.isWorking() ? 'upload' : 'none'
+    if (usage === undefined || session?.id !== witness.id) return undefined
+    const { log } = usage
+    const isDue = isSnapshotDue(usage, role !== 'leader' || applied >= log.last.index)
+    const { dataBytes } = session.host.replica
+    const waits = this.deletions.delays(isDue, dataBytes, host.platform.clock.now()) && maySnapshotWait(usage)
+    // Without a reserve no leader can commit, so any device frees space.
+    const isWanted =
+      role === 'leader'
+        ? (isDue && !waits) ||
+          (log.base.index < this.replayEnd && this.replayEnd <= applied) ||
+          this.shortage === 'snapshot' ||
+          (!isWitnessed(configuration) && firstIndex - 1 > log.last.index)
+        : this.shortage === 'overflow' && isDue
+    if (isWanted && applied > log.base.index) return 'upload'
+    return this.resumed === session ? 'none' : 'resume'
+  }
+
+  /** @param due `none`: an upload may go on. Undefined: no transfer may. */
+  private keepTransfer(
+    connection: WitnessConnection | undefined,
+    replica: Replica | undefined,
+    due: TransferKind | 'none' | undefined,
+  ): void {
+    const { host, transfer: former, session } = this
+    const { clock, random } = host.platform
+    const report = connection?.report
+    if (former !== undefined) {
+      const isSame = former.host.report === report && former.host.replica === replica
+      if (!isSame || due === undefined || (due === 'download') !== (former.kind === 'download')) former.cancel()
+      return
+    }
+    if (this.retryMs !== undefined && clock.now() < this.retryMs && report !== undefined) return
+    this.retryMs = undefined
+    if (due === undefined || due === 'none') this.declined = undefined
+    if (due === undefined || due === 'none' || !connection || !report || !replica) return
+    // The room is still too large, and each attempt would copy all of it.
+    if (this.declined?.code === 'QUOTA' && !report.state.log && replica.dataBytes > report.state.allowedBytes) return
+    const end = (error: HarmonyError | undefined): void => {
+      const isInterrupted = error?.code === 'ABORTED' && !(error instanceof WitnessError)
+      this.transfer = undefined
+      if (error && !isInterrupted) this.retryMs = clock.now() + this.backoff.nextMs()
+      if (!isInterrupted) this.declined = error instanceof WitnessError ? error : undefined
+      if (error === undefined) {
+        this.resumed = session
+        this.backoff.reset()
+        this.deletions.reset()
+        if (this.shortage === 'snapshot') this.shortage = undefined
+      } else if (error instanceof WitnessError) {
+        if (error.code === 'CORRUPT' && session !== undefined) session.stage = error
+      } else if (!isInterrupted && error.code !== 'LOCKED' && !replica.isStopped) host.report(error)
+      host.guarded(() => this.changed())
+    }
+    const parts = { connection, report, replica, random, directory: host.directory, keys: this.stay!.keys() }
+    this.transfer = host.startTransfer!(due, { ...parts, packs: this.packs }, end)
+  }
+}

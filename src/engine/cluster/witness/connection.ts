@@ -1,0 +1,245 @@
+/**
+ * A device's connection to the witness of one signalling server. Connecting creates nothing there.
+ *
+ *   unknown → opening → open      after the server's offer, and then the witness's first `state`
+ *   any → sealed → open           the room has moved; a device that sends `seal` may still read
+ *   any → none                    the server has no witness
+ *   any → down → opening          while the offer stands, with backoff
+ */
+import { Backoff } from '../../../base/backoff.ts'
+import { HarmonyError } from '../../../base/errors.ts'
+import type { PeerId } from '../../../base/ids.ts'
+import type { Cancel, Clock, Rendezvous, RendezvousSession, WitnessOffer } from '../../../platform.ts'
+import { helloOf } from '../../witness/access.ts'
+import { Channel } from '../../witness/channel.ts'
+import {
+  type Answer,
+  answerCodec,
+  movedMessage,
+  type Request,
+  removedMessage,
+  requestCodec,
+} from '../../witness/wire.ts'
+import type { WitnessKeys } from './keys.ts'
+import { decryptManifest, type Manifest, notAuthentic } from './manifest.ts'
+
+/** A witness that owes an answer, and sends nothing for so long, is unreachable. */
+export const silenceMsMax = 5000
+const retryPolicy = { minMs: 100, maxMs: 10_000 }
+const unanswered: readonly Request['type'][] = ['pong', 'remove']
+
+/** What a witness last said of the room. The object stays the same for one pipe. */
+export interface Report {
+  state: Answer<'state'>
+  /** Present with `state.log`. */
+  manifest: Manifest | HarmonyError | undefined
+  encryptedManifest: Uint8Array | undefined
+}
+
+export type ConnectionState =
+  | { readonly type: 'unknown' | 'none' | 'sealed' }
+  | { readonly type: 'down' | 'opening'; readonly problem: HarmonyError | undefined }
+  | { readonly type: 'open'; readonly report: Report }
+
+export interface ConnectionHost {
+  readonly clock: Clock
+  readonly self: PeerId
+  keys(): WitnessKeys
+  /** For `Peer.partition`. */
+  isCut(): boolean
+  isLeading(): boolean
+  /** The log that votes, as far as this device knows. */
+  voter(): PeerId | undefined
+  /** False in a room that works without a witness. */
+  isNeeded(): boolean
+  /** The application joins again, after this device has left or was removed. */
+  isReturning(): boolean
+  onRemoved(): void
+  onSealed(): void
+  onChange(): void
+  onAnswer(from: WitnessConnection, answer: Answer): void
+}
+
+export class WitnessConnection {
+  state: ConnectionState = { type: 'unknown' }
+  url: string | undefined
+  /** The answer to the last `seal` or `dismiss` on this pipe. */
+  lockout: Answer<'lockout'> | undefined
+  /** Counts messages and their fragments. */
+  arrivals = 0
+  /** By the wall clock. */
+  heardMs: number | undefined
+  private readonly host: ConnectionHost
+  private readonly backoff = new Backoff(retryPolicy)
+  private signaling: RendezvousSession | undefined
+  private offer: WitnessOffer | undefined
+  private channel: Channel<Answer, Request> | undefined
+  private openedMs = 0
+  private voterAtOpening: PeerId | undefined
+  /** The retry while it is down, and else the limit for an answer. */
+  private cancelTimer: Cancel | undefined
+
+  constructor(host: ConnectionHost) {
+    this.host = host
+  }
+
+  get report(): Report | undefined {
+    return this.state.type === 'open' ? this.state.report : undefined
+  }
+
+  get isSealed(): boolean {
+    return this.state.type === 'sealed' || this.lockout?.sealedBy !== undefined
+  }
+
+  /** The pipe is older than the news that a log votes, so its report may be older than that log. */
+  get precedesVoter(): boolean {
+    const voter = this.host.voter()
+    return voter !== undefined && voter !== this.voterAtOpening
+  }
+
+  /** The same rendezvous for the mesh, whose socket this connection then shares. */
+  beside(way: Rendezvous): Rendezvous {
+    const connect: Rendezvous['connect'] = (room, self, events) => {
+      this.signaling = way.connect(room, self, {
+        ...events,
+        onWitness: (url, offer) => {
+          this.url = url
+          this.offer = offer
+          this.open()
+        },
+        onState: (state, reason, server) => {
+          this.url = server?.url ?? this.url
+          this.offer = undefined
+          if (state === 'down') this.lose(reason)
+          // Nostr relays, and the signalling of an app, never make an offer.
+          else if (this.url === undefined || way.isSparing) this.enter({ type: 'none' })
+          events.onState(state, reason, server)
+        },
+      })
+      return this.signaling
+    }
+    return { ...way, connect }
+  }
+
+  send(request: Request): void {
+    if (this.channel === undefined) return
+    if (request.type === 'seal' || request.type === 'dismiss') this.lockout = undefined
+    this.channel.send(request)
+    if (!unanswered.includes(request.type)) this.awaitAnswer()
+  }
+
+  /** Call it while more answers are due. */
+  awaitAnswer(): void {
+    if (this.channel === undefined) return
+    this.cancelTimer ??= this.host.clock.after(silenceMsMax, () => {
+      this.signaling?.probe?.()
+      this.lose('it does not answer')
+    })
+  }
+
+  /** A caller needs the witness, so the socket does not wait for its backoff. */
+  hurry(): void {
+    if (this.state.type === 'down' && this.offer === undefined) this.signaling?.probe?.()
+  }
+
+  /** Replaces the pipe. */
+  open(): void {
+    const { host, offer, state } = this
+    if (host.isCut())
+      return this.enter({ type: 'down', problem: new HarmonyError('NO_QUORUM', 'this peer is cut off') })
+    if (offer === undefined) return this.enter({ type: 'none' })
+    this.enter({ type: 'opening', problem: 'problem' in state ? state.problem : undefined })
+    const channel: Channel<Answer, Request> = new Channel(offer.open(), answerCodec, requestCodec, {
+      onMessage: answer => this.receive(answer),
+      onFragment: () => {
+        this.hear()
+        this.awaitAnswer()
+      },
+      onClose: reason => this.channel === channel && this.lose(reason),
+    })
+    this.channel = channel
+    this.voterAtOpening = host.voter()
+    this.openedMs = host.clock.now()
+    channel.listen()
+    this.send(helloOf(host.keys().access, offer.challenge, host.self))
+  }
+
+  /** Call it when `isCut` has changed, or a refusal may be out of date. */
+  reconsider(): void {
+    if (this.offer !== undefined) this.open()
+  }
+
+  close(): void {
+    this.offer = undefined
+    this.enter({ type: 'none' })
+  }
+
+  private lose(reason: string, code: HarmonyError['code'] = 'NO_QUORUM'): void {
+    const { clock } = this.host
+    if (this.state.type === 'open' && clock.now() - this.openedMs > retryPolicy.maxMs) this.backoff.reset()
+    this.enter({ type: 'down', problem: new HarmonyError(code, reason) })
+    if (this.offer !== undefined) this.retryLater()
+  }
+
+  private retryLater(): void {
+    const { clock, isNeeded } = this.host
+    this.cancelTimer = clock.after(this.backoff.nextMs(), () => (isNeeded() ? this.open() : this.retryLater()))
+  }
+
+  private enter(state: ConnectionState): void {
+    const { channel } = this
+    this.channel = undefined
+    this.lockout = undefined
+    channel?.close('the device has closed the pipe')
+    this.cancelTimer?.()
+    this.cancelTimer = undefined
+    this.state = state
+    this.host.onChange()
+  }
+
+  private hear(): void {
+    this.arrivals++
+    this.heardMs = this.host.clock.wall()
+    this.cancelTimer?.()
+    this.cancelTimer = undefined
+  }
+
+  private receive(answer: Answer): void {
+    this.hear()
+    if (answer.type === 'ping') return this.send({ type: 'pong', isLeading: this.host.isLeading() })
+    if (answer.type === 'refused') this.onRefused(answer)
+    if (answer.type === 'lockout') this.lockout = answer
+    if (answer.type === 'lockout' && this.isSealed) this.host.onSealed()
+    if (answer.type === 'state') this.note(answer)
+    this.host.onAnswer(this, answer)
+  }
+
+  private onRefused({ code, message }: Answer<'refused'>): void {
+    const { host } = this
+    if (message === movedMessage) {
+      if (this.state.type === 'sealed') return
+      this.state = { type: 'sealed' }
+      return host.onSealed()
+    }
+    if (message === removedMessage) {
+      if (host.isReturning()) return this.send({ type: 'dismiss', device: host.self, isRemoved: false })
+      host.onRemoved()
+    }
+    this.lose(message, code)
+  }
+
+  private note(state: Answer<'state'>): void {
+    const { report = { state, manifest: undefined, encryptedManifest: undefined } } = this
+    const { log } = state
+    const manifest = state.manifest ? decryptManifest(this.host.keys(), state.manifest) : report.manifest
+    const fits =
+      manifest instanceof HarmonyError ||
+      (manifest?.snapshot === log?.snapshot &&
+        manifest?.log === log?.id &&
+        manifest?.position.index === log?.base.index)
+    report.state = state
+    report.manifest = log && (fits ? manifest : notAuthentic('a snapshot'))
+    report.encryptedManifest = state.manifest ?? report.encryptedManifest
+    this.state = { type: 'open', report }
+  }
+}

@@ -1,0 +1,464 @@
+/**
+ * The exchange between one replica and one log of its cluster, on one pipe.
+ *
+ *   unchecked --the log has what the replica knows as committed--> current ⇄ behind
+ *   any --it lacks that, or sends what is not authentic--> failed
+ *   failed for a lack --a later check succeeds--> current, behind
+ *
+ * `behind`: the replica needs the snapshot. No Raft message passes before the check, because the
+ * witness may run on other files than on the last pipe (WIT6).
+ */
+
+import { HarmonyError } from '../../../base/errors.ts'
+import type { Index, PeerId } from '../../../base/ids.ts'
+import { formatLevels } from '../../../base/levels.ts'
+import type { Clock } from '../../../platform.ts'
+import { decodeConfiguration, hasWitnessVote, isWitnessed, votesAlone } from '../../raft/configuration.ts'
+import { electionOf } from '../../raft/drawn-terms.ts'
+import type { LogPoint, Message } from '../../raft/types.ts'
+import type { Progress } from '../../raft-group/part-rows.ts'
+import { hasAllCommands, shareHistory } from '../../raft-group/position.ts'
+import type { Replica } from '../../raft-group/replica.ts'
+import { type Answer, type LogSummary, type Request, retainedBytesMin } from '../../witness/wire.ts'
+import { type Append, Appends, type AppendsHost } from './appends.ts'
+import type { Report, WitnessConnection } from './connection.ts'
+import { hasMissedMove, manifestIn } from './finding.ts'
+import { Intake, pullProgress } from './intake.ts'
+import type { WitnessKeys } from './keys.ts'
+import { notAuthentic } from './manifest.ts'
+
+/** While a device has no leader, and nothing to catch up with. */
+const pullEveryMs = 1000
+/** The witness needs none. They only show the leader that its pipe works. */
+const heartbeatEveryMs = 1000
+/** How long a device tries to link to the leader, at least. Then it takes over. */
+const patienceMs = 8000
+/**
+ * No authentic entry vouches for a term. Without a bound, one bad answer could use up all terms.
+ */
+const electionsAheadMax = 2 ** 16
+/** An honest witness elects a device at its first attempt, or names another one. */
+const campaignsMax = 20
+const fewEntries = 4
+const replies: readonly Message['type'][] = ['preVoteReply', 'voteReply', 'appendReply', 'heartbeatReply']
+
+export interface SessionHost extends Pick<AppendsHost, 'engine' | 'guarded' | 'onCopied'> {
+  readonly clock: Clock
+  readonly self: PeerId
+  readonly connection: WitnessConnection
+  readonly report: Report
+  readonly replica: Replica
+  readonly keys: WitnessKeys
+  /** From 0 to below 1. */
+  random(): number
+  nextSerial(): number
+  isLinked(peer: PeerId): boolean
+  /** This replica is a copy from before the room got its witness, and has gone on by itself. */
+  forked(isRedundant: () => boolean): void
+  /** Another device has been elected under the id of this one. */
+  onSameId(): void
+  onChecked(): void
+  onChange(): void
+  compresses(): boolean
+}
+
+/** `isBinding`: the witness was the only voter then, so it must have that commit. */
+type Pull = Request<'pull'> & { readonly isBinding: boolean }
+
+class LacksCommitsError extends HarmonyError {
+  constructor() {
+    super('ROOM_CONFLICT', 'the witness lacks commits that this device has, so it runs on an old copy of its files')
+  }
+}
+
+export class WitnessSession {
+  readonly host: SessionHost
+  readonly id: PeerId
+  stage: 'unchecked' | 'current' | 'behind' | HarmonyError = 'unchecked'
+  /** Grows while the replica catches up. */
+  pulledEntries = 0
+  /** While it takes more than one pull to catch up. */
+  downloaded: Progress | undefined
+  /** The pull that is under way: first its request, then its entries. */
+  private asked: Pull | Intake | undefined
+  private readonly appends: Appends
+  /** The entries behind the snapshot are pulled beside it, and wait for its installation. */
+  private tail: Request<'pull'> | Answer<'pulled'> | undefined
+  /** When the replica last had all of the log, and whom the witness named as leader then. */
+  private level: { readonly atMs: number; readonly leader: PeerId | undefined } | undefined
+  /** Since when the witness names a leader that this replica does not hear. */
+  private apart: { readonly sinceMs: number; readonly takeOverMs: number } | undefined
+  /** `witness`: the replica hears no leader until it has all of the log. */
+  private source: 'any' | 'witness' = 'any'
+  /** Since the replica's commit index last grew. */
+  private campaigns = { commit: 0, count: 0 }
+  /** The term that deposed this leader, although the witness went on naming its id. */
+  private deposedBy: number | undefined
+  private heartbeat = { atMs: Number.NEGATIVE_INFINITY, context: 0 }
+
+  constructor(host: SessionHost) {
+    this.host = host
+    this.id = this.log.id
+    this.appends = new Appends({
+      ...host,
+      mayPack: entry => this.mayPack(entry),
+      send: append => this.sendAppend(append),
+    })
+  }
+
+  end(): void {
+    this.asked = undefined
+    this.appends.reset()
+  }
+
+  get log(): LogSummary {
+    return this.host.report.state.log!
+  }
+
+  get isChecked(): boolean {
+    return this.stage === 'current' || this.stage === 'behind'
+  }
+
+  get hasMissedMove(): boolean {
+    return hasMissedMove(this.host.report, this.host.replica)
+  }
+
+  /** The removal of this log is committed. An old copy of the witness's files brings it back. */
+  get isRemoved(): boolean {
+    const { replica } = this.host
+    const { witness } = replica
+    const { changePending, commit } = replica.status()
+    if (changePending || this.hasMissedMove) return false
+    if (witness !== undefined) return witness.isLeaving && witness.id === this.id
+    return this.log.votes && commit > this.log.last.index && replica.has(this.log.last)
+  }
+
+  /** The witness answers, but lets this device commit nothing. */
+  get isStalled(): boolean {
+    return this.campaigns.count > campaignsMax && this.campaigns.commit === this.host.replica.status().commit
+  }
+
+  /** A leader would send its own snapshot, so that one gets a moment to appear. */
+  get needsSnapshot(): boolean {
+    const { replica, clock } = this.host
+    if (this.stage !== 'behind' || replica.leader !== undefined) return false
+    return this.source === 'witness' || this.apart === undefined || clock.now() - this.apart.sinceMs > patienceMs / 2
+  }
+
+  /** Call it after every change, and on every tick. */
+  advance(): void {
+    const { replica, report, clock, self, connection } = this.host
+    const { configuration, term, commit } = replica.status()
+    const named = report.state.leader
+    const isSoleVoter = isWitnessed(configuration)
+    if (this.stage instanceof LacksCommitsError) return this.checkAgain()
+    if (this.stage instanceof HarmonyError) return
+    const isDeposed = named !== replica.leader && this.log.term >= term && configuration.witness?.id === this.id
+    if (isSoleVoter && isDeposed && replica.leader !== undefined) replica.dropLeader()
+    if (replica.leader !== undefined && this.isBeforeMove(term)) {
+      // No move can have happened without the only voter.
+      if (votesAlone(configuration, self)) return this.fork(replica.status().lastIndex)
+      replica.dropLeader()
+    }
+    const nowMs = clock.now()
+    const isLed = replica.leader !== undefined
+    if (isLed || named === undefined || named === self) this.apart = undefined
+    else this.apart ??= { sinceMs: nowMs, takeOverMs: nowMs + patienceMs * (1 + this.host.random()) }
+    if (this.stage === 'behind' && commit >= this.log.base.index && replica.position() !== undefined) {
+      this.stage = 'current'
+      this.level = undefined
+      this.downloaded = { done: this.log.snapshotBytes, total: this.log.snapshotBytes + this.log.entryBytes }
+      this.takeTail()
+      return this.advance()
+    }
+    if (isLed) this.level = undefined
+    if (isLed) this.downloaded = undefined
+    if (this.asked instanceof Intake) return
+    if (this.asked !== undefined) return connection.awaitAnswer()
+    const { level } = this
+    // A device that has not used its own turn leaves the next one to the others.
+    const isVacated = named === undefined && (level?.leader ?? self) !== self
+    const isDue = level === undefined || nowMs - level.atMs >= pullEveryMs || isVacated
+    if (this.stage !== 'unchecked' && (isLed || !isDue)) return
+    if (replica.position() === undefined) return
+    // The first report has the end of the log, so a device that is up to date saves a round trip.
+    if (this.stage === 'unchecked' && commit <= this.log.last.index && replica.has(this.log.last)) {
+      this.enter('current')
+      this.take(this.log.last, [])
+    } else this.pull()
+  }
+
+  /** For a message of another device. */
+  admits(message: Message): boolean {
+    const { type, term, from } = message
+    const { replica, report } = this.host
+    const { votes, snapshotBytes, entryBytes, base } = this.log
+    // The leader of that log has another history, and its heartbeats would pass for health.
+    if (this.stage instanceof LacksCommitsError) return from !== report.state.leader
+    if (this.stage instanceof HarmonyError) return true
+    // The snapshot of a leader would begin anew after each restart of this device. It also has all
+    // data, where the witness may have just the entries that are missing.
+    const isBetter = (): boolean =>
+      snapshotBytes + entryBytes >= retainedBytesMin || replica.status().commit >= base.index
+    if (
+      type === 'snapshot' &&
+      votes &&
+      isBetter() &&
+      replica.status().lastIndex < message.index &&
+      replica.position()
+    ) {
+      this.source = 'witness'
+      replica.dropLeader()
+    }
+    return this.source === 'any' && !this.isBeforeMove(term)
+  }
+
+  /** Raft tolerates the loss of what is not sent. */
+  send(message: Message): void {
+    const { replica, connection } = this.host
+    const { configuration } = replica.status()
+    if (!this.isChecked || message.to !== this.id || (this.log.votes && !hasWitnessVote(configuration))) return
+    if (message.type === 'append') return this.appends.add(message)
+    const sent = this.forWitness(message)
+    if (sent !== undefined) connection.send({ type: 'raft', votes: replica.isWitnessed, message: sent })
+  }
+
+  /**
+   * Copies of one store have one id, so the witness lets each of them depose the other. A refused
+   * vote raises the term too, but only a won election leads to an entry of that term.
+   */
+  onState(): void {
+    const { replica, report, self, onSameId } = this.host
+    const { log, leader } = report.state
+    if (log?.id !== this.id || !this.isChecked || !replica.isWitnessed) return
+    if (leader === self && replica.leader === self && log.term > replica.status().term) this.deposedBy = log.term
+    if (log.last.term === this.deposedBy) onSameId()
+  }
+
+  onRaft(message: Message): void {
+    const isReply = replies.includes(message.type) && message.from === this.id
+    if (message.type === 'appendReply' && !message.ok) this.appends.reset()
+    if (isReply && this.isChecked && this.isPlausible(message.term)) this.host.replica.step(message)
+  }
+
+  onPulled(answer: Answer<'pulled'>): void {
+    const { serial, prev, entries } = answer
+    const { asked } = this
+    const { replica, report } = this.host
+    if (serial === this.tail?.serial) this.tail = answer
+    if (asked instanceof Intake || serial !== asked?.serial) return
+    // Nothing else vouches for the term of `prev`.
+    if (prev && ![asked.after, asked.commit].some(({ index, term }) => index === prev.index && term === prev.term)) {
+      this.stage = notAuthentic('a position')
+      return
+    }
+    if (prev === undefined && asked.commit.index < this.log.base.index) {
+      const { position } = manifestIn(report)!
+      return replica.whenApplied(asked.commit.index, () => {
+        const own = replica.position()
+        this.asked = undefined
+        this.level = { atMs: this.host.clock.now(), leader: undefined }
+        if (own === undefined || manifestIn(report)?.log !== this.id) return
+        if (shareHistory(own, position)) this.enter('behind')
+        else this.lacks(asked)
+      })
+    }
+    this.asked = undefined
+    if (prev === undefined) return this.lacks(asked)
+    this.enter('current')
+    if (asked.wantsEntries) this.take(prev, entries)
+  }
+
+  /** A device that had the lost entries, but not as committed, may append them again. */
+  private checkAgain(): void {
+    const { replica, report, clock } = this.host
+    if (replica.leader !== undefined && replica.leader === report.state.leader) replica.dropLeader()
+    const isDue = this.asked === undefined && clock.now() - this.level!.atMs >= pullEveryMs
+    if (isDue && replica.position() !== undefined) this.pull()
+  }
+
+  /** Old copies of the former voters could elect a leader in such a term. */
+  private isBeforeMove(term: number): boolean {
+    return term < this.log.last.term && this.hasMissedMove
+  }
+
+  /** @param through Once this entry is applied, it is known whether the log has all commands. */
+  private fork(through: Index): void {
+    const { replica, report } = this.host
+    const { position } = manifestIn(report)!
+    replica.whenApplied(through, () =>
+      this.host.forked(() => {
+        const own = replica.position()
+        return own?.index === replica.status().lastIndex && (own.at === 0 || hasAllCommands(position, own))
+      }),
+    )
+  }
+
+  private enter(stage: 'current' | 'behind'): void {
+    const before = this.stage instanceof LacksCommitsError ? 'unchecked' : this.stage
+    if (before instanceof HarmonyError) return
+    this.stage = stage
+    if (before === 'unchecked') this.host.onChecked()
+    if (before === 'unchecked' && this.needsSnapshot) this.pullTail()
+  }
+
+  private pullTail(): void {
+    const { base } = this.log
+    this.tail = { type: 'pull', serial: this.host.nextSerial(), commit: base, after: base, wantsEntries: true }
+    this.host.connection.send(this.tail)
+  }
+
+  /** The answer may be old, so it may only extend the log. */
+  private takeTail(): void {
+    const { tail } = this
+    const { replica } = this.host
+    this.tail = undefined
+    if (tail === undefined || this.asked !== undefined || replica.leader !== undefined) return
+    if (tail.type === 'pull') {
+      // A short snapshot has overtaken the answer.
+      if (tail.after.index === replica.status().lastIndex) this.asked = { ...tail, isBinding: replica.isWitnessed }
+      return
+    }
+    const { prev, entries } = tail
+    if (
+      prev?.index === replica.status().lastIndex &&
+      replica.has(prev) &&
+      (entries.length > 0 || replica.has(this.log.last))
+    )
+      this.take(prev, entries)
+  }
+
+  private pull(after?: LogPoint): void {
+    const { replica, connection } = this.host
+    const { configuration, commit, lastIndex } = replica.status()
+    this.asked = {
+      type: 'pull',
+      serial: this.host.nextSerial(),
+      commit: replica.pointAt(commit),
+      after: after !== undefined && after.index >= commit ? after : replica.pointAt(lastIndex),
+      wantsEntries: replica.leader === undefined && !(this.stage instanceof LacksCommitsError),
+      isBinding: isWitnessed(configuration) || replica.isWitnessed,
+    }
+    // A leader would send the same entries beside this pull, and has no deltas of them.
+    const isFarBehind = commit >= this.log.base.index && this.log.last.index - lastIndex > fewEntries
+    if (this.stage === 'unchecked' && this.asked.wantsEntries && isFarBehind && this.mayPack(this.log.last))
+      this.source = 'witness'
+    // The first report shows that a replica is behind the snapshot, but only a pull tests a leader.
+    if (
+      this.stage === 'unchecked' &&
+      this.apart === undefined &&
+      commit < this.log.base.index &&
+      !replica.has(this.log.base)
+    )
+      this.onPulled({ type: 'pulled', serial: this.asked.serial, prev: undefined, entries: [] })
+    else connection.send(this.asked)
+  }
+
+  private lacks({ isBinding }: Pull): void {
+    this.source = 'any'
+    this.level = { atMs: this.host.clock.now(), leader: undefined }
+    if (isBinding) {
+      this.stage = new LacksCommitsError()
+      return
+    }
+    if (this.hasMissedMove) this.fork(this.host.replica.status().commit)
+    // While devices vote, the witness may be behind like any follower.
+    else this.enter('current')
+  }
+
+  /** WIT2 */
+  private take(prev: LogPoint, stored: Answer<'pulled'>['entries']): void {
+    const { replica, keys, guarded, onChange } = this.host
+    const { last, term } = this.log
+    const found = keys.decryptEntries({ cluster: replica.cluster, log: this.id }, prev, stored)
+    if (found === undefined) {
+      this.stage = notAuthentic('an entry')
+      return
+    }
+    for (const { kind, data } of found) {
+      const decoded = kind === 'configuration' ? decodeConfiguration(data) : undefined
+      if (decoded?.ok !== false) continue
+      this.stage = decoded.error
+      return
+    }
+    const end = found.at(-1) ?? prev
+    const done = (isTaken: boolean | HarmonyError): void => {
+      this.asked = undefined
+      if (isTaken === true) this.pulledEntries += stored.length
+      if (isTaken instanceof HarmonyError) this.stage = isTaken
+      else if (isTaken && stored.length > 0 && end.index < last.index) this.pull(end)
+      else this.caughtUp()
+    }
+    const resume = (run: () => void): void =>
+      guarded(() => {
+        if (this.asked !== intake) return
+        this.pulledEntries++
+        run()
+        onChange()
+      })
+    const log = { prev, last, term: this.isPlausible(term, end) ? term : end.term }
+    const intake = new Intake({ ...this.host, resume, done }, log, found)
+    this.downloaded = pullProgress(this.downloaded, this.log, prev, stored)
+    this.asked = intake
+    intake.step()
+  }
+
+  private caughtUp(): void {
+    const { replica, report, clock, self } = this.host
+    const { last, term } = this.log
+    this.downloaded = undefined
+    this.source = 'any'
+    const { leader } = report.state
+    const { role, configuration, term: ownTerm } = replica.status()
+    const isFirst = this.level === undefined
+    this.level = { atMs: clock.now(), leader }
+    // The witness names a candidate from its pre-vote on, and its vote may still be on the way.
+    const isFree = leader === undefined || this.takesOver || (leader === self && (isFirst || role !== 'candidate'))
+    if (!isFree || replica.leader !== undefined || !hasWitnessVote(configuration)) return
+    const { commit } = replica.status()
+    this.campaigns = { commit, count: commit === this.campaigns.commit ? this.campaigns.count + 1 : 1 }
+    const hasPreVote = leader === self && isWitnessed(configuration) && ownTerm >= term && replica.has(last)
+    replica.campaign(hasPreVote ? 'vote' : 'preVote')
+  }
+
+  private get takesOver(): boolean {
+    const { clock, report, isLinked } = this.host
+    return this.apart !== undefined && clock.now() >= this.apart.takeOverMs && !isLinked(report.state.leader!)
+  }
+
+  private isPlausible(term: number, authentic?: LogPoint): boolean {
+    const known = Math.max(this.host.replica.status().lastTerm, authentic?.term ?? 0)
+    return electionOf(term) <= electionOf(known) + electionsAheadMax
+  }
+
+  /** A device of 0.4 must meet the level before it meets such an entry. */
+  private mayPack({ index }: LogPoint): boolean {
+    const { replica, report, compresses } = this.host
+    const { level, commit } = replica.status()
+    return compresses() && ((index > commit ? level : manifestIn(report)?.level) ?? 0) >= formatLevels.packedEntry
+  }
+
+  private sendAppend(append: Append): void {
+    const { replica, keys, connection } = this.host
+    const prev = { index: append.prevIndex, term: append.prevTerm }
+    const entries = keys.encryptEntries({ cluster: replica.cluster, log: this.id }, prev, append.entries, append.commit)
+    if (this.isChecked) connection.send({ type: 'raft', votes: replica.isWitnessed, message: { ...append, entries } })
+  }
+
+  private forWitness(message: Message): Message | undefined {
+    const { clock } = this.host
+    switch (message.type) {
+      case 'heartbeat':
+        if (message.context <= this.heartbeat.context && clock.now() - this.heartbeat.atMs < heartbeatEveryMs) return
+        this.heartbeat = { atMs: clock.now(), context: message.context }
+        return message
+      case 'preVote':
+        return { ...message, transfer: this.takesOver }
+      case 'vote':
+      case 'snapshot':
+        return message
+      default:
+        return undefined
+    }
+  }
+}

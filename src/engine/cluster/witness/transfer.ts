@@ -1,0 +1,37 @@
+/** What the client needs of the transfer of a snapshot. `kv/peer/witness/` implements it. */
+import { HarmonyError } from '../../../base/errors.ts'
+import type { Directory, Done, Random } from '../../../platform.ts'
+import type { Replica } from '../../raft-group/replica.ts'
+import type { Answer } from '../../witness/wire.ts'
+import type { Report, WitnessConnection } from './connection.ts'
+import type { WitnessKeys } from './keys.ts'
+
+/** The witness has ended the transfer, and not the storage of this device. */
+export class WitnessError extends HarmonyError {}
+
+/** `resume`: uploads what the spool has, or removes it. */
+export type TransferKind = 'upload' | 'download' | 'resume'
+
+export interface TransferHost {
+  readonly connection: WitnessConnection
+  readonly report: Report
+  readonly replica: Replica
+  readonly directory: Directory
+  readonly keys: WitnessKeys
+  readonly random: Random
+  readonly packs: boolean
+}
+
+export interface Transfer {
+  readonly kind: TransferKind
+  readonly host: TransferHost
+  /** How much of the snapshot this device has. */
+  readonly bytes: number
+  /** How much of it the witness has. Undefined until an upload has begun there. */
+  readonly storedBytes: number | undefined
+  receive(answer: Answer<'stored' | 'declined' | 'chunk'>): void
+  cancel(): void
+}
+
+/** It completes after it has returned. Errors: WitnessError, ABORTED, and those of the storage. */
+export type StartTransfer = (kind: TransferKind, host: TransferHost, done: Done) => Transfer

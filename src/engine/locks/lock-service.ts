@@ -1,0 +1,190 @@
+/**
+ * The leader's part of locking: the lock table (`locks/lock-table.ts`) for the transactions of all
+ * peers. The table is not replicated. It is lost with its leader, and the next leader starts with
+ * an empty one. That is safe, because a commit validates what its transaction read, with or without
+ * locks.
+ *
+ * HOLD1  No lock outlives its transaction. `unlock` releases it. If that message is lost, the
+ *       peer's next list of running transactions releases it, because the transaction is missing
+ *       there.
+ * HOLD2  No lock outlives its peer. A peer that sends no such list for three seconds (closed,
+ *       frozen, cut off) loses all its locks.
+ * HOLD3  No lock outlives its leader's term. The table is emptied when this peer stops leading, or
+ *       leads in another term.
+ * HOLD4  Requests are idempotent. A request may arrive any number of times, and its answer may be
+ *       lost.
+ */
+import { assert } from '../../base/assert.ts'
+import type { PeerId, Term } from '../../base/ids.ts'
+import type { Clock } from '../../platform.ts'
+import { type AbortReason, type LockCounters, LockTable } from './lock-table.ts'
+import { type LockMessage, type LockOutcome, lockSpansMax } from './lock-wire.ts'
+
+const silentMsMax = 3000
+/** Spans of all transactions together. */
+const tableMax = 200_000
+const waitingMax = 4096
+
+export interface LockServiceHost {
+  readonly clock: Pick<Clock, 'now'>
+  readonly self: PeerId
+  /** Undefined if this peer does not lead. */
+  leads(): Term | undefined
+  answer(to: PeerId, message: Extract<LockMessage, { type: 'locked' }>): void
+}
+
+interface Owner {
+  readonly peer: PeerId
+  readonly transaction: number
+  readonly startOrder: number
+  /** Requests that are waiting. */
+  readonly requests: Set<number>
+  /** Set once the transaction was aborted: the reason, which answers every later request. */
+  gone: string | undefined
+}
+
+export interface LockStatus extends LockCounters {
+  /** Spans that are held or waited for. */
+  readonly spans: number
+  readonly waiting: number
+}
+
+export class LockService {
+  private readonly host: LockServiceHost
+  private table: LockTable
+  private term: Term | undefined
+  private owners = new Map<string, Owner>()
+  private readonly heardMs = new Map<PeerId, number>()
+  /** The greatest start order that was given or seen in this term. */
+  private newest = 0
+
+  constructor(host: LockServiceHost) {
+    this.host = host
+    this.table = this.makeTable()
+  }
+
+  get status(): LockStatus {
+    const { granted, waited, deadlocks, wounds, deaths } = this.table.counters
+    return { spans: this.table.size, waiting: this.table.waiting, granted, waited, deadlocks, wounds, deaths }
+  }
+
+  take(from: PeerId, message: Extract<LockMessage, { type: 'lock' }>): void {
+    if (!this.isLeading()) return
+    const { transaction, request, mode, policy, isAcross, startOrder, spans } = message
+    this.heardMs.set(from, this.host.clock.now())
+    const name = nameOf(from, transaction)
+    const owner = this.owners.get(name) ?? this.ownerOf(name, from, transaction, startOrder)
+    if (owner.gone !== undefined) return this.answer(owner, request, 'aborted', owner.gone)
+    if (owner.requests.has(request)) return
+    const isTooMuch =
+      this.table.size + spans.length > tableMax ||
+      this.table.waiting >= waitingMax ||
+      this.table.sizeOf(name) + spans.length > lockSpansMax
+    if (isTooMuch) {
+      this.forget(name)
+      return this.answer(owner, request, 'full', 'there are too many locks already')
+    }
+    owner.requests.add(request)
+    this.table.request({ name, startOrder: owner.startOrder, policy, isAcross }, { id: request, mode, spans })
+  }
+
+  unlock(from: PeerId, transaction: number): void {
+    if (this.isLeading()) this.forget(nameOf(from, transaction))
+  }
+
+  /** HOLD1: releases the locks of transactions that the peer no longer lists. */
+  stillRunning(from: PeerId, transactions: readonly number[]): void {
+    if (!this.isLeading()) return
+    this.heardMs.set(from, this.host.clock.now())
+    const going = new Set(transactions)
+    for (const [name, { peer, transaction }] of [...this.owners])
+      if (peer === from && !going.has(transaction)) this.forget(name)
+  }
+
+  tick(): void {
+    if (!this.isLeading() || this.owners.size === 0) return
+    const now = this.host.clock.now()
+    for (const [name, { peer }] of [...this.owners]) {
+      if (peer !== this.host.self && now - (this.heardMs.get(peer) ?? 0) > silentMsMax) this.forget(name)
+    }
+    for (const [peer, atMs] of this.heardMs) if (now - atMs > silentMsMax) this.heardMs.delete(peer)
+  }
+
+  get isIdle(): boolean {
+    return this.owners.size === 0
+  }
+
+  /** HOLD3: also empties the table when the term has changed. */
+  private isLeading(): boolean {
+    const term = this.host.leads()
+    if (term !== this.term) {
+      this.term = term
+      this.table = this.makeTable()
+      this.owners = new Map()
+      this.heardMs.clear()
+      // The term comes first, so that transactions of a later leader are younger.
+      this.newest = (term ?? 0) * 2 ** 32
+    }
+    return term !== undefined
+  }
+
+  private ownerOf(name: string, peer: PeerId, transaction: number, startOrder: number): Owner {
+    // A retry brings its number from an earlier leader, and a transaction that locks in several
+    // spaces that of the first one. New transactions are younger than all that were seen here, or
+    // they could overtake such a transaction for ever.
+    const given = startOrder === 0 ? this.newest + 1 : startOrder
+    this.newest = Math.max(this.newest, given)
+    const owner: Owner = { peer, transaction, startOrder: given, requests: new Set(), gone: undefined }
+    this.owners.set(name, owner)
+    return owner
+  }
+
+  private forget(name: string): void {
+    this.owners.delete(name)
+    this.table.release(name)
+  }
+
+  private makeTable(): LockTable {
+    return new LockTable({
+      granted: (name, request) => {
+        const owner = this.owners.get(name)
+        assert(owner !== undefined, 'a lock is granted to an owner that asked for it')
+        owner.requests.delete(request)
+        this.answer(owner, request, 'granted')
+      },
+      aborted: (name, why) => {
+        const owner = this.owners.get(name)
+        assert(owner !== undefined, 'an aborted owner is known')
+        owner.gone = textOf(name, why)
+        for (const request of owner.requests) this.answer(owner, request, 'aborted', owner.gone)
+        owner.requests.clear()
+      },
+    })
+  }
+
+  private answer({ peer, transaction, startOrder }: Owner, request: number, outcome: LockOutcome, why = ''): void {
+    this.host.answer(peer, { type: 'locked', transaction, request, startOrder, outcome, why })
+  }
+}
+
+/**
+ * Starts with the number within the peer's current run: it is the part that people can tell apart.
+ */
+const nameOf = (peer: PeerId, transaction: number): string =>
+  `${peer.slice(0, 8)}/${transaction % 2 ** 32}.${Math.floor(transaction / 2 ** 32)}.${peer.slice(8)}`
+
+const shownName = (name: string): string =>
+  `transaction ${name.slice(9, name.indexOf('.'))} of peer ${name.slice(0, 8)}`
+
+function textOf(name: string, why: AbortReason): string {
+  switch (why.type) {
+    case 'deadlock': {
+      const others = [...why.cycle.slice(1), name].map(shownName)
+      return `deadlock: ${shownName(name)} waited for ${others.join(', which waited for ')}; the youngest was aborted`
+    }
+    case 'wounded':
+      return `${shownName(name)} blocked an older one, ${shownName(why.by)}, and was aborted (wound-wait)`
+    case 'died':
+      return `${shownName(name)} was aborted instead of waiting for an older one, ${shownName(why.for)} (wait-die)`
+  }
+}

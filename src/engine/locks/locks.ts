@@ -1,0 +1,227 @@
+/**
+ * Locks of this peer's transactions. Requests go to the leader, and are repeated until a leader
+ * answers, also after a change of leader. If this peer leads, it also runs the lock service
+ * (`locks/lock-service.ts`).
+ */
+
+import * as advice from '../../base/advice.ts'
+import { HarmonyError } from '../../base/errors.ts'
+import type { PeerId, Term } from '../../base/ids.ts'
+import { randomBytes } from '../../base/random.ts'
+import type { Clock, Random } from '../../platform.ts'
+import type { DeadlockPolicy, LockMode } from './lock-kinds.ts'
+import { LockService, type LockStatus } from './lock-service.ts'
+import { type LockMessage, lockSpansMax } from './lock-wire.ts'
+import { noLocks } from './no-locks.ts'
+import type { Span } from './spans.ts'
+
+const repeatAfterMs = 500
+const reportEveryMs = 1000
+
+export interface LocksHost {
+  readonly clock: Pick<Clock, 'now'>
+  readonly random: Random
+  readonly self: PeerId
+  leader(): PeerId | undefined
+  /** Undefined if this peer does not lead. */
+  leads(): Term | undefined
+  send(to: PeerId, message: LockMessage): void
+}
+
+export interface LockParameters {
+  /** The caller's number for the transaction, from 1, never used twice. */
+  readonly transaction: number
+  readonly mode: LockMode
+  readonly policy: DeadlockPolicy
+  /** The transaction locks in other spaces, too: ask in all of them before it waits in two. */
+  readonly isAcross: boolean
+  /** The start order that an earlier attempt was given; 0 for a first attempt. */
+  readonly startOrder: number
+  readonly spans: readonly Span[]
+}
+
+/**
+ * The start order must be passed with the next attempt: it makes the transaction older than new
+ * ones, so that it succeeds at some point.
+ */
+export type LockAnswer = { readonly startOrder: number } | HarmonyError
+
+interface Pending {
+  readonly message: Extract<LockMessage, { type: 'lock' }>
+  readonly deadlineMs: number
+  readonly timeoutMs: number
+  askedMs: number
+  readonly done: (answer: LockAnswer) => void
+}
+
+interface Held {
+  nextRequest: number
+  /** Keys and ranges of all its requests. */
+  spans: number
+  isAcross: boolean
+  readonly pending: Map<number, Pending>
+}
+
+export class Locks {
+  private readonly host: LocksHost
+  /** Undefined before the first lock. */
+  private service: LockService | undefined
+  /** Random high bits, so that numbers from before a restart are not used again. */
+  private readonly run: number
+  private readonly transactions = new Map<number, Held>()
+  private reportedMs = Number.NEGATIVE_INFINITY
+  /** The leader was asked for a lock since it last heard which transactions are running. */
+  private isReportDue = false
+
+  constructor(host: LocksHost) {
+    this.host = host
+    const { random } = host
+    const drawn = randomBytes(random, 2)
+    this.run = (drawn[0]! * 256 + drawn[1]!) * 2 ** 32
+  }
+
+  /** The status of the lock table, if this peer leads. */
+  get status(): LockStatus {
+    return this.service?.status ?? noLocks
+  }
+
+  /** Errors: DEADLOCK (the transaction has lost all its locks), TOO_LARGE, TIMEOUT. */
+  lock(parameters: LockParameters, timeoutMs: number, done: (answer: LockAnswer) => void): void {
+    const { mode, policy, isAcross, startOrder, spans } = parameters
+    const transaction = this.run + parameters.transaction
+    const held = this.transactions.get(transaction) ?? { nextRequest: 1, spans: 0, isAcross, pending: new Map() }
+    if (held.spans + spans.length > lockSpansMax)
+      return done(
+        new HarmonyError('TOO_LARGE', `a transaction locks at most ${lockSpansMax} keys and ranges; split it`),
+      )
+    this.transactions.set(transaction, held)
+    held.spans += spans.length
+    held.isAcross ||= isAcross
+    const request = held.nextRequest++
+    const message = { type: 'lock', transaction, request, mode, policy, isAcross, startOrder, spans } as const
+    const deadlineMs = this.host.clock.now() + timeoutMs
+    const pending: Pending = { message, deadlineMs, timeoutMs, askedMs: Number.NEGATIVE_INFINITY, done }
+    held.pending.set(request, pending)
+    this.ask(pending)
+  }
+
+  /** The transaction has ended. Its waiting requests fail with `transactionEnded`. */
+  unlock(number: number): void {
+    const transaction = this.run + number
+    const held = this.transactions.get(transaction)
+    if (held === undefined) return
+    this.transactions.delete(transaction)
+    const { self } = this.host
+    const leader = this.host.leader()
+    // Also if this peer does not count as the leader for a moment: it sends itself no list later.
+    this.service?.unlock(self, transaction)
+    if (leader !== undefined && leader !== self) this.host.send(leader, { type: 'unlock', transaction })
+    for (const { done } of held.pending.values()) done(transactionEnded())
+  }
+
+  received(from: PeerId, message: LockMessage): void {
+    switch (message.type) {
+      case 'lock':
+        return this.startedService().take(from, message)
+      case 'locked':
+        // A deposed leader may send this, too. That equals a lock that is lost a moment later.
+        return this.answered(message)
+      case 'unlock':
+        return this.service?.unlock(from, message.transaction)
+      case 'locking':
+        return this.service?.stillRunning(from, message.transactions)
+    }
+  }
+
+  tick(): void {
+    this.service?.tick()
+    const now = this.host.clock.now()
+    for (const { pending } of this.transactions.values()) {
+      for (const one of [...pending.values()]) {
+        if (now >= one.deadlineMs) this.end(one, late(one))
+        else if (now - one.askedMs >= repeatAfterMs) this.ask(one)
+      }
+    }
+    if (now - this.reportedMs >= reportEveryMs) this.tell(now)
+  }
+
+  get isIdle(): boolean {
+    return this.transactions.size === 0 && this.service?.isIdle !== false
+  }
+
+  /** Call it when the leader changed, or when the link to the leader came up. */
+  kick(): void {
+    for (const { pending } of this.transactions.values()) for (const one of pending.values()) this.ask(one)
+  }
+
+  failAll(why: HarmonyError): void {
+    for (const { pending } of this.transactions.values()) for (const one of [...pending.values()]) this.end(one, why)
+  }
+
+  private startedService(): LockService {
+    const { clock, self } = this.host
+    this.service ??= new LockService({
+      clock,
+      self,
+      leads: () => this.host.leads(),
+      answer: (to, message) => {
+        if (to === self) this.answered(message)
+        else this.host.send(to, message)
+      },
+    })
+    return this.service
+  }
+
+  private ask(pending: Pending): void {
+    const { self, clock } = this.host
+    const leader = this.host.leader()
+    if (leader === undefined) return
+    pending.askedMs = clock.now()
+    // A new leader has to know it from the first request on.
+    const isAcross = this.transactions.get(pending.message.transaction)?.isAcross === true
+    const message = { ...pending.message, isAcross }
+    if (leader === self) this.startedService().take(self, message)
+    else {
+      this.isReportDue = true
+      this.host.send(leader, message)
+    }
+  }
+
+  /**
+   * The last list is empty. Without it, a lock whose release was lost would stay while this peer
+   * keeps asking for others, but has none when it could tell.
+   */
+  private tell(now: number): void {
+    const { self } = this.host
+    const leader = this.host.leader()
+    const isDue = this.transactions.size > 0 || this.isReportDue
+    if (!isDue || leader === undefined || leader === self) return
+    this.reportedMs = now
+    this.isReportDue = false
+    this.host.send(leader, { type: 'locking', transactions: [...this.transactions.keys()] })
+  }
+
+  private answered({ transaction, request, startOrder, outcome, why }: Extract<LockMessage, { type: 'locked' }>): void {
+    const pending = this.transactions.get(transaction)?.pending.get(request)
+    if (pending === undefined) return
+    if (outcome === 'granted') this.end(pending, { startOrder })
+    else if (outcome === 'aborted') this.end(pending, new HarmonyError('DEADLOCK', `${why}; retry the transaction`))
+    else this.end(pending, new HarmonyError('TIMEOUT', `${why}; retry, and lock fewer keys`))
+  }
+
+  private end({ message, done }: Pending, answer: LockAnswer): void {
+    this.transactions.get(message.transaction)?.pending.delete(message.request)
+    done(answer)
+  }
+}
+
+/** The transaction knows a better reason. */
+export const transactionEnded = (): HarmonyError => new HarmonyError('ABORTED', 'the transaction has ended')
+
+function late({ timeoutMs, message }: Pending): HarmonyError {
+  const what = message.mode === 'exclusive' ? 'an exclusive lock' : 'a shared lock'
+  return new HarmonyError(
+    'TIMEOUT',
+    `waited ${Math.round(timeoutMs)} ms for ${what}: other transactions hold it, or there is no leader. Retry, or ${advice.raiseTimeout}`,
+  )
+}

@@ -1,0 +1,523 @@
+/**
+ * One link over one endpoint: the handshake, then messages and control frames, with a heartbeat of
+ * its own.
+ *
+ *   proving ── valid proof received ──> proven ── advert received ──> linked ──> closed
+ *      └──────── refused, malformed, silent, timed out, closed by either side ────────┘
+ *
+ * - Before `proven`, a side sends only the handshake; before `linked`, only its advert. The advert
+ *   also confirms that its sender accepted the proof. So each side knows the other before the first
+ *   message arrives on either lane. Bulk messages can overtake the consensus lane, and wait if they
+ *   arrive in state `proven`.
+ * - `onClosed` is the last event and comes once. Methods of this class never raise events: if a
+ *   method finds the link unusable (overflow), the next `flush` closes it.
+ * - Memory is bounded against any sender: the outbox limits the queues, the inbox unfinished
+ *   messages, and this class early bulk messages.
+ * - `pulse.ts` says when to ping, and when the link is dead.
+ */
+
+import { Budget } from '../../base/budget.ts'
+import { HarmonyError } from '../../base/errors.ts'
+import { hexEncode } from '../../base/hex.ts'
+import type { PeerId } from '../../base/ids.ts'
+import { OutdatedError } from '../../base/levels.ts'
+import type { Clock, Endpoint, Lane, LinkMedium } from '../../platform.ts'
+import {
+  decodeFrames,
+  encodeAdvert,
+  encodeBye,
+  encodeIntroduction,
+  encodeNeighbours,
+  encodeNumber,
+  encodeReject,
+  type Frame,
+  linkFeatures,
+} from './frame.ts'
+import type { Handshake, HandshakeStep } from './handshake.ts'
+import { Inbox, type MessageFrame } from './inbox.ts'
+import { Outbox, type Traffic } from './outbox.ts'
+import { Pulse } from './pulse.ts'
+import type { Advert, LinkEnd, LinkQuality, MeshTiming, Pace, SendResult } from './types.ts'
+
+/** On the consensus lane, whole messages of this size count as bulk, as all fragments do. */
+const largeFrameBytes = 4096
+/** A link with a shorter round trip stays within a machine or a local network. */
+const nearRoundTripMs = 2
+/**
+ * Small chunks cost processor time, so they are rate-limited. The burst covers a sender's window of
+ * 4 MiB. A line that carries more than this rate is fast enough for large chunks.
+ */
+const smallChunksBurstMax = 2048
+const smallChunksPerSecondMax = 128
+const relaysBurstMax = 1024
+const relaysPerSecondMax = 128
+const earlyBulkBytesMax = 1024 * 1024
+/** The handshake's frames are repeated at this interval until the link is up. */
+const repeatMs = 1000
+/** How long a rejection may take to leave before the connection closes. */
+const lingerMs = 300
+
+export interface LinkHost {
+  readonly clock: Clock
+  readonly timing: MeshTiming
+  readonly traffic: Traffic
+  readonly pace: Pace
+  /** Frames are dropped in both directions. */
+  isCut(): boolean
+  /** The link has frames to flush at the end of this event-loop turn. */
+  onDirty(link: Link): void
+  onLinked(link: Link, advert: Advert): void
+  onAdvert(link: Link, advert: Advert): void
+  onMessage(link: Link, lane: Lane, bytes: Uint8Array): void
+  onDrain(link: Link): void
+  onIntroduction(link: Link, from: PeerId, to: PeerId, json: Uint8Array): void
+  onNeighbours(link: Link, peers: readonly PeerId[]): void
+  /** The other side answered a challenge. */
+  onAnswered(link: Link): void
+  /** Called before `onClosed`. */
+  onRefused(link: Link, error: HarmonyError): void
+  onClosed(link: Link, reason: string, cause: LinkEnd): void
+}
+
+export interface LinkOptions {
+  readonly peer: PeerId
+  readonly endpoint: Endpoint
+  readonly handshake: Handshake
+  readonly advert: () => Advert
+  readonly host: LinkHost
+}
+
+export class Link {
+  readonly peer: PeerId
+  private readonly endpoint: Endpoint
+  private readonly handshake: Handshake
+  private readonly ownAdvert: () => Advert
+  private readonly host: LinkHost
+  private readonly outbox: Outbox
+  private readonly smallChunks: Budget
+  private readonly inbox = new Inbox()
+  private state: 'proving' | 'proven' | 'linked' | 'closed' = 'proving'
+  private readonly startedMs: number
+  /** The protocol version that both sides agreed on in the handshake. */
+  version = 1
+  /** The bits of `linkFeatures` that both sides have. */
+  features = 0
+  /** The highest level that the other side can read. */
+  level = 0
+  /** The part of the other side's advert that its hello has told. */
+  private fromHello: Pick<Advert, 'level' | 'levelMax' | 'requestedRole'> = {}
+  /** See `Mesh.bulkBytesFrom`. */
+  bulkBytesReceived = 0
+  private repeatedMs = Number.NEGATIVE_INFINITY
+  private proof: { readonly payload: Uint8Array; readonly sentMs: number } | undefined
+  private doomed: string | undefined
+  private advertDue = false
+  /** The advert that was sent last. */
+  private sentAdvert: Advert | undefined
+  private pongDue: number | undefined
+  private earlyBulk: Uint8Array[] = []
+  private earlyBulkBytes = 0
+  private readonly pulse: Pulse
+  /** The ping that must be answered to pass a challenge; undefined if there is no challenge. */
+  private challenged: number | undefined
+  /** The running mesh at the other end; empty until proven. */
+  instance = ''
+  /** Limits the introductions that the other side can have relayed. */
+  readonly relays: Budget
+  kind: Advert['kind'] | 'unknown' = 'unknown'
+
+  constructor(options: LinkOptions) {
+    const { peer, endpoint, handshake, advert, host } = options
+    this.peer = peer
+    this.endpoint = endpoint
+    this.handshake = handshake
+    this.ownAdvert = advert
+    this.host = host
+    this.outbox = new Outbox(endpoint, host.traffic, () => this.takeSmallChunk())
+    this.startedMs = host.clock.now()
+    this.smallChunks = new Budget(smallChunksBurstMax, smallChunksPerSecondMax, this.startedMs)
+    this.pulse = new Pulse(host.timing, handshake.initiator, this.startedMs)
+    this.relays = new Budget(relaysBurstMax, relaysPerSecondMax, this.startedMs)
+  }
+
+  /** Sends the hello. Called once, after the owner has registered the link. */
+  start(): void {
+    const obstacle = this.handshake.obstacle()
+    // The hello goes first, because `listen` delivers earlier messages at once, and they are
+    // answered.
+    if (obstacle === undefined) this.control('hello', this.handshake.hello)
+    this.endpoint.listen({
+      onMessage: (lane, bytes) => this.receive(lane, bytes),
+      onDrain: () => this.flush(),
+      onClose: reason => this.end(reason),
+    })
+    if (obstacle !== undefined) this.refuse({ kind: 'refused', error: obstacle, tell: undefined })
+  }
+
+  get isLinked(): boolean {
+    return this.state === 'linked' && this.doomed === undefined
+  }
+  get isClosed(): boolean {
+    return this.state === 'closed'
+  }
+  get medium(): LinkMedium | undefined {
+    const { medium = 'webrtc' } = this.endpoint
+    return medium === 'undecided' ? undefined : medium
+  }
+  get quality(): LinkQuality {
+    const { roundTripMs, varianceMs, shortestMs } = this.pulse
+    const isOverdue = this.pulse.isOverdue(this.host.clock.now())
+    return { roundTripMs, varianceMs, isOverdue, shortestMs, medium: this.medium }
+  }
+  get rttMs(): number {
+    return this.pulse.roundTripMs
+  }
+  /** A live peer answers within this time. */
+  get answerMs(): number {
+    return this.pulse.answerMs
+  }
+  get bufferedBytes(): number {
+    return this.isClosed ? 0 : this.outbox.bufferedBytes
+  }
+  get unsentBulkBytes(): number {
+    if (this.isClosed) return 0
+    // A forwarded write takes the consensus lane. Heartbeats alone must not look like a transfer.
+    return this.outbox.held('bulk') + Math.max(0, this.outbox.held('consensus') - largeFrameBytes)
+  }
+  /** All memory that this link holds. */
+  get heldBytes(): number {
+    return this.isClosed ? 0 : this.outbox.bufferedBytes + this.inbox.bytes + this.earlyBulkBytes
+  }
+
+  send(lane: Lane, bytes: Uint8Array): SendResult {
+    if (!this.isLinked) return 'unlinked'
+    if (this.host.isCut()) return 'sent'
+    const result = this.outbox.message(lane, bytes)
+    this.host.onDirty(this)
+    if (result !== 'overflow') return result
+    this.doomed = 'overflow'
+    return 'unlinked'
+  }
+
+  /** Sends this side's advert, unless the other side has it already. */
+  advertise(): void {
+    if (this.isLinked && this.sentAdvert !== this.ownAdvert()) this.queueAdvert()
+  }
+
+  /** Exchanges the adverts again, after a partition in which they may have been lost. */
+  reintroduce(): void {
+    if (!this.isLinked) return
+    // The other side answers a repeated hello with its advert.
+    this.control('hello', this.handshake.hello)
+    this.queueAdvert()
+  }
+
+  sendNeighbours(peers: readonly PeerId[]): void {
+    if (this.isLinked) this.control('neighbours', encodeNeighbours(peers))
+  }
+
+  introduce(from: PeerId, to: PeerId, json: Uint8Array): void {
+    if (this.isLinked) this.control('introduction', encodeIntroduction(from, to, json))
+  }
+
+  /** Sends the queued frames at the end of an event-loop turn. */
+  flush(): void {
+    if (this.isClosed) return
+    if (this.doomed !== undefined) return this.end(this.doomed)
+    this.queueDue()
+    if (this.host.isCut()) this.outbox.clear()
+    else this.outbox.flush()
+    if (!this.isClosed && this.state === 'linked' && this.outbox.takeDrain()) this.host.onDrain(this)
+  }
+
+  private takeSmallChunk(): boolean {
+    const isUseful = (this.features & linkFeatures.smallChunks) !== 0 && this.rttMs >= nearRoundTripMs
+    return isUseful && this.smallChunks.take(this.host.clock.now())
+  }
+
+  /** Adverts and pongs are sent once per turn, however often they were requested. */
+  private queueDue(): void {
+    if (this.advertDue) {
+      this.sentAdvert = this.ownAdvert()
+      this.outbox.control('advert', encodeAdvert(this.sentAdvert, this.version))
+    }
+    if (this.pongDue !== undefined) this.outbox.control('pong', encodeNumber(this.pongDue))
+    this.advertDue = false
+    this.pongDue = undefined
+  }
+
+  /** Called several times a second. */
+  tick(): void {
+    if (this.isClosed) return
+    const now = this.host.clock.now()
+    if (this.state !== 'linked') {
+      if (now - this.startedMs >= this.host.timing.handshakeMsMax) return this.end('handshake timed out')
+      if (now - this.repeatedMs >= repeatMs) this.repeatHandshake()
+      return
+    }
+    if (this.host.isCut()) return
+    const silentMs = this.pulse.deadForMs(now)
+    if (silentMs !== undefined) return this.end(`silent for ${Math.round(silentMs)} ms`, 'silent')
+    this.keepPace()
+  }
+
+  get pingDueMs(): number {
+    return this.pulse.dueMs(this.host.pace)
+  }
+
+  keepPace(): void {
+    const { pace, clock } = this.host
+    if (!this.isLinked) return
+    if (pace !== 'watching') this.endpoint.rest?.(pace === 'resting')
+    if (clock.now() >= this.pingDueMs) this.ping()
+  }
+
+  /** Not into silence: a burst of pings would count as many that went unanswered (PULSE2). */
+  measure(): void {
+    if (this.isLinked && !this.pulse.isWaiting) this.ping()
+  }
+
+  private ping(): number {
+    const number = this.pulse.ping(this.host.clock.now())
+    // The flush after this also feeds the bulk lane if the host failed to report a drain.
+    this.control('ping', encodeNumber(number))
+    return number
+  }
+
+  /**
+   * A partition started or ended: frames in flight are lost, and the silence is counted from now.
+   */
+  onCut(): void {
+    this.outbox.clear()
+    this.inbox.skip()
+    this.pulse.heard(this.host.clock.now())
+  }
+
+  /** Tests whether the other side is alive: only an answer to a ping from now on counts. */
+  challenge(): void {
+    if (this.isLinked) this.challenged = this.ping()
+  }
+
+  /** Refuses a copy of a peer that is linked already and alive. */
+  refuseCopy(): void {
+    const message = "another running process already uses this peer's identity"
+    this.refuse({ kind: 'refused', error: new HarmonyError('UNAUTHORIZED', message), tell: 'copy' })
+  }
+
+  /**
+   * Closes at once; `onClosed` is the only event.
+   * @param farewell Tells the other side that this peer leaves the room.
+   */
+  close(reason: string, farewell = false): void {
+    if (farewell && this.isLinked && !this.host.isCut()) {
+      // The other side remembers the last advert after the link has ended.
+      if (this.advertDue) this.queueDue()
+      this.outbox.control('bye', encodeBye(reason))
+      this.outbox.flush()
+    }
+    this.end(reason)
+  }
+
+  private receive(lane: Lane, bytes: Uint8Array): void {
+    if (this.isClosed || this.host.isCut()) return
+    this.host.traffic.received++
+    this.host.traffic.bytesReceived += bytes.length
+    if (lane === 'bulk' && this.state === 'proven') this.keepEarly(bytes)
+    else this.take(lane, bytes)
+  }
+
+  private take(lane: Lane, bytes: Uint8Array): void {
+    const decoded = decodeFrames(bytes)
+    if (!decoded.ok) {
+      if (decoded.reason === 'malformed') return this.end(`malformed: ${decoded.detail}`)
+      const error = new OutdatedError(decoded.isNewer ? 'self' : 'other', `the other peer sent ${decoded.detail}`)
+      return this.refuse({ kind: 'refused', error, tell: 'version' })
+    }
+    this.pulse.heard(this.host.clock.now())
+    for (const frame of decoded.frames) {
+      this.onFrame(lane, frame, bytes.length)
+      if (this.isClosed) return
+    }
+  }
+
+  private onFrame(lane: Lane, frame: Frame, channelBytes: number): void {
+    switch (frame.type) {
+      case 'whole':
+      case 'first':
+      case 'more': {
+        if (this.state !== 'linked') return this.early(frame)
+        if (lane === 'bulk' || frame.type !== 'whole' || frame.bytes.length >= largeFrameBytes)
+          this.onBulkBytes(frame.bytes.length)
+        const message = this.inbox.accept(lane, frame, channelBytes)
+        if (message === 'malformed') return this.end(`malformed: fragments of the ${lane} lane`)
+        if (message !== undefined) this.host.onMessage(this, lane, message)
+        return
+      }
+      default:
+        if (lane !== 'consensus') return this.end(`malformed: ${frame.type} frame on the bulk lane`)
+        return this.onControl(frame)
+    }
+  }
+
+  /** The sender's pings may wait behind these bytes, so it must hear from this side unasked. */
+  private onBulkBytes(bytes: number): void {
+    this.bulkBytesReceived += bytes
+    if (this.host.clock.now() >= this.pulse.dueMs('busy')) this.ping()
+  }
+
+  private onControl(frame: Exclude<Frame, MessageFrame>): void {
+    switch (frame.type) {
+      case 'hello':
+      case 'reject':
+      case 'proof':
+        if (frame.type === 'reject' && frame.code === 'copy') return this.onCopy()
+        if (this.state === 'linked' && frame.type === 'reject') return this.end('malformed: late rejection')
+        return this.step(this.handshake.onFrame(frame))
+      case 'advert':
+        // An advert before the proof is not authenticated. The other side will repeat it.
+        if (this.state === 'proving') return
+        this.kind = frame.advert.kind
+        if (this.state === 'proven') return this.onOwnProofAccepted({ ...frame.advert, ...this.fromHello })
+        return this.host.onAdvert(this, { ...frame.advert, ...this.fromHello })
+      case 'bye':
+        return this.end(frame.reason === '' ? 'left' : `left: ${frame.reason}`, 'left')
+      default:
+    }
+    if (this.state !== 'linked') return this.early(frame)
+    switch (frame.type) {
+      case 'ping':
+        this.pongDue = frame.number
+        return this.host.onDirty(this)
+      case 'pong':
+        return this.onPong(frame.number)
+      case 'introduction':
+        return this.host.onIntroduction(this, frame.from, frame.to, frame.json)
+      case 'neighbours':
+        return this.host.onNeighbours(this, frame.peers)
+    }
+  }
+
+  /**
+   * Before the proof this violates the protocol. After it, the frames before this one were lost, so
+   * this one is dropped too.
+   */
+  private early(frame: Frame): void {
+    if (this.state === 'proving') this.end(`malformed: ${frame.type} frame before the handshake was done`)
+  }
+
+  private step(step: HandshakeStep): void {
+    switch (step.kind) {
+      case 'ignored':
+        // The other side repeats itself, so it may have missed the advert.
+        if (this.state !== 'proving') this.queueAdvert()
+        return
+      case 'wait':
+        this.proof = { payload: step.proof, sentMs: this.host.clock.now() }
+        return this.control('proof', step.proof)
+      case 'proven': {
+        const { abilities } = step.hello
+        this.state = 'proven'
+        this.version = step.version
+        this.features = step.features
+        this.level = step.level
+        if (abilities !== undefined) {
+          const { features: _, ...told } = abilities
+          this.fromHello = told
+        }
+        this.instance = hexEncode(step.hello.instance)
+        this.kind = step.hello.kind
+        return this.queueAdvert()
+      }
+      case 'refused':
+        return this.refuse(step)
+    }
+  }
+
+  /** Repeats all handshake frames that this side has sent so far. */
+  private repeatHandshake(): void {
+    this.repeatedMs = this.host.clock.now()
+    this.control('hello', this.handshake.hello)
+    if (this.proof !== undefined) this.control('proof', this.proof.payload)
+    if (this.state === 'proven') this.queueAdvert()
+  }
+
+  /**
+   * The other side is linked to a live peer with the same id and key as this one. Believed only
+   * from an authenticated peer.
+   */
+  private onCopy(): void {
+    if (this.state === 'proving') return this.end('malformed: rejection of a copy before the handshake was done')
+    const message =
+      'another process runs with a copy of this store, so this peer has stopped. Give each peer its own, new directory'
+    this.refuse({ kind: 'refused', error: new HarmonyError('LOCKED', message), tell: undefined })
+  }
+
+  private onOwnProofAccepted(advert: Advert): void {
+    this.state = 'linked'
+    // The advert is the answer to this side's proof.
+    this.pulse.guess(this.host.clock.now() - (this.proof?.sentMs ?? this.startedMs))
+    // The other side must receive the advert before any message, and again if it has changed since.
+    this.advertise()
+    this.queueDue()
+    this.ping()
+    const early = this.earlyBulk
+    this.earlyBulk = []
+    this.earlyBulkBytes = 0
+    this.host.onLinked(this, advert)
+    if (!this.isClosed) this.endpoint.trust?.()
+    for (const bytes of early) if (!this.isClosed) this.take('bulk', bytes)
+  }
+
+  private keepEarly(bytes: Uint8Array): void {
+    this.earlyBulk.push(bytes)
+    this.earlyBulkBytes += bytes.length
+    if (this.earlyBulkBytes > earlyBulkBytesMax) this.end('malformed: too much before the link was up')
+  }
+
+  private queueAdvert(): void {
+    this.advertDue = true
+    this.host.onDirty(this)
+  }
+
+  private onPong(number: number): void {
+    this.pulse.pong(number, this.host.clock.now())
+    if (this.challenged === undefined || number < this.challenged) return
+    this.challenged = undefined
+    this.host.onAnswered(this)
+  }
+
+  private control(type: Parameters<Outbox['control']>[0], payload: Uint8Array): void {
+    if (this.isClosed) return
+    if (this.outbox.control(type, payload) === 'overflow') this.doomed = 'overflow'
+    this.host.onDirty(this)
+  }
+
+  private refuse(step: Extract<HandshakeStep, { kind: 'refused' }>): void {
+    if (this.isClosed) return
+    const { error, tell } = step
+    if (tell !== undefined && !this.host.isCut()) {
+      this.outbox.control('reject', encodeReject(tell, error.message))
+      this.outbox.flush()
+    }
+    this.conclude()
+    const close = (): void => this.endpoint.close('refused')
+    this.host.clock.after(lingerMs, close, close)
+    this.host.onRefused(this, error)
+    this.host.onClosed(this, `refused: ${error.message}`, 'lost')
+  }
+
+  private end(reason: string, cause: LinkEnd = 'lost'): void {
+    if (this.isClosed) return
+    this.conclude()
+    this.endpoint.close(reason)
+    this.host.onClosed(this, reason, cause)
+  }
+
+  private conclude(): void {
+    this.state = 'closed'
+    this.earlyBulk = []
+    this.earlyBulkBytes = 0
+    this.outbox.clear()
+    this.inbox.skip()
+  }
+}

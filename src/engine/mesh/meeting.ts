@@ -1,0 +1,43 @@
+/**
+ * The names under which members of a room meet on signalling servers.
+ *
+ *   the name of the room   peers of earlier builds know no other. For one release.
+ *   32 hexadecimal digits  HKDF-SHA256(room key, no salt, info = label), first 16 bytes
+ *
+ * A server gives a place in a room to every client that knows its name. With the second name, a
+ * client that knows only the first one can neither fill the room nor see its members. Pass phrases
+ * have no second name: the server could test guesses with it. Pipes under the second name have a
+ * pre-shared key, which is derived in the same way with another label.
+ */
+import { hkdf } from '@noble/hashes/hkdf.js'
+import { sha256 } from '@noble/hashes/sha2.js'
+import { hexEncode } from '../../base/hex.ts'
+import { isGeneratedSecret } from '../../base/secret.ts'
+import { encodeText } from '../../base/text.ts'
+import type { Rendezvous } from '../../platform.ts'
+import { deriveRoomKey } from './room-key.ts'
+
+const keyLabel = encodeText('harmonydb meeting key v1')
+const label = encodeText('harmonydb meeting name v1')
+
+/** The same in all Unicode forms of the room's name. @param secret A generated one. */
+export const deriveFromRoom = (room: string, secret: string, info: Uint8Array, bytes: number): Uint8Array =>
+  hkdf(sha256, deriveRoomKey(room.normalize('NFC'), secret), undefined, info, bytes)
+
+const meetingName = (room: string, secret: string): string => hexEncode(deriveFromRoom(room, secret, label, 16))
+
+/** Ways to meet the members of this room on a server. The first one goes first. */
+export function meetingsOn(
+  server: Rendezvous,
+  { room, secret }: { readonly room: string; readonly secret: string },
+): readonly Rendezvous[] {
+  if (!isGeneratedSecret(secret)) return [server]
+  const name = meetingName(room, secret)
+  return [
+    {
+      key: deriveFromRoom(room, secret, keyLabel, 32),
+      connect: (_room, self, events) => server.connect(name, self, events),
+    },
+    { isPublic: true, connect: (given, self, events) => server.connect(given, self, events) },
+  ]
+}

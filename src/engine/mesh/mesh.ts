@@ -1,0 +1,574 @@
+/**
+ * The mesh finds the peers of a room, links to each, and keeps the links up. `mesh/types.ts` has
+ * its contract.
+ *
+ * - Of two peers the one with the lower id dials, and the other waits for its introductions, so
+ *   attempts never cross.
+ * - A peer is announced by its own signals at a rendezvous, or by a linked peer that is linked to
+ *   it. While it is announced, the dialler retries at growing, random intervals.
+ * - A link starts over a pipe of the signalling server where that is offered, and moves to a direct
+ *   path by itself (`mesh/paths/moving-endpoint.ts`). Otherwise it starts on a direct path.
+ * - Its introductions go through a rendezvous where the peer was heard, or through a common
+ *   neighbour. Each retry takes the next way, so the mesh survives the loss of the signalling
+ *   server once the first link is up.
+ * - A reloaded tab has the same id and another instance, so the dialler connects at once. The new
+ *   link replaces the old one after its handshake, never because of a signal alone.
+ * - A copied store has the same id, too. So the old link is challenged first. If it answers, two
+ *   processes run with one identity: the later one is refused as a copy before any of its messages
+ *   is accepted, and it stops with LOCKED. If the old link is silent for half a second, it is dead,
+ *   and the new one replaces it. A copy that no peer linked to the original can reach is not
+ *   detected: see `docs/internals/mesh.md`.
+ *
+ * Limits: 128 known peers, 32 attempts at a time, and budgets for signals per rendezvous, peer and
+ * neighbour. See also `mesh/link.ts`.
+ */
+
+import { HarmonyError } from '../../base/errors.ts'
+import { hexDecode, hexEncode } from '../../base/hex.ts'
+import type { PeerId } from '../../base/ids.ts'
+import { BelowLevelError } from '../../base/levels.ts'
+import { randomBytes } from '../../base/random.ts'
+import type { Cancel, Lane } from '../../platform.ts'
+import { Announcer } from './announcer.ts'
+import { challengeMs, Dialer, type PreparedLink } from './dialer.ts'
+import { FrameWriter, instanceBytes, nonceBytes } from './frame.ts'
+import { Handshake, protocolVersion, protocolVersionMin } from './handshake.ts'
+import { signalFromBytes } from './introduction.ts'
+import { Link, type LinkHost } from './link.ts'
+import type { Traffic } from './outbox.ts'
+import { Pipes } from './paths/pipes.ts'
+import { type Remote, Remotes } from './remotes.ts'
+import { type RoomForm, roomForms } from './room-key.ts'
+import type {
+  Advert,
+  HeardPeer,
+  LinkEnd,
+  LinkInfo,
+  LinkQuality,
+  Lookout,
+  Mesh,
+  MeshCounters,
+  MeshEvents,
+  MeshOptions,
+  MeshTiming,
+  Pace,
+  Reach,
+  SendResult,
+} from './types.ts'
+
+/** Releases up to 0.3 recognize a peer that has left by this text. */
+const farewell = 'left the room'
+
+export const defaultTiming: MeshTiming = {
+  pingEveryMs: 500,
+  silenceMsMax: 4000,
+  handshakeMsMax: 10_000,
+  connectMsMax: 10_000,
+  answerMsMax: 4000,
+  retryMs: 250,
+  retryMsMax: 15_000,
+  presenceEveryMs: 15_000,
+  presenceMsMax: 60_000,
+}
+
+const tickEveryMs = 200
+const sleepMsMax = 60_000
+
+export function startMesh(options: MeshOptions, events: MeshEvents): Mesh {
+  return new RunningMesh(options, events)
+}
+
+class RunningMesh implements Mesh, LinkHost {
+  readonly clock
+  readonly timing: MeshTiming
+  readonly traffic: Traffic = { sent: 0, received: 0, bytesSent: 0, bytesReceived: 0 }
+  pace: Pace = 'busy'
+  private readonly options: MeshOptions
+  private readonly events: MeshEvents
+  private readonly self: PeerId
+  private readonly instance: string
+  private readonly room: readonly RoomForm[]
+  private readonly announcer: Announcer
+  private readonly remotes = new Remotes()
+  private readonly pipes: Pipes
+  private readonly dialer: Dialer
+  private readonly dirty = new Set<Link>()
+  private advert: Advert
+  private versionMin: number
+  private cut = false
+  private closed = false
+  private flushDue = false
+  private neighboursChanged = false
+  private stopTicking: Cancel = () => {}
+  /** When the next tick comes. */
+  private tickMs = 0
+
+  constructor(options: MeshOptions, events: MeshEvents) {
+    const { platform, identity, room, secret, rendezvous, timing } = options
+    this.options = options
+    this.events = events
+    this.clock = platform.clock
+    this.timing = { ...defaultTiming, ...timing }
+    this.self = identity.id
+    this.advert = options.advert
+    this.versionMin = options.versionMin ?? protocolVersionMin
+    this.instance = hexEncode(randomBytes(platform.random, instanceBytes))
+    this.room = roomForms(room, secret)
+    this.announcer = new Announcer({
+      clock: this.clock,
+      unit: () => this.unit(),
+      room,
+      self: this.self,
+      instance: this.instance,
+      everyMs: this.timing.presenceEveryMs,
+      isCut: () => this.cut,
+      isNewcomer: () => this.advert.standing === 'newcomer',
+      isResting: () => this.pace !== 'busy',
+      onNews: () => this.rouse(),
+      onSignal: (way, from, signal) => this.dialer.onSignal(way, from, signal),
+      onPipe: options.isDirectOnly === true ? undefined : (way, from, pipe) => this.dialer.onPipe(way, from, pipe),
+      onState: (state, reason, server) => events.onRendezvous(state, reason, server),
+      onOutage: () => events.onOutage?.(),
+    })
+    this.pipes = new Pipes({
+      self: this.self,
+      platform,
+      open: peer => {
+        const remote = this.remotes.get(peer)
+        return remote && this.dialer.openPipe(remote)?.pipe
+      },
+      onSilent: () => this.announcer.probe(),
+      onMoved: peer => {
+        if (!this.closed) events.onMoved?.(peer)
+      },
+    })
+    this.dialer = new Dialer({
+      self: this.self,
+      instance: this.instance,
+      clock: this.clock,
+      timing: this.timing,
+      transport: platform.transport,
+      announcer: this.announcer,
+      pipes: this.pipes,
+      remotes: this.remotes,
+      unit: () => this.unit(),
+      isQuiet: () => this.cut || this.closed,
+      prepareLink: remote => this.prepareLink(remote),
+      onAdoptionFailed: (peer, reason) => {
+        if (!this.closed) events.onAdoptionFailed(peer, reason)
+      },
+    })
+    // Later, because no event may come before the owner holds the mesh.
+    this.clock.soon(() => {
+      if (!this.closed) this.announcer.start(rendezvous)
+    })
+    this.tickIn(tickEveryMs)
+  }
+
+  // Methods for the owner
+
+  send(to: PeerId, lane: Lane, bytes: Uint8Array): SendResult {
+    return this.remotes.get(to)?.link?.send(lane, bytes) ?? 'unlinked'
+  }
+
+  links(): readonly LinkInfo[] {
+    const infos: LinkInfo[] = []
+    for (const { id, link, attempt, adopted } of this.remotes.all()) {
+      if (link !== undefined) {
+        const { kind, medium, rttMs, bufferedBytes } = link
+        infos.push({ id, state: 'linked', kind, medium, rttMs, bufferedBytes })
+      } else if (attempt !== undefined || adopted !== undefined) {
+        infos.push({ id, state: 'connecting', kind: 'unknown', medium: undefined, rttMs: undefined, bufferedBytes: 0 })
+      }
+    }
+    return infos
+  }
+
+  reach(): readonly Reach[] {
+    return this.remotes
+      .all()
+      .filter(({ isMember }) => isMember)
+      .map(({ id, link, trials }) => ({
+        id,
+        isLinked: link !== undefined,
+        pipe: trials.pipe.report(),
+        direct: trials.direct.report(),
+      }))
+  }
+
+  qualityOf(peer: PeerId): LinkQuality | undefined {
+    return this.remotes.get(peer)?.link?.quality
+  }
+
+  measure(peer: PeerId): void {
+    this.remotes.get(peer)?.link?.measure()
+  }
+
+  featuresOf(peer: PeerId): number {
+    return this.remotes.get(peer)?.link?.features ?? 0
+  }
+
+  setPace(pace: Pace): void {
+    if (pace === this.pace) return
+    this.pace = pace
+    this.rouse()
+    if (!this.cut) for (const { link } of this.remotes.linked()) link!.keepPace()
+  }
+
+  unsentBulkBytes(peer: PeerId): number {
+    return this.remotes.get(peer)?.link?.unsentBulkBytes ?? 0
+  }
+
+  bulkBytesFrom(peer: PeerId): number {
+    return this.remotes.get(peer)?.link?.bulkBytesReceived ?? 0
+  }
+
+  unresolved(): number {
+    return this.remotes.all().filter(remote => remote.link === undefined && !remote.resolved).length
+  }
+
+  isAnswered(): boolean {
+    return this.remotes.all().some(({ link, resolved, attempt }) => !link && !resolved && attempt?.answered)
+  }
+
+  heard(): readonly HeardPeer[] {
+    return this.remotes
+      .all()
+      .filter(({ isPresent, link, refused, isAbove }) => isPresent && link === undefined && (!refused || isAbove))
+      .map(({ id, isNewcomer, firstHeardMs, failure }) => ({
+        id,
+        standing: isNewcomer ? 'newcomer' : 'member',
+        ageMs: this.clock.now() - firstHeardMs,
+        failure,
+      }))
+  }
+
+  isPresent(peer: PeerId): boolean {
+    return this.remotes.get(peer)?.isPresent === true
+  }
+
+  neighboursOf(peer: PeerId): ReadonlySet<PeerId> {
+    return this.remotes.get(peer)?.via ?? new Set()
+  }
+
+  unreached(): readonly PeerId[] {
+    return this.remotes.all().flatMap(({ id, link, via }) => (link === undefined && via.size > 0 ? id : []))
+  }
+
+  reachable(): boolean {
+    return this.options.rendezvous.length === 0 || this.announcer.hasOpened
+  }
+
+  isSignallingDown(): boolean {
+    return this.announcer.isDown
+  }
+
+  lookout(): Lookout {
+    return this.announcer.lookout
+  }
+
+  advertise(advert: Advert): void {
+    const isNews = advert.standing !== this.advert.standing
+    this.advert = advert
+    for (const { link } of this.remotes.linked()) link!.advertise()
+    // A newcomer without a link to this peer may be about to found the room.
+    if (isNews && this.heard().some(({ standing }) => standing === 'newcomer')) this.announcer.announce()
+  }
+
+  require(version: number): void {
+    this.versionMin = version
+    this.closeOutdated()
+  }
+
+  closeOutdated(): void {
+    this.clock.soon(() => {
+      for (const { id, link } of this.remotes.linked())
+        if (link && (link.version < this.versionMin || link.level < this.levelFor(id)))
+          link.close('its version is too old')
+    })
+  }
+
+  private levelFor(peer: PeerId): number {
+    return this.options.levelFor?.(peer) ?? 0
+  }
+
+  partition(cut: boolean): void {
+    if (this.cut === cut || this.closed) return
+    this.cut = cut
+    for (const { link } of this.remotes.linked()) link!.onCut()
+    if (cut) return
+    this.clock.soon(() => {
+      if (this.closed || this.cut) return
+      for (const { link } of this.remotes.linked()) link!.reintroduce()
+      this.dialer.startAfresh()
+      this.announcer.announce()
+    })
+  }
+
+  adopt(remote: PeerId, connection: unknown): void {
+    if (this.closed) return
+    const entry = remote === this.self ? undefined : this.remotes.obtain(remote, this.clock.now())
+    if (entry === undefined) throw new HarmonyError('VALIDATION', 'too many peers are known already')
+    this.dialer.adopt(entry, connection)
+    this.rouse()
+  }
+
+  counters(): MeshCounters {
+    let bytesInFlight = 0
+    for (const { link } of this.remotes.linked()) bytesInFlight += link!.heldBytes
+    return { ...this.traffic, bytesInFlight }
+  }
+
+  close(): void {
+    if (this.closed) return
+    this.closed = true
+    this.stopTicking()
+    for (const { link, attempt, adopted } of this.remotes.all()) {
+      link?.close(farewell, true)
+      attempt?.close(farewell)
+      adopted?.close(farewell)
+    }
+    // After the links, whose farewell may travel through a server.
+    this.pipes.close()
+    this.announcer.close()
+    this.remotes.clear()
+    this.dirty.clear()
+  }
+
+  // Events of the links
+
+  isCut(): boolean {
+    return this.cut
+  }
+
+  onDirty(link: Link): void {
+    if (this.pace !== 'busy') this.rouse()
+    this.dirty.add(link)
+    if (this.flushDue) return
+    this.flushDue = true
+    this.clock.soon(() => {
+      this.flushDue = false
+      const links = [...this.dirty]
+      this.dirty.clear()
+      for (const one of links) one.flush()
+    })
+  }
+
+  onLinked(link: Link, advert: Advert): void {
+    const remote = this.remotes.obtain(link.peer, this.clock.now())
+    if (remote === undefined || this.closed) return link.close('no room for it')
+    const former = remote.link
+    if (former?.isLinked === true && former.instance !== link.instance && remote.challenger?.link !== link) {
+      remote.challenger?.link.close('another came')
+      const untilMs = this.clock.now() + Math.max(challengeMs, former.answerMs)
+      remote.challenger = { link, advert, neighbours: [], untilMs }
+      return former.challenge()
+    }
+    remote.challenger = undefined
+    remote.link = undefined
+    if (former !== undefined) {
+      // The adopted connection has been replaced, so its failure need not be reported.
+      if (remote.adopted?.link === former) remote.adopted = undefined
+      former.close('replaced by a new connection')
+      this.events.onUnlinked(link.peer, 'replaced by a new connection', 'lost')
+      if (this.closed) return
+    }
+    remote.link = link
+    remote.doubtedUntilMs = Number.POSITIVE_INFINITY
+    remote.failures = 0
+    remote.pipeFailures = 0
+    remote.resolved = true
+    remote.refused = false
+    this.neighboursChanged = true
+    // The link may have waited for a while, in which only the former one was kept up to date.
+    link.advertise()
+    this.announcer.onLinked(link.peer)
+    this.events.onLinked(link.peer, advert)
+  }
+
+  onAdvert(link: Link, advert: Advert): void {
+    const challenger = this.remotes.get(link.peer)?.challenger
+    if (challenger?.link === link) challenger.advert = advert
+    else if (this.isCurrent(link)) this.events.onAdvert(link.peer, advert)
+  }
+
+  onMessage(link: Link, lane: Lane, bytes: Uint8Array): void {
+    if (this.isCurrent(link)) this.events.onMessage(link.peer, lane, bytes)
+  }
+
+  onDrain(link: Link): void {
+    if (this.isCurrent(link)) this.events.onDrain(link.peer)
+  }
+
+  onRefused(link: Link, error: HarmonyError): void {
+    const remote = this.remotes.get(link.peer)
+    if (remote !== undefined) Object.assign(remote, { refused: true, isAbove: error instanceof BelowLevelError })
+    const isStranger = remote?.isMember !== true && this.remotes.all().some(({ isMember }) => isMember)
+    if (!this.closed && link.peer !== this.self) this.events.onRefused(link.peer, error, isStranger)
+  }
+
+  onClosed(link: Link, reason: string, cause: LinkEnd): void {
+    this.rouse()
+    const remote = this.remotes.get(link.peer)
+    if (remote === undefined || this.closed) return
+    const now = this.clock.now()
+    if (remote.link !== link) {
+      if (remote.attempt?.link === link) this.dialer.onFailed(remote, remote.attempt, reason)
+      if (remote.adopted?.link === link) this.dialer.onFailed(remote, remote.adopted, reason)
+      return
+    }
+    remote.link = undefined
+    if (remote.attempt?.link === link) remote.attempt = undefined
+    if (remote.adopted?.link === link) remote.adopted = undefined
+    remote.retryAtMs = now + this.timing.retryMs * this.unit()
+    remote.doubtedUntilMs = Number.POSITIVE_INFINITY
+    if (cause === 'left') remote.forgetWays()
+    else if (remote.challenger === undefined) this.dialer.onLost(remote)
+    for (const other of this.remotes.all()) other.via.delete(link.peer)
+    this.neighboursChanged = true
+    this.announcer.onUnlinked(link.peer, cause === 'left')
+    this.events.onUnlinked(link.peer, reason, cause)
+    if (!this.closed) this.succeed(remote)
+  }
+
+  onAnswered(link: Link): void {
+    const remote = this.remotes.get(link.peer)
+    if (remote === undefined || remote.link !== link) return
+    remote.doubtedUntilMs = Number.POSITIVE_INFINITY
+    const { challenger } = remote
+    if (challenger === undefined) return
+    remote.challenger = undefined
+    challenger.link.refuseCopy()
+  }
+
+  /** The former link is silent or closed, so the challenger replaces it. */
+  private succeed(remote: Remote): void {
+    const { challenger } = remote
+    if (challenger === undefined || challenger.link.isClosed) {
+      remote.challenger = undefined
+      return
+    }
+    this.onLinked(challenger.link, challenger.advert)
+    this.onNeighbours(challenger.link, challenger.neighbours)
+  }
+
+  onNeighbours(link: Link, peers: readonly PeerId[]): void {
+    const challenger = this.remotes.get(link.peer)?.challenger
+    if (challenger?.link === link) challenger.neighbours = peers
+    if (!this.isCurrent(link)) return
+    this.rouse()
+    const now = this.clock.now()
+    for (const remote of this.remotes.all()) remote.via.delete(link.peer)
+    for (const peer of peers) {
+      const remote = peer === this.self ? undefined : this.remotes.obtain(peer, now)
+      if (remote === undefined) continue
+      remote.via.add(link.peer)
+      this.dialer.consider(remote)
+    }
+  }
+
+  onIntroduction(link: Link, from: PeerId, to: PeerId, json: Uint8Array): void {
+    if (!this.isCurrent(link)) return
+    this.rouse()
+    if (to === this.self) {
+      const signal = signalFromBytes(json)
+      if (signal?.type === 'intro' && from !== this.self) this.dialer.onSignal(link.peer, from, signal)
+      return
+    }
+    // Relays once, and only in the sender's own name.
+    if (from === link.peer && link.relays.take(this.clock.now())) {
+      this.remotes.get(to)?.link?.introduce(from, to, json)
+    }
+  }
+
+  // Time
+
+  private tick(): void {
+    this.tickIn(tickEveryMs)
+    this.announcer.tick()
+    for (const remote of this.remotes.all()) {
+      if (this.closed) return
+      this.tickRemote(remote)
+    }
+    if (this.neighboursChanged) this.sendNeighbours()
+    if (this.pace === 'busy' || this.closed) return
+    const dueMs = Math.min(this.announcer.dueMs, ...this.remotes.all().map(({ restsUntilMs }) => restsUntilMs))
+    this.tickIn(Math.min(sleepMsMax, Math.max(tickEveryMs, dueMs - this.clock.now())))
+  }
+
+  private tickIn(delayMs: number): void {
+    this.stopTicking()
+    this.tickMs = this.clock.now() + delayMs
+    this.stopTicking = this.clock.after(delayMs, () => this.tick())
+  }
+
+  /** A resting mesh sleeps until its next deadline, and now there may be an earlier one. */
+  private rouse(): void {
+    if (!this.closed && this.tickMs > this.clock.now() + tickEveryMs) this.tickIn(tickEveryMs)
+  }
+
+  private tickRemote(remote: Remote): void {
+    const { link, attempt, adopted } = remote
+    remote.listen(tickEveryMs, way => this.announcer.isOpen(way), this.timing)
+    // This device may have another address now, with which its sockets are dead, too (PACE5).
+    if (link?.quality.isOverdue === true && !this.cut) this.announcer.probe()
+    link?.tick()
+    for (const one of [attempt, adopted]) if (one?.link !== link) one?.link?.tick()
+    const { challenger } = remote
+    if (challenger !== undefined && this.clock.now() >= challenger.untilMs) this.succeed(remote)
+    if (!this.closed) this.dialer.tick(remote)
+  }
+
+  private sendNeighbours(): void {
+    this.neighboursChanged = false
+    const linked = this.remotes.linked()
+    for (const { id, link } of linked) {
+      link!.sendNeighbours(linked.map(other => other.id).filter(other => other !== id))
+    }
+  }
+
+  // Helpers
+
+  private prepareLink(remote: Remote): PreparedLink {
+    let binding: Uint8Array = new Uint8Array(0)
+    const handshake = new Handshake({
+      identity: this.options.identity,
+      expected: remote.id,
+      withoutFeatures: this.options.withoutFeatures?.(),
+      kind: this.advert.kind,
+      roomHash: this.room[0]!.hash,
+      roomKey: this.room[0]!.key,
+      otherForms: this.room.slice(1),
+      nonce: randomBytes(this.options.platform.random, nonceBytes),
+      instance: hexDecode(this.instance)!,
+      // The handshake reads it once the link has started.
+      get binding() {
+        return binding
+      },
+      versions: { version: protocolVersion, versionMin: this.versionMin },
+      levelMax: this.advert.levelMax,
+      requestedRole: this.advert.requestedRole,
+      levelNeeded: () => this.levelFor(remote.id),
+    })
+    return {
+      hello() {
+        const writer = new FrameWriter()
+        writer.frame('hello', handshake.hello)
+        return writer.finish()
+      },
+      make: endpoint => {
+        binding = endpoint.binding
+        return new Link({ peer: remote.id, endpoint, handshake, advert: () => this.advert, host: this })
+      },
+    }
+  }
+
+  private isCurrent(link: Link): boolean {
+    return !this.closed && this.remotes.get(link.peer)?.link === link
+  }
+
+  private unit(): number {
+    const bytes = randomBytes(this.options.platform.random, 4)
+    return new DataView(bytes.buffer).getUint32(0) / 2 ** 32
+  }
+}

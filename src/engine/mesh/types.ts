@@ -1,0 +1,284 @@
+/**
+ * The interface between a peer and its links. The mesh finds the peers of a room, connects to each,
+ * and has both sides prove the room's secret and their own keys. After that it carries messages of
+ * any size. Received messages are authenticated, complete, and ordered per lane, but their content
+ * is untrusted until it is decoded.
+ */
+import type { HarmonyError } from '../../base/errors.ts'
+import type { ClusterId, PeerId } from '../../base/ids.ts'
+import type { Lane, LinkMedium, Platform, Rendezvous, RendezvousServer } from '../../platform.ts'
+
+/** Whether a peer wants to vote. Hellos and requests for admission carry the index in this list. */
+export const requestedRoles = ['auto', 'voter', 'learner'] as const
+export type RequestedRole = (typeof requestedRoles)[number]
+
+/**
+ * What a peer tells its linked peers about itself, after the handshake and again after every
+ * change.
+ */
+export interface Advert {
+  readonly kind: 'tab' | 'node'
+  /** The cluster whose log this peer holds. */
+  readonly cluster: ClusterId
+  /**
+   * `newcomer`: may still give up its own, empty cluster for another one. `member`: founded a room
+   * or joined it.
+   */
+  readonly standing: 'newcomer' | 'member'
+  /** The store holds a user key, or once did. */
+  readonly hasData: boolean
+  /** The peer was started to stay (`role: 'server'`). Undefined: its version does not tell. */
+  readonly server?: boolean
+  /** 32 hex digits that are equal for peers which fail together, such as all tabs of a browser. */
+  readonly domain?: string | undefined
+  /**
+   * The highest level that its build can read. It travels in the hello, as `levelMax` does, so
+   * neither changes while a link lasts. Undefined: its build has no levels.
+   */
+  readonly level?: number
+  /** While the peer votes, the room's level does not rise above this. */
+  readonly levelMax?: number
+  /**
+   * The `role` of its join. It travels in the hello, too, so any peer that becomes the leader knows
+   * it. Undefined: it runs 0.8 or earlier, or another tab has adopted its replica.
+   */
+  readonly requestedRole?: RequestedRole | undefined
+}
+
+/**
+ * Why a link has ended. The `reason` beside it is only for display.
+ *
+ *   left    the other peer has closed its mesh, and said so
+ *   silent  this peer has got no answer to its pings
+ *   lost    any other cause
+ */
+export type LinkEnd = 'left' | 'silent' | 'lost'
+
+export interface Identity {
+  readonly id: PeerId
+  /** 32 bytes that the Ed25519 key pair is made from. Stored in the superblock, never sent. */
+  readonly seed: Uint8Array
+  readonly publicKey: Uint8Array
+}
+
+export interface MeshOptions {
+  readonly platform: Platform
+  readonly identity: Identity
+  readonly room: string
+  readonly secret: string
+  readonly rendezvous: readonly Rendezvous[]
+  readonly advert: Advert
+  readonly timing?: Partial<MeshTiming>
+  /** No link of this peer uses a pipe of a signalling server. Default: false. */
+  readonly isDirectOnly?: boolean | undefined
+  /** See `Mesh.require`. Default: the oldest that this build speaks. */
+  readonly versionMin?: number | undefined
+  /** The level that the build of this peer must support for a link. Default: any will do. */
+  readonly levelFor?: (peer: PeerId) => number
+  /** The bits of `linkFeatures` that new links do not offer. */
+  readonly withoutFeatures?: () => number
+}
+
+export interface MeshTiming {
+  /** While the pace is `busy`. */
+  readonly pingEveryMs: number
+  /**
+   * A link that is silent for this long although it was pinged is dead; later on a slow connection.
+   */
+  readonly silenceMsMax: number
+  readonly handshakeMsMax: number
+  /** From the first introduction to an open connection. */
+  readonly connectMsMax: number
+  /**
+   * How long the other side may take to answer the first introduction, which a rendezvous may lose.
+   */
+  readonly answerMsMax: number
+  /** Delay before a retry: doubles from `retryMs` to `retryMsMax`, and half of it is random. */
+  readonly retryMs: number
+  readonly retryMsMax: number
+  /** How often a peer announces itself at each rendezvous after the first seconds. */
+  readonly presenceEveryMs: number
+  /** Peers without a signal for this long are not dialled any more. */
+  readonly presenceMsMax: number
+}
+
+/** No event is raised from within a method of the mesh, and none after `close`. */
+export interface MeshEvents {
+  /** An authenticated link is up. Called once per link. */
+  onLinked(peer: PeerId, advert: Advert): void
+  onAdvert(peer: PeerId, advert: Advert): void
+  /** Called once for each `onLinked`, also if the peer's next link replaces this one at once. */
+  onUnlinked(peer: PeerId, reason: string, cause: LinkEnd): void
+  onMessage(from: PeerId, lane: Lane, bytes: Uint8Array): void
+  /** The bulk lane to `peer` has room again after `send` returned 'full'. */
+  onDrain(peer: PeerId): void
+  /**
+   * The handshake failed: UNAUTHORIZED (secret or key) or VERSION_MISMATCH (protocol).
+   * @param isStranger Members are there, and have not said that this is one.
+   */
+  onRefused(peer: string, error: HarmonyError, isStranger: boolean): void
+  /** A connection passed to `adopt` gave no link. It is not retried. */
+  onAdoptionFailed(peer: PeerId, reason: string): void
+  /** `LinkInfo.medium` of this peer has changed. */
+  onMoved?(peer: PeerId): void
+  onRendezvous(state: 'open' | 'down', reason: string, server?: RendezvousServer): void
+  /** `Mesh.isSignallingDown` has changed. */
+  onOutage?(): void
+}
+
+/**
+ * Whether a peer that finds no member may conclude that its room is empty.
+ * - `clear`: a server has accepted it, or it names none.
+ * - `no-server`: none of its servers has answered, so it has heard only the tabs of its browser.
+ * - `room-full`: a server has turned it away, so others are in the room.
+ */
+export type Lookout = 'clear' | 'no-server' | 'room-full'
+
+/** A peer that announces itself where members meet, and to which there is no link. */
+export interface HeardPeer {
+  readonly id: PeerId
+  readonly standing: Advert['standing']
+  /** Since its first signal. */
+  readonly ageMs: number
+  /** Why the latest attempt to connect failed. Undefined if none has ended yet. */
+  readonly failure: string | undefined
+}
+
+/**
+ * How soon the owner must know that a link is dead. `busy`: a call or a Raft group is at work.
+ * `watching`: only a watch waits for news. `resting`: nothing does.
+ */
+export type Pace = 'busy' | 'watching' | 'resting'
+
+/** What a link has measured. */
+export interface LinkQuality {
+  /** Smoothed, with the mean deviation of the samples beside it. */
+  readonly roundTripMs: number
+  readonly varianceMs: number
+  /** The link is still up, but its pings go unanswered. */
+  readonly isOverdue: boolean
+  /** The shortest round trip, which no load has prolonged. */
+  readonly shortestMs?: number
+  readonly medium?: LinkMedium | undefined
+}
+
+/** The types of ICE candidates (RFC 8445): own address, seen by STUN or by the peer, and TURN. */
+export type CandidateKind = 'host' | 'srflx' | 'prflx' | 'relay'
+
+/** The attempts of one kind to reach a peer. */
+export interface Trial {
+  readonly attempts: number
+  /** Of the latest attempt. `failed` also if its connection has ended since. */
+  readonly state: 'trying' | 'open' | 'failed'
+  /** The latest reason. Undefined after a success. */
+  readonly failure: string | undefined
+  /** Of all attempts. Empty for pipes. */
+  readonly ownCandidates: readonly CandidateKind[]
+  readonly otherCandidates: readonly CandidateKind[]
+}
+
+/** What was tried to reach a known peer. A kind that was not tried is undefined. */
+export interface Reach {
+  readonly id: PeerId
+  readonly isLinked: boolean
+  /** Through a signalling server. */
+  readonly pipe: Trial | undefined
+  /** By the platform's transport: WebRTC, or the browser between its tabs. */
+  readonly direct: Trial | undefined
+}
+
+export interface LinkInfo {
+  readonly id: PeerId
+  readonly state: 'connecting' | 'linked'
+  readonly kind: 'tab' | 'node' | 'unknown'
+  /** Undefined while connecting, and until the link's first attempt at a direct path has ended. */
+  readonly medium: LinkMedium | undefined
+  readonly rttMs: number | undefined
+  readonly bufferedBytes: number
+}
+
+/**
+ * Channel messages and their bytes since the start. Frames that were sent together count as one
+ * message.
+ */
+export interface MeshCounters {
+  readonly sent: number
+  readonly received: number
+  readonly bytesSent: number
+  readonly bytesReceived: number
+  /** Memory held now: unsent data here and in the platform, and parts of unfinished messages. */
+  readonly bytesInFlight: number
+}
+
+/**
+ * `unlinked`: dropped. `full`: accepted on `consensus`, but dropped on `bulk`, where the caller
+ * waits for `onDrain`.
+ */
+export type SendResult = 'sent' | 'unlinked' | 'full'
+
+export interface Mesh {
+  /**
+   * Messages of one event-loop turn leave as one channel message per lane, up to the size limit.
+   */
+  /**
+   * At most 4 MiB on `consensus` and 32 MiB on `bulk` (assertion). The caller must not change the
+   * bytes afterwards.
+   */
+  send(to: PeerId, lane: Lane, bytes: Uint8Array): SendResult
+  links(): readonly LinkInfo[]
+  /** For diagnosis. Without peers that only strangers have named. */
+  reach(): readonly Reach[]
+  /** Undefined without a link. */
+  qualityOf(peer: PeerId): LinkQuality | undefined
+  /** Takes a sample of the round trip now, because this side is about to be idle. */
+  measure?(peer: PeerId): void
+  /** The bits of `linkFeatures` that both ends have; 0 without a link. */
+  featuresOf(peer: PeerId): number
+  /** The peer announces itself where members meet, whether it can be linked or not. */
+  isPresent?(peer: PeerId): boolean
+  /** At first `busy`. Links that are overdue at the new pace are pinged at once. */
+  setPace(pace: Pace): void
+  /**
+   * Bytes received from this peer on the lane `bulk`, or of large messages; 0 without a link. Those
+   * of an unfinished message count, so the number grows while a large one crosses a slow link.
+   */
+  bulkBytesFrom(peer: PeerId): number
+  /** Bytes of large messages that wait for this peer. Absent between the platforms of a cell. */
+  unsentBulkBytes?(peer: PeerId): number
+  /**
+   * Number of announced or connecting peers without a link or a failure so far. The founding of a
+   * room waits for them.
+   */
+  unresolved(): number
+  /** One of these has answered, and the connection to it is being made. */
+  isAnswered(): boolean
+  /**
+   * Without those that said goodbye, refused the handshake, or were silent for a minute. A member
+   * that has proved itself, and found this build too old, still counts.
+   */
+  heard(): readonly HeardPeer[]
+  /** Linked peers that report a link to this one. */
+  neighboursOf(peer: PeerId): ReadonlySet<PeerId>
+  /** The peers without a link to which linked peers report one. */
+  unreached(): readonly PeerId[]
+  /** See `Announcer.hasOpened`. Also true if there is no rendezvous. */
+  reachable(): boolean
+  /** See `Announcer.isDown`. */
+  isSignallingDown?(): boolean
+  lookout?(): Lookout
+  advertise(advert: Advert): void
+  /** From now on, refuses peers that only speak older protocol versions. */
+  require(version: number): void
+  /** Closes the links to peers that `levelFor` would refuse now. */
+  closeOutdated(): void
+  /**
+   * For demonstrations and tests: silently drops every frame in both directions without closing the
+   * links, which work again afterwards.
+   */
+  partition(cut: boolean): void
+  isCut?(): boolean
+  /** Links over a connection that the application made. The other side must adopt it, too. */
+  adopt(remote: PeerId, connection: unknown): void
+  counters(): MeshCounters
+  close(): void
+}

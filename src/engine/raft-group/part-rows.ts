@@ -1,0 +1,52 @@
+/**
+ * The rows in which the parts of a large write wait for it (`cluster/traffic/uploads.ts`).
+ *
+ *   key     0e | digest | varint length | varint wall time, s | varint done | varint total
+ *   value   a part of the write's encoded operations
+ *
+ * The key has all that is known of a part, so a listing reads no value.
+ */
+import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
+import { copyBytes } from '../../base/bytes.ts'
+import { digestBytes } from '../../base/compression/delta.ts'
+import { keyText } from '../../base/key-map.ts'
+import type { Row, View } from '../storage/engine.ts'
+
+const tag = 0x0e
+
+/** In bytes. */
+export interface Progress {
+  readonly done: number
+  readonly total: number
+}
+
+/** Its progress is that of the upload, once this part has arrived. */
+export interface PartRow extends Progress {
+  readonly key: Uint8Array
+  /** As `keyText`. */
+  readonly digest: string
+  readonly length: number
+  readonly wallMs: number
+}
+
+export const isPartKey = (key: Uint8Array): boolean => key[0] === tag
+
+export function partKey(digest: Uint8Array, length: number, wallMs: number, { done, total }: Progress): Uint8Array {
+  const seconds = Math.max(0, Math.floor(wallMs / 1000))
+  return new ByteWriter(48).u8(tag).raw(digest).varint(length).varint(seconds).varint(done).varint(total).finish()
+}
+
+/** Total. A malformed key gives zeros, so its row expires. */
+export function partRowOf(key: Uint8Array): PartRow {
+  const reader = new ByteReader(key, 1)
+  const digest = keyText(reader.raw(digestBytes))
+  const length = reader.varint()
+  return { key, digest, length, wallMs: 1000 * reader.varint(), done: reader.varint(), total: reader.varint() }
+}
+
+export function listParts(view: View): PartRow[] {
+  const rows: PartRow[] = []
+  const visit = ({ key, keyBytes }: Row): boolean => rows.push(partRowOf(copyBytes(key, 0, keyBytes))) > 0
+  view.scan(Uint8Array.of(tag), Uint8Array.of(tag + 1), false, visit, true)
+  return rows
+}

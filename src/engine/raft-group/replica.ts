@@ -1,0 +1,689 @@
+/**
+ * One Raft group on this peer: drives the consensus core, writes its log, applies committed
+ * entries, and tells when reads may be served. It knows nothing of links, clients or membership
+ * policy, which are in `cluster/`.
+ *
+ * Order of effects for each Ready (duties RAFT1 to RAFT4 in `raft/types.ts`): send what may be sent
+ * at once, append to the log, apply; once the append is durable, send what waited for it.
+ * Everything that arrives in one turn of the event loop shares one Ready and one sync.
+ *
+ * SHOWN1  A restart after a killed process applies at least what clients have seen here, without
+ *       any other peer. So the commit index is written to the log file before entries are applied.
+ *       An only member needs none, because all of its log is committed.
+ * SHOWN2  That write is synced with the next entry, or within `commitMarkEveryTicks`.
+ */
+
+import { type HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import {
+  type ClusterId,
+  type GroupId,
+  type Index,
+  index,
+  type PeerId,
+  type Term,
+  type Timestamp,
+  timestamp,
+} from '../../base/ids.ts'
+import type { Completion } from '../../platform.ts'
+import { isWitnessed, membersOf } from '../raft/configuration.ts'
+import { Raft } from '../raft/raft.ts'
+import type {
+  ConfigurationChange,
+  Entry,
+  LinkMeasures,
+  LogBase,
+  LogPoint,
+  Message,
+  ProposeResult,
+  RaftLimits,
+  RaftLinks,
+  RaftStatus,
+  Ready,
+  WitnessConfiguration,
+} from '../raft/types.ts'
+import type { Pulled } from '../raft/witnessed.ts'
+import type { Compacted, EngineSnapshot } from '../storage/engine.ts'
+import { Forecast, type StoredNumbers } from './additions/forecast.ts'
+import { AppliedWaiters } from './applied-waiters.ts'
+import { CheckpointedGroup } from './checkpointed-group.ts'
+import { CommitNotices } from './commit-notices.ts'
+import { assertMeet, GroupLog, type RestoredGroup } from './group-log.ts'
+import { History } from './history.ts'
+import { Lease } from './lease.ts'
+import { LoneElection } from './lone-election.ts'
+import { type Loser, loserIn } from './lost-entries.ts'
+import { LocalOracle } from './oracle.ts'
+import type { Position } from './position.ts'
+import type { ReplicaHost, StateFingerprint } from './replica-host.ts'
+import { SnapshotExchange } from './snapshot/exchange.ts'
+import type { ReceivedSnapshot } from './snapshot/sink.ts'
+import type { SnapshotAsk, SnapshotPiece } from './snapshot/wire.ts'
+import { ApplyMachine } from './state-machine/apply.ts'
+import { applyInOrder } from './state-machine/apply-in-order.ts'
+import { encodeOwnBody, type SessionId, stampBody, type WritesCommand } from './state-machine/command.ts'
+import type { Epoch } from './state-machine/epochs.ts'
+import type { PreparedTransactions } from './state-machine/prepared.ts'
+import type { Settlements } from './state-machine/settlements.ts'
+
+/** How often a commit index is synced on its own if no entry follows it. */
+const commitMarkEveryTicks = 20
+const handOverMsMax = 1000
+
+/** The state after one entry. The taker releases it. */
+export interface TakenSnapshot {
+  readonly snapshot: EngineSnapshot
+  readonly base: LogBase
+  readonly note: Uint8Array
+  readonly position: Position
+  readonly dataBytes: number
+}
+
+export class Replica {
+  readonly group: GroupId
+  readonly cluster: ClusterId
+  readonly history: History
+  readonly prepared: PreparedTransactions
+  readonly settlements: Settlements
+  private readonly forecast: Forecast
+  private readonly raft: Raft
+  private readonly host: ReplicaHost
+  private readonly machine: ApplyMachine
+  private readonly random: () => number
+  /** Undefined until this replica gives a snapshot, or needs one. */
+  private exchange: SnapshotExchange | undefined
+  private readonly pieceBytesMax: number
+  private readonly checkpointed: CheckpointedGroup
+  readonly log: GroupLog
+  private readonly lease: Lease
+  private readonly election: LoneElection
+  private ticks = 0
+  /** When the commit index was last synced on its own. */
+  private markedMs = Number.NEGATIVE_INFINITY
+  private pumpScheduled = false
+  private pumping = false
+  /** Committed entries are being applied. This may wait for pages. */
+  private applying = false
+  private stopped = false
+  /** Why the replica stops once it has transferred leadership. */
+  private leaving: HarmonyError | undefined
+  private readonly oracle = new LocalOracle()
+  private readonly notices: CommitNotices
+  private readonly waiters = new AppliedWaiters()
+
+  constructor(id: PeerId, limits: RaftLimits, random: () => number, restored: RestoredGroup, host: ReplicaHost) {
+    this.group = restored.group
+    this.cluster = restored.cluster
+    this.host = host
+    this.random = random
+    this.log = new GroupLog({ wal: host.wal, stopped: () => this.stopped, failed: error => this.fail(error) }, restored)
+    this.machine = new ApplyMachine(host.engine, restored.cluster)
+    const { applied, idle } = this.machine
+    this.prepared = this.machine.prepared
+    this.settlements = this.machine.settlements
+    this.forecast = new Forecast(this.machine, host.engine)
+    assertMeet(restored.log, applied)
+    this.lease = new Lease(host.clock, host.leaseMs)
+    const links: LinkMeasures = {
+      marginTicks: peer => Math.ceil(host.marginMs(peer) / host.tickMs),
+      largeBytesFrom: peer => host.bulkBytesFrom(peer),
+    }
+    const leases = this.lease.isOffered
+    this.raft = new Raft({ id, limits, random, links, leases, restored: { ...restored.log, applied } })
+    this.election = new LoneElection(this.raft, restored.log, host.wal)
+    if (host.floor !== undefined) this.oracle.given(host.floor)
+    this.notices = new CommitNotices({ clock: host.clock, raft: this.raft, onSent: () => this.schedule() })
+    idle.forget(restored.log.base.index)
+    const base = (): Index => index(this.raft.status().firstIndex - 1)
+    const atStart = index(Math.max(applied, restored.log.hardState.commit))
+    const keptAfter = host.checkpoints.keepsLog ? index(0) : undefined
+    this.history = new History({ log: this.log, idle, applied: () => this.applied, base, atStart, keptAfter })
+    this.pieceBytesMax = limits.messageBytesMax
+    this.checkpointed = this.makeCheckpointed()
+    host.checkpoints.add(this.checkpointed)
+  }
+
+  private makeCheckpointed(): CheckpointedGroup {
+    const { group, cluster, raft, log, machine, host: storage } = this
+    return new CheckpointedGroup({
+      ...{ group, cluster, raft, log, machine, storage },
+      exchange: () => this.exchange,
+      keptAfter: () => this.history.keptAfter,
+      stopped: () => this.stopped,
+      applying: () => this.applying,
+      shortened: () => this.host.onProgress(),
+      failed: error => this.fail(error),
+    })
+  }
+
+  /** Created when a message from another peer first needs it. */
+  private get exchanging(): SnapshotExchange {
+    const { group, cluster, raft, log, machine, host, random, pieceBytesMax } = this
+    this.exchange ??= new SnapshotExchange({
+      ...{ group, cluster, raft, log, machine, host, random, pieceBytesMax },
+      stopped: () => this.stopped,
+      applying: () => this.applying,
+      drainCore: () => this.pump(),
+      installed: () => this.installed(),
+      failed: error => this.fail(error),
+    })
+    return this.exchange
+  }
+
+  /** The state is being replaced by a snapshot, so it is incomplete. */
+  private get isReplaced(): boolean {
+    return this.exchange?.installer.active === true
+  }
+
+  /** See `SnapshotInstaller.freezesCore`. */
+  private get isFrozen(): boolean {
+    return this.exchange?.installer.freezesCore === true
+  }
+
+  /**
+   * `applied` is that of the state machine, of which the core learns a little later. It is 0 while
+   * a snapshot is being installed.
+   */
+  status(): RaftStatus {
+    return this.raft.status(this.isReplaced ? index(0) : this.machine.applied)
+  }
+
+  get applied(): Index {
+    return this.machine.applied
+  }
+  /** As in `status`, but cheaper. */
+  get term(): Term {
+    return this.raft.term
+  }
+
+  get leader(): PeerId | undefined {
+    return this.raft.leader
+  }
+  /** No version in the state is newer than this. */
+  get stateTimestamp(): Timestamp {
+    return this.machine.stateTimestamp
+  }
+  /** See `ApplyMachine.epochs`. */
+  get epochs(): readonly Epoch[] {
+    return this.machine.epochs
+  }
+  /**
+   * This replica has the newest state, and no other peer can make a newer one. So reads need no
+   * round.
+   */
+  get readable(): boolean {
+    return !this.stopped && this.machine.applied === this.raft.commit && (this.raft.leadsAlone || this.hasLease)
+  }
+  /** See `Raft.leadsIn`. */
+  get leadsIn(): Term | undefined {
+    return this.stopped ? undefined : this.raft.leadsIn
+  }
+  /** On a leader: it has applied all its commits, and nothing suggests that it was replaced. */
+  get seemsNewest(): boolean {
+    return this.hasApplied(this.raft.commit) && this.raft.isInTouch
+  }
+  private get hasLease(): boolean {
+    return this.lease.isOffered && this.lease.holds(this.raft.leaseRound)
+  }
+  get hasData(): boolean {
+    return this.machine.hasData
+  }
+  /** See `ApplyMachine.isDissolved`. */
+  get isDissolved(): boolean {
+    return this.machine.isDissolved
+  }
+  /** See `ApplyMachine.answersOf`. */
+  answersOf(session: SessionId): ReturnType<ApplyMachine['answersOf']> {
+    return this.machine.answersOf(session)
+  }
+  /** No committed entries are being applied, and no snapshot is being installed. */
+  private get stateIsWhole(): boolean {
+    return !this.applying && !this.isReplaced
+  }
+  get fingerprint(): number | undefined {
+    return this.stateIsWhole ? this.machine.fingerprint : undefined
+  }
+
+  /** Undefined while an entry is being applied. */
+  mark(): StateFingerprint | undefined {
+    const { applied, fingerprint, settled } = this.machine
+    if (this.stopped || this.isReplaced || !settled) return undefined
+    const { keys, bytes } = this.host.engine.status()
+    return { index: applied, fingerprint, keys, bytes }
+  }
+
+  /** Undefined while a snapshot is being installed. */
+  position(): Position | undefined {
+    if (this.isReplaced) return undefined
+    const { applied, stateTimestamp: at, epochs } = this.machine
+    return { index: applied, term: this.raft.baseAt(applied).term, at, epochs }
+  }
+
+  has(entry: Pick<Entry, 'index' | 'term'>): boolean {
+    return this.raft.has(entry)
+  }
+
+  /** Completes with undefined if the entry is not in the write-ahead log. */
+  readEntry(at: Index, done: (entry: Entry | undefined) => void): void {
+    this.log.read({ from: at, through: at, bytesMax: 1 }, ([entry]) => done(entry))
+  }
+
+  tick(): void {
+    if (this.stopped) return
+    // Also during an installation, so that the sender knows that its snapshot is still needed.
+    this.exchange?.sink.tick()
+    if (this.isFrozen) return
+    this.raft.tick()
+    this.leadersNeedNoState()
+    this.exchange?.source.tick()
+    this.host.checkpoints.tick()
+    this.schedule()
+    this.ticks++
+    if (!this.owesCommitMark || !this.isMarkDue) return
+    this.markedMs = this.host.clock.now()
+    this.log.writeHardState()
+    this.host.wal.flush(error => {
+      if (error !== undefined) this.fail(error)
+    })
+  }
+
+  /** A sole voter syncs its commit index early, but not more often, so that its ticks can end. */
+  private get isMarkDue(): boolean {
+    const { clock, tickMs } = this.host
+    if (!this.raft.leadsAlone) return this.ticks % commitMarkEveryTicks === 0
+    return clock.now() - this.markedMs >= commitMarkEveryTicks * tickMs
+  }
+
+  /** A tick will sync the commit index. */
+  private get owesCommitMark(): boolean {
+    return this.log.hasUnsyncedCommit && !this.election.leavesLogAsFound
+  }
+
+  /** Returns which peer has lost entries, if the message proves that one has. */
+  step(message: Message): Loser | undefined {
+    if (this.stopped || this.isFrozen) return undefined
+    this.raft.step(message)
+    this.schedule()
+    return loserIn(this.raft, message)
+  }
+
+  /** A peer asks this one for a snapshot. */
+  snapshotAsked(from: PeerId, ask: SnapshotAsk): void {
+    // A peer that does not lead may be far behind itself.
+    if (!this.stopped && !this.isReplaced && this.raft.status().role === 'leader')
+      this.exchanging.source.asked(from, ask)
+  }
+
+  snapshotArrived(piece: SnapshotPiece): void {
+    if (!this.stopped && !this.isReplaced) this.exchange?.sink.arrived(piece)
+  }
+
+  /**
+   * Wakes the group if it has lost its leader, or if a member is back (QUIET4).
+   * @param linked A peer with a new link. Messages that were in transit on an older one are lost.
+   */
+  linksChanged(all: RaftLinks, linked: PeerId | undefined): void {
+    const { raft, leader } = this
+    raft.linksChanged(all, linked)
+    const isMissed = linked !== undefined && raft.restsWithout(linked)
+    const isLed = leader === undefined || leader === raft.status().id || all.has(leader)
+    if (isMissed || !isLed) this.wake()
+    if (linked !== undefined) this.exchange?.sink.linked(linked)
+    // A hasty voter may have begun a campaign.
+    if (linked !== undefined || (!isLed && raft.leader === undefined)) this.schedule()
+  }
+
+  private leadersNeedNoState(): void {
+    const { exchange } = this
+    if (exchange?.sink.receivedBytes === undefined || this.isReplaced || this.raft.status().role !== 'leader') return
+    exchange.installer.cancel()
+    exchange.sink.end()
+  }
+
+  /** Received bytes of the snapshot that is being received; undefined if there is none. */
+  get receivedBytes(): number | undefined {
+    return this.exchange?.sink.receivedBytes
+  }
+
+  /** Changes while this replica is catching up, be it from a snapshot or from the log. */
+  get received(): number {
+    const { leader } = this
+    const isUseful = leader !== undefined && this.exchange?.sink.isInVain !== true
+    return (isUseful ? this.host.bulkBytesFrom(leader) : 0) + this.status().lastIndex
+  }
+
+  /**
+   * On the leader only. `body` is an encoded command body that takes `stamps` timestamps. The
+   * caller must have decoded it once, because a malformed entry would stop every replica. A leader
+   * accepts commands only once it has applied an entry of its own term, because before that it does
+   * not know the newest timestamp. A command with additions is given with its `readNumbers`.
+   */
+  propose(
+    body: Uint8Array | { readonly command: WritesCommand; readonly numbers: StoredNumbers },
+    stamps: number,
+    asker?: PeerId,
+  ): ProposeResult {
+    const status = this.raft.status()
+    if (this.stopped || status.role !== 'leader') return { ok: false, reason: 'not-leader' }
+    if (!this.oracle.ready(status, this.machine.applied)) return { ok: false, reason: 'pending' }
+    const at = this.oracle.next(this.machine.timestamp)
+    const wallMs = Math.max(0, Math.floor(this.host.clock.wall()))
+    const isAdding = 'command' in body
+    const plain = isAdding ? encodeOwnBody(this.forecast.plain(status.term, body.command, at, body.numbers)) : body
+    const data = stampBody({ at, wallMs }, plain)
+    const result = this.raft.propose(data, asker)
+    if (result.ok) this.forecast.proposed(status.term, result.index, data)
+    else if (isAdding) this.forecast.reset()
+    // A refusal changes nothing, so it must not schedule: the caller would be woken and propose
+    // again for ever.
+    if (!result.ok) return result
+    this.oracle.given(timestamp(at + stamps - 1))
+    this.schedule()
+    return result
+  }
+
+  /** See `Forecast.read`. */
+  readNumbers(command: WritesCommand, done: (numbers: StoredNumbers) => void): void {
+    this.forecast.read(command, done)
+  }
+
+  /** See `Forecast.foresees`. */
+  foresees(command: WritesCommand): boolean {
+    return this.forecast.foresees(this.term, command)
+  }
+
+  proposeConfiguration(change: ConfigurationChange): ProposeResult {
+    if (this.stopped) return { ok: false, reason: 'not-leader' }
+    const result = this.raft.proposeConfiguration(change)
+    if (result.ok) this.schedule()
+    return result
+  }
+
+  readIndex(context: number): void {
+    if (this.stopped) return
+    this.raft.readIndex(context)
+    this.schedule()
+  }
+
+  transferLeadership(to?: PeerId): boolean {
+    if (this.stopped) return false
+    const started = this.raft.transferLeadership(to)
+    this.schedule()
+    return started
+  }
+
+  campaign(from?: 'preVote' | 'vote'): void {
+    if (!this.stopped) this.raft.campaign(from)
+    this.schedule()
+  }
+
+  get witness(): WitnessConfiguration | undefined {
+    return this.raft.configurations.current.witness
+  }
+
+  /** The newest committed configuration makes a witness the only voter. */
+  get isWitnessed(): boolean {
+    return isWitnessed(this.raft.configurations.lastCommitted)
+  }
+
+  get isStopped(): boolean {
+    return this.stopped
+  }
+
+  get uncommittedBytes(): number {
+    return this.raft.uncommittedBytes
+  }
+
+  /** About the size of the rows in a snapshot. */
+  get dataBytes(): number {
+    const { bytes, keys } = this.host.engine.status()
+    return bytes + 3 * keys
+  }
+
+  pointAt(at: Index): LogPoint {
+    return this.raft.pointAt(at)
+  }
+
+  /** This and the next two: see `Raft`. */
+  pulled(pulled: Pulled): boolean {
+    this.schedule()
+    return !this.stopped && !this.isReplaced && this.raft.pulled(pulled)
+  }
+
+  dropLeader(): void {
+    this.raft.dropLeader()
+    this.schedule()
+  }
+
+  dropRefused(stored: LogPoint): void {
+    this.raft.dropRefused(stored)
+  }
+
+  /** Never completes once the replica has stopped. */
+  takeSnapshot(done: Completion<TakenSnapshot>): void {
+    this.host.engine.snapshot(taken => {
+      if (!taken.ok) return done(taken)
+      const { applied, settled } = this.machine
+      const snapshot = taken.value
+      const position = this.stopped || !settled || snapshot.applied !== applied ? undefined : this.position()
+      if (position !== undefined) {
+        const described = { base: this.raft.baseAt(applied), note: this.machine.note(this.cluster), position }
+        return done({ ok: true, value: { snapshot, ...described, dataBytes: this.dataBytes } })
+      }
+      snapshot.release()
+      if (!this.stopped) this.whenApplied(index(applied + Number(!settled)), () => this.takeSnapshot(done))
+    })
+  }
+
+  /** Installs a snapshot that did not come from a leader. */
+  install(snapshot: ReceivedSnapshot): void {
+    if (!this.stopped) this.exchanging.installer.install(snapshot)
+  }
+
+  /** A snapshot counts only when it is durable (SHOWN1). */
+  hasApplied(through: Index): boolean {
+    return this.machine.applied >= through && !this.isReplaced
+  }
+
+  /** Calls `run` once everything up to `through` is applied, or at once if it is. */
+  whenApplied(through: Index, run: () => void): void {
+    if (this.hasApplied(through)) run()
+    else this.waiters.add(through, run)
+  }
+
+  /** Quiesced, and without transactions that wait for their decision. */
+  get isQuiet(): boolean {
+    return this.raft.quiesced && this.areAllDecided
+  }
+
+  /** The replica leads alone, and neither it nor the checkpoints have work for a tick. */
+  get isDone(): boolean {
+    if (!this.readable || this.owesCommitMark || !this.areAllDecided || !this.host.checkpoints.isDone) return false
+    const { configuration, lastIndex } = this.raft.status()
+    return lastIndex === this.applied && membersOf(configuration).length === 1
+  }
+
+  private get areAllDecided(): boolean {
+    const { prepared, settlements } = this
+    return prepared.size === 0 && prepared.joined === 0 && settlements.open.size === 0
+  }
+
+  /** Ends quiescence. Call it when a client needs the group, or a link has changed. */
+  wake(): void {
+    if (this.stopped || !this.raft.quiesced) return
+    this.raft.wake()
+    this.schedule()
+  }
+
+  /** Applies the entries that are known to be committed, without waiting for a tick. */
+  applyCommitted(): void {
+    this.schedule()
+  }
+
+  /** The replica causes no effects after this. Pending callbacks are dropped. */
+  stop(): void {
+    this.stopped = true
+    this.host.commitBudget?.release(this.raft)
+    this.waiters.clear()
+    this.host.checkpoints.stopped()
+    this.exchange?.source.stop()
+    this.exchange?.sink.stop()
+  }
+
+  /**
+   * A leader without disk space stays until another peer leads. Until then a majority of the others
+   * has everything that it acknowledges.
+   */
+  private fail(error: unknown): void {
+    if (this.stopped || this.leaving !== undefined) return
+    if (!isHarmonyError(error, 'QUOTA') || !this.raft.transferLeadership()) return this.end(error)
+    this.leaving = error
+    this.host.clock.after(handOverMsMax, () => this.end(error))
+    this.schedule()
+  }
+
+  private end(error: unknown): void {
+    if (this.stopped) return
+    this.stop()
+    // Reports the cause first, or other groups would only learn that the engine was closed.
+    this.host.onFatal(error)
+    this.host.engine.close()
+  }
+
+  private schedule(): void {
+    if (this.pumpScheduled || this.stopped) return
+    this.pumpScheduled = true
+    this.host.clock.soon(() => {
+      this.pumpScheduled = false
+      this.pump()
+    })
+  }
+
+  private pump(): void {
+    if (this.stopped || this.pumping || this.isFrozen) return
+    this.pumping = true
+    try {
+      if (this.hasLease) this.raft.confirmReads()
+      while (!this.stopped && !this.isFrozen && this.raft.hasReady()) this.process(this.raft.ready())
+    } catch (error) {
+      return this.fail(error)
+    } finally {
+      this.pumping = false
+    }
+    if (this.leaving !== undefined && this.raft.status().role !== 'leader') this.end(this.leaving)
+    if (this.stopped) return
+    this.notices.look()
+    this.host.onProgress()
+  }
+
+  private process(ready: Ready): void {
+    for (const message of ready.messages) {
+      if (message.type === 'heartbeat') this.lease.leaves(message.context)
+      this.send(message)
+    }
+    this.append(ready)
+    for (const read of ready.reads) this.host.onReadIndex(read.context, read.index)
+    this.apply(ready.committed)
+    if (ready.snapshot !== undefined && !this.stopped) this.exchanging.sink.needed()
+    const { fetch } = ready
+    if (fetch === undefined) return
+    this.log.read(fetch, entries => {
+      this.raft.fetched(fetch, entries)
+      this.schedule()
+    })
+  }
+
+  /** LONE2 */
+  private send(message: Message): void {
+    if (!this.election.isUnwritten) return this.host.send(message)
+    this.host.wal.flush(error => {
+      if (this.stopped || error !== undefined) this.fail(error)
+      else this.host.send(message)
+    })
+  }
+
+  private append(ready: Ready): void {
+    if (ready.hardState !== undefined) this.log.note(ready.hardState)
+    if (ready.append === undefined) return
+    const isOptional = this.election.isAllThatHappened
+    this.log.writeHardState(isOptional, ready.entries)
+    this.log.append(ready.entries, isOptional)
+    if (isOptional) {
+      this.election.appended()
+      return this.afterAppend(undefined, ready)
+    }
+    const flush = (): void => this.host.wal.flush(error => this.afterAppend(error, ready))
+    // Some logs sync within the call. Messages that need not wait for that are sent first.
+    if (ready.messages.length === 0) flush()
+    else this.host.clock.soon(flush)
+  }
+
+  private afterAppend(error: HarmonyError | undefined, { append, messagesAfterAppend }: Ready): void {
+    if (this.stopped || error !== undefined || append === undefined) return this.fail(error)
+    for (const message of messagesAfterAppend) this.send(message)
+    this.raft.appended(append)
+    if (!this.pumping && this.raft.hasReady()) this.pump()
+  }
+
+  /** The core hands out no more entries until all of these are applied. */
+  private apply(entries: readonly Entry[]): void {
+    // Entries that arrive during an installation are part of the snapshot, or will be handed out
+    // again.
+    if (entries.length === 0 || this.isReplaced) return
+    this.applying = true
+    if (this.raft.isAlone) return this.applyStored(entries)
+    this.log.storeCommit(entries[entries.length - 1]!.index, error => {
+      if (error !== undefined) return this.fail(error)
+      try {
+        this.applyStored(entries)
+      } catch (thrown) {
+        this.fail(thrown)
+      }
+    })
+  }
+
+  private applyStored(entries: readonly Entry[]): void {
+    applyInOrder(this.machine, entries, {
+      stopped: () => this.stopped,
+      mayContinue: resume => this.host.checkpoints.mayApply(this.checkpointed, resume),
+      onPhases: phases => this.host.onPhases(phases),
+      onApplied: (applied, at) => {
+        this.forecast.applied(applied, at)
+        this.host.onApplied(applied, at)
+      },
+      onStep: () => this.exchange?.source.retry(),
+      onEnd: () => this.allApplied(),
+      onError: error => this.fail(error),
+    })
+  }
+
+  private allApplied(): void {
+    this.applying = false
+    this.raft.applied(this.machine.applied)
+    this.machine.releaseBuffers()
+    if (!this.stopped) this.host.commitBudget?.charge(this.raft)
+    this.waiters.wake(this.machine.applied)
+    this.exchange?.installer.resume()
+    this.host.checkpoints.step()
+    // A pump that is running goes on with what this has made possible.
+    if (!this.pumping) this.schedule()
+  }
+
+  /** See `Checkpoints.shrink`. */
+  compact(done: Completion<Compacted>): void {
+    this.host.checkpoints.shrink(done)
+  }
+
+  /** Stops cleanly: the last checkpoint (`Checkpoints.close`) may include this group's state. */
+  close(): void {
+    this.checkpointed.closing()
+    this.log.writeHardState(this.election.leavesLogAsFound)
+    this.stop()
+  }
+
+  private installed(): void {
+    this.host.onInstalled()
+    this.waiters.wake(this.machine.applied)
+    this.host.checkpoints.step()
+    this.schedule()
+  }
+}

@@ -1,0 +1,170 @@
+/**
+ * Replaces a replica's own state with a received snapshot (`raft-group/snapshot/sink.ts`).
+ *
+ * On disk this is one atomic step: the checkpoint. A restart before it finds the old state; a
+ * restart after it finds the new state, and a log that starts after it.
+ */
+import { type ClusterId, index } from '../../../base/ids.ts'
+import { repeat } from '../../../base/repeat.ts'
+import type { Done } from '../../../platform.ts'
+import type { Raft } from '../../raft/raft.ts'
+import type { LogBase } from '../../raft/types.ts'
+import type { GroupEngine } from '../../storage/engine.ts'
+import type { Description } from '../checkpoints.ts'
+import type { GroupLog } from '../group-log.ts'
+import type { ApplyMachine } from '../state-machine/apply.ts'
+import { encodeCheckpointNote, type LogBegin } from '../state-machine/checkpoint-note.ts'
+import type { ReceivedSnapshot } from './sink.ts'
+
+/** The parts of a replica that an installation changes, and the callbacks it needs. */
+export interface SnapshotInstallerHost {
+  readonly cluster: ClusterId
+  readonly raft: Raft
+  readonly log: GroupLog
+  readonly machine: ApplyMachine
+  readonly engine: GroupEngine
+  stopped(): boolean
+  /** Committed entries are being applied. The replica calls `resume` when that is done. */
+  applying(): boolean
+  /** The old state is about to be deleted, so the replica must stop serving it to followers. */
+  begins(): void
+  /** Passes everything that the consensus core has ready to the log. */
+  drainCore(): void
+  /** Other groups use the same log. */
+  areShared(): boolean
+  /** Calls back once no checkpoint is running. */
+  whenIdle(run: () => void): void
+  /** Makes the new state durable, with what `describe` returns. Then `inForce` is called. */
+  checkpoint(): void
+  /** The snapshot is installed or out of date, so its file is no longer needed. */
+  release(): void
+  /** The new state has taken the place of the old one, and is not durable yet. */
+  replaced(): void
+  installed(): void
+  failed(error: unknown): void
+}
+
+export class SnapshotInstaller {
+  private readonly host: SnapshotInstallerHost
+  /** Received while entries were being applied. */
+  private waiting: ReceivedSnapshot | undefined
+  private running = false
+  private loading = false
+  /** The state is that of the snapshot, and waits for its checkpoint. */
+  private filled: { readonly base: LogBase; readonly isKnown: boolean; begin?: LogBegin } | undefined
+
+  constructor(host: SnapshotInstallerHost) {
+    this.host = host
+  }
+
+  /** The replica's state is incomplete: it must neither apply entries nor serve reads. */
+  get active(): boolean {
+    return this.running
+  }
+
+  /**
+   * The checkpoint is being written. No message and no tick may reach the consensus core, because
+   * its records must not come between the snapshot and its checkpoint.
+   */
+  get freezesCore(): boolean {
+    return this.filled !== undefined
+  }
+
+  /** The rows of the snapshot are being loaded. */
+  get isLoading(): boolean {
+    return this.loading
+  }
+
+  /**
+   * What a checkpoint that begins now says of the group; undefined while the state is incomplete.
+   * An earlier checkpoint may have shortened the log since the state was loaded.
+   */
+  describe(): Description | undefined {
+    const { host, filled } = this
+    if (filled === undefined) return undefined
+    const { cluster, raft, log, machine } = host
+    const begin = filled.isKnown
+      ? log.beginBehind(index(raft.status().firstIndex - 1), raft, host.areShared())
+      : log.beginAnew(filled.base, raft)
+    filled.begin = begin
+    return { begin, note: encodeCheckpointNote(begin, machine.note(cluster)) }
+  }
+
+  /** A checkpoint with this beginning has the new state. */
+  describes(begin: LogBegin): boolean {
+    return this.filled?.begin === begin
+  }
+
+  install(snapshot: ReceivedSnapshot): void {
+    const { host } = this
+    if (this.running || host.applying()) {
+      this.waiting = snapshot
+      return
+    }
+    // A new leader may have sent the entries meanwhile.
+    if (snapshot.base.index <= host.machine.applied) return host.release()
+    this.running = true
+    host.begins()
+    host.whenIdle(() => {
+      if (host.stopped()) return
+      this.loading = true
+      fill(host.machine, host.engine, snapshot, error => {
+        this.loading = false
+        if (error !== undefined) return host.failed(error)
+        host.replaced()
+        this.checkpoint(snapshot)
+      })
+    })
+  }
+
+  /** Installs the snapshot that had to wait for entries being applied, if there is one. */
+  resume(): void {
+    const { waiting } = this
+    this.waiting = undefined
+    if (waiting !== undefined) this.install(waiting)
+  }
+
+  /** Forgets a waiting snapshot. */
+  cancel(): void {
+    this.waiting = undefined
+  }
+
+  private checkpoint({ base }: ReceivedSnapshot): void {
+    const { host } = this
+    // Entries that the core still holds go to the log first: one of them may be the last one that
+    // the snapshot covers.
+    host.drainCore()
+    if (host.stopped()) return
+    this.filled = { base, isKnown: host.raft.has(base) }
+    host.checkpoint()
+  }
+
+  /** The checkpoint is durable. */
+  inForce(): void {
+    const { host, filled } = this
+    if (filled?.begin === undefined || host.stopped()) return
+    const { base, isKnown, begin } = filled
+    host.raft.restore(base)
+    host.machine.idle.forget(begin.base.index)
+    if (!isKnown) host.log.replace(begin)
+    host.release()
+    this.filled = undefined
+    this.running = false
+    host.installed()
+  }
+}
+
+/**
+ * In memory, the old state is gone at once, unless the engine loads the new one beside it. Errors:
+ * CORRUPT, those of the storage.
+ */
+function fill(machine: ApplyMachine, engine: GroupEngine, { note, next }: ReceivedSnapshot, done: Done): void {
+  machine.reset()
+  repeat(again =>
+    next(read => {
+      if (!read.ok) done(read.error)
+      else if (read.value === undefined) machine.install(note, done)
+      else engine.load(read.value, error => (error === undefined ? again() : done(error)))
+    }),
+  )
+}

@@ -1,0 +1,265 @@
+/**
+ * Serves snapshots to followers that have fallen behind the log, while writes go on. One snapshot
+ * is retained at a time, for as long as it is requested. Every request names the key to continue
+ * after, and the source remembers only which pieces are on their way, so that it sends none twice.
+ * If the log grows too far past the snapshot, it is released, and its receivers restart with a
+ * newer one.
+ *
+ * While clients write, sending a snapshot over a fast connection takes at most half of the time:
+ * after each piece, the source waits once more for as long as the piece and the next request took.
+ * Writes then keep more than half of their rate even if the processors are busy. Such a connection
+ * then carries one piece at a time, whatever the receiver asks for, because the load prolongs the
+ * round trip by which it chooses its window. A slow connection sets the pace itself.
+ *
+ * Sending a piece blocks the thread while it is compressed. After a slow one the source rests, so
+ * that heartbeats are not held up. While clients write, it rests twice as long as the piece took,
+ * because carrying the piece over the connection takes processor time, too.
+ */
+import { crc32c } from '../../../base/checksum.ts'
+import type { HarmonyError } from '../../../base/errors.ts'
+import type { PeerId } from '../../../base/ids.ts'
+import type { Cancel, Clock } from '../../../platform.ts'
+import type { LogBase } from '../../raft/types.ts'
+import type { EngineSnapshot, GroupEngine } from '../../storage/engine.ts'
+import {
+  afterNote,
+  isSamePlace,
+  isStillNeeded,
+  noteBytesBefore,
+  packRows,
+  type SnapshotAsk,
+  type SnapshotPiece,
+} from './wire.ts'
+
+export interface SnapshotSourceHost {
+  readonly engine: GroupEngine
+  readonly clock: Clock
+  /** Size of one piece, which holds at least one row. */
+  readonly pieceBytesMax: number
+  /** Uniform in 0…2^32-1. */
+  random(): number
+  /**
+   * Describes the current state; undefined while an entry is being applied. `retry` is called after
+   * that.
+   */
+  describe(): { readonly base: LogBase; readonly note: Uint8Array } | undefined
+  /**
+   * More log has been written after this entry than `times` the amount that is kept for a
+   * snapshot's receivers.
+   */
+  overdue(base: LogBase, times: number): boolean
+  /** Clients are waiting for their writes. */
+  writing(): boolean
+  /** The round trip to this peer without load; 0 if it is unknown. */
+  shortestMs(peer: PeerId): number
+  /** The log still has the entries after this one. */
+  reaches(base: LogBase): boolean
+  send(to: PeerId, piece: SnapshotPiece): void
+  onFatal(error: unknown): void
+}
+
+interface Held {
+  readonly number: number
+  readonly base: LogBase
+  readonly note: Uint8Array
+  readonly snapshot: EngineSnapshot
+  usedMs: number
+}
+
+/** The retained snapshot on its way to one receiver. */
+interface Transfer {
+  readonly to: PeerId
+  /** So many may be on their way. */
+  pieces: number
+  /** The next piece begins after this. */
+  next: Uint8Array | undefined
+  /** Where the pieces on their way end, oldest first. */
+  readonly ends: Uint8Array[]
+  /** `over`: the last piece was sent. */
+  step: 'idle' | 'reading' | 'resting' | 'over'
+  cancelPause: Cancel | undefined
+}
+
+/**
+ * A snapshot is released if it was not requested, and not reported as needed, for this long,
+ * because its pages take space.
+ */
+const heldMs = 15_000
+const timesMax = 16
+const breatherMsMax = 100
+/** A piece that takes this long to send is slow, and the rest after it is no shorter. */
+const restMsMin = 10
+/** Without load, a receiver with a shorter round trip asks for one piece at a time. */
+const fastRoundTripMs = 25
+
+export class SnapshotSource {
+  private readonly host: SnapshotSourceHost
+  private held: Held | undefined
+  private taking = false
+  /** When the last piece was sent. */
+  private gaveMs = 0
+  private readonly transfers = new Map<PeerId, Transfer>()
+  /**
+   * Doubles each time a snapshot is released while it is still requested, so that a receiver that
+   * was too slow for one can finish a later one.
+   */
+  private times = 1
+  /** Receivers that wait for a snapshot to be taken. */
+  private readonly asking = new Set<PeerId>()
+
+  constructor(host: SnapshotSourceHost) {
+    this.host = host
+  }
+
+  /** The log must keep the entries after this one for the receivers of the retained snapshot. */
+  get holds(): LogBase | undefined {
+    return this.held?.base
+  }
+
+  asked(from: PeerId, ask: SnapshotAsk): void {
+    const { held, host } = this
+    if (isStillNeeded(ask)) {
+      if (held !== undefined && (ask.snapshot === held.number || ask.snapshot === 0)) held.usedMs = host.clock.now()
+      return
+    }
+    if (held !== undefined && (ask.snapshot === held.number || host.reaches(held.base))) {
+      if (ask.snapshot === held.number) return this.continueTransfer(held, from, ask)
+      // The receiver has written a piece of an earlier snapshot. The first of this one is behind
+      // it.
+      if (ask.window?.continues === true && this.transfers.has(from)) return
+      return this.fill(held, this.begin(from, undefined, 1))
+    }
+    this.asking.add(from)
+    this.take()
+  }
+
+  /** Called after each entry. */
+  retry(): void {
+    if (this.asking.size > 0) this.take()
+  }
+
+  tick(): void {
+    const { held, host } = this
+    if (held === undefined) return
+    if (host.clock.now() - held.usedMs > heldMs) this.times = 1
+    else if (host.overdue(held.base, this.times)) this.times = Math.min(timesMax, this.times * 2)
+    else return
+    this.release()
+  }
+
+  stop(): void {
+    this.asking.clear()
+    this.release()
+  }
+
+  private release(): void {
+    for (const { cancelPause } of this.transfers.values()) cancelPause?.()
+    this.transfers.clear()
+    this.held?.snapshot.release()
+    this.held = undefined
+  }
+
+  private take(): void {
+    const { engine, clock } = this.host
+    if (this.taking) return
+    this.taking = true
+    engine.snapshot(taken => {
+      this.taking = false
+      if (!taken.ok) return this.host.onFatal(taken.error)
+      const described = this.host.describe()
+      if (described === undefined || described.base.index !== taken.value.applied || this.asking.size === 0) {
+        return taken.value.release()
+      }
+      this.release()
+      const held = {
+        ...described,
+        number: Math.max(1, this.host.random()),
+        snapshot: taken.value,
+        usedMs: clock.now(),
+      }
+      this.held = held
+      const askers = [...this.asking]
+      this.asking.clear()
+      for (const from of askers) this.fill(held, this.begin(from, undefined, 1))
+    })
+  }
+
+  /** Forgets what was sent to this peer, and sends what follows `after`. */
+  private begin(to: PeerId, after: Uint8Array | undefined, pieces: number): Transfer {
+    this.transfers.get(to)?.cancelPause?.()
+    const transfer: Transfer = { to, pieces, next: after, ends: [], step: 'idle', cancelPause: undefined }
+    this.transfers.set(to, transfer)
+    return transfer
+  }
+
+  private continueTransfer(held: Held, to: PeerId, { after, window }: SnapshotAsk): void {
+    const { clock } = this.host
+    const isWriting = this.host.writing()
+    const shortestMs = this.host.shortestMs(to)
+    const isFast = shortestMs > 0 && shortestMs < fastRoundTripMs
+    const pieces = isWriting && isFast ? 1 : (window?.pieces ?? 1)
+    const known = window?.continues === true ? this.transfers.get(to) : undefined
+    const written = 1 + (known?.ends.findIndex(end => isSamePlace(end, after)) ?? -1)
+    const transfer = known !== undefined && written > 0 ? known : this.begin(to, after, pieces)
+    transfer.ends.splice(0, written)
+    transfer.pieces = pieces
+    held.usedMs = clock.now()
+    const isBetween = transfer.ends.length === 0 && (transfer.step === 'idle' || transfer.step === 'resting')
+    if (isWriting && isBetween) this.rest(held, transfer, clock.now() - this.gaveMs)
+    else this.fill(held, transfer)
+  }
+
+  /**
+   * `CORRUPT` means that pages of this leader are damaged. It could never finish a snapshot, and
+   * its followers would wait for ever. So it stops if other peers can lead, since they have all the
+   * data. If they cannot, whatever can still be read here is all that is left, and the leader goes
+   * on. Other errors come from a store that was reset; the snapshot is gone then.
+   */
+  private unreadable({ base }: Held, error: HarmonyError): void {
+    this.release()
+    if (error.code === 'CORRUPT' && base.configuration.voters.length > 2) this.host.onFatal(error)
+  }
+
+  private rest(held: Held, transfer: Transfer, ms: number): void {
+    transfer.step = 'resting'
+    transfer.cancelPause?.()
+    transfer.cancelPause = this.host.clock.after(Math.min(breatherMsMax, ms), () => {
+      transfer.step = 'idle'
+      this.fill(held, transfer)
+    })
+  }
+
+  /** Sends pieces until the receiver's window is full. */
+  private fill(held: Held, transfer: Transfer): void {
+    if (transfer.step !== 'idle' || transfer.ends.length >= transfer.pieces) return
+    const { number, base, snapshot } = held
+    const { to, next: after } = transfer
+    const { pieceBytesMax, clock } = this.host
+    held.usedMs = clock.now()
+    transfer.step = 'reading'
+    const send = (piece: SnapshotPiece, end: Uint8Array): void => {
+      this.gaveMs = clock.now()
+      transfer.step = piece.last ? 'over' : 'idle'
+      transfer.next = end
+      transfer.ends.push(end)
+      this.host.send(to, piece)
+      const tookMs = clock.now() - this.gaveMs
+      if (piece.last || tookMs < restMsMin) this.fill(held, transfer)
+      else this.rest(held, transfer, this.host.writing() ? 2 * tookMs : restMsMin)
+    }
+    const noteFrom = noteBytesBefore(after)
+    const note = noteFrom === undefined ? undefined : held.note.subarray(noteFrom, noteFrom + pieceBytesMax)
+    if (noteFrom !== undefined && noteFrom + pieceBytesMax < held.note.length) {
+      const nothing = new Uint8Array(0)
+      const part = { snapshot: number, base, after, note, last: false, rows: nothing, crc: crc32c(nothing) }
+      return send(part, afterNote(noteFrom + pieceBytesMax))
+    }
+    const behind = noteFrom === undefined ? after : undefined
+    snapshot.read(packRows(behind, pieceBytesMax - (note?.length ?? 0)), packed => {
+      if (this.held !== held || this.transfers.get(to) !== transfer) return
+      if (!packed.ok) return this.unreadable(held, packed.error)
+      const { lastKey = afterNote(held.note.length), ...content } = packed.value
+      send({ snapshot: number, base, after, note, ...content }, lastKey)
+    })
+  }
+}

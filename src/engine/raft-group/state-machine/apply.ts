@@ -1,0 +1,538 @@
+/**
+ * The state machine of one group: takes committed entries, and produces changes of the engine and
+ * outcomes. It is deterministic: no clock, no random numbers, no order except that of the log.
+ * Every replica reaches the same state and the same `fingerprint`.
+ *
+ * An entry that cannot be decoded stops the peer (CORRUPT or VERSION_MISMATCH is thrown), because
+ * skipping it would let replicas diverge.
+ */
+
+import { assert } from '../../../base/assert.ts'
+import { crc32c } from '../../../base/checksum.ts'
+import { type ClusterId, type Index, type Timestamp, timestamp, index as toIndex } from '../../../base/ids.ts'
+import { encodeText } from '../../../base/text.ts'
+import type { Completion, Done } from '../../../platform.ts'
+import type { Entry } from '../../raft/types.ts'
+import type { Change, GroupEngine, Update, View } from '../../storage/engine.ts'
+import { type Marker, markerAt } from '../additions/plain.ts'
+import { isPartKey } from '../part-rows.ts'
+import { StoredValues } from '../versioned.ts'
+import { encodeNote, type Note } from './apply-note.ts'
+import { decodeCheckpointNote } from './checkpoint-note.ts'
+import {
+  type CommandHeader,
+  decodeCommand,
+  needsOwnEntry,
+  noOps,
+  opsDone,
+  type SessionId,
+  stampsOf,
+  type Write,
+  type WriteCheck,
+  type WriteOp,
+  type WritesCommand,
+} from './command.ts'
+import { type Epoch, type EpochTable, withEpoch } from './epochs.ts'
+import { IdleWrites } from './idle-writes.ts'
+import type { Phase } from './phase.ts'
+import { PhasedWrites } from './phased-writes.ts'
+import { PreparedTransactions } from './prepared.ts'
+import { type Outcome, type Session, Sessions } from './sessions.ts'
+import { noSettlements, Settlements } from './settlements.ts'
+import { ChecksInOrder, lookUp, validate } from './validation.ts'
+
+/** The result of a write. */
+export interface AppliedWrite {
+  readonly serial: number
+  readonly outcome: Outcome
+  /**
+   * Timestamp in this entry. If the write was executed earlier, `outcome` has the timestamp of
+   * that.
+   */
+  readonly at: Timestamp
+  /**
+   * The changes made: none if the write was refused, was executed earlier, or was only prepared.
+   * Views of the entry.
+   */
+  readonly ops: readonly WriteOp[]
+  readonly phase?: Phase | undefined
+  /** If the leader has refused an addition of this write, and has turned out to be right (ADD5). */
+  readonly marker?: Marker | undefined
+  /** Instead of `marker`: the number may be outdated, because this transaction is undecided. */
+  readonly undecided?: string | undefined
+}
+
+export type Applied =
+  | {
+      readonly type: 'writes'
+      readonly session: SessionId
+      readonly writes: readonly AppliedWrite[]
+    }
+  | { readonly type: 'openSession'; readonly session: SessionId }
+  /**
+   * The group had no user data, and its members join another cluster; or it was dropped, and names
+   * its own cluster.
+   */
+  | { readonly type: 'dissolved'; readonly into: ClusterId }
+
+interface Writes {
+  readonly entry: Entry
+  readonly header: CommandHeader
+  readonly command: WritesCommand
+}
+
+/** Entries are batched up to this size. */
+const batchBytesMax = 32 * 1024
+const noEpochs: EpochTable = { known: [], isDue: false }
+
+export class ApplyMachine {
+  private readonly engine: GroupEngine
+  private readonly cluster: ClusterId
+  private readonly sessions = new Sessions()
+  private readonly values = new StoredValues()
+  /** As far back as the log goes. */
+  readonly idle = new IdleWrites()
+  readonly prepared = new PreparedTransactions()
+  readonly settlements = new Settlements()
+  private readonly phases = new PhasedWrites(this.prepared, this.settlements, this.sessions)
+  private appliedIndex = toIndex(0)
+  private lastTimestamp = timestamp(0)
+  /**
+   * Timestamp of the current state. `lastTimestamp` may already be that of the entry being applied.
+   */
+  private settledTimestamp = timestamp(0)
+  private everWritten = false
+  private dissolved = false
+  private hash = 0
+  private epochTable = noEpochs
+  private applying = false
+  private failed: (error: unknown) => void = thrown
+
+  /**
+   * Starts at the engine's last checkpoint of this cluster. An engine that holds anything else is
+   * emptied.
+   * @throws HarmonyError CORRUPT, VERSION_MISMATCH: the checkpoint's note cannot be read.
+   */
+  constructor(engine: GroupEngine, cluster: ClusterId) {
+    this.engine = engine
+    this.cluster = cluster
+    if (engine.applied === 0 || engine.note === undefined) return
+    const decoded = decodeCheckpointNote(engine.note)
+    if (!decoded.ok) throw decoded.error
+    const note = decoded.value.machine
+    if (note.cluster !== cluster) {
+      this.engine.reset()
+      return
+    }
+    assert(note.applied === engine.applied, `a note of ${note.applied} for a state of ${engine.applied}`)
+    this.restore(note)
+  }
+
+  get applied(): Index {
+    return this.appliedIndex
+  }
+  /** Timestamp of the newest applied command. It only grows. */
+  get timestamp(): Timestamp {
+    return this.lastTimestamp
+  }
+  /** No version in the state is newer than this. */
+  get stateTimestamp(): Timestamp {
+    return this.settledTimestamp
+  }
+  /** Those of the current state, the oldest first. */
+  get epochs(): readonly Epoch[] {
+    const { known } = this.epochTable
+    return (known.at(-1)?.index ?? 0) > this.appliedIndex ? known.slice(0, -1) : known
+  }
+  /** True once any write of a user was executed, even if all keys were deleted since. */
+  get hasData(): boolean {
+    return this.everWritten
+  }
+  /** The group executes nothing any more, because it joins another cluster or was dropped. */
+  get isDissolved(): boolean {
+    return this.dissolved
+  }
+  /** The outcomes of a session's writes, by their serials. */
+  answersOf(session: SessionId): ReadonlyMap<number, Outcome> | undefined {
+    return this.sessions.answersOf(session)
+  }
+  /** See `Sessions.isNew`. */
+  isNew(session: SessionId, serial: number): boolean {
+    return this.sessions.isNew(session, serial)
+  }
+  /** Whether a write with this idempotency key was committed, as far as that is remembered. */
+  hasUsed(idempotencyKey: string): boolean {
+    return this.sessions.lookupKey(idempotencyKey) !== undefined
+  }
+  private get isInvolved(): boolean {
+    return this.prepared.joined > 0 || this.settlements.open.size > 0
+  }
+  /**
+   * Hash of everything applied since the group was founded, and of its outcomes: equal on every
+   * replica at the same index.
+   */
+  get fingerprint(): number {
+    return this.hash
+  }
+
+  /**
+   * Applies entries[from], batched with as many of the following ones as fit into one change of the
+   * engine: those whose writes check a few keys at most. A reader sees the state before all of them
+   * or after all of them. Returns one result for each entry, in order.
+   *
+   * The next call must wait for `done`, which is called before this returns if the data are in
+   * memory.
+   * @param failed Receives an exception that is thrown after a wait for pages, when there is no
+   *   caller to catch it.
+   * @throws HarmonyError for an entry that cannot be decoded.
+   */
+  apply(
+    entries: readonly Entry[],
+    from: number,
+    done: Completion<readonly (Applied | undefined)[]>,
+    failed: (error: unknown) => void = thrown,
+  ): void {
+    this.failed = failed
+    const entry = entries[from]
+    const { appliedIndex } = this
+    assert(!this.applying && entry?.index === appliedIndex + 1, `entry ${entry?.index} after ${appliedIndex}`)
+    this.applying = true
+    const { index } = entry
+    if (entry.kind === 'noop') this.endEpoch()
+    if (entry.kind !== 'command') return this.skip(index, undefined, done)
+    const decoded = decodeCommand(entry.data)
+    if (!decoded.ok) throw decoded.error
+    const { header, command } = decoded.value
+    switch (command.type) {
+      case 'openSession':
+        this.begin(entry, header, 1)
+        this.sessions.open(command.session)
+        return this.skip(index, { type: 'openSession', session: command.session }, done)
+      case 'dissolve':
+        this.begin(entry, header, 1)
+        // A space that is dropped names its own cluster. Other spaces may still need its decision
+        // about a transaction, or have one for it.
+        if (this.everWritten && (command.into !== this.cluster || this.isInvolved))
+          return this.skip(index, undefined, done)
+        this.dissolved = true
+        return this.skip(index, { type: 'dissolved', into: command.into }, done)
+      case 'writes':
+        if (command.writes.some(needsOwnEntry)) {
+          this.begin(entry, header, stampsOf(command))
+          return this.applyAlone({ entry, header, command }, done)
+        }
+        return this.applyBatch(entries, from, { entry, header, command }, done)
+    }
+  }
+
+  /**
+   * Prepares for the state of another machine: returns to the state before the first entry, or
+   * stays as it is until `install`, if the engine loads the new state beside the old one.
+   */
+  reset(): void {
+    this.engine.reset(true)
+    if (this.engine.loadsBeside) return
+    this.sessions.clear()
+    this.idle.import({ behind: toIndex(0), writes: [] })
+    this.prepared.clear()
+    this.settlements.import(noSettlements)
+    this.appliedIndex = toIndex(0)
+    this.lastTimestamp = timestamp(0)
+    this.settledTimestamp = timestamp(0)
+    this.everWritten = false
+    this.dissolved = false
+    this.hash = 0
+    this.epochTable = noEpochs
+  }
+
+  /** The next command begins an epoch. */
+  endEpoch(): void {
+    this.epochTable = { ...this.epochTable, isDue: true }
+  }
+
+  /** True between two entries. */
+  get settled(): boolean {
+    return !this.applying
+  }
+
+  /** The engine was filled with the state of another machine, which this note belongs to. */
+  install(note: Note, done: Done): void {
+    const nothing = { changes: [], result: undefined }
+    this.engine.update(
+      () => nothing,
+      note.applied,
+      updated => {
+        if (updated.ok) this.restore(note)
+        done(updated.ok ? undefined : updated.error)
+      },
+    )
+  }
+
+  /**
+   * Encodes the part of the state that is not in the engine's keys, for a checkpoint between two
+   * entries. Format: `raft-group/state-machine/apply-note.ts`.
+   */
+  note(cluster: ClusterId): Uint8Array {
+    assert(!this.applying, 'a checkpoint in the middle of an entry')
+    return encodeNote({
+      cluster,
+      applied: this.appliedIndex,
+      timestamp: this.lastTimestamp,
+      everWritten: this.everWritten,
+      dissolved: this.dissolved,
+      fingerprint: this.hash,
+      sessions: this.sessions.export(),
+      idle: this.idle.export(),
+      prepared: this.prepared.export(),
+      settlements: this.settlements.export(),
+      epochs: this.epochTable,
+    })
+  }
+
+  private restore(note: Note): void {
+    this.appliedIndex = note.applied
+    this.lastTimestamp = note.timestamp
+    this.settledTimestamp = note.timestamp
+    this.engine.restored(note.timestamp)
+    this.everWritten = note.everWritten
+    this.dissolved = note.dissolved
+    this.hash = note.fingerprint
+    this.sessions.import(note.sessions)
+    this.idle.import(note.idle)
+    this.prepared.import(note.prepared)
+    this.settlements.import(note.settlements)
+    this.epochTable = note.epochs ?? { known: [], isDue: note.timestamp === 0 }
+  }
+
+  private begin(entry: Entry, { at }: CommandHeader, stamps: number): void {
+    const { data, index } = entry
+    this.hash = crc32c(data, this.hash)
+    assert(at > this.lastTimestamp, `timestamp ${at} after ${this.lastTimestamp} at index ${index}`)
+    this.lastTimestamp = timestamp(at + stamps - 1)
+    if (this.epochTable.isDue) this.epochTable = withEpoch(this.epochTable, entry, at)
+  }
+
+  /** Applies an entry that changes no key. */
+  private skip(index: Index, applied: Applied | undefined, done: Completion<readonly (Applied | undefined)[]>): void {
+    this.update(index, () => ({ changes: [], result: [applied] }), done)
+  }
+
+  /** `first` is entries[from]. The entries after it that fit are applied with it. */
+  private applyBatch(
+    entries: readonly Entry[],
+    from: number,
+    first: Writes,
+    done: Completion<readonly Applied[]>,
+  ): void {
+    const batch: Writes[] = []
+    let bytes = 0
+    for (let next: Writes | undefined = first; next !== undefined; ) {
+      batch.push(next)
+      bytes += next.entry.data.length
+      const behind = entries[from + batch.length]
+      const fits = behind !== undefined && bytes + behind.data.length <= batchBytesMax
+      next = fits ? batchable(behind) : undefined
+    }
+    const checks: WriteCheck[] = []
+    for (const { command } of batch)
+      for (const write of command.writes) if (write.checks.length > 0) checks.push(...write.checks)
+    lookUp(
+      this.engine,
+      checks,
+      this.caught(found => {
+        if (found.ok) this.inOrder(batch, new ChecksInOrder(found.value), done)
+        else done(found)
+      }),
+    )
+  }
+
+  /** Between two entries. Otherwise an idle group would retain its last entries and values. */
+  releaseBuffers(): void {
+    this.failed = thrown
+    this.values.reset()
+  }
+
+  private inOrder(batch: readonly Writes[], checks: ChecksInOrder, done: Completion<readonly Applied[]>): void {
+    this.values.reset()
+    const changes: Change[] = []
+    const results = batch.map((writes): Applied => {
+      this.begin(writes.entry, writes.header, writes.command.writes.length)
+      return this.execute(writes, checks, changes)
+    })
+    this.update(batch.at(-1)!.entry.index, () => ({ changes, result: results }), done)
+  }
+
+  private execute({ entry: { index }, header, command }: Writes, checks: ChecksInOrder, changes: Change[]): Applied {
+    const { session: id, writes } = command
+    const session = this.use(command)
+    const applied = writes.map((write, i): AppliedWrite => {
+      const at = timestamp(header.at + i)
+      const conflict = checks.failed(write)
+      const known = this.lookup(session, write)
+      if (known !== undefined) return this.passed(write, index, at, known)
+      const outcome = this.phases.decided(write, at, header) ?? this.phases.admitted(write, conflict, at, header)
+      const executed = this.executed(session, write, index, at, outcome)
+      if (executed.ops.length > 0) {
+        this.addChanges(changes, at, executed)
+        checks.wrote(executed.ops, at)
+      }
+      return executed
+    })
+    return { type: 'writes', session: id, writes: applied }
+  }
+
+  private applyAlone(
+    { entry: { index }, header, command }: Writes,
+    done: Completion<readonly (Applied | undefined)[]>,
+  ): void {
+    const { at } = header
+    const { session: id, writes } = command
+    const write = writes[0] as Write
+    const session = this.use(command)
+    const known = this.lookup(session, write)
+    if (known !== undefined)
+      return this.skip(index, { type: 'writes', session: id, writes: [this.passed(write, index, at, known)] }, done)
+    const finish = (outcome: Outcome): void => {
+      const executed = this.executed(session, write, index, at, outcome)
+      const changes: Change[] = []
+      this.values.reset()
+      this.addChanges(changes, at, executed)
+      const applied: Applied = { type: 'writes', session: id, writes: [executed] }
+      this.update(index, () => ({ changes, result: [applied] }), done)
+    }
+    const decided = this.phases.decided(write, at, header)
+    if (decided !== undefined) return finish(decided)
+    this.validate(
+      write,
+      this.caught(validated => {
+        if (validated.ok) finish(this.phases.admitted(write, validated.value, at, header))
+        else done(validated)
+      }),
+    )
+  }
+
+  private validate(write: Write, done: Completion<Outcome | undefined>): void {
+    if (write.ranges.length > 0) return validate(this.engine, write, done)
+    // Without a snapshot, the change that follows need not copy the pages that were read.
+    lookUp(this.engine, write.checks, found => {
+      done(found.ok ? { ok: true, value: new ChecksInOrder(found.value).failed(write) } : found)
+    })
+  }
+
+  /** Result of a write that changes nothing. */
+  private passed({ serial, phase }: Write, index: Index, at: Timestamp, outcome: Outcome): AppliedWrite {
+    this.idle.add({ index, at })
+    return { serial, outcome, at, ops: noOps, phase }
+  }
+
+  private executed(
+    session: Session | undefined,
+    write: Write,
+    index: Index,
+    at: Timestamp,
+    outcome: Outcome,
+  ): AppliedWrite {
+    const { serial, ops, idempotencyKey, phase } = write
+    // The leader will send it again with the same serial, which must not find an answer.
+    if (outcome.type !== 'unready') session?.record(serial, outcome)
+    this.hash = withOutcome(this.hash, outcome)
+    if (outcome.type === 'conflict') return this.marked(write, outcome.check, this.passed(write, index, at, outcome))
+    // A repeated decision has the timestamp of the first one.
+    if (outcome.type !== 'committed' || outcome.at !== at) return this.passed(write, index, at, outcome)
+    if (ops.length > 0 || phase !== undefined) this.everWritten = true
+    // Only committed writes are remembered by key, so a conflict can be retried under the same key.
+    if (idempotencyKey !== undefined) this.sessions.recordKey(idempotencyKey, outcome)
+    return { serial, outcome, at, ops: opsDone(ops, phase), phase }
+  }
+
+  /** Only the client reads what this adds, so earlier builds reach the same state without it. */
+  private marked(write: Write, check: number, applied: AppliedWrite): AppliedWrite {
+    const marker = markerAt(write, check)
+    if (marker === undefined) return applied
+    const lock = this.prepared.refusal({ ...write, phase: undefined })
+    return lock?.type === 'busy' ? { ...applied, undecided: lock.by } : { ...applied, marker }
+  }
+
+  private update<T>(index: Index, operation: (view: View) => Update<T>, done: Completion<T>): void {
+    this.engine.update(
+      operation,
+      index,
+      this.caught(updated => {
+        this.applying = false
+        if (!updated.ok) return done(updated)
+        this.appliedIndex = index
+        this.settledTimestamp = this.lastTimestamp
+        done(updated)
+      }),
+    )
+  }
+
+  private caught<T>(then: Completion<T>): Completion<T> {
+    return result => {
+      try {
+        then(result)
+      } catch (error) {
+        this.failed(error)
+      }
+    }
+  }
+
+  /** Keys are views of the entry, which stays unchanged until the update is done. */
+  private addChanges(to: Change[], at: Timestamp, { ops }: Pick<Write, 'ops'>): void {
+    for (const op of ops) {
+      const value = op.type === 'put' ? this.values.make(at, op.value) : undefined
+      // The history would keep a second copy of each photo.
+      to.push(isPartKey(op.key) ? { key: op.key, value } : { key: op.key, value, at })
+    }
+  }
+
+  private use({ session: id, floor }: WritesCommand): Session | undefined {
+    // A dissolved group executes nothing. Clients repeat their writes in the cluster that was
+    // joined.
+    const session = this.dissolved ? undefined : this.sessions.use(id)
+    session?.raiseFloor(floor)
+    return session
+  }
+
+  private lookup(session: Session | undefined, { serial, idempotencyKey, phase }: Write): Outcome | undefined {
+    if (session === undefined) return noSession
+    const bySerial = session.lookup(serial)
+    // A settlement has its own answer to a key that was used before.
+    if (bySerial !== undefined || idempotencyKey === undefined || phase?.type === 'settle') return bySerial
+    const byKey = this.sessions.lookupKey(idempotencyKey)
+    // Stores the answer under the serial, too. A repetition that arrives after the key was
+    // forgotten is then not executed either.
+    if (byKey !== undefined) session.record(serial, byKey)
+    return byKey
+  }
+}
+
+function thrown(error: unknown): never {
+  throw error
+}
+
+const noSession: Outcome = { type: 'noSession' }
+
+/**
+ * Decodes an entry that can be applied together with others; undefined for any other entry. An
+ * entry that cannot be decoded is reported when it is applied on its own.
+ */
+function batchable(entry: Entry): Writes | undefined {
+  if (entry.kind !== 'command') return undefined
+  const decoded = decodeCommand(entry.data)
+  if (!decoded.ok) return undefined
+  const { header, command } = decoded.value
+  if (command.type !== 'writes' || command.writes.some(needsOwnEntry)) return undefined
+  return { entry, header, command }
+}
+
+/**
+ * Outcomes are part of the fingerprint, because a replica that refuses what others execute has
+ * another state, although its log is the same.
+ */
+function withOutcome(hash: number, outcome: Outcome): number {
+  if (outcome.type === 'committed') return hash
+  if (outcome.type === 'conflict') return (Math.imul(hash ^ (outcome.check + 1), 0x01000193) ^ outcome.found) >>> 0
+  const isLocked = outcome.type === 'held' || outcome.type === 'busy'
+  return crc32c(encodeText(isLocked ? `${outcome.type} ${outcome.by}` : outcome.type), hash)
+}

@@ -1,0 +1,61 @@
+/**
+ * What the writes of prepared transactions and of commits across spaces do (`phase.ts`) besides
+ * their changes: they store parts, lock keys, and decide. Other writes only meet their locks.
+ */
+import type { Timestamp } from '../../../base/ids.ts'
+import type { CommandHeader, Write } from './command.ts'
+import { isStored } from './phase.ts'
+import type { PreparedTransactions } from './prepared.ts'
+import type { Outcome, Sessions } from './sessions.ts'
+import type { Settlements } from './settlements.ts'
+
+export class PhasedWrites {
+  private readonly prepared: PreparedTransactions
+  private readonly settlements: Settlements
+  private readonly sessions: Sessions
+
+  constructor(prepared: PreparedTransactions, settlements: Settlements, sessions: Sessions) {
+    this.prepared = prepared
+    this.settlements = settlements
+    this.sessions = sessions
+  }
+
+  /** Executes a write that needs no validation; undefined for the others. */
+  decided(write: Write, at: Timestamp, { wallMs }: CommandHeader): Outcome | undefined {
+    const { phase } = write
+    if (phase === undefined) return undefined
+    if (phase.type === 'decide') return this.prepared.decide(phase, write.ops, at)
+    if (phase.type === 'join' && phase.freezes) {
+      const refusal = this.prepared.refusalToStore(write, phase)
+      if (refusal === undefined) this.prepared.add(write, phase, wallMs)
+      return refusal ?? { type: 'committed', at }
+    }
+    if (phase.type === 'join' && phase.held !== undefined) return this.prepared.joinHeld(phase, phase.held, at)
+    if (phase.type === 'settle') {
+      const { idempotencyKey: key } = write
+      const known = this.settlements.settle(phase, key === undefined ? undefined : this.sessions.lookupKey(key), at)
+      const held = phase.commit?.held
+      if (known !== undefined || held === undefined) return known
+      const refusal = this.prepared.settleHeld(held, write.ops, at)
+      // An incomplete command decides nothing: the client sends it again.
+      if (refusal?.type !== 'unready') this.settlements.decide(phase, refusal !== undefined, at)
+      return refusal ?? { type: 'committed', at }
+    }
+    if (phase.type !== 'forget') return undefined
+    this.settlements.forget(phase.ids)
+    return { type: 'committed', at }
+  }
+
+  /**
+   * Executes or stores a validated write, unless it is refused.
+   * @param conflict What the validation has found.
+   */
+  admitted(write: Write, conflict: Outcome | undefined, at: Timestamp, { wallMs }: CommandHeader): Outcome {
+    const { phase } = write
+    const isFree = phase === undefined && this.prepared.size === 0
+    const refusal = conflict ?? (isFree ? undefined : this.prepared.refusal(write))
+    if (phase?.type === 'settle') this.settlements.decide(phase, refusal !== undefined, at)
+    else if (refusal === undefined && isStored(phase)) this.prepared.add(write, phase, wallMs)
+    return refusal ?? { type: 'committed', at }
+  }
+}

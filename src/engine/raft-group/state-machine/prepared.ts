@@ -1,0 +1,437 @@
+/**
+ * Prepared transactions: validated, and kept until they are committed or rolled back. This is the
+ * participant's half of two-phase commit. It is part of the replicated state, so every rule here
+ * depends on the log alone, and never on a clock. Even the expiry of a transaction is a decision in
+ * the log, which the leader proposes (`cluster/clients/prepared-deadlines.ts`).
+ *
+ * Users hold some of them. The others have joined a transaction across spaces (`phase.ts`), and are
+ * called undecided.
+ *
+ * PREP1  Until it is decided, a prepared transaction holds exclusive locks on what it writes, and
+ *       shared locks on what it was validated by (keys and ranges: at `serializable`, everything
+ *       that it read).
+ * PREP2  A write is refused (`held`) if it writes anything locked. A prepare is also refused if it
+ *       was validated by anything locked exclusively.
+ * PREP3  The first decision in the log wins. The newest `decidedMax` decisions are remembered, and
+ *       answer repeated ones.
+ *
+ * So at its decision, everything that a prepared transaction read is as it was when it was
+ * prepared, and no other prepared transaction has read what it will change. The effect is the same
+ * as if all of it happened at the decision, whose timestamp its writes have. A plain write may have
+ * read keys that are locked exclusively. It commits before the decision, and saw committed data.
+ *
+ * PREP4  A write is refused (`busy`) if it writes anything that an undecided transaction has
+ *       locked, or was validated by anything that such a transaction writes. For a transaction that
+ *       a user holds, the second half is not needed: its decision is an entry of the same log, and
+ *       comes after whatever was read before it. An undecided transaction already took effect when
+ *       its home committed it, so a write must not depend on what it replaces.
+ *
+ * For the same reason readers ignore the locks of held transactions, and wait for the decision when
+ * they meet a key that an undecided one writes (`raft-group/undecided.ts`).
+ *
+ * Decisions about undecided transactions are not remembered. Their home does that.
+ *
+ * PREP5  A held part joins with the locks that it has, so it needs no validation. It is refused
+ *       (`busy`) if anything else has locked what it changes: then its group is frozen. Until the
+ *       decision it is an undecided transaction like others. After a rollback it is held again.
+ * PREP6  Only `settle` commits a held transaction with parts, and only `join` takes its parts. A
+ *       part has no time limit of its own. Its leader drops it when the home no longer holds the
+ *       transaction.
+ *
+ * The limits are part of the state machine's definition: all replicas must have the same ones.
+ */
+import { assert } from '../../../base/assert.ts'
+import { copyBytes, equalBytes } from '../../../base/bytes.ts'
+import type { Timestamp } from '../../../base/ids.ts'
+import { keyText } from '../../../base/key-map.ts'
+import { isEmpty, keySpan, rangeSpan, type Span, SpanIndex, type Spanned } from '../../locks/spans.ts'
+import type { Command, RangeCheck, Write, WriteOp } from './command.ts'
+import {
+  type Decide,
+  type Decision,
+  type HeldPart,
+  isAcrossSpaces,
+  isStored,
+  type Join,
+  type Phase,
+  type Prepare,
+} from './phase.ts'
+import { decidedMax, lockedKeysMax, lockedRangesMax, preparedBytesMax, preparedMax } from './prepared-limits.ts'
+import type { Outcome } from './sessions.ts'
+
+export interface Kept<P extends Prepare | Join = Prepare | Join> {
+  /** Milliseconds since 1970, by the clock of the leader that proposed it. */
+  readonly sinceMs: number
+  readonly write: Write & { readonly phase: P }
+}
+
+export type FoundHeld = Kept<Prepare> | 'decided' | undefined
+
+interface Decided {
+  readonly decision: Decision
+  /** Timestamp of the decision. */
+  readonly at: Timestamp
+}
+
+export interface PreparedTable {
+  /** In the order of the log. */
+  readonly kept: readonly Kept[]
+  /** The first one is forgotten next. */
+  readonly decided: readonly (readonly [id: string, Decided])[]
+}
+
+interface Lock extends Spanned {
+  readonly owner: string
+  readonly isExclusive: boolean
+  /** The owner has joined a transaction across spaces. */
+  readonly joined: boolean
+}
+
+interface Held extends Kept {
+  readonly cost: Cost
+  readonly locks: readonly Lock[]
+}
+
+/** Size of the changes that a leader adds to one command, unless a single transaction has more. */
+const filledBytesMax = 64 * 1024
+
+interface Cost {
+  readonly bytes: number
+  readonly keys: number
+  readonly ranges: number
+}
+
+export interface PreparedStatus {
+  readonly transactions: number
+  /** Number of keys that they will write. */
+  readonly keys: number
+  readonly bytes: number
+}
+
+export class PreparedTransactions {
+  private readonly byId = new Map<string, Held>()
+  private readonly decided = new Map<string, Decided>()
+  private locks = new SpanIndex<Lock>()
+  /** Total cost of all prepared transactions. */
+  bytes = 0
+  keys = 0
+  ranges = 0
+  /** Number of undecided transactions. */
+  joined = 0
+
+  get size(): number {
+    return this.byId.size
+  }
+
+  get status(): PreparedStatus {
+    let [transactions, keys] = [0, 0]
+    for (const { write } of this.byId.values()) {
+      keys += write.ops.length
+      // The home counts the transaction, and each space its keys.
+      if (write.phase.type === 'join' || write.phase.partOf === undefined) transactions++
+    }
+    return { transactions, keys, bytes: this.bytes }
+  }
+
+  /** Transactions that users have prepared, and parts of them, in the order of the log. */
+  get held(): readonly Kept<Prepare>[] {
+    return [...this.byId.values()].filter(isHeld)
+  }
+
+  /** What is known of a transaction that a user holds, or held lately. */
+  find(id: string): FoundHeld {
+    const held = this.byId.get(id)
+    if (held !== undefined) return isHeld(held) ? held : undefined
+    return this.decided.has(id) ? 'decided' : undefined
+  }
+
+  /** Parts that have joined a transaction across spaces, in the order of the log. */
+  get undecided(): readonly Kept<Join>[] {
+    return this.joined === 0 ? [] : [...this.byId.values()].filter(isJoined)
+  }
+
+  /** Why a write is refused although its conditions hold; undefined if it is not. */
+  refusal(write: Write): Outcome | undefined {
+    const { phase } = write
+    const refusal = isStored(phase) ? this.refusalToStore(write, phase) : undefined
+    if (refusal !== undefined) return refusal
+    const lock = this.byId.size === 0 ? undefined : this.obstacle(write)
+    return lock === undefined ? undefined : { type: lock.joined ? 'busy' : 'held', by: lock.owner }
+  }
+
+  /** Why a transaction cannot be stored, whatever others have locked. */
+  refusalToStore(write: Write, { id }: Prepare | Join): Outcome | undefined {
+    if (this.byId.has(id) || this.decided.has(id)) return { type: 'exists' }
+    return this.hasRoom(write) ? undefined : { type: 'full' }
+  }
+
+  private hasRoom(write: Write): boolean {
+    return this.byId.size < preparedMax && hasRoomBeside(this, write)
+  }
+
+  /** The first lock that is in the way of a write. */
+  private obstacle({ ops, checks, ranges, phase }: Write): Lock | undefined {
+    let found: Lock | undefined
+    const any = (lock: Lock): boolean => {
+      found = lock
+      return true
+    }
+    for (const { key } of ops) if (this.locks.some(keySpan(key), any)) return found
+    if (phase === undefined && this.joined === 0) return undefined
+    const written = (lock: Lock): boolean => lock.isExclusive && (phase !== undefined || lock.joined) && any(lock)
+    for (const { key } of checks) if (this.locks.some(keySpan(key), written)) return found
+    for (const { from, to } of ranges) if (this.locks.some(rangeSpan(from, to), written)) return found
+    return undefined
+  }
+
+  /**
+   * For a prepare or join that was validated and not refused. Copies the write, because it is a
+   * view of its entry.
+   */
+  add(write: Write, phase: Prepare | Join, sinceMs: number): void {
+    assert(!this.byId.has(phase.id), 'a transaction is prepared once')
+    this.keep({ sinceMs, write: copied(write, phase) })
+  }
+
+  private keep(kept: Kept): void {
+    const { phase } = kept.write
+    const cost = costOf(kept.write)
+    const locks = locksOf(kept.write)
+    this.byId.set(phase.id, { ...kept, cost, locks })
+    for (const lock of locks) this.locks.add(lock)
+    if (phase.type === 'join') this.joined++
+    this.bytes += cost.bytes
+    this.keys += cost.keys
+    this.ranges += cost.ranges
+  }
+
+  /**
+   * @returns `committed` with `at` if this is the first decision, and with its earlier timestamp if
+   *   it repeats the first one.
+   */
+  decide({ id, decision, joined }: Decide, ops: readonly WriteOp[], at: Timestamp): Outcome {
+    const known = this.decided.get(id)
+    if (known !== undefined && !joined) {
+      const isSame = (known.decision === 'committed') === (decision === 'committed')
+      return isSame ? { type: 'committed', at: known.at } : { type: 'decided', decision: known.decision }
+    }
+    const held = this.byId.get(id)
+    if (held === undefined || isJoined(held) !== (joined === true)) return { type: 'unknown' }
+    const { phase } = held.write
+    if (phase.type === 'prepare' && decision === 'committed' && isAcrossSpaces(phase)) return { type: 'unknown' }
+    if (decision === 'committed' && !areSame(held.write.ops, ops)) return { type: 'unready' }
+    this.drop(held)
+    if (phase.type === 'prepare') this.remember(id, { decision, at })
+    else if (phase.held !== undefined && decision !== 'committed')
+      this.keep({ ...held, write: { ...held.write, phase: { type: 'prepare', ...phase.held } } })
+    return { type: 'committed', at }
+  }
+
+  /** A held part joins a transaction (PREP5). */
+  joinHeld(phase: Join, { id }: HeldPart, at: Timestamp): Outcome {
+    const held = this.byId.get(id)
+    const joined = this.undecided.find(({ write }) => write.phase.held?.id === id)
+    if (joined !== undefined) return { type: 'busy', by: joined.write.phase.id }
+    if (held === undefined || this.byId.has(phase.id)) return { type: 'unknown' }
+    const obstacle = this.obstacleTo(held)
+    if (obstacle !== undefined) return { type: 'busy', by: obstacle.owner }
+    this.drop(held)
+    this.keep({ ...held, write: { ...held.write, phase } })
+    return { type: 'committed', at }
+  }
+
+  /** The home commits its part of a held transaction. Undefined: done. */
+  settleHeld(id: string, ops: readonly WriteOp[], at: Timestamp): Outcome | undefined {
+    const known = this.decided.get(id)
+    if (known !== undefined) return { type: 'decided', decision: known.decision }
+    const held = this.byId.get(id)
+    if (held === undefined) return { type: 'unknown' }
+    if (!areSame(held.write.ops, ops)) return { type: 'unready' }
+    const obstacle = this.obstacleTo(held)
+    if (obstacle !== undefined) return { type: 'busy', by: obstacle.owner }
+    this.drop(held)
+    this.remember(id, { decision: 'committed', at })
+    return undefined
+  }
+
+  /** Another lock on what a held transaction changes. Only a group that is frozen has one. */
+  private obstacleTo({ locks }: Held): Lock | undefined {
+    let found: Lock | undefined
+    for (const own of locks) {
+      if (!own.isExclusive) continue
+      this.locks.some(own.span, lock => {
+        if (lock.owner !== own.owner) found = lock
+        return found !== undefined
+      })
+    }
+    return found
+  }
+
+  private drop({ write, cost, locks }: Held): void {
+    this.byId.delete(write.phase.id)
+    for (const lock of locks) this.locks.remove(lock)
+    this.bytes -= cost.bytes
+    this.keys -= cost.keys
+    this.ranges -= cost.ranges
+    if (write.phase.type === 'join') this.joined--
+  }
+
+  private remember(id: string, decided: Decided): void {
+    this.decided.set(id, decided)
+    for (const oldest of this.decided.keys()) {
+      if (this.decided.size <= decidedMax) break
+      this.decided.delete(oldest)
+    }
+  }
+
+  /**
+   * For the leader: adds the prepared changes to commits. If the leader does not know the
+   * transaction (yet), or has added much already, the write stays unchanged: its outcome will be
+   * `unready`, and the client sends it again, or `unknown`.
+   */
+  filled(command: Command): Command {
+    if (this.byId.size === 0 || command.type !== 'writes') return command
+    if (!command.writes.some(({ phase }) => committedId(phase) !== undefined)) return command
+    let bytes = 0
+    const writes = command.writes.map(write => {
+      const id = committedId(write.phase)
+      const held = id === undefined ? undefined : this.byId.get(id)
+      if (held === undefined || (bytes > 0 && bytes + held.cost.bytes > filledBytesMax)) return write
+      bytes += held.cost.bytes
+      return { ...write, ops: held.write.ops }
+    })
+    return { ...command, writes }
+  }
+
+  export(): PreparedTable {
+    return {
+      kept: [...this.byId.values()].map(({ sinceMs, write }) => ({ sinceMs, write })),
+      decided: [...this.decided],
+    }
+  }
+
+  import({ kept, decided }: PreparedTable): void {
+    this.clear()
+    for (const { sinceMs, write } of kept) this.keep({ sinceMs, write: copied(write, write.phase) })
+    for (const [id, one] of decided) this.remember(id, one)
+  }
+
+  clear(): void {
+    this.byId.clear()
+    this.decided.clear()
+    this.locks = new SpanIndex<Lock>()
+    this.bytes = 0
+    this.keys = 0
+    this.ranges = 0
+    this.joined = 0
+  }
+}
+
+/** The transaction whose changes a write with this phase executes. */
+function committedId(phase: Phase | undefined): string | undefined {
+  if (phase?.type === 'settle') return phase.commit?.held
+  return phase?.type === 'decide' && phase.decision === 'committed' ? phase.id : undefined
+}
+
+const isHeld = (kept: Held): kept is Held & Kept<Prepare> => kept.write.phase.type === 'prepare'
+const isJoined = (kept: Held): kept is Held & Kept<Join> => kept.write.phase.type === 'join'
+
+/** Undefined if no state machine can have this table. */
+export function tableOf(kept: PreparedTable['kept'], decided: PreparedTable['decided']): PreparedTable | undefined {
+  const ids = new Set([...kept.map(({ write }) => write.phase.id), ...decided.map(([id]) => id)])
+  if (ids.size < kept.length + decided.length || kept.length > preparedMax) return undefined
+  let there: Cost = { bytes: 0, keys: 0, ranges: 0 }
+  for (const { write } of kept) {
+    if (!hasRoomBeside(there, write)) return undefined
+    const { bytes, keys, ranges } = costOf(write)
+    there = { bytes: there.bytes + bytes, keys: there.keys + keys, ranges: there.ranges + ranges }
+  }
+  return { kept, decided }
+}
+
+function hasRoomBeside(there: Cost, write: Omit<Write, 'serial'>): boolean {
+  const { bytes, keys, ranges } = costOf(write)
+  return (
+    there.bytes + bytes <= preparedBytesMax &&
+    there.keys + keys <= lockedKeysMax &&
+    there.ranges + ranges <= lockedRangesMax
+  )
+}
+
+/** Whether there would be room for it if no other transaction were prepared. */
+export const fitsAlone = (prepare: Omit<Write, 'serial'>): boolean =>
+  hasRoomBeside({ bytes: 0, keys: 0, ranges: 0 }, prepare)
+
+function costOf({ ops, checks, ranges, phase, additions = [] }: Omit<Write, 'serial'>): Cost {
+  let bytes = isStored(phase) ? phase.id.length : 0
+  for (const op of ops) bytes += op.key.length + (op.type === 'put' ? op.value.length : 0) + 32
+  for (const { key } of checks) bytes += key.length + 32
+  for (const { from, to } of ranges) bytes += (from?.length ?? 0) + (to?.length ?? 0) + 32
+  // Before the leader has made a put and a check of each.
+  for (const { key } of additions) bytes += 2 * (key.length + 32)
+  return { bytes, keys: ops.length + checks.length + 2 * additions.length, ranges: joined(ranges).length }
+}
+
+function copied({ serial, ops, checks, ranges }: Write, phase: Prepare | Join): Kept['write'] {
+  return {
+    serial,
+    idempotencyKey: undefined,
+    checks: checks.map(({ key, at }) => ({ key: copyBytes(key), at })),
+    ranges: ranges.map(({ from, to, at, count }) => ({
+      from: from && copyBytes(from),
+      to: to && copyBytes(to),
+      at,
+      count,
+    })),
+    ops: ops.map(op =>
+      op.type === 'put'
+        ? { type: 'put', key: copyBytes(op.key), value: copyBytes(op.value) }
+        : { type: 'delete', key: copyBytes(op.key) },
+    ),
+    phase,
+  }
+}
+
+function locksOf({ ops, checks, ranges, phase }: Kept['write']): Lock[] {
+  // What a user holds is named as the user knows it.
+  const name = phase.type === 'prepare' ? phase.partOf?.id : undefined
+  const owner = { owner: name ?? phase.id, joined: phase.type === 'join' }
+  const written = new Map(ops.map(({ key }) => [keyText(key), key]))
+  const locks = [...written.values()].map((key): Lock => ({ span: keySpan(key), ...owner, isExclusive: true }))
+  for (const { key } of checks) {
+    if (!written.has(keyText(key))) locks.push({ span: keySpan(key), ...owner, isExclusive: false })
+  }
+  for (const span of joined(ranges)) locks.push({ span, ...owner, isExclusive: false })
+  return locks
+}
+
+/**
+ * Joins adjacent spans, as the pages of a scan are. The result does not depend on how a platform
+ * sorts equal elements, because spans that begin with the same key are joined.
+ */
+function joined(ranges: readonly RangeCheck[]): Span[] {
+  const spans = ranges
+    .map(({ from, to }) => rangeSpan(from, to))
+    .filter(span => !isEmpty(span))
+    .sort((a, b) => (a.from < b.from ? -1 : 1))
+  const found: Span[] = []
+  for (const span of spans) {
+    const last = found.at(-1)
+    if (last === undefined || (last.to !== undefined && last.to < span.from)) found.push(span)
+    else if (last.to !== undefined && (span.to === undefined || span.to > last.to))
+      found[found.length - 1] = { from: last.from, to: span.to }
+  }
+  return found
+}
+
+function areSame(a: readonly WriteOp[], b: readonly WriteOp[]): boolean {
+  return (
+    a.length === b.length &&
+    a.every((op, i) => {
+      const other = b[i] as WriteOp
+      if (!equalBytes(op.key, other.key)) return false
+      if (op.type === 'delete' || other.type === 'delete') return op.type === other.type
+      return equalBytes(op.value, other.value)
+    })
+  )
+}

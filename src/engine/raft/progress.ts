@@ -1,0 +1,266 @@
+/**
+ * What a leader knows of each peer, itself included, and what a majority of them has reached.
+ *
+ *   probe      the point where the logs diverge is unknown: one append at a time, the next one
+ *              after an answer, or one without data after the answer to a heartbeat
+ *   snapshot   the peer needs entries that the leader's log no longer has: it is told so, again
+ *              with each answer to a heartbeat, gets a snapshot outside the log, and acknowledges
+ *              it
+ *   replicate  the logs agree up to `match`: appends are pipelined (`next` runs ahead of the
+ *              answers) within the window
+ *
+ * If a peer in replicate refuses an append, a message was lost, and the peer returns to probe at
+ * match + 1.
+ */
+import { type Index, index, type PeerId } from '../../base/ids.ts'
+import { membersOf } from './configuration.ts'
+import { majorityReached } from './quorum.ts'
+import type { Configuration, FollowerStatus, LinkMeasures, RaftLimits } from './types.ts'
+
+/**
+ * Appends that were sent and not acknowledged, oldest first: a ring buffer that grows to its limit.
+ */
+export class Inflight {
+  private lastIndexes: number[] = []
+  private sizes: number[] = []
+  private start = 0
+  private messages = 0
+  private bytes = 0
+  /** Their lane (SEND2). It means nothing while there are none. */
+  areBulk = false
+  private readonly messagesMax: number
+  private readonly bytesMax: number
+
+  constructor(messagesMax: number, bytesMax: number) {
+    this.messagesMax = messagesMax
+    this.bytesMax = bytesMax
+  }
+
+  get isEmpty(): boolean {
+    return this.messages === 0
+  }
+
+  get full(): boolean {
+    return this.messages >= this.messagesMax || this.bytes >= this.bytesMax
+  }
+
+  add(lastIndex: number, bytes: number): void {
+    const at = (this.start + this.messages) % this.messagesMax
+    this.lastIndexes[at] = lastIndex
+    this.sizes[at] = bytes
+    this.messages++
+    this.bytes += bytes
+  }
+
+  /** Everything up to `match` has arrived. */
+  free(match: number): void {
+    while (this.messages > 0 && this.lastIndexes[this.start]! <= match) {
+      this.bytes -= this.sizes[this.start]!
+      this.start = (this.start + 1) % this.messagesMax
+      this.messages--
+    }
+  }
+
+  clear(): void {
+    this.start = 0
+    this.messages = 0
+    this.bytes = 0
+  }
+}
+
+export class Progress {
+  readonly id: PeerId
+  /** On the leader itself: what is durable. */
+  match = index(0)
+  next: Index
+  state: 'probe' | 'replicate' | 'snapshot' = 'probe'
+  /** In probe and snapshot: a message was sent and not answered yet. */
+  paused = false
+  /** Send an append even if it is empty. Its answer tells whether a message was lost. */
+  nudged = false
+  /** The last tick in which its answer to a heartbeat caused such an append (SEND1). */
+  nudgedTick = -1
+  /** The newest commit index sent in an append. */
+  commitSent = 0
+  /** One of its clients waits until everything up to here is committed. */
+  awaits = 0
+  /** The tick in which the leader last heard from it. */
+  heardTick: number
+  /** `LinkMeasures.largeBytesFrom` it, at the last tick. */
+  largeBytes = 0
+  /** The newest read round that it confirmed. */
+  readRound = 0
+  /** Its next entries are not in memory. The peer that was served the longest ago is next. */
+  awaitsFetch = false
+  fetchServed = 0
+  readonly inflight: Inflight
+
+  constructor(id: PeerId, next: Index, tick: number, limits: RaftLimits) {
+    this.id = id
+    this.next = next
+    this.heardTick = tick
+    this.inflight = new Inflight(limits.inflightMessagesMax, limits.inflightBytesMax)
+  }
+
+  /** The peer has everything up to `match`. True if that is news. */
+  acknowledge(match: Index): boolean {
+    const news = match > this.match || this.state !== 'replicate'
+    if (match < this.match) return false
+    this.match = match
+    if (this.next <= match) this.next = index(match + 1)
+    if (this.state !== 'replicate') {
+      this.state = 'replicate'
+      this.next = index(match + 1)
+      this.inflight.clear()
+      this.paused = false
+    } else this.inflight.free(match)
+    return news
+  }
+
+  /**
+   * The peer refused an append after `rejected`; `hint` is the last index that could still match.
+   * False for a stale answer.
+   */
+  refuse(rejected: Index, hint: Index): boolean {
+    if (this.state === 'replicate') {
+      if (rejected <= this.match) return false
+      this.state = 'probe'
+      this.inflight.clear()
+      this.next = index(this.match + 1)
+    } else {
+      if (rejected !== this.next - 1) return false
+      this.next = index(Math.max(this.match + 1, Math.min(rejected, hint + 1)))
+    }
+    this.paused = false
+    this.awaitsFetch = false
+    return true
+  }
+
+  /** Forgets what the peer has confirmed, and asks it again, as a new leader does. */
+  probeAgain(): void {
+    this.next = index(this.state === 'replicate' ? this.match + 1 : this.next)
+    this.match = index(0)
+    this.state = 'probe'
+    this.paused = false
+    this.nudged = true
+    this.awaitsFetch = false
+    this.inflight.clear()
+  }
+
+  /** An append could tell it the commit index at once, and none has yet. */
+  mayHear(commit: Index): boolean {
+    return this.state === 'replicate' && this.commitSent < commit
+  }
+
+  get blocked(): boolean {
+    return this.state === 'replicate' ? this.inflight.full : this.paused
+  }
+
+  /** The log no longer has its next entry. */
+  needSnapshot(): void {
+    if (this.state === 'snapshot') return
+    this.state = 'snapshot'
+    this.paused = false
+    this.awaitsFetch = false
+    this.inflight.clear()
+  }
+
+  sent(lastIndex: Index, bytes: number): void {
+    if (this.state === 'probe') {
+      this.paused = true
+      return
+    }
+    this.next = index(lastIndex + 1)
+    this.inflight.add(lastIndex, bytes)
+  }
+}
+
+/** The peers of the configuration in force. */
+export class ProgressTracker {
+  readonly self: Progress
+  private readonly limits: RaftLimits
+  private readonly links: LinkMeasures
+  private readonly byId = new Map<PeerId, Progress>()
+  private others: readonly Progress[] = []
+  private voters: readonly Progress[] = []
+  private outgoing: readonly Progress[] = []
+  private readonly scratch: number[] = []
+
+  constructor(self: PeerId, limits: RaftLimits, links: LinkMeasures) {
+    this.links = links
+    this.limits = limits
+    this.self = new Progress(self, index(1), 0, limits)
+  }
+
+  /**
+   * A new peer starts after `last`, as if it had been heard just now. A peer that stays keeps its
+   * progress.
+   */
+  configure(configuration: Configuration, last: Index, tick: number): void {
+    const members = membersOf(configuration)
+    for (const id of [...this.byId.keys()]) if (!members.includes(id)) this.byId.delete(id)
+    for (const id of members) {
+      if (id === this.self.id) this.byId.set(id, this.self)
+      else if (!this.byId.has(id)) this.byId.set(id, new Progress(id, index(last + 1), tick, this.limits))
+    }
+    this.voters = configuration.voters.map(id => this.byId.get(id)!)
+    this.outgoing = configuration.outgoing.map(id => this.byId.get(id)!)
+    this.others = [...this.byId.values()].filter(peer => peer !== this.self)
+  }
+
+  /** All peers except this one, in a fixed order. */
+  get followers(): readonly Progress[] {
+    return this.others
+  }
+
+  get(id: PeerId): Progress | undefined {
+    return this.byId.get(id)
+  }
+
+  /** The largest value that a majority (of each half) has reached. */
+  private reached(measure: (peer: Progress) => number): number {
+    return Math.min(this.reachedBy(this.voters, measure), this.reachedBy(this.outgoing, measure))
+  }
+
+  private reachedBy(half: readonly Progress[], measure: (peer: Progress) => number): number {
+    this.scratch.length = 0
+    for (const peer of half) this.scratch.push(measure(peer))
+    return majorityReached(this.scratch)
+  }
+
+  /** Whether these peers, with this one, are a majority (of each half). */
+  areMajority(includes: (id: PeerId) => boolean): boolean {
+    return this.reached(peer => (peer === this.self || includes(peer.id) ? 1 : 0)) === 1
+  }
+
+  /** The last index that a majority has on disk. */
+  matchReached(): number {
+    return this.reached(peer => peer.match)
+  }
+
+  /** The newest read round that a majority confirmed. */
+  readRoundReached(): number {
+    return this.reached(peer => peer.readRound)
+  }
+
+  /** The peer was heard recently enough for its connection (WAIT1). */
+  isActive({ id, heardTick }: Progress, tick: number): boolean {
+    const silence = tick - heardTick
+    return silence < this.limits.electionTicks || silence < this.links.marginTicks(id)
+  }
+
+  hasActiveMajority(tick: number): boolean {
+    return this.reached(peer => (peer === this.self || this.isActive(peer, tick) ? 1 : 0)) === 1
+  }
+
+  /** @param quiesced The group is quiesced, so silent peers still count as active. */
+  describe(tick: number, quiesced: boolean): readonly FollowerStatus[] {
+    return this.others.map(peer => ({
+      id: peer.id,
+      match: peer.match,
+      next: peer.next,
+      state: peer.state,
+      active: quiesced || this.isActive(peer, tick),
+    }))
+  }
+}

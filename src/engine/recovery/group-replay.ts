@@ -1,0 +1,161 @@
+/** Collects one group's records, in log order, on top of the log state in the newest checkpoint. */
+
+import type { HarmonyError } from '../../base/errors.ts'
+import {
+  type ClusterId,
+  type GroupId,
+  groupId,
+  type Index,
+  index,
+  type Lsn,
+  lsn,
+  type Term,
+  term,
+} from '../../base/ids.ts'
+import { decodeConfiguration } from '../raft/configuration.ts'
+import type { Configuration, HardState, LogBase } from '../raft/types.ts'
+import { EntryOffsets } from '../raft-group/entry-offsets.ts'
+import { initialHardState, kindOf, type RestoredGroup } from '../raft-group/group-log.ts'
+import type { CheckpointNote } from '../raft-group/state-machine/checkpoint-note.ts'
+import type { Position, WalRecord } from '../storage/wal/record.ts'
+
+/** The group that every store has. Its history is that of the peer. */
+export const group0 = groupId(0)
+
+export type GroupRecord = Exclude<WalRecord, { type: 'removal' }>
+
+/** A text describes damage. An error says that a newer build has written the record. */
+export type RecordProblem = string | HarmonyError
+
+export class GroupReplay {
+  /** The offset from which the log must be read. */
+  readonly from: Lsn
+  private readonly group: GroupId
+  private cluster: ClusterId | undefined
+  private base: LogBase = { index: index(0), term: term(0), configuration: noMembers }
+  private hardState = initialHardState
+  private positions = new EntryOffsets()
+  private termRuns: { from: Index; term: Term }[] = []
+  private configurations: { index: Index; configuration: Configuration }[] = []
+  private lastIndex = 0
+  private begunAt: Lsn
+  /** Entries that were appended again, from this index on, until the last one has been. */
+  private copies: { readonly from: Index; readonly positions: Position[] } | undefined
+
+  constructor(checkpoint: CheckpointNote | undefined, group = group0) {
+    this.group = group
+    const log = checkpoint?.log
+    this.from = log?.from ?? lsn(0)
+    this.begunAt = this.from
+    if (checkpoint === undefined || log === undefined) return
+    this.cluster = checkpoint.machine.cluster
+    this.begin(log.base)
+    this.hardState = { term: log.term, vote: log.vote, commit: checkpoint.machine.applied }
+  }
+
+  private begin(base: LogBase): void {
+    this.base = base
+    this.positions = new EntryOffsets(base.index)
+    this.termRuns = []
+    this.configurations = []
+    this.lastIndex = base.index
+  }
+
+  /** Returns the problem with the record, if any. */
+  visit(record: GroupRecord, position: Position): RecordProblem | undefined {
+    // Other groups may need an earlier part of the log.
+    if (position.lsn < this.from) return undefined
+    switch (record.type) {
+      case 'birth': {
+        const birth = decodeConfiguration(record.birth)
+        if (!birth.ok) return 'its first configuration is malformed'
+        this.cluster = record.cluster
+        this.hardState = initialHardState
+        this.begin({ index: index(0), term: term(0), configuration: birth.value })
+        this.begunAt = position.lsn
+        return undefined
+      }
+      case 'hardState':
+        this.take(record)
+        return undefined
+      case 'entry':
+        return this.entry(record, position)
+    }
+  }
+
+  /** The checkpoint may have a newer hard state than the first records after `from`. */
+  private take({ term: of, vote, commit }: HardState): void {
+    const known = this.hardState
+    if (of < known.term) return
+    this.hardState = {
+      term: of,
+      vote: of === known.term ? (vote ?? known.vote) : vote,
+      commit: index(Math.max(commit, known.commit)),
+    }
+  }
+
+  private entry(record: WalRecord & { type: 'entry' }, position: Position): RecordProblem | undefined {
+    if (this.cluster === undefined) return `entry ${record.index} of a cluster that is not named`
+    // The checkpoint already includes it.
+    if (record.index <= this.base.index) return undefined
+    if (record.index > this.lastIndex + 1) return `entry ${record.index} follows entry ${this.lastIndex}`
+    if (record.index <= this.lastIndex && this.termOf(record.index) === record.term) {
+      this.copied(record.index, position)
+      return undefined
+    }
+    this.copies = undefined
+    const kind = kindOf(record.kind)
+    if (kind === undefined) return `entry ${record.index} has the unknown kind ${record.kind}`
+    while (this.termRuns.length > 0 && this.termRuns[this.termRuns.length - 1]!.from >= record.index)
+      this.termRuns.pop()
+    while (
+      this.configurations.length > 0 &&
+      this.configurations[this.configurations.length - 1]!.index >= record.index
+    ) {
+      this.configurations.pop()
+    }
+    if (this.termRuns[this.termRuns.length - 1]?.term !== record.term)
+      this.termRuns.push({ from: record.index, term: record.term })
+    if (kind === 'configuration') {
+      const configuration = decodeConfiguration(record.data)
+      if (!configuration.ok && configuration.error.code === 'VERSION_MISMATCH') return configuration.error
+      if (!configuration.ok) return `the configuration in entry ${record.index} is malformed`
+      this.configurations.push({ index: record.index, configuration: configuration.value })
+    }
+    this.positions.set(record.index, position)
+    this.lastIndex = record.index
+    return undefined
+  }
+
+  private termOf(at: Index): Term | undefined {
+    return this.termRuns.findLast(({ from }) => from <= at)?.term
+  }
+
+  /**
+   * Entries are appended again so that the front of the log can be dropped. (The consensus core
+   * never writes an entry twice: it replaces from the first one that differs.) The new positions
+   * count once the last entry has one, because a crash may interrupt the copying.
+   */
+  private copied(at: Index, position: Position): void {
+    const { copies } = this
+    const follows = copies !== undefined && copies.from + copies.positions.length === at
+    const { from, positions } = follows ? copies : { from: at, positions: [] }
+    positions.push(position)
+    this.copies = { from, positions }
+    if (at < this.lastIndex) return
+    for (const [i, copy] of positions.entries()) this.positions.set(index(from + i), copy)
+    this.copies = undefined
+  }
+
+  result(): RestoredGroup | undefined {
+    const { base, cluster, configurations, positions, termRuns } = this
+    if (cluster === undefined) return undefined
+    const lastIndex = index(this.lastIndex)
+    // The commit index is written lazily. Only in a damaged log can it exceed the last entry.
+    const hardState = { ...this.hardState, commit: index(Math.min(this.hardState.commit, lastIndex)) }
+    const log = { hardState, base, lastIndex, termRuns, configurations }
+    return { group: this.group, cluster, log, positions, from: this.begunAt }
+  }
+}
+
+export const noMembers: Configuration = { voters: [], outgoing: [], learners: [], learnersNext: [] }

@@ -1,0 +1,55 @@
+/**
+ * Spaces that a survivor lists, but has no data of (`recover.ts`). It had not started them yet, or
+ * was not yet a member when the others were lost. Their rows are removed, so that their names can
+ * be used again. Otherwise each call to them would wait for members that no longer exist.
+ */
+import { type GroupId, index, type Term, timestamp } from '../../base/ids.ts'
+import { membersOf } from '../raft/configuration.ts'
+import type { Entry } from '../raft/types.ts'
+import { counterKey, encodeCounter, rowKey, type SpaceRow, type SpaceRows } from '../raft-group/space-rows.ts'
+import type { ApplyMachine } from '../raft-group/state-machine/apply.ts'
+import { type Command, encodeBody, noRanges, type SessionId, stampBody } from '../raft-group/state-machine/command.ts'
+import type { OpenedGroup } from './groups.ts'
+
+/** Versions that clients may remember from the lost members, above those that are known. */
+export const unknownVersions = 2 ** 32
+
+/** Divides the spaces that are listed by whether the survivor has their groups. */
+export function spacesOf(
+  { byName }: SpaceRows,
+  groups: readonly OpenedGroup[],
+): { readonly kept: readonly SpaceRow[]; readonly lost: readonly SpaceRow[] } {
+  const here = new Set<GroupId>()
+  for (const { restored } of groups) {
+    const { configuration } = restored.log.configurations.at(-1) ?? restored.log.base
+    if (membersOf(configuration).length > 0) here.add(restored.group)
+  }
+  const rows = [...byName.values()]
+  return { kept: rows.filter(row => here.has(row.group)), lost: rows.filter(row => !here.has(row.group)) }
+}
+
+/** The entries that remove these rows. They continue the log of space 0. */
+export function removalOf(
+  lost: readonly SpaceRow[],
+  rows: SpaceRows,
+  { applied, timestamp: last }: Pick<ApplyMachine, 'applied' | 'timestamp'>,
+  term: Term,
+  session: SessionId,
+): readonly Entry[] {
+  const floor = timestamp(Math.max(rows.floor, ...lost.map(row => row.floor)) + unknownVersions)
+  const ops = [
+    ...lost.map(({ name }) => ({ type: 'delete', key: rowKey(name) }) as const),
+    { type: 'put', key: counterKey, value: encodeCounter({ next: rows.next, floor }) } as const,
+  ]
+  const write = { serial: 1, idempotencyKey: undefined, checks: [], ranges: noRanges, ops }
+  const commands: readonly Command[] = [
+    { type: 'openSession', session },
+    { type: 'writes', session, floor: 1, writes: [write] },
+  ]
+  return commands.map((command, i) => ({
+    index: index(applied + 1 + i),
+    term,
+    kind: 'command',
+    data: stampBody({ at: timestamp(last + 1 + i), wallMs: 0 }, encodeBody(command)),
+  }))
+}

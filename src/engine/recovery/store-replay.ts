@@ -1,0 +1,86 @@
+/**
+ * Replays the log of a peer, which all its groups share: each record goes to the replay of its
+ * group.
+ */
+import { type GroupId, type Lsn, lsn } from '../../base/ids.ts'
+import type { RestoredGroup } from '../raft-group/group-log.ts'
+import type { CheckpointNote } from '../raft-group/state-machine/checkpoint-note.ts'
+import type { Position, WalRecord } from '../storage/wal/record.ts'
+import { GroupReplay, group0, type RecordProblem } from './group-replay.ts'
+
+/** What the newest checkpoint says of the log. */
+export interface StoredNotes {
+  /** The note of group 0. */
+  readonly own: CheckpointNote | undefined
+  readonly others: ReadonlyMap<GroupId, CheckpointNote>
+  /** Where the log starts. Undefined: as the note of group 0 says. */
+  readonly logStart: Lsn | undefined
+}
+
+export const noNotes: StoredNotes = { own: undefined, others: new Map(), logStart: undefined }
+
+export class StoreReplay {
+  /** The offset from which the log must be read. */
+  readonly from: Lsn
+  private readonly own: GroupReplay
+  private readonly others = new Map<GroupId, GroupReplay>()
+  private readonly removed = new Set<GroupId>()
+  /** Groups with records, but without a beginning: they must be removed later in the log. */
+  private readonly unknown = new Set<GroupId>()
+
+  constructor({ own, others, logStart }: StoredNotes) {
+    this.own = new GroupReplay(own)
+    this.from = logStart ?? this.own.from
+    for (const [group, note] of others) this.others.set(group, new GroupReplay(note, group))
+  }
+
+  /** Returns the problem with the record, if any. */
+  visit(record: WalRecord, position: Position): RecordProblem | undefined {
+    const { group } = record
+    if (record.type === 'removal') {
+      this.others.delete(group)
+      this.unknown.delete(group)
+      this.removed.add(group)
+      return undefined
+    }
+    if (group === group0) {
+      if (record.type === 'birth') this.beginAnew(position)
+      return this.own.visit(record, position)
+    }
+    if (this.removed.has(group)) return undefined
+    if (record.type === 'birth' && !this.others.has(group)) {
+      this.others.set(group, new GroupReplay(undefined, group))
+      this.unknown.delete(group)
+    }
+    const replay = this.others.get(group)
+    if (replay === undefined) this.unknown.add(group)
+    return replay?.visit(record, position)
+  }
+
+  /** A peer that joins another cluster gives up all its groups. */
+  private beginAnew({ lsn: at }: Position): void {
+    if (at < this.own.from) return
+    for (const [group, { from }] of this.others) if (from < at) this.others.delete(group)
+    this.unknown.clear()
+    this.removed.clear()
+  }
+
+  /** Call it after the last record. Returns what is wrong with the log as a whole. */
+  get problem(): string | undefined {
+    const [group] = this.unknown
+    return group === undefined ? undefined : `the beginning of space ${group} is missing`
+  }
+
+  /** Group 0; undefined if the log is empty. */
+  result(): RestoredGroup | undefined {
+    return this.own.result()
+  }
+
+  otherResults(): readonly RestoredGroup[] {
+    return [...this.others.values()].flatMap(replay => {
+      const restored = replay.result()
+      // The note of a group that needed no log may be older than the front of the log.
+      return restored === undefined ? [] : { ...restored, from: lsn(Math.max(restored.from, this.from)) }
+    })
+  }
+}

@@ -1,0 +1,470 @@
+/**
+ * Opens a peer's storage. The superblock has the peer's identity; the checkpoint and the
+ * write-ahead log have its state. Opening replays the log once and returns everything that a
+ * `Replica` needs; a new store starts as a cluster of one.
+ */
+
+import { viewOf } from '../../base/bytes.ts'
+import { HarmonyError } from '../../base/errors.ts'
+import { hexEncode } from '../../base/hex.ts'
+import { type ClusterId, clusterId, type Lsn, lsn, type PeerId } from '../../base/ids.ts'
+import { randomBytes } from '../../base/random.ts'
+import { damagedStorage } from '../../base/storage-errors.ts'
+import type { Clock, Completion, Directory, Done, LogFile, OwnKey, PageFile, Platform, Random } from '../../platform.ts'
+import { makeIdentity } from '../mesh/identity.ts'
+import { membersOf } from '../raft/configuration.ts'
+import type { Configuration } from '../raft/types.ts'
+import { newGroup, type RestoredGroup } from '../raft-group/group-log.ts'
+import { isIncoming } from '../raft-group/snapshot/incoming-file.ts'
+import type { CacheBudget } from '../storage/buffer-pool/cache-budget.ts'
+import type { SharedPool } from '../storage/buffer-pool/pool-memory.ts'
+import { storesHistory } from '../storage/meta.ts'
+import { openPagedEngine } from '../storage/open-paged-engine.ts'
+import { createPageCodec } from '../storage/page-file/page-codec.ts'
+import { PageStore } from '../storage/page-file/page-store.ts'
+import { openSuperblock, type SuperblockStore } from '../storage/page-file/superblock.ts'
+import type { PagedEngine } from '../storage/paged-engine.ts'
+import type { WriteHelpers } from '../storage/threads/parallel-batch.ts'
+import type { Position, WalRecord } from '../storage/wal/record.ts'
+import { replayLog } from '../storage/wal/replay.ts'
+import { Wal } from '../storage/wal/wal.ts'
+import { probeFile } from './disk-space-probe.ts'
+import { isPermanentFile, namesOutside, pairOf, pairsIn, type StorePair } from './files.ts'
+import { group0, noMembers } from './group-replay.ts'
+import { Groups, writeBirth } from './groups.ts'
+import { type HistoryLimit, settleHistoryLimit } from './history-limit.ts'
+import { readNotes } from './notes.ts'
+import { StoreReplay } from './store-replay.ts'
+
+export interface Store {
+  readonly directory: Directory
+  readonly identity: OwnKey
+  readonly wal: Wal
+  readonly superblock: SuperblockStore
+  readonly pages: PageFile
+  /** The engine of group 0, in the state of the newest checkpoint. */
+  readonly engine: PagedEngine
+  readonly restored: RestoredGroup
+  /** The others. */
+  readonly groups: Groups
+  /** Descriptions of what recovery repaired; empty if nothing was wrong. */
+  readonly repairs: readonly string[]
+  readonly history: HistoryLimit
+  /** The number of the pair of files (`recovery/files.ts`). */
+  readonly generation: number
+  /** The files took the place of damaged ones, whose data the other members have. */
+  readonly isReplacement: boolean
+  /** The files that `openStore` has found beside all generations. */
+  readonly permanentFiles?: readonly string[]
+}
+
+export const sole = (id: PeerId): Configuration => ({ voters: [id], outgoing: [], learners: [], learnersNext: [] })
+
+export const randomId = (random: Random): string => hexEncode(randomBytes(random, 16))
+
+export const randomUint32 = (random: Random): number => viewOf(randomBytes(random, 4)).getUint32(0)
+
+export interface StoreOptions {
+  readonly directory: Directory
+  readonly platform: Pick<Platform, 'random' | 'webAssembly'> & {
+    readonly clock: Pick<Clock, 'now' | 'after'>
+  }
+  /** Memory for pages, in bytes. */
+  readonly cacheBytes: number
+  /** A limit that the cache shares with those of other stores. */
+  readonly cacheBudget?: CacheBudget | undefined
+  /** Keep pages in memory that other threads can map. */
+  readonly shared?: boolean
+  /** Threads that help with large updates; they need `shared`. */
+  readonly writeHelpers?: ((pool: SharedPool) => WriteHelpers) | undefined
+  /**
+   * Space for past versions, which the store records. 0 deletes them. Undefined: as recorded.
+   * Infinity, for commands that read them: as recorded, but a store without any shows those in its
+   * log until it is closed.
+   */
+  readonly historyBytes?: number | undefined
+  /** Fail with CORRUPT if the store is damaged, even if other members have its data. */
+  readonly refuseDamaged?: boolean
+}
+
+/**
+ * Opens or creates a store. If it is damaged and the peer is a member of a cluster with others, the
+ * damaged files are set aside, and the peer rejoins as a new member and receives everything from
+ * the others (`repairs` says so). If opening fails, no file stays open. Errors: CORRUPT,
+ * VERSION_MISMATCH, QUOTA, STORAGE_LOST; UNAUTHORIZED and VALIDATION if the key does not fit.
+ */
+export function openStore(options: StoreOptions, done: Completion<Store>): void {
+  options.directory.list(names => {
+    if (!names.ok) return done(names)
+    const permanentFiles = names.value.filter(isPermanentFile)
+    openNewest(options, pairsIn(names.value), names.value, opened =>
+      done(opened.ok ? { ok: true, value: { ...opened.value, permanentFiles } } : opened),
+    )
+  })
+}
+
+/**
+ * Opens a store, and gives it a new identity in one atomic write. No configuration lists the new
+ * id, so no leader counts on what it has confirmed. The log and the term stay. So does a vote for
+ * the old id, which now counts as one for another peer.
+ */
+export function openWithNewId(options: StoreOptions, done: Completion<Store>): void {
+  openStore(options, opened => {
+    if (!opened.ok) return done(opened)
+    const identity = makeIdentity(randomBytes(options.platform.random, 32))
+    const repairs = [...opened.value.repairs, `this peer keeps its data, and rejoins as the new member ${identity.id}`]
+    const store = { ...opened.value, identity, repairs }
+    writeSuperblock(store, store.superblock.sharedWith, error => {
+      if (error === undefined) done({ ok: true, value: store })
+      else closeFiles(store, () => done({ ok: false, error }))
+    })
+  })
+}
+
+function openNewest(
+  options: StoreOptions,
+  [pair, next, ...older]: readonly [StorePair, ...StorePair[]],
+  names: readonly string[],
+  done: Completion<Store>,
+): void {
+  const { directory, platform } = options
+  // Files of an unfinished snapshot transfer or disk-space test: useless after a restart.
+  const leftovers = names.filter(name => name === probeFile || isIncoming(name))
+  directory.openPages(pair.pages, pages => {
+    if (!pages.ok) return done(pages)
+    const files: Closable[] = [pages.value]
+    const finish = closingFailed(files, done)
+    openSuperblock(pages.value, directory.encryption, opened => {
+      if (!opened.ok) return finish(opened)
+      const { current, store: superblock } = opened.value
+      const isNew = current === undefined || (current.durableLsn === 0 && current.root === undefined)
+      // A crash interrupted the start of a new pair: the previous pair is the store.
+      if (isNew && next !== undefined)
+        return pages.value.close(() => openNewest(options, [next, ...older], names, done))
+      const sharedWith = current?.sharedWith
+      const end: Completion<Store> = result => {
+        if (result.ok || result.error.code !== 'CORRUPT' || sharedWith === undefined || options.refuseDamaged === true)
+          finish(result)
+        else
+          closeAll(files, () => replaceDamagedStore(options, { ...pair, superblock }, sharedWith, result.error, done))
+      }
+      // Opening would create an empty log, which would be in the way if the real one is put back.
+      if (!isNew && !names.includes(pair.log)) return end(lost('the log is missing'))
+      directory.openLog(pair.log, log => {
+        if (!log.ok) return end(log)
+        files.push(log.value)
+        const proceed = (self: Self): void =>
+          removeAll(directory, [...leftovers], error => {
+            // An earlier peer of this process still has it open, and removes it when it closes.
+            if (error !== undefined && error.code !== 'LOCKED') return finish({ ok: false, error })
+            const { generation } = pair
+            const isReplacement = next?.generation === generation - 1
+            const store = { directory, superblock, pages: pages.value, log: log.value, generation, isReplacement }
+            openEngine(options, store, self, end)
+          })
+        if (current !== undefined) {
+          const { identitySeed, peerId, durableLsn } = current
+          return proceed({ identity: { id: peerId, seed: identitySeed }, durableLsn, isNew })
+        }
+        createIdentity(superblock, log.value, platform.random, identity => {
+          if (identity.ok) proceed({ identity: identity.value, durableLsn: lsn(0), isNew: true })
+          else finish(identity)
+        })
+      })
+    })
+  })
+}
+
+interface FormerStore extends Pick<Store, 'generation' | 'superblock'> {
+  readonly neverHadData?: boolean
+}
+
+/**
+ * Creates a store in the next pair of files, for a new peer without data that waits for admission
+ * to `cluster`, or starts one of its own. The damaged pair stays; one that was set aside earlier is
+ * removed.
+ * @param why Undefined: the old pair is not damaged, but given up. It is removed, and a damaged one
+ *   stays: it may be all that is left of its data.
+ */
+export function replaceDamagedStore(
+  options: StoreOptions,
+  { generation: damaged, superblock: { historyBytes }, neverHadData = false }: FormerStore,
+  cluster: ClusterId | undefined,
+  why: HarmonyError | undefined,
+  done: Completion<Store>,
+): void {
+  const { directory, platform } = options
+  const isReplacement = why !== undefined
+  // By the gap, the next start knows that this pair takes the place of no damaged one.
+  const pair = pairOf(damaged + (isReplacement ? 1 : 2))
+  const stays = (generation: number): boolean => (isReplacement ? generation === damaged : generation <= damaged)
+  directory.list(names => {
+    if (!names.ok) return done(names)
+    removeAll(directory, [...namesOutside(names.value, stays)], removed => {
+      if (removed !== undefined) return done({ ok: false, error: removed })
+      directory.openPages(pair.pages, pages => {
+        if (!pages.ok) return done(pages)
+        const opening: Closable[] = [pages.value]
+        const finish = closingFailed(opening, done)
+        openSuperblock(pages.value, directory.encryption, opened => {
+          if (!opened.ok) return finish(opened)
+          const { store: superblock } = opened.value
+          superblock.historyBytes = historyBytes
+          // Damage may have hidden the data.
+          superblock.countsAsNew = neverHadData && !isReplacement
+          directory.openLog(pair.log, log => {
+            if (!log.ok) return finish(log)
+            opening.push(log.value)
+            createIdentity(superblock, log.value, platform.random, identity => {
+              if (!identity.ok) return finish(identity)
+              const self: Self = { identity: identity.value, durableLsn: lsn(0), isNew: true, waitsFor: cluster }
+              const { generation } = pair
+              const files = { directory, superblock, pages: pages.value, log: log.value, generation, isReplacement }
+              const old = pairOf(damaged)
+              openEngine(options, files, self, store => {
+                if (!store.ok) return finish(store)
+                // Should that fail, they are removed when this pair is damaged.
+                if (why === undefined) return removeAll(directory, [old.pages, old.log], () => finish(store))
+                const message = `${why.message} This peer rejoins as the new member ${identity.value.id} and receives everything from the other members of its cluster; the damaged files are kept as "${old.pages}" and "${old.log}"`
+                finish({ ok: true, value: { ...store.value, repairs: [message] } })
+              })
+            })
+          })
+        })
+      })
+    })
+  })
+}
+
+type Closable = Pick<PageFile, 'close'>
+
+/** Includes files that are added to the list later. */
+const closingFailed =
+  (files: readonly Closable[], done: Completion<Store>): Completion<Store> =>
+  result =>
+    result.ok ? done(result) : closeAll(files, () => done(result))
+
+function closeAll([file, ...others]: readonly Closable[], done: () => void): void {
+  if (file === undefined) done()
+  else file.close(() => closeAll(others, done))
+}
+
+function removeAll(directory: Directory, names: string[], done: Done): void {
+  const name = names.pop()
+  if (name === undefined) return done(undefined)
+  directory.remove(name, error => (error === undefined ? removeAll(directory, names, done) : done(error)))
+}
+
+interface Self {
+  readonly identity: OwnKey
+  /** From the superblock. */
+  readonly durableLsn: Lsn
+  /** The log may not have its first record yet. */
+  readonly isNew: boolean
+  /** The cluster that a new store waits to join; undefined: it starts a cluster of its own. */
+  readonly waitsFor?: ClusterId | undefined
+}
+
+interface Files extends Pick<Store, 'directory' | 'superblock' | 'pages' | 'generation' | 'isReplacement'> {
+  readonly log: LogFile
+}
+
+/**
+ * Writes the identity of a new store first: after a crash in between, the store is simply created
+ * again.
+ */
+function createIdentity(superblock: SuperblockStore, log: LogFile, random: Random, done: Completion<OwnKey>): void {
+  let records = 0
+  const visit = (): void => void records++
+  const cipher = superblock.keys?.cipher('log')
+  replayLog(log, { from: lsn(0), durableMark: lsn(0), cipher, visit }, replayed => {
+    if (!replayed.ok) return done(replayed)
+    if (records > 0) return done(lost('the page file is empty, but the log is not'))
+    const seed = randomBytes(random, 32)
+    const identity = makeIdentity(seed)
+    superblock.write({ identitySeed: seed, peerId: identity.id, durableLsn: lsn(0), clean: false }, error => {
+      done(error === undefined ? { ok: true, value: identity } : { ok: false, error })
+    })
+  })
+}
+
+function lost(what: string): { readonly ok: false; readonly error: HarmonyError } {
+  return { ok: false, error: damagedStorage(`${what}: it was lost or replaced`) }
+}
+
+/**
+ * Opens the newest checkpoint, which has the offset to replay the log from, then replays the log.
+ */
+function openEngine(options: StoreOptions, files: Files, self: Self, done: Completion<Store>): void {
+  const { platform, cacheBytes, cacheBudget, shared = false, writeHelpers, historyBytes } = options
+  const codec = createPageCodec(platform.webAssembly)
+  PageStore.open(files.pages, files.superblock, { codec }, store => {
+    if (!store.ok) return done(store)
+    const { clock } = platform
+    settleHistoryLimit(files.superblock, historyBytes, storesHistory(store.value.checkpoint?.meta), limit => {
+      if (!limit.ok) return done(limit)
+      const history = limit.value
+      const engineOptions = {
+        opened: store.value,
+        cacheBytes,
+        cacheBudget,
+        shared,
+        writeHelpers,
+        historyBytes: history.bytes,
+        clock,
+      }
+      openPagedEngine(engineOptions, engine => {
+        if (!engine.ok) return done(engine)
+        replayOn(engine.value, options, { ...files, history }, self, opened => {
+          if (!opened.ok) engine.value.close()
+          done(opened)
+        })
+      })
+    })
+  })
+}
+
+function replayOn(
+  engine: PagedEngine,
+  options: StoreOptions,
+  files: Files & Pick<Store, 'history'>,
+  self: Self,
+  done: Completion<Store>,
+): void {
+  const { superblock, isReplacement } = files
+  const hasGroups = superblock.current?.hasGroups === true
+  readNotes(engine, hasGroups, notes => {
+    if (!notes.ok) return done(notes)
+    const replay = new StoreReplay(notes.value)
+    replayWal(files, replay, self.durableLsn, replayed => {
+      if (!replayed.ok) return done(replayed)
+      const { identity } = self
+      const { wal } = replayed.value
+      const groups = new Groups({ engine, superblock, wal })
+      const opened = { ...files, identity, engine, groups, ...replayed.value }
+      const restored = replay.result()
+      const finish = (): void => {
+        if (restored !== undefined && isForgotten(restored, isReplacement, options)) {
+          superblock.writeHome(0, error => {
+            if (error === undefined) found(opened, undefined, options.platform.random, done)
+            else done({ ok: false, error })
+          })
+        } else if (restored !== undefined) done({ ok: true, value: { ...opened, restored } })
+        else if (self.isNew) found(opened, self.waitsFor, options.platform.random, done)
+        else done(lost('the log is empty, but the superblock records one'))
+      }
+      const others = replay.otherResults()
+      if (!hasGroups) {
+        return others.length === 0 ? finish() : done(lost('the superblock does not know the spaces in the log'))
+      }
+      groups.open(others, notes.value.parts, error => (error === undefined ? finish() : done({ ok: false, error })))
+    })
+  })
+}
+
+interface ReplayedWal extends Pick<Store, 'wal' | 'repairs'> {}
+
+function replayWal(
+  { log, superblock }: Files,
+  replay: StoreReplay,
+  durableMark: Lsn,
+  done: Completion<ReplayedWal>,
+): void {
+  let damage: HarmonyError | undefined
+  const visit = (record: WalRecord, position: Position): void => {
+    const wrong = damage === undefined ? replay.visit(record, position) : undefined
+    if (wrong === undefined) return
+    damage =
+      typeof wrong !== 'string'
+        ? wrong
+        : new HarmonyError('CORRUPT', `the log record at ${position.lsn} is not what HarmonyDB writes: ${wrong}`)
+  }
+  const cipher = superblock.keys?.cipher('log')
+  const beforeSync = superblock.settle.bind(superblock)
+  Wal.open(log, { from: replay.from, durableMark, cipher, visit, beforeSync }, opened => {
+    if (!opened.ok) return done(opened)
+    if (damage !== undefined) return done({ ok: false, error: damage })
+    if (replay.problem !== undefined) return done(lost(replay.problem))
+    const { wal, cutBytes, cutFrom } = opened.value
+    const cut = `cut ${cutBytes} bytes of an unfinished write from the end of the log, at offset ${cutFrom}`
+    done({ ok: true, value: { wal, repairs: cutBytes === 0 ? [] : [cut] } })
+  })
+}
+
+/**
+ * True for a peer that has waited for a cluster without ever hearing from it. That cluster may be
+ * gone, so the peer starts as a new one. A replacement, however, waits for data that this peer once
+ * had.
+ */
+const isForgotten = ({ log }: RestoredGroup, isReplacement: boolean, { refuseDamaged }: StoreOptions): boolean =>
+  refuseDamaged !== true &&
+  !isReplacement &&
+  log.lastIndex === 0 &&
+  log.hardState.term === 0 &&
+  membersOf(log.base.configuration).length === 0
+
+/**
+ * Starts a cluster of one, or an empty one, and then records in the superblock that the log exists.
+ * So a log that is lost later is not mistaken for one that never existed.
+ */
+function found(
+  opened: Omit<Store, 'restored'>,
+  waitsFor: ClusterId | undefined,
+  random: Random,
+  done: Completion<Store>,
+): void {
+  const { identity, wal } = opened
+  // A cluster of its own answers reads at once, so its readers see that it is empty.
+  if (waitsFor === undefined && opened.generation > 1) opened.superblock.countsAsNew = true
+  const cluster = waitsFor ?? clusterId(randomId(random))
+  const birth = waitsFor === undefined ? sole(identity.id) : noMembers
+  const { lsn: from } = writeBirth(wal, group0, cluster, birth)
+  wal.flush(failed => {
+    if (failed !== undefined) return done({ ok: false, error: failed })
+    writeSuperblock(opened, undefined, unmarked => {
+      if (unmarked !== undefined) done({ ok: false, error: unmarked })
+      else done({ ok: true, value: { ...opened, restored: { ...newGroup(group0, cluster, birth), from } } })
+    })
+  })
+}
+
+/**
+ * Records for the next start: the peer's identity, how far its log is durable, and the cluster that
+ * it shares with others.
+ */
+export function writeSuperblock(
+  store: Omit<Store, 'restored'>,
+  sharedWith: ClusterId | undefined,
+  done: Done,
+  clean = false,
+): void {
+  const { seed: identitySeed, id } = store.identity
+  store.superblock.write({ identitySeed, peerId: id, durableLsn: store.wal.durableLsn, clean, sharedWith }, done)
+}
+
+/** Closes the files, whatever state they are in, but not the directory. */
+export function closeFiles(store: Store, done: () => void): void {
+  store.engine.close()
+  store.wal.close(() => store.pages.close(() => done()))
+}
+
+/** Another process owns the store now: closes the files without a write. The peer has stopped. */
+export function abandonStore(store: Store): void {
+  store.engine.close()
+  store.directory.close(() => {})
+}
+
+/**
+ * Records how far the log must be intact, then closes everything in order. A store that was only
+ * read stays as it was.
+ */
+export function closeStore(store: Store, done: Done): void {
+  store.engine.close()
+  store.wal.dropOptional()
+  store.wal.flush(flushed => {
+    const finish = (first: HarmonyError | undefined): void =>
+      store.wal.close(() => store.pages.close(() => store.directory.close(last => done(first ?? last))))
+    if (flushed !== undefined || store.superblock.isClosedAt(store.wal.durableLsn)) finish(flushed)
+    else writeSuperblock(store, store.superblock.sharedWith, finish, true)
+  })
+}

@@ -1,0 +1,194 @@
+/**
+ * Checks the page file of a store: every extent that the newest checkpoint reaches, and every page
+ * of its tree. Changes nothing.
+ */
+import type { HarmonyError } from '../../base/errors.ts'
+import type { GroupId, Index } from '../../base/ids.ts'
+import type { PageFile } from '../../platform.ts'
+import { timestampOf } from '../raft-group/versioned.ts'
+import type { TreeReport } from '../storage/btree/verify.ts'
+import { BTree } from '../storage/btree.ts'
+import { BufferPool } from '../storage/buffer-pool/buffer-pool.ts'
+import { noteKey } from '../storage/engine.ts'
+import { decodeMeta, type Meta } from '../storage/meta.ts'
+import { readRuns } from '../storage/mvcc/history-runs.ts'
+import { type HistoryReport, HistoryVerification } from '../storage/mvcc/verify.ts'
+import { PageStore } from '../storage/page-file/page-store.ts'
+import { type Superblock, SuperblockStore } from '../storage/page-file/superblock.ts'
+import { PageWaits } from '../storage/page-waits.ts'
+import { countRows, type PartCount, type StoredPart } from '../storage/parts.ts'
+import type { SharedTree } from '../storage/shared-tree.ts'
+import { group0 } from './group-replay.ts'
+import { type ReadNotes, readNotes } from './notes.ts'
+import { noNotes, type StoredNotes } from './store-replay.ts'
+import type { StoredState } from './verify-group.ts'
+
+export interface CheckpointReport {
+  /** 1 for the first. */
+  readonly number: number
+  /** The pages include entries through this one. */
+  readonly applied: Index
+  readonly keys: number
+  /** Total length of keys and values. */
+  readonly bytes: number
+  readonly pages: number
+  readonly fileBytes: number
+}
+
+export interface CheckedPages {
+  /** Undefined if no checkpoint was ever made, or if it cannot be read. */
+  readonly checkpoint: CheckpointReport | undefined
+  readonly notes: StoredNotes
+  readonly states: ReadonlyMap<GroupId, StoredState>
+}
+
+const frames = 256
+const nothing: CheckedPages = { checkpoint: undefined, notes: noNotes, states: new Map() }
+
+/** Calls `damaged` for each problem, and `noted` for what opening repairs. */
+export function checkPages(
+  pages: PageFile,
+  superblock: Superblock,
+  damaged: (message: string, error?: HarmonyError) => void,
+  noted: (message: string) => void,
+  done: (checked: CheckedPages) => void,
+): void {
+  const give = (error: HarmonyError): void => {
+    damaged(error.message, error)
+    done(nothing)
+  }
+  // Only its current block is read; it is never written.
+  PageStore.open(pages, new SuperblockStore(pages, 0, superblock), {}, opened => {
+    if (!opened.ok) return give(opened.error)
+    const { store, checkpoint } = opened.value
+    if (checkpoint === undefined) return done(nothing)
+    const meta = decodeMeta(checkpoint.meta)
+    if (!meta.ok) return give(meta.error)
+    const found: string[] = []
+    store.verify(
+      ({ what, offset, problem }) => {
+        found.push(what)
+        damaged(`${what} at byte ${offset} of the page file: ${problem}`)
+      },
+      verified => {
+        if (!verified.ok) return give(verified.error)
+        const pool = new BufferPool({ source: store, frames })
+        const tree = new BTree({ pool, source: store, root: meta.value.root })
+        const verification = tree.verify()
+        const waits = new PageWaits(pool, tree, () => false)
+        const readRows: SharedTree['readRows'] = (operation, end) => waits.read(() => operation(tree), end)
+        readRows(
+          () => verification.run(),
+          walked => {
+            if (!walked.ok) return give(walked.error)
+            const isReadable = found.length === 0
+            readRows(
+              view => view.get(noteKey),
+              note => {
+                if (isReadable && note.ok && note.value === undefined) damaged('the checkpoint has no note')
+                const stored = { note: note.ok ? note.value : undefined, readRows }
+                readNotes(stored, superblock.hasGroups === true, notes => {
+                  if (!notes.ok) damaged(notes.error.message, notes.error)
+                  const { applied, keys, bytes } = meta.value
+                  const { fileBytes } = store.stats
+                  const { pages: pageCount } = verified.value
+                  const report = { number: checkpoint.number, applied, keys, bytes, pages: pageCount, fileBytes }
+                  const end = (): void => {
+                    if (!notes.ok) return done({ ...nothing, checkpoint: report })
+                    done({ checkpoint: report, notes: notes.value, states: statesOf(notes.value, meta.value) })
+                  }
+                  // Unreadable pages were reported above.
+                  if (!isReadable || !notes.ok) return end()
+                  const count = superblock.hasGroups === true ? countRows : noRows
+                  count({ readRows }, counted => {
+                    if (!counted.ok) return give(counted.error)
+                    checkHistory(tree, waits, meta.value.history, (error, past) => {
+                      if (error !== undefined) damaged(error.message, error)
+                      else checkTree(store, meta.value, walked.value, past, counted.value.rows, damaged, noted)
+                      checkParts(notes.value.parts, counted.value.parts, damaged, noted)
+                      end()
+                    })
+                  })
+                })
+              },
+            )
+          },
+        )
+      },
+    )
+  })
+}
+
+const noRows: typeof countRows = (_tree, done) => done({ ok: true, value: { rows: 0, parts: [] } })
+
+function statesOf({ own, others, parts }: ReadNotes, meta: Meta): ReadonlyMap<GroupId, StoredState> {
+  const states = new Map<GroupId, StoredState>([[group0, { ...meta, note: own?.machine }]])
+  for (const part of parts) states.set(part.group, { ...part, note: others.get(part.group)?.machine })
+  return states
+}
+
+const noHistory: HistoryReport = { versions: 0, pages: new Set(), problems: [] }
+
+/** Walks the runs of past versions, if there are any. */
+function checkHistory(
+  { core }: BTree,
+  waits: PageWaits,
+  descriptions: Meta['history'],
+  done: (error: HarmonyError | undefined, report: HistoryReport) => void,
+): void {
+  if (descriptions === undefined) return done(undefined, noHistory)
+  waits.read(
+    () => readRuns(core, descriptions),
+    runs => {
+      if (!runs.ok) return done(runs.error, noHistory)
+      const verification = new HistoryVerification(core, runs.value, timestampOf)
+      waits.read(
+        () => verification.run(),
+        walked => (walked.ok ? done(undefined, walked.value) : done(walked.error, noHistory)),
+      )
+    },
+  )
+}
+
+/** @param otherRows Rows and notes of other groups. */
+function checkTree(
+  store: PageStore,
+  meta: Meta,
+  tree: TreeReport,
+  past: HistoryReport,
+  otherRows: number,
+  damaged: (message: string) => void,
+  noted: (message: string) => void,
+): void {
+  const problems = [...tree.problems, ...past.problems]
+  for (const page of past.pages)
+    if (tree.pages.has(page)) problems.push(`page ${page}: it belongs to the tree and to the history`)
+  for (const problem of problems) damaged(problem)
+  if (problems.length > 0) return
+  // The note is a key too.
+  const keys = tree.keys - otherRows - 1
+  if (keys !== meta.keys) damaged(`the checkpoint records ${meta.keys} keys, but the tree has ${keys}`)
+  let lost = 0
+  store.forEachPage(page => {
+    if (!tree.pages.has(page) && !past.pages.has(page)) lost++
+  })
+  if (lost > 0) noted(`${lost} pages are allocated but unreachable: they hold no data, only space`)
+}
+
+function checkParts(
+  parts: readonly StoredPart[],
+  counts: readonly PartCount[],
+  damaged: (message: string) => void,
+  noted: (message: string) => void,
+): void {
+  const left = new Set(counts)
+  for (const { group, turn, keys, bytes } of parts) {
+    const count = counts.find(one => one.group === group && one.turn === turn)
+    if (count !== undefined) left.delete(count)
+    if ((count?.keys ?? 0) === keys && (count?.bytes ?? 0) === bytes) continue
+    damaged(`the checkpoint records ${keys} keys of space ${group}, but the tree has ${count?.keys ?? 0}`)
+  }
+  let rows = 0
+  for (const { keys } of left) rows += keys
+  if (rows > 0) noted(`${rows} rows of removed spaces or unfinished snapshots: opening deletes them`)
+}

@@ -1,0 +1,82 @@
+/**
+ * One run of displaced versions: a tree of its own in the page file, which never changes, and a
+ * description of it. The checkpoint's metadata lists the descriptions (`storage/meta.ts`).
+ *
+ * Format of a description, an overflow chain (`btree/overflow.ts`):
+ *   u8 2 | varint groups, each varint group, u64 from, u64 before, u64 to
+ *   | u32 root | varint pages, u32 each
+ *   | varint chains of long values, each u32 first page, u32 bytes in it
+ * The pages are those of the tree, and of chains that belong to its own keys.
+ *
+ * The bounds are here, not in the metadata, which has no room for them.
+ */
+import { ByteReader, ByteWriter } from '../../../base/byte-codec.ts'
+import type { PageId } from '../buffer-pool/page-source.ts'
+import type { DisplacedChain } from './displaced-rows.ts'
+
+const format = 2
+
+/**
+ * What a run has of one group (`storage/parts.ts`): every version that ended after `before`, and at
+ * `to` or before. Times are timestamps of the group's commits.
+ */
+export interface GroupBounds {
+  /** The group has a history since this moment. The newest run counts. */
+  readonly from: number
+  readonly before: number
+  readonly to: number
+}
+
+/** For `from`: the group's state was replaced or removed, and its history with it. */
+export const over = Number.MAX_SAFE_INTEGER
+
+export interface RunContent {
+  readonly groups: ReadonlyMap<number, GroupBounds>
+  readonly root: PageId
+  readonly pages: readonly PageId[]
+  readonly chains: readonly DisplacedChain[]
+}
+
+export interface Run extends RunContent {
+  /** Where its description is. */
+  readonly description: DisplacedChain
+  /** All its pages, uncompressed. */
+  readonly bytes: number
+}
+
+export function encodeRun({ groups, root, pages, chains }: RunContent): Uint8Array {
+  const writer = new ByteWriter(64 + 32 * groups.size + 4 * pages.length + 8 * chains.length)
+  writer.u8(format).varint(groups.size)
+  for (const [group, { from, before, to }] of groups) writer.varint(group).u64(from).u64(before).u64(to)
+  writer.u32(root).varint(pages.length)
+  for (const page of pages) writer.u32(page)
+  writer.varint(chains.length)
+  for (const { first, total } of chains) writer.u32(first).u32(total)
+  return writer.finish()
+}
+
+/** Total. Undefined: malformed. */
+export function decodeRun(bytes: Uint8Array): RunContent | undefined {
+  const reader = new ByteReader(bytes)
+  if (reader.u8() !== format) return undefined
+  const groups = new Map<number, GroupBounds>()
+  for (let left = reader.count(25); left > 0; left--)
+    groups.set(reader.varint(), { from: reader.u64(), before: reader.u64(), to: reader.u64() })
+  const root = reader.u32() as PageId
+  const pages: PageId[] = []
+  for (let left = reader.count(4); left > 0; left--) pages.push(reader.u32() as PageId)
+  const chains: DisplacedChain[] = []
+  for (let left = reader.count(8); left > 0; left--) chains.push({ first: reader.u32() as PageId, total: reader.u32() })
+  const isOrdered = [...groups.values()].every(({ before, to }) => before <= to)
+  const sound = isOrdered && pages.includes(root) && chains.every(({ first, total }) => first > 0 && total > 0)
+  return reader.done() && sound ? { groups, root, pages, chains } : undefined
+}
+
+export function withSize(content: RunContent, description: DisplacedChain, pageBytes: number): Run {
+  let pages = content.pages.length + pagesOf(description, pageBytes)
+  for (const chain of content.chains) pages += pagesOf(chain, pageBytes)
+  return { ...content, description, bytes: pages * pageBytes }
+}
+
+/** Roughly: index pages of long chains are left out. */
+const pagesOf = ({ total }: DisplacedChain, pageBytes: number): number => Math.ceil(total / (pageBytes - 8))

@@ -1,0 +1,376 @@
+/**
+ * One peer's write-ahead log, shared by all of its groups, over a `LogFile`.
+ * `storage/wal/record.ts` has the byte format, `storage/wal/replay.ts` finds the log's end after a
+ * crash.
+ *
+ * Rules
+ * WAL1  `flush` completes without an error once everything appended before the call is durable.
+ *       Flushes complete in the order of their calls, possibly before `flush` returns.
+ * WAL2  Group commit: one sync runs at a time. Records appended meanwhile stay in memory and go to
+ *       the log file in one piece, with the next sync or `write`. A record on disk whose durable
+ *       LSN is x proves that all bytes before x were synced. Where a sync blocks the thread, it
+ *       starts only after the events that are ready have been handled.
+ * WAL3  After a failed sync the log is dead: every flush and read completes with that error, and
+ *       appends are dropped. The owner treats it as its own crash. Nothing is retried.
+ * WAL4  Replay yields a prefix of what was appended that includes everything whose flush completed,
+ *       or CORRUPT.
+ * WAL5  `read` returns the record that was appended at a position, synced or not, or an error:
+ *       never another record.
+ * WAL6  A log that is proven to be durable to its end is opened without a write. What opening does
+ *       for any other log then precedes the first sync.
+ * WAL7  `write` completes without an error once everything appended before the call survives the
+ *       end of the process. It syncs only if the log file needs that (LOG12).
+ *
+ * The owner limits what is buffered here: it checks `bufferedBytes` before it accepts more work.
+ */
+import { assert } from '../../../base/assert.ts'
+import { ByteWriter } from '../../../base/byte-codec.ts'
+import type { Cipher } from '../../../base/encryption.ts'
+import { HarmonyError } from '../../../base/errors.ts'
+import { type Lsn, lsn } from '../../../base/ids.ts'
+import type { Completion, Done, LogFile } from '../../../platform.ts'
+import {
+  claimedLength,
+  claimsPlace,
+  decodeUnsealed,
+  encodeHead,
+  encodeRecord,
+  type Position,
+  readRecord,
+  recordHeaderBytes,
+  sealRecords,
+  type WalRecord,
+} from './record.ts'
+import { replayLog } from './replay.ts'
+
+export interface WalOptions {
+  /**
+   * The owner needs no record before this offset: replay starts here. Default 0: at the beginning.
+   */
+  readonly from?: Lsn
+  /**
+   * The log is known to have been durable up to here (from the superblock), so an end before it is
+   * damage. Default 0.
+   */
+  readonly durableMark?: Lsn
+  /** Set in an encrypted store. */
+  readonly cipher?: Cipher | undefined
+  /**
+   * Called for each record in order while the log is opened. If opening fails, discard what was
+   * visited.
+   */
+  readonly visit: (record: WalRecord, position: Position) => void
+  /** Called once. The first sync of the log waits for it, and fails if it does. */
+  readonly beforeSync?: (done: Done) => void
+}
+
+export interface OpenedWal {
+  readonly wal: Wal
+  /**
+   * Length of the torn tail that was cut. It may have held acknowledged records that were damaged
+   * later: nothing can tell the two apart.
+   */
+  readonly cutBytes: number
+  readonly cutFrom: Lsn
+}
+
+export interface WalCounters {
+  readonly records: number
+  readonly syncs: number
+  readonly bytes: number
+}
+
+interface Waiter {
+  readonly through: number
+  /** Set for refused calls, which only wait for their turn. */
+  readonly refusal: HarmonyError | undefined
+  readonly done: Done
+}
+
+export class Wal {
+  private readonly log: LogFile
+  private readonly cipher: Cipher | undefined
+  /** Records not yet passed to the log file, unsealed; they start at offset `handed`. */
+  private readonly pending = new ByteWriter(4096)
+  private handed: number
+  private durable: number
+  /** The end of the last record that is not optional. */
+  private needed = 0
+  /** WAL6: the part of opening that has not been done yet. */
+  private settle: ((done: Done) => void) | undefined
+  private readonly waiters: Waiter[] = []
+  private syncing = false
+  /** The next sync waits until the events that are ready have been handled. */
+  private gathering = false
+  /** The front was dropped, and no sync has started since. */
+  private dropping = false
+  private pumping = false
+  private closing = false
+  private death: HarmonyError | undefined
+  private readonly counts = { records: 0, syncs: 0, bytes: 0 }
+
+  private constructor(log: LogFile, cipher: Cipher | undefined, settle: Wal['settle']) {
+    this.settle = settle
+    this.log = log
+    this.cipher = cipher
+    this.handed = log.end
+    this.durable = log.end
+  }
+
+  /**
+   * Replays the log, cuts a torn tail, and makes everything replayed durable. The process before
+   * may have died with records in the system's cache, or after a failed sync: so whatever no record
+   * proves to be durable is written again. Errors: CORRUPT, VERSION_MISMATCH, and those of the log
+   * file, which then stays open.
+   */
+  static open(log: LogFile, options: WalOptions, done: Completion<OpenedWal>): void {
+    const { visit, from = lsn(0), durableMark = lsn(0), cipher, beforeSync = atOnce } = options
+    replayLog(log, { from, durableMark, cipher, visit }, replayed => {
+      if (!replayed.ok) return done(replayed)
+      const { end, cutBytes, durable } = replayed.value
+      if (end < log.end) log.truncate(end)
+      if (end === 0) log.append(encodeHead())
+      const settle = settlerOf(log, durable, beforeSync)
+      const opened = (wal: Wal): void => done({ ok: true, value: { wal, cutBytes, cutFrom: end } })
+      if (end > 0 && durable === end && cutBytes === 0) return opened(new Wal(log, cipher, settle))
+      settle(error => (error === undefined ? opened(new Wal(log, cipher, undefined)) : done({ ok: false, error })))
+    })
+  }
+
+  /** The log file holds nothing before this offset. */
+  get startLsn(): Lsn {
+    return lsn(this.log.start)
+  }
+
+  /** The offset of the next record. */
+  get endLsn(): Lsn {
+    return lsn(this.handed + this.pending.length)
+  }
+
+  /** Everything before it survives any crash. */
+  get durableLsn(): Lsn {
+    return lsn(this.durable)
+  }
+
+  /** Bytes appended but not yet durable. */
+  get bufferedBytes(): number {
+    return this.endLsn - this.durable
+  }
+
+  /** Since opening. `bytes` excludes the file's head. */
+  get counters(): WalCounters {
+    return this.counts
+  }
+
+  /**
+   * Copies the record. It becomes durable with the next `flush`, not before.
+   * @param isOptional See `dropOptional`.
+   */
+  append(record: WalRecord, isOptional = false): Position {
+    const at = this.endLsn
+    if (this.death !== undefined || this.closing) return { lsn: at, bytes: recordHeaderBytes }
+    const bytes = encodeRecord(this.pending, record, at, this.cipher !== undefined)
+    this.counts.records++
+    this.counts.bytes += bytes
+    if (!isOptional) this.needed = at + bytes
+    return { lsn: at, bytes }
+  }
+
+  /**
+   * For an owner that is about to close the log: forgets the buffered records if all are optional,
+   * and no flush waits.
+   */
+  dropOptional(): void {
+    if (this.needed <= this.handed && this.waiters.length === 0) this.pending.reset()
+  }
+
+  /**
+   * The owner will read nothing before `at`, which must be durable. Starts a sync, after which the
+   * space is free.
+   */
+  dropFront(at: Lsn): void {
+    if (this.death !== undefined || this.closing) return
+    assert(at <= this.durable, `dropped to ${at}, durable to ${this.durable}`)
+    this.log.dropFront(at)
+    this.dropping = true
+    this.pump()
+  }
+
+  flush(done: Done): void {
+    const refusal = this.closing ? closed() : undefined
+    this.waiters.push({ through: this.endLsn, refusal, done })
+    this.pump()
+  }
+
+  /** WAL7 */
+  write(done: Done): void {
+    const { log } = this
+    if (this.settle !== undefined || this.death !== undefined || this.closing || !log.isWritten) return this.flush(done)
+    this.handOver()
+    if (log.isWritten) done(undefined)
+    else this.flush(done)
+  }
+
+  /**
+   * Completes before it returns for records that are still buffered. Reads may complete in any
+   * order.
+   */
+  read(position: Position, done: Completion<WalRecord>): void {
+    if (this.death !== undefined) return done({ ok: false, error: this.death })
+    if (this.closing) return done({ ok: false, error: closed() })
+    const { lsn: at, bytes } = position
+    if (at < this.log.start || bytes < recordHeaderBytes || at + bytes > this.endLsn) return done(unreadable(at))
+    if (at >= this.handed) {
+      const record = this.readPending(at - this.handed, position)
+      return done(record === undefined ? unreadable(at) : { ok: true, value: record })
+    }
+    this.log.read(at, bytes, result => {
+      if (!result.ok) return done(result)
+      const record = readRecord(result.value, at, false, this.cipher)
+      done(record === undefined ? unreadable(at) : { ok: true, value: record })
+    })
+  }
+
+  /**
+   * Reads records in ascending order, which may have others between them, with one read if all are
+   * in the log file. The data of entries are views of what was read. Completes with the records
+   * that one read could return, at least the first, or with the error of the first.
+   */
+  readMany(positions: readonly Position[], done: Completion<readonly WalRecord[]>): void {
+    const first = positions[0]
+    const last = positions.at(-1)
+    assert(first !== undefined && last !== undefined, 'one record at least')
+    const end = last.lsn + last.bytes
+    const length = end - first.lsn
+    const dead = this.death !== undefined || this.closing
+    if (positions.length === 1 || dead || end > this.handed || length <= 0 || first.lsn < this.log.start) {
+      return this.read(first, read => done(read.ok ? { ok: true, value: [read.value] } : read))
+    }
+    this.log.read(first.lsn, length, result => {
+      if (!result.ok) return done(result)
+      const records: WalRecord[] = []
+      for (const { lsn: at, bytes } of positions) {
+        const from = at - first.lsn
+        const record = readRecord(result.value.subarray(from, from + bytes), at, true, this.cipher)
+        if (record === undefined) break
+        records.push(record)
+      }
+      done(records.length === 0 ? unreadable(first.lsn) : { ok: true, value: records })
+    })
+  }
+
+  /**
+   * Flushes, closes the log file, and completes with the first error. Every later call completes
+   * with CLOSED.
+   */
+  close(done: Done): void {
+    if (this.closing) return this.flush(done)
+    const closeLog: Done = failed => this.log.close(error => done(failed ?? error))
+    this.waiters.push({ through: this.endLsn, refusal: undefined, done: closeLog })
+    this.closing = true
+    this.pump()
+  }
+
+  private readPending(offset: number, position: Position): WalRecord | undefined {
+    const bytes = this.pending.peek()
+    if (!claimsPlace(bytes, offset, position.lsn) || claimedLength(bytes, offset) !== position.bytes) return undefined
+    return decodeUnsealed(bytes, offset, position.bytes, this.cipher !== undefined)
+  }
+
+  /**
+   * Completes every flush that is now durable, then starts the next sync if any are waiting. Never
+   * re-entered: a completion may flush again (WAL1).
+   */
+  private pump(): void {
+    if (this.pumping) return
+    this.pumping = true
+    try {
+      do this.completeWaiters()
+      while (this.beginSync() && !this.syncing && !this.gathering)
+    } finally {
+      this.pumping = false
+    }
+  }
+
+  private completeWaiters(): void {
+    for (;;) {
+      const first = this.waiters[0]
+      if (first === undefined) return
+      const { through, refusal, done } = first
+      const waits = through > this.durable || (this.closing && this.dropping)
+      if (refusal === undefined && this.death === undefined && waits) return
+      this.waiters.shift()
+      done(refusal ?? this.death)
+    }
+  }
+
+  /** Returns whether a sync was started; it may have completed already. */
+  private beginSync(): boolean {
+    if (this.syncing || this.gathering || (this.waiters.length === 0 && !this.dropping)) return false
+    if (this.log.gather === undefined) {
+      this.startSync()
+      return true
+    }
+    this.gathering = true
+    this.log.gather(() => {
+      this.gathering = false
+      this.startSync()
+      if (!this.syncing) this.pump()
+    })
+    return true
+  }
+
+  private startSync(): void {
+    const { settle } = this
+    this.syncing = true
+    if (settle !== undefined) return settle(error => this.synced(this.durable, error))
+    this.handOver()
+    const through = this.handed
+    this.dropping = false
+    this.counts.syncs++
+    this.log.sync(error => this.synced(through, error))
+  }
+
+  private handOver(): void {
+    if (this.pending.length === 0) return
+    const batch = this.log.copies ? this.pending.peek() : this.pending.finish()
+    assert(this.log.end === this.handed, 'the log file has another writer')
+    sealRecords(batch, this.durableLsn, this.cipher)
+    this.log.append(batch)
+    this.pending.reset()
+    this.handed += batch.length
+  }
+
+  private synced(through: number, error: HarmonyError | undefined): void {
+    this.settle = undefined
+    this.syncing = false
+    if (error === undefined) this.durable = through
+    else {
+      this.death ??= error
+      this.dropping = false
+      this.pending.reset()
+    }
+    this.pump()
+  }
+}
+
+/** Not a closure of `open`, which would keep the visitor's memory while the log is only read. */
+const settlerOf =
+  (log: LogFile, durable: Lsn, beforeSync: (done: Done) => void) =>
+  (done: Done): void =>
+    beforeSync(error => {
+      if (error !== undefined) return done(error)
+      log.rewrite(durable)
+      log.sync(done)
+    })
+
+const atOnce = (done: Done): void => done(undefined)
+
+function closed(): HarmonyError {
+  return new HarmonyError('CLOSED', 'the write-ahead log was closed')
+}
+
+function unreadable(at: Lsn): { readonly ok: false; readonly error: HarmonyError } {
+  const message = `cannot read the write-ahead log at byte ${at}: the record there is damaged`
+  return { ok: false, error: new HarmonyError('CORRUPT', message) }
+}

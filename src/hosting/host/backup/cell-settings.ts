@@ -1,0 +1,104 @@
+/**
+ * Compares the backup settings of the hosts of a cell. They differ during a rolling restart, so a
+ * difference refuses no host.
+ *
+ * SAVE16  A host leaves uploads to the leaders only while all linked hosts name its bucket. The
+ *       longest retention counts. A difference is reported once a minute.
+ */
+import { invalid } from '../../../kv/options/options.ts'
+import type { Cancel, Clock } from '../../../platform.ts'
+import { shownDays } from './retention.ts'
+
+/** What a host tells the others about its backup. */
+export interface SharedSettings {
+  readonly address: string
+  /** Names the first key. */
+  readonly key: string
+  readonly keepMs: number
+}
+
+/** `unknown`: a host of release 0.4 or older does not tell. */
+export type ToldSettings = SharedSettings | 'none' | 'unknown'
+
+interface CellSettingsHost {
+  readonly clock: Clock
+  /** How many directories have an owner record in the bucket. Undefined: that is not known. */
+  directories(): number | undefined
+  onChange(): void
+  report(error: unknown): void
+}
+
+const lookEveryMs = 5000
+const reportEveryMs = 60_000
+/** A change of the key is routine, and owner records take two polls to show. */
+const quietMs = { key: 20_000, owners: 120_000 } as const
+
+export class CellSettings {
+  readonly own: SharedSettings
+  /** A leader may save its room elsewhere, or not at all. */
+  uploadsAll = false
+  private readonly host: CellSettingsHost
+  /** By the address of the host. */
+  private readonly linked = new Map<string, ToldSettings>()
+  /** Also of hosts that are away, so that their restart expires nothing. */
+  private readonly retentions = new Map<string, number>()
+  /** The time of the next report of each difference, by `Clock.now`. */
+  private reports = new Map<string, number>()
+  private cancelLook: Cancel | undefined
+
+  constructor(own: SharedSettings, host: CellSettingsHost) {
+    this.own = own
+    this.host = host
+  }
+
+  get keepMs(): number {
+    return Math.max(this.own.keepMs, ...this.retentions.values())
+  }
+
+  /** @param told Undefined: the link has ended. */
+  set(other: string, told: ToldSettings | undefined): void {
+    if (told === undefined) this.linked.delete(other)
+    else this.linked.set(other, told)
+    if (typeof told === 'object') this.retentions.set(other, told.keepMs)
+    this.uploadsAll = [...this.linked.values()].some(one => typeof one !== 'object' || one.address !== this.own.address)
+    this.host.onChange()
+    this.look()
+  }
+
+  stop(): void {
+    this.cancelLook?.()
+  }
+
+  private look(): void {
+    const { clock } = this.host
+    const nowMs = clock.now()
+    const former = this.reports
+    this.reports = new Map()
+    for (const [difference, delayMs] of this.differences()) {
+      const dueMs = former.get(difference) ?? nowMs + delayMs
+      this.reports.set(difference, dueMs > nowMs ? dueMs : nowMs + reportEveryMs)
+      if (dueMs <= nowMs) this.host.report(invalid(`the hosts of this cell differ in their backup: ${difference}`))
+    }
+    this.stop()
+    if (this.linked.size > 0) this.cancelLook = clock.after(lookEveryMs, () => this.look())
+  }
+
+  private *differences(): Generator<readonly [text: string, delayMs: number]> {
+    const { address, key, keepMs } = this.own
+    const remedy = 'Start all with the same backup (--backup). Until then, this host uploads every room'
+    for (const [other, told] of this.linked) {
+      if (told === 'none') yield [`${other} has none. ${remedy}`, 0]
+      if (typeof told !== 'object') continue
+      if (told.address !== address)
+        yield [`${other} saves to ${told.address}, and this host to ${address}. ${remedy}`, 0]
+      if (told.keepMs !== keepMs) {
+        const both = `${other} keeps ${shownDays(told.keepMs)}, and this host ${shownDays(keepMs)}`
+        yield [`${both}. Start all with the same keepDays. Until then, the longest counts`, 0]
+      }
+      if (told.key !== key)
+        yield [`${other} has another first host key, so a restore needs both. Put the same one first`, quietMs.key]
+    }
+    if (!this.uploadsAll && (this.host.directories() ?? Number.POSITIVE_INFINITY) <= this.linked.size)
+      yield [`not all of them write to ${address}. Check that all reach the same storage by that name`, quietMs.owners]
+  }
+}

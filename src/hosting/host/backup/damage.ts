@@ -1,0 +1,71 @@
+/**
+ * The chains that this host has failed to replay. The local list keeps them, because a row of the
+ * registry would make a verification write to the bucket.
+ *
+ * SAVE11  A damaged chain counts as unsent, and its next upload adds a base. That base, a new epoch
+ *       or a verification that passes ends the damage.
+ */
+import { HarmonyError, isHarmonyError } from '../../../base/errors.ts'
+import type { Listed } from '../local-list.ts'
+import type { BackupHost } from './backup-host.ts'
+import { MissingKey } from './encrypted-object-store.ts'
+import { folderOf } from './names.ts'
+
+export interface Damage {
+  /** Undefined: the registry. */
+  readonly room: Listed | undefined
+  /** By the wall clock. */
+  readonly sinceMs: number
+}
+
+const prefix = ['damaged']
+
+/** For an error of a replay: another try would fail, too. */
+export const isDamage = (error: unknown): error is HarmonyError =>
+  isHarmonyError(error, 'CORRUPT') || isHarmonyError(error, 'ABSENT') || error instanceof MissingKey
+
+export class DamagedChains {
+  private readonly host: BackupHost
+  private readonly byFolder = new Map<string, Damage>()
+
+  constructor(host: BackupHost) {
+    this.host = host
+  }
+
+  async load(): Promise<void> {
+    for await (const { value } of this.host.list.db.scan<Damage>({ prefix }))
+      this.byFolder.set(folderOf(value.room), value)
+  }
+
+  get all(): Damage[] {
+    return [...this.byFolder.values()]
+  }
+
+  of(room: Listed | undefined): Damage | undefined {
+    return this.byFolder.get(folderOf(room))
+  }
+
+  async add(room: Listed | undefined, cause: HarmonyError): Promise<void> {
+    const { host } = this
+    const sinceMs = this.of(room)?.sinceMs ?? host.platform.clock.wall()
+    const damage = { room: room && { id: room.id, name: room.name }, sinceMs }
+    this.byFolder.set(folderOf(room), damage)
+    const remedy = 'If the running rooms are right, save them again with "harmonydb rooms take-over-backup"'
+    host.report(new HarmonyError('CORRUPT', `${cause.message}. ${remedy} (host.takeOverBackup())`), room?.name)
+    await host.list.db.put([...prefix, folderOf(room)], damage).catch(error => host.report(error))
+  }
+
+  /** @param damage As it was when the repair began. A later finding stays. */
+  remove(damage: Damage | undefined): void {
+    if (damage === undefined || this.of(damage.room) !== damage) return
+    this.byFolder.delete(folderOf(damage.room))
+    // A row that stays costs one more base.
+    this.host.list.db.delete([...prefix, folderOf(damage.room)]).catch(() => {})
+  }
+
+  /** Any host of the cell may have deleted a room. */
+  async forgetDeleted(): Promise<void> {
+    for (const damage of this.all)
+      if (damage.room && !(await this.host.registry.find(damage.room, { consistency: 'local' }))) this.remove(damage)
+  }
+}

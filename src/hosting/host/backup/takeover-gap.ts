@@ -1,0 +1,69 @@
+/**
+ * Finds the moments that a takeover has left without a backup.
+ *
+ * SAVE15  From a takeover until its first base of the new epoch, a store has a gap. The bucket has
+ *       only the former owner's history of that time.
+ */
+import { HarmonyError } from '../../../base/errors.ts'
+import type { Bucket } from './bucket.ts'
+import { shownTime } from './commit-times.ts'
+import { ownerRecordsIn } from './epochs.ts'
+import { newestFirst, registryFolder } from './names.ts'
+import { forEachOf } from './waits.ts'
+
+const never = Number.POSITIVE_INFINITY
+const listsAtOnce = 16
+
+export interface Takeover {
+  readonly epoch: number
+  readonly takenOverMs: number
+}
+
+/** The last one before the moment. */
+export async function takeoverBefore(bucket: Bucket, atMs: number): Promise<Takeover | undefined> {
+  let last: Takeover | undefined
+  for (const { epoch, takenOverMs = never } of await ownerRecordsIn(bucket))
+    if (takenOverMs < atMs && epoch > (last?.epoch ?? 0)) last = { epoch, takenOverMs }
+  return last
+}
+
+/** The first moment from `atMs` on at which the registry's backup has the new owner's rooms. */
+export async function registryMoment(bucket: Bucket, takeover: Takeover | undefined, atMs: number): Promise<number> {
+  const endMs = takeover && (await endOfGap(bucket, registryFolder, takeover, atMs))
+  return endMs === undefined || endMs === never ? atMs : endMs
+}
+
+/** Present if one of the folders lacks the moment. It names the moments that all of them have. */
+export async function takeoverGap(
+  bucket: Bucket,
+  folders: readonly string[],
+  takeover: Takeover,
+  atMs: number,
+): Promise<HarmonyError | undefined> {
+  let nextMs = 0
+  await forEachOf(folders, listsAtOnce, async folder => {
+    const endMs = await endOfGap(bucket, folder, takeover, atMs)
+    nextMs = Math.max(nextMs, endMs ?? 0)
+  })
+  if (nextMs === 0) return undefined
+  const next = nextMs === never ? '' : `, and the next one after the gap is ${shownTime(nextMs)}`
+  const message = `the backup in ${bucket.place} has a gap (after a takeover, the new owner had not saved everything yet); the last moment of the former owner is ${shownTime(takeover.takenOverMs)}${next}`
+  return new HarmonyError('CORRUPT', message)
+}
+
+/** Undefined: a replay up to the moment does not end in a former epoch. */
+async function endOfGap(
+  bucket: Bucket,
+  folder: string,
+  { epoch }: Takeover,
+  atMs: number,
+): Promise<number | undefined> {
+  let endMs = never
+  for await (const { kind, generation, timeMs } of newestFirst(bucket, folder)) {
+    if (generation.number < epoch) return endMs
+    if (kind !== 'base') continue
+    if (timeMs <= atMs) break
+    endMs = timeMs
+  }
+  return undefined
+}

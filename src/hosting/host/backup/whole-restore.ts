@@ -1,0 +1,277 @@
+/**
+ * Decides at the start whether the bucket is this cell's, and brings a whole cell back from it.
+ *
+ * SAVE7  A cell without rooms does not start beside the backup of another one, unless it restores
+ *       that. A cell whose restore has not ended does not start without it.
+ *
+ * The rooms are founded in the ordinary way, under their former ids, so none is `ready` before it
+ * is whole. Until the last one is there, no call passes, no timer runs and nothing is uploaded. So
+ * a restore that fails or is killed can go on, or begin again with another moment.
+ */
+import { HarmonyError, isHarmonyError, messageOf } from '../../../base/errors.ts'
+import { pause } from '../../../kv/clocks/pause.ts'
+import { invalid } from '../../../kv/options/options.ts'
+import { isTransient } from '../../sync/protocol/errors.ts'
+import { hostClosed } from '../hibernation.ts'
+import type { RoomRow } from '../ports.ts'
+import { usedVersionsKey } from '../used-versions.ts'
+import type { BackupHost } from './backup-host.ts'
+import { CommitLog } from './commit-log.ts'
+import { shownTime } from './commit-times.ts'
+import { type EncryptedObjectStore, MissingKey } from './encrypted-object-store.ts'
+import { highWaterOfRegistry, nextEpoch } from './epochs.ts'
+import { fillFrom } from './fill.ts'
+import { type HighWaterMark, newestFirst, registryFolder, roomFolder } from './names.ts'
+import type { WholeRestore } from './options.ts'
+import {
+  epochKey,
+  momentsKey,
+  pausingKey,
+  placeKey,
+  rememberOthers,
+  restoredKey,
+  restoringKey,
+  retentionKey,
+  savedRegistry,
+  sweptKey,
+} from './registry-rows.ts'
+import { checkRepetition } from './repeated-restore.ts'
+import { assertKeyOfEnd } from './survey.ts'
+import { registryMoment, takeoverBefore, takeoverGap } from './takeover-gap.ts'
+import { forEachOf } from './waits.ts'
+
+const latest = Number.POSITIVE_INFINITY
+const roomsAtOnce = 8
+const pollMs = 250
+/** A room this young may have reached the registry's backup, and no backup of its own. */
+const youngMs = 60_000
+const problemsShown = 10
+
+const howToRestore = 'with --restore (the option restore of createHost)'
+
+const unfinishedRestore = (): HarmonyError =>
+  new HarmonyError('EXISTS', `the restore of this cell has not ended; start again with --backup and ${howToRestore}`)
+
+const notPaused = (): HarmonyError =>
+  new HarmonyError(
+    'EXISTS',
+    'this cell has data, so nothing is restored, and its timers would run despite --pause-timers (restore.timersPaused). Start in empty directories, or leave that out',
+  )
+
+const stillPaused = (): HarmonyError =>
+  invalid(
+    'some rooms run no timers, because this backup was last saved by a cell that was restored with --pause-timers. `harmonydb rooms list --json` names them, and `harmonydb timers resume --room NAME` resumes one',
+  )
+
+/** In place of `admit`, for a host without a backup. @throws EXISTS */
+export async function admitWithoutBackup(host: BackupHost): Promise<false> {
+  const [restoring, place] = await host.registry.db.getMany([restoringKey, placeKey])
+  if (restoring !== undefined) throw unfinishedRestore()
+  if (place !== undefined) {
+    const message = `these rooms have a backup in ${place}, but this host saves no commit there. Start it with the option backup (--backup)`
+    host.report(invalid(message))
+  }
+  return false
+}
+
+/**
+ * Returns whether a restore has to run. It asks the bucket only if that is new to this cell.
+ * @throws EXISTS, ABSENT, and the errors of the bucket.
+ */
+export async function admit(
+  host: BackupHost,
+  objectStore: EncryptedObjectStore,
+  requested: WholeRestore | undefined,
+): Promise<boolean> {
+  const { db, core } = host.registry
+  const { place } = objectStore.bucket
+  const former = await db.get<string>(placeKey)
+  const isKnown = former === place
+  const { value: newest } = isKnown
+    ? { value: undefined }
+    : await newestFirst(objectStore.bucket, registryFolder).next()
+  const isForeign = newest !== undefined && newest.generation.cluster !== new CommitLog(core).cluster
+  // A wrong key must be refused before the registry is sealed with it.
+  if (isForeign && requested !== undefined) await assertKeyOfEnd(objectStore, newest)
+  const mustRestore = await db.transaction(async tx => {
+    if ((await tx.get(restoringKey)) !== undefined) {
+      if (requested === undefined) throw unfinishedRestore()
+      if (requested.pausesTimers) tx.put(pausingKey, true)
+      return true
+    }
+    const isOwn = (await tx.get(placeKey)) === place
+    const isEmpty = (await tx.scan({ prefix: ['room'] }, { limit: 1 }).toArray()).length === 0
+    if (isEmpty && !isOwn && requested !== undefined) {
+      if (!isForeign) throw new HarmonyError('ABSENT', `${place} has no backup to restore; check its name`)
+      tx.put(restoringKey, requested.atMs)
+      if (requested.pausesTimers) tx.put(pausingKey, true)
+      return true
+    }
+    if (isForeign && !isOwn) {
+      const message = isEmpty
+        ? `this cell is empty, but ${place} has a backup. Bring it back ${howToRestore}, or name another place for the backup`
+        : `${place} has the backup of another cell. Give each cell a prefix of its own, or restore into empty directories`
+      throw new HarmonyError('EXISTS', message)
+    }
+    if (requested?.pausesTimers && !(await tx.get(pausingKey))) throw notPaused()
+    if (requested !== undefined && requested.atMs !== latest && (await tx.get(restoredKey)) !== requested.atMs) {
+      const message = `this cell has data, so it is not restored to ${shownTime(requested.atMs)}. Start in empty directories, or restore single rooms`
+      throw new HarmonyError('EXISTS', message)
+    }
+    if (!isOwn) tx.put(placeKey, place)
+    if (former === undefined) tx.put(sweptKey, Math.floor(core.clock.wall()))
+    return false
+  })
+  if (former !== undefined && !isKnown) {
+    const message = `the backup has moved from ${former} to ${place}. This host neither updates nor expires the former one. If that is a mistake, start it with the former backup (--backup)`
+    host.report(invalid(message))
+  }
+  return mustRestore
+}
+
+/**
+ * The leader of the registry does the work. Other hosts wait for it, and take its place.
+ * @throws CORRUPT (a gap), EXISTS, ABSENT, UNAUTHORIZED, CLOSED, and the errors of the bucket.
+ */
+export async function restoreAll(
+  host: BackupHost,
+  objectStore: EncryptedObjectStore,
+  requested: WholeRestore,
+  onRetry: (error: unknown) => void,
+): Promise<void> {
+  const isAlone = host.cell.hosts.length === 1
+  const { db, core } = host.registry
+  const log = new CommitLog(core)
+  for (;;) {
+    if (!host.isOpen) throw hostClosed()
+    try {
+      if ((await db.get(restoringKey)) === undefined) return
+      if (isAlone || log.leads) {
+        await work(host, objectStore, requested)
+        continue
+      }
+    } catch (error) {
+      // The hosts of a cell start one after the other, and any may be gone for a moment.
+      if (isAlone || !(isTransient(error) || isHarmonyError(error, 'COMMIT_UNKNOWN'))) throw error
+      onRetry(error)
+    }
+    await pause(host.platform.clock, pollMs)
+  }
+}
+
+async function work(host: BackupHost, objectStore: EncryptedObjectStore, requested: WholeRestore): Promise<void> {
+  const { registry, changes } = host
+  const { db } = registry
+  const gap = await gapAfterTakeover(objectStore, requested.atMs, host.platform.clock.wall())
+  if (gap !== undefined && !requested.isPartial) throw withAdvice([gap])
+  if (gap !== undefined) host.report(gap)
+  const highWater = await highWaterOfRegistry(objectStore.bucket)
+  const saved = await savedRegistry(objectStore, requested.atMs, host.platform.clock.wall(), highWater)
+  if (saved.gap !== undefined && !requested.isPartial) throw withAdvice([saved.gap])
+  if (saved.gap !== undefined) host.report(saved.gap)
+  const begun = await db.get(restoringKey)
+  if (begun === undefined) return
+  if (begun !== requested.atMs) {
+    await forEachOf(registry.rows(), roomsAtOnce, async ({ name }) => void (await changes.delete(name)))
+    await db.put(restoringKey, requested.atMs)
+  }
+  const newest =
+    requested.atMs === latest ? saved : await savedRegistry(objectStore, latest).catch(unlessDamaged(saved))
+  await checkRepetition(host, objectStore.bucket, newest, requested.atMs)
+  const problems: HarmonyError[] = []
+  const rooms = saved.rooms.filter(({ state }) => state === 'ready')
+  await forEachOf(rooms, roomsAtOnce, async row => {
+    const problem = await restoreRoom(host, objectStore, requested, row, newest.highWaterMarks.get(row.id))
+    if (problem === undefined) return
+    const isYoung =
+      problem.code === 'ABSENT' &&
+      !saved.highWaterMarks.has(row.id) &&
+      Math.abs(saved.momentMs - row.createdMs) < youngMs
+    if (!requested.isPartial && !isYoung) problems.push(problem)
+    else host.report(new HarmonyError(problem.code, `this room is left out: ${problem.message}`), row.name)
+  })
+  if (problems.length > 0) throw withAdvice(problems)
+  await (saved.usedVersions === undefined ? db.delete(usedVersionsKey) : db.put(usedVersionsKey, saved.usedVersions))
+  if (await db.get(pausingKey)) await pauseAll(host)
+  else if (saved.wasPaused && rooms.some(row => row.timersPaused)) host.report(stillPaused())
+  if (newest.retention !== undefined) await db.put(retentionKey, newest.retention)
+  await rememberOthers(host, [saved, newest])
+  // After an earlier moment, the newest objects hold a history that this cell has given up.
+  const cause = requested.atMs === latest ? 'restore' : 'takeover'
+  await db.batch([
+    { type: 'put', key: placeKey, value: objectStore.bucket.place },
+    { type: 'put', key: epochKey, value: await nextEpoch(host, objectStore.bucket, cause) },
+    { type: 'put', key: restoredKey, value: requested.atMs },
+    { type: 'put', key: momentsKey, value: newest.restoredMoments },
+    { type: 'put', key: sweptKey, value: Math.floor(host.platform.clock.wall()) },
+    { type: 'delete', key: restoringKey },
+  ])
+}
+
+const pauseAll = ({ registry }: BackupHost): Promise<void> =>
+  forEachOf(registry.rows(), roomsAtOnce, async ({ name }) => {
+    await registry.change(name, row => ({ ...row, timersPaused: true }))
+  })
+
+/** SAVE15 */
+async function gapAfterTakeover(objectStore: EncryptedObjectStore, atMs: number, nowMs: number) {
+  const { bucket } = objectStore
+  const takeover = await takeoverBefore(bucket, atMs)
+  if (takeover === undefined) return undefined
+  const { rooms } = await savedRegistry(objectStore, await registryMoment(bucket, takeover, atMs), nowMs)
+  const folders = rooms.filter(({ state }) => state === 'ready').map(({ id }) => roomFolder(id))
+  return takeoverGap(bucket, [registryFolder, ...folders], takeover, atMs)
+}
+
+/** Returns why the backup does not have the room. */
+async function restoreRoom(
+  host: BackupHost,
+  objectStore: EncryptedObjectStore,
+  requested: WholeRestore,
+  row: RoomRow,
+  highWater: HighWaterMark | undefined,
+) {
+  const { registry, changes } = host
+  const { name, limits, labels, creator, timersPaused, continues } = row
+  if ((await changes.readyRow(name)) !== undefined || (await registry.db.get(restoringKey)) !== requested.atMs) return
+  let problem: HarmonyError | undefined
+  try {
+    const hold = await changes.create(name, {
+      ...{ limits, labels, origin: row },
+      ...(creator !== undefined && { creator }),
+      ...(timersPaused !== undefined && { timersPaused }),
+      ...(continues !== undefined && { continues }),
+      async fill(room) {
+        const { gap } = await fillFrom(objectStore, row, requested.atMs, room.local, highWater).catch(error => {
+          if (isHarmonyError(error, 'ABSENT') || isHarmonyError(error, 'CORRUPT')) problem = error
+          if (requested.isPartial && error instanceof MissingKey) problem = error
+          throw error
+        })
+        if (gap === undefined) return
+        if (requested.isPartial) return host.report(gap, name)
+        problem = gap
+        throw gap
+      },
+    })
+    hold?.release()
+    return undefined
+  } catch (cause) {
+    if (problem !== undefined) return problem
+    if (!isHarmonyError(cause, 'ABSENT')) throw cause
+    throw new HarmonyError('TIMEOUT', `another host has given up the restore of the room "${name}"`, { cause })
+  }
+}
+
+const unlessDamaged =
+  <T>(instead: T) =>
+  (error: unknown): T => {
+    if (!isHarmonyError(error, 'CORRUPT')) throw error
+    return instead
+  }
+
+function withAdvice(problems: readonly HarmonyError[]): HarmonyError {
+  const lines = problems.slice(0, problemsShown).map(messageOf)
+  if (problems.length > lines.length) lines.push(`${problems.length - lines.length} more rooms cannot be restored`)
+  const advice = 'Restore to another moment with --at, or take what there is with --partial (restore: { at, partial })'
+  return new HarmonyError('CORRUPT', [...lines, advice].join('.\n'))
+}

@@ -1,0 +1,255 @@
+/**
+ * Wakes a room on all hosts of a cell together, and puts it to sleep on all. Each host tells the
+ * others how it uses each room that it has open:
+ *
+ * - `held`: a call or a connection needs it, or it is opening. The others wake it, and hold it.
+ * - `recent`: it was held within `sleepAfterMs`. The others may evict it.
+ * - `idle`: it is open for the others only.
+ *
+ * SLEEP3  Safety never rests on sleep: to Raft it is a stop of all voters. The leader decides it,
+ *       once no host uses the room and the linked hosts have applied everything. Any host wakes the
+ *       others. A host that returns asks which rooms have changed meanwhile.
+ *
+ * Only the leader knows all that a room has left to do. So a follower takes the leader's time for
+ * the next wake. If it closes without that word, it wakes the room again after a while.
+ */
+import { leaderOf } from '../../../engine/cluster/peer-types.ts'
+import type { LocalCore } from '../../../kv/peer/local-core.ts'
+import type { Cancel, Clock } from '../../../platform.ts'
+import { LimitError } from '../../sync/protocol/errors.ts'
+import type { Listed, LocalList } from '../local-list.ts'
+import type { AwakeRoom, Hold, StopReason, Use } from '../ports.ts'
+import type { MuxConnection } from './mux-connection.ts'
+import type { Closed, News } from './wire.ts'
+
+export interface CellRoomsHost {
+  readonly clock: Clock
+  readonly muxes: ReadonlyMap<string, MuxConnection>
+  readonly list: Pick<LocalList, 'isUnsent' | 'isUnchecked' | 'noteUnsent'>
+  /** Wakes the room, with a hold that is no use. */
+  attend(room: Listed): Promise<Hold>
+  /** The room is to be woken in its turn, and not now. */
+  isDeferred(id: string): boolean
+}
+
+/** A room from the start of its wake on this host to the end of its sleep. */
+interface Open extends Listed {
+  /** Undefined while it wakes. */
+  awake: AwakeRoom | undefined
+  use: Use
+  /** Work of the cell that needs the other hosts. */
+  needs: number
+  /** Undefined: only the founder has the room so far. */
+  said: Use | undefined
+  /** The leader's word that has made it stop. */
+  word: Closed | undefined
+  /** Looks in a row at which it was drowsy and without a leader. */
+  leaderless: number
+}
+
+/** A room that another host has open. */
+interface Wanted extends Listed {
+  readonly uses: Map<MuxConnection, Use>
+  /** A function ends the pause after a failure. */
+  attendance: 'none' | 'asking' | Hold | Cancel
+}
+
+const lookMs = 100
+/** Sooner than its peer refuses calls: the next call wakes the room on all hosts, and waits. */
+const leaderlessLooksMax = 20
+const attendPauseMs = 500
+/** As long as a room sleeps whose services could not tell its next time. */
+const unsureMs = 30_000
+const never = Number.POSITIVE_INFINITY
+
+export class CellRooms {
+  private readonly host: CellRoomsHost
+  private readonly open = new Map<string, Open>()
+  private readonly wanted = new Map<string, Wanted>()
+  /** Awake, and idle on all linked hosts; or not held, and open on no other. */
+  private readonly drowsy = new Set<Open>()
+  private cancelLook: Cancel | undefined
+
+  constructor(host: CellRoomsHost) {
+    this.host = host
+  }
+
+  isOpen(id: string): boolean {
+    return this.open.has(id)
+  }
+
+  /** @param isShared False for a room that is being founded: see `needing`. */
+  opening({ id, name }: Listed, isShared: boolean): void {
+    const room: Open = {
+      id,
+      name,
+      awake: undefined,
+      use: 'held',
+      needs: 0,
+      said: undefined,
+      word: undefined,
+      leaderless: 0,
+    }
+    this.open.set(id, room)
+    if (isShared) this.say(room, 'held')
+  }
+
+  onUse(awake: AwakeRoom, use: Use): void {
+    const room = this.open.get(awake.id)!
+    room.awake = awake
+    room.use = use
+    this.changed(room)
+  }
+
+  /** Keeps the other hosts in an awake room while `work` runs. */
+  async needing(id: string, work: () => Promise<void>): Promise<void> {
+    const room = this.open.get(id)
+    if (room === undefined) return work()
+    room.needs++
+    this.say(room, 'held')
+    try {
+      await work()
+    } finally {
+      room.needs--
+      if (this.open.get(id) === room) this.changed(room)
+    }
+  }
+
+  /**
+   * Tells the other hosts that this one closes the room.
+   * @param core Undefined if it has not opened.
+   * @param ownAtMs When the room's services want it woken.
+   */
+  closing({ id, name }: Listed, core: LocalCore | undefined, why: StopReason, ownAtMs = never): Closed {
+    const room = this.open.get(id)
+    this.open.delete(id)
+    if (room !== undefined) this.drowsy.delete(room)
+    const { role, applied = 0, lastIndex } = core?.peer.progress().raft ?? {}
+    const isSleep = why === 'sleep' && role === 'leader' && applied === lastIndex
+    const { word } = room ?? {}
+    const leadersAtMs = isSleep ? never : word?.version === applied ? word.wakeAtMs : this.host.clock.wall() + unsureMs
+    const wakeAtMs = Math.min(ownAtMs, why === 'close' ? 0 : leadersAtMs)
+    const { list } = this.host
+    if (word?.version === applied && !list.isUnchecked(id)) list.noteUnsent(id, word.isUnsent)
+    const isUnsent = list.isUnsent(id)
+    const closed: Closed = { type: 'closed', room: id, name, version: applied, isSleep, wakeAtMs, isUnsent }
+    if (room?.said !== undefined) this.tell(closed)
+    // A room that was held has stopped by a failure. The other hosts may get it back.
+    const wanted = this.wanted.get(id)
+    if (typeof wanted?.attendance === 'object') this.pause(wanted)
+    return closed
+  }
+
+  onLinked(mux: MuxConnection): void {
+    for (const { id, name, said } of this.open.values()) if (said) mux.send({ type: 'use', room: id, name, use: said })
+  }
+
+  onEnd(mux: MuxConnection): void {
+    for (const wanted of this.wanted.values()) wanted.uses.delete(mux)
+    this.followAll()
+  }
+
+  onUsedBy(mux: MuxConnection, { id, name }: Listed, use: Use): void {
+    const wanted = this.wanted.get(id) ?? { id, name, uses: new Map(), attendance: 'none' }
+    this.wanted.set(id, wanted)
+    wanted.uses.set(mux, use)
+    this.follow(wanted)
+  }
+
+  onClosedBy(mux: MuxConnection, closed: Closed): void {
+    const wanted = this.wanted.get(closed.room)
+    wanted?.uses.delete(mux)
+    if (wanted !== undefined) this.follow(wanted)
+    const room = this.open.get(closed.room)
+    if (!closed.isSleep || room?.awake === undefined) return
+    room.word = closed
+    // The peers of the followers would elect a leader while their services stop.
+    if (room.awake.sleep()) room.awake.local.peer.links.close()
+  }
+
+  followAll(): void {
+    for (const wanted of [...this.wanted.values()]) this.follow(wanted)
+  }
+
+  stop(): void {
+    this.cancelLook?.()
+    for (const { attendance } of this.wanted.values()) if (typeof attendance === 'function') attendance()
+    this.wanted.clear()
+  }
+
+  private tell(news: News): void {
+    for (const mux of this.host.muxes.values()) mux.send(news)
+  }
+
+  private say(room: Open, use: Use): void {
+    if (room.said !== use) this.tell({ type: 'use', room: room.id, name: room.name, use })
+    room.said = use
+  }
+
+  private changed(room: Open): void {
+    const use = room.needs > 0 ? 'held' : room.use
+    if (room.said !== undefined) this.say(room, use)
+    const others = [...(this.wanted.get(room.id)?.uses.values() ?? [])]
+    if (use === 'idle' ? others.every(other => other === 'idle') : use === 'recent' && others.length === 0) {
+      this.drowsy.add(room)
+      this.cancelLook ??= this.host.clock.after(lookMs, () => this.look())
+    } else {
+      this.drowsy.delete(room)
+      room.leaderless = 0
+    }
+  }
+
+  /** A quiesced leader knows that all linked members have its log, and know it to be committed. */
+  private look(): void {
+    for (const room of this.drowsy) {
+      const awake = room.awake!
+      const { raft } = awake.local.peer.progress()
+      room.leaderless = leaderOf(raft) === undefined ? room.leaderless + 1 : 0
+      const isDone = room.use === 'idle' && raft.role === 'leader' && raft.quiesced
+      if (isDone || room.leaderless > leaderlessLooksMax) awake.sleep()
+    }
+    this.cancelLook = this.drowsy.size > 0 ? this.host.clock.after(lookMs, () => this.look()) : undefined
+  }
+
+  /** Holds the room for as long as another host does. */
+  private follow(wanted: Wanted): void {
+    const { id, uses, attendance } = wanted
+    const room = this.open.get(id)
+    if (room !== undefined) this.changed(room)
+    if (attendance === 'asking' || typeof attendance === 'function') return
+    if (![...uses.values()].includes('held')) {
+      this.release(wanted)
+      if (uses.size === 0) this.wanted.delete(id)
+    } else if (attendance === 'none' && (room !== undefined || !this.host.isDeferred(id))) this.attend(wanted)
+  }
+
+  private attend(wanted: Wanted): void {
+    wanted.attendance = 'asking'
+    this.host.attend(wanted).then(
+      hold => {
+        wanted.attendance = hold
+        this.follow(wanted)
+      },
+      error => {
+        // The host reports a wake that has failed, and repeats it (SLEEP4). If the cell did so,
+        // too, the hosts would wake a broken room for each other without end.
+        if (!(error instanceof LimitError)) for (const mux of wanted.uses.keys()) wanted.uses.set(mux, 'recent')
+        if (this.wanted.has(wanted.id)) this.pause(wanted)
+      },
+    )
+  }
+
+  private pause(wanted: Wanted): void {
+    wanted.attendance = this.host.clock.after(attendPauseMs, () => {
+      wanted.attendance = 'none'
+      this.follow(wanted)
+    })
+  }
+
+  private release(wanted: Wanted): void {
+    const { attendance } = wanted
+    if (typeof attendance !== 'object') return
+    wanted.attendance = 'none'
+    attendance.release()
+  }
+}

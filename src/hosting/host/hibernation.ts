@@ -1,0 +1,223 @@
+/**
+ * Which rooms of a host are open. This state machine makes every change:
+ *
+ *   asleep ── hold ──▶ waking ──▶ awake ── idle, evicted, ended ──▶ stopping ──▶ asleep
+ *                        └── failed ──▶ asleep
+ *
+ * SLEEP1  Callers share one wake. One that comes while the room is stopping waits, and wakes it
+ *       again. So a room's files are open at most once. A sleeping room takes no memory.
+ * SLEEP2  A room is idle after `sleepAfterMs` without a hold. At `awakeMax`, the longest unused one
+ *       goes first. If all are held, and none is vacated, the answer is a retryable error.
+ */
+import { assert } from '../../base/assert.ts'
+import { HarmonyError } from '../../base/errors.ts'
+import type { Cancel, Clock } from '../../platform.ts'
+import { LimitError } from '../sync/protocol/errors.ts'
+import type { StopReason, Use } from './ports.ts'
+
+export interface HibernationOptions<R> {
+  readonly clock: Pick<Clock, 'after'>
+  readonly awakeMax: number
+  readonly sleepAfterMs: number
+  /** It can be held from now on. */
+  onAwake(room: R): void
+  onUse(room: R, use: Use): void
+  /** Does not reject. */
+  stop(room: R, why: StopReason): Promise<void>
+}
+
+export interface Held<R> {
+  readonly room: R
+  release(): void
+}
+
+type State<R> =
+  | { readonly name: 'waking'; readonly done: Promise<void> }
+  /** `use` is the timer that runs while the room is not used and is not idle yet. */
+  | { readonly name: 'awake'; readonly room: R; use: 'held' | Cancel | 'idle' }
+  | { readonly name: 'stopping'; readonly done: Promise<void> }
+
+interface Life<R> {
+  readonly id: string
+  state: State<R>
+  /** With the callers that wait for its wake. */
+  holds: number
+  /** Those of them that are not for other hosts. Only they keep the room from being idle. */
+  uses: number
+}
+
+export const hostClosed = (): HarmonyError => new HarmonyError('CLOSED', 'this host was closed')
+
+export class Hibernation<R> {
+  readonly counts = { wakes: 0, sleeps: 0, evictions: 0, wakeFailures: 0 }
+  private readonly options: HibernationOptions<R>
+  private readonly lives = new Map<string, Life<R>>()
+  /** Awake without a hold, the longest unused first. */
+  private readonly unused = new Set<Life<R>>()
+  /** Rooms that are waking or awake. */
+  private places = 0
+  private isClosed = false
+
+  constructor(options: HibernationOptions<R>) {
+    this.options = options
+  }
+
+  get count(): number {
+    return this.places
+  }
+
+  stateOf(id: string): State<R>['name'] | 'asleep' {
+    return this.lives.get(id)?.state.name ?? 'asleep'
+  }
+
+  roomOf(id: string): R | undefined {
+    const state = this.lives.get(id)?.state
+    return state?.name === 'awake' ? state.room : undefined
+  }
+
+  holdsOf(id: string): number {
+    return this.lives.get(id)?.holds ?? 0
+  }
+
+  *awake(): Generator<R> {
+    for (const { state } of this.lives.values()) if (state.name === 'awake') yield state.room
+  }
+
+  /**
+   * @param open Called if the room is asleep.
+   * @param isUse False for a hold on behalf of another host.
+   * @param vacate Called if all rooms are held. It may release holds.
+   * @throws What `open` throws; TIMEOUT (`awakeMax`), CLOSED.
+   */
+  async hold(id: string, open: () => Promise<R>, isUse = true, vacate?: () => void): Promise<Held<R>> {
+    for (;;) {
+      if (this.isClosed) throw hostClosed()
+      const life = this.lives.get(id) ?? this.wake(id, open, vacate)
+      const { state } = life
+      if (state.name === 'awake') return this.holdAwake(id, isUse)!
+      if (state.name === 'stopping') await state.done
+      else {
+        life.holds++
+        if (isUse) life.uses++
+        await state.done
+        // It may have been ended as soon as it was awake.
+        if (life.state.name === 'awake') return this.held(life, life.state.room, isUse)
+      }
+    }
+  }
+
+  /** Undefined unless the room is awake. */
+  holdAwake(id: string, isUse = true): Held<R> | undefined {
+    const life = this.lives.get(id)
+    if (life?.state.name !== 'awake') return undefined
+    const { room, use } = life.state
+    life.holds++
+    this.unused.delete(life)
+    if (isUse && ++life.uses === 1) {
+      if (typeof use === 'function') use()
+      life.state.use = 'held'
+      this.options.onUse(room, 'held')
+    }
+    return this.held(life, room, isUse)
+  }
+
+  /** Does nothing unless the room is awake and without a hold. */
+  sleep(id: string): boolean {
+    const life = this.lives.get(id)
+    if (life === undefined || !this.unused.has(life)) return false
+    assert(life.holds === 0, 'SLEEP2: a held room stays awake')
+    void this.stop(life, 'sleep')
+    return true
+  }
+
+  /** Stops the room, also if it is held. Resolves in a moment in which it is asleep. */
+  async end(id: string, why: StopReason): Promise<void> {
+    for (let life = this.lives.get(id); life !== undefined; life = this.lives.get(id)) {
+      if (life.state.name === 'awake') await this.stop(life, why)
+      else await life.state.done.catch(() => {})
+    }
+  }
+
+  async close(): Promise<void> {
+    this.isClosed = true
+    await Promise.all([...this.lives.keys()].map(id => this.end(id, 'close')))
+    assert(this.lives.size === 0 && this.places === 0, 'all rooms of a closed host are asleep')
+  }
+
+  private wake(id: string, open: () => Promise<R>, vacate?: () => void): Life<R> {
+    const done = this.takePlace(vacate)
+      .then(open)
+      .then(
+        room => {
+          assert(life.state.name === 'waking', 'only a waking room becomes awake')
+          const use = life.uses > 0 ? 'held' : 'idle'
+          life.state = { name: 'awake', room, use }
+          this.counts.wakes++
+          this.options.onUse(room, use)
+          this.options.onAwake(room)
+        },
+        error => {
+          this.lives.delete(id)
+          this.places--
+          this.counts.wakeFailures++
+          throw error
+        },
+      )
+    const life: Life<R> = { id, state: { name: 'waking', done }, holds: 0, uses: 0 }
+    this.lives.set(id, life)
+    return life
+  }
+
+  /** The place is the caller's at once. Resolves when the room that had it has closed its files. */
+  private takePlace(vacate?: () => void): Promise<void> {
+    const { awakeMax } = this.options
+    let freed = Promise.resolve()
+    if (this.places >= awakeMax) {
+      if (this.unused.size === 0) vacate?.()
+      const [oldest] = this.unused
+      if (oldest === undefined) throw new LimitError('TIMEOUT', 'awakeMax', `${awakeMax} other rooms are in use`)
+      assert(oldest.holds === 0, 'SLEEP2: a held room is not evicted')
+      this.counts.evictions++
+      freed = this.stop(oldest, 'sleep')
+    }
+    this.places++
+    return freed
+  }
+
+  private held(life: Life<R>, room: R, isUse: boolean): Held<R> {
+    let isHeld = true
+    const release = (): void => {
+      if (!isHeld) return
+      isHeld = false
+      const { state } = life
+      if (state.name !== 'awake') return
+      assert(life.holds > 0 && life.holds >= life.uses, 'each use is a hold, and is released once')
+      if (--life.holds === 0) this.unused.add(life)
+      if (!isUse || --life.uses > 0) return
+      state.use = this.options.clock.after(this.options.sleepAfterMs, () => {
+        state.use = 'idle'
+        this.options.onUse(room, 'idle')
+      })
+      this.options.onUse(room, 'recent')
+    }
+    return { room, release }
+  }
+
+  private stop(life: Life<R>, why: StopReason): Promise<void> {
+    const { state } = life
+    assert(state.name === 'awake', 'only an awake room stops')
+    if (typeof state.use === 'function') state.use()
+    this.unused.delete(life)
+    this.places--
+    // Not at once: the services of the room must find it stopping.
+    const done = Promise.resolve()
+      .then(() => this.options.stop(state.room, why))
+      .finally(() => {
+        assert(this.lives.get(life.id) === life, 'SLEEP1: a room wakes again only after it has stopped')
+        this.lives.delete(life.id)
+        this.counts.sleeps++
+      })
+    life.state = { name: 'stopping', done }
+    return done
+  }
+}

@@ -1,0 +1,52 @@
+/**
+ * Runs changes that all write one key: one transaction at a time, with all changes that wait. Side
+ * by side, each commit would abort all the others. In a cell, where a commit takes round trips,
+ * most of them would then run out of time.
+ */
+import type { Database, Transaction } from '../../api/types.ts'
+import { assert } from '../../base/assert.ts'
+
+interface Waiting {
+  readonly change: (tx: Transaction) => Promise<unknown>
+  readonly resolve: (result: unknown) => void
+  readonly reject: (error: unknown) => void
+}
+
+const changesMax = 64
+
+export class JointTransactions {
+  private readonly db: Database
+  private readonly waiting: Waiting[] = []
+
+  constructor(db: Database) {
+    this.db = db
+  }
+
+  /** @param change If it throws, the changes beside it fail, too. So it returns its refusals. */
+  run<T>(change: (tx: Transaction) => Promise<T>): Promise<T> {
+    return new Promise<T>((resolve, reject) => {
+      if (this.waiting.push({ change, resolve: resolve as Waiting['resolve'], reject }) === 1) void this.work()
+    })
+  }
+
+  private async work(): Promise<void> {
+    const { db, waiting } = this
+    while (waiting.length > 0) {
+      const all = waiting.slice(0, changesMax)
+      const changeAll = async (tx: Transaction): Promise<unknown[]> => {
+        const results: unknown[] = []
+        for (const { change } of all) results.push(await change(tx))
+        return results
+      }
+      try {
+        // The other hosts of a cell change the same key.
+        const results = await db.transaction(changeAll, { retries: 1_000 })
+        for (const [at, { resolve }] of all.entries()) resolve(results[at])
+      } catch (error) {
+        for (const { reject } of all) reject(error)
+      }
+      assert(waiting[0] === all[0], 'one joint transaction runs at a time')
+      waiting.splice(0, all.length)
+    }
+  }
+}

@@ -1,0 +1,32 @@
+/**
+ * The row by which a store shows that it is a certain room: 60 000c, with the room's id. The
+ * founder writes it together with what `setUp` writes.
+ *
+ * HOST3  In `ready`, a missing or damaged directory is never an empty room. The host gets the data
+ *       from another host, or refuses the room and says so.
+ */
+
+import { HarmonyError } from '../../base/errors.ts'
+import { systemRows } from '../../engine/raft-group/system-rows.ts'
+import { encodeValue } from '../../kv/encoding/value-encode.ts'
+import { readDefaults } from '../../kv/options/options.ts'
+import { EntryReader } from '../../kv/ports/entries.ts'
+import type { CoreOp, Data } from '../../kv/ports/ports.ts'
+import { nextRow } from '../../kv/rows/own-row.ts'
+import type { HostDisk, RoomPlace } from './ports.ts'
+
+export const markerRow = systemRows.hostMarkers.from
+
+export const markerOf = (id: string): CoreOp => ({ type: 'put', key: markerRow, value: encodeValue(id) })
+
+export async function hasMarker(core: Pick<Data, 'getMany'>, id: string): Promise<boolean> {
+  return nextRow(new EntryReader(await core.getMany([markerRow], readDefaults))).value === id
+}
+
+/** @param what Follows the path of the directory. */
+export const lostRoom = (disk: HostDisk, { id, name }: RoomPlace, what: string, cause?: unknown): HarmonyError =>
+  new HarmonyError(
+    'CORRUPT',
+    `the room "${name}" cannot be opened: its directory ${disk.pathOf(id)} ${what}. Put the directory back, restore the room from a backup, or delete the room`,
+    { cause },
+  )

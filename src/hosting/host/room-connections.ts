@@ -1,0 +1,47 @@
+/**
+ * Whose connections keep which room awake. At `awakeMax`, and at the limit `links` of a room, a
+ * newcomer preempts a tenant that has far more (FAIR1).
+ */
+
+import { Shares, type Tenant } from '../../base/shares.ts'
+import { LimitError } from '../sync/protocol/errors.ts'
+import { userOf } from '../sync/server/fair/tenants.ts'
+import type { AwakeRoom } from './ports.ts'
+
+/** Ends a connection, and releases its hold before it returns. */
+type Preempt = (why: LimitError) => void
+
+const preempted = (limit: string): LimitError =>
+  new LimitError('TIMEOUT', limit, 'this user or address has more than its share, and another one needs a place')
+
+export class RoomConnections {
+  private readonly rooms = new Map<AwakeRoom, Shares<Preempt>>()
+
+  /** Counts a connection until the result is called. @throws TIMEOUT (limit `links`) */
+  add(room: AwakeRoom, tenant: Tenant, preempt: Preempt): () => void {
+    const shares = this.rooms.get(room) ?? new Shares<Preempt>()
+    if (shares.total === room.limits.links) shares.preemptedBy(tenant)?.(preempted('links'))
+    const unlink = room.link()
+    const demand = shares.add(tenant, preempt)
+    this.rooms.set(room, shares)
+    return () => {
+      unlink()
+      if (shares.delete(demand) && shares.total === 0) this.rooms.delete(room)
+    }
+  }
+
+  /**
+   * Ends the connections of at most one room. A room with users of several addresses stays.
+   * @param tenant Undefined for the host itself, which preempts only a user with many rooms.
+   */
+  vacateFor(tenant: Tenant | undefined, holdsOf: (room: AwakeRoom) => number): void {
+    const owners = new Shares<Shares<Preempt>>()
+    for (const [room, connections] of this.rooms) {
+      const [address, user = room.id] = connections.common
+      // With a running timer or `use`, the room would stay awake in any case.
+      if (address === undefined || holdsOf(room) > connections.total) continue
+      owners.add(tenant === undefined ? [`${address} ${user}`] : [address, user], connections)
+    }
+    for (const preempt of owners.preemptedBy(userOf(tenant ?? ['']))?.items ?? []) preempt(preempted('awakeMax'))
+  }
+}

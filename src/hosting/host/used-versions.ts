@@ -1,0 +1,167 @@
+/**
+ * The greatest versions of rules and schemas that any room has had: the row ['rules'] of the
+ * registry. So a start can compare its rules with the rooms, and need not wake any.
+ *
+ * HOST8  A host does not start with rules that some of its rooms would refuse. In a cell it only
+ *       reports them, unless their version is new: a host may restart during a rolling upgrade.
+ *       It then still votes, but `/ready` keeps users away.
+ */
+import type { WatchEvent } from '../../api/types.ts'
+import { versionIn } from '../../app/collections/migrations/declared.ts'
+import { HarmonyError } from '../../base/errors.ts'
+import type { Rules } from '../sync/rules/rules.ts'
+import type { Registry } from './registry.ts'
+
+/** Version 1 needs no record, because none is lower. */
+export interface Versions {
+  /** Of the rules under which a user has entered a room. */
+  readonly entered: number
+  /** Of the rules that have last changed this row. */
+  readonly recordedBy: number
+  /** By collection: the schema version under which a room was written. */
+  readonly schemas: ReadonlyMap<string, number>
+}
+
+interface VersionsHost {
+  readonly rules: Rules
+  readonly registry: Registry
+  readonly cell: { readonly hosts: readonly string[] }
+  readonly hasStarted: boolean
+  report(error: unknown): void
+}
+
+type Occasion = 'write' | 'entry'
+
+export const usedVersionsKey = ['rules']
+const none: Versions = { entered: 1, recordedBy: 1, schemas: new Map() }
+const howToConvert = 'in the rules and in the pages, with a migration that converts newer documents back'
+
+export function mergedVersions(a: Versions | undefined, b: Versions | undefined): Versions | undefined {
+  if (a === undefined || b === undefined) return a ?? b
+  const newer = [...b.schemas].filter(([name, version]) => version > (a.schemas.get(name) ?? 1))
+  return {
+    entered: Math.max(a.entered, b.entered),
+    recordedBy: Math.max(a.recordedBy, b.recordedBy),
+    schemas: new Map([...a.schemas, ...newer]),
+  }
+}
+
+/** For a room whose versions the registry lacks, because release 0.3 has migrated it. */
+export const outdatedSchema = (name: string): HarmonyError =>
+  new HarmonyError(
+    'VERSION_MISMATCH',
+    `this room has a greater version of "${name}" than the rules. Start with the newer rules. To go back, give "${name}" a still greater version ${howToConvert}`,
+  )
+
+export class UsedVersions {
+  private readonly host: VersionsHost
+  private readonly recorded = new Map<Occasion, Promise<void> | 'done'>()
+  /** As last heard from the registry. */
+  private used: Versions | undefined
+
+  constructor(host: VersionsHost) {
+    this.host = host
+  }
+
+  private get schemas(): (readonly [name: string, version: number])[] {
+    return Object.entries(this.host.rules.collections ?? {}).map(([name, one]) => [name, versionIn(one)])
+  }
+
+  /** A write needs no `record` first. */
+  get areSchemasRecorded(): boolean {
+    return this.recorded.get('write') === 'done' || this.schemas.every(([, version]) => version === 1)
+  }
+
+  /** Some room refuses the users of this host. */
+  get isOutdated(): boolean {
+    return this.mismatch() !== undefined
+  }
+
+  /** @throws VERSION_MISMATCH */
+  async check(): Promise<void> {
+    const { registry, rules, cell } = this.host
+    const used = await registry.db.get<Versions>(usedVersionsKey)
+    this.used = registry.count === 0 ? undefined : used
+    if (used === undefined) return
+    if (registry.count === 0) return void (await registry.db.delete(usedVersionsKey))
+    const error = this.mismatch()
+    if (error === undefined) return
+    if (rules.version > used.recordedBy || cell.hosts.length === 1) throw error
+    this.host.report(error)
+  }
+
+  onChanges(changes: readonly WatchEvent[]): void {
+    for (const { key, value } of changes) if (key[0] === usedVersionsKey[0]) this.learn(value as Versions | undefined)
+  }
+
+  /** After a gap in the registry's watch. @throws The errors of the registry. */
+  async refresh(): Promise<void> {
+    const read = await this.host.registry.db.get<Versions>(usedVersionsKey)
+    // The watch may have overtaken the read.
+    this.learn(mergedVersions(this.used, read))
+  }
+
+  private learn(used: Versions | undefined): void {
+    const wasOutdated = this.isOutdated
+    this.used = used
+    if (!wasOutdated && this.isOutdated && this.host.hasStarted) this.host.report(this.mismatch())
+  }
+
+  private mismatch(): HarmonyError | undefined {
+    const { used } = this
+    const { rules } = this.host
+    if (used === undefined) return undefined
+    const found: string[] = []
+    const steps: string[] = []
+    // A maintenance script starts a host without rules, which serves no user anyway.
+    if (rules.version < used.entered && Object.keys(rules).length > 1)
+      found.push(`version ${used.entered} of the rules, not ${rules.version}`)
+    for (const [name, version] of this.schemas) {
+      const stored = used.schemas.get(name) ?? 1
+      if (stored <= version) continue
+      found.push(`version ${stored} of "${name}", not ${version}`)
+      steps.push(`give "${name}" version ${stored + 1} ${howToConvert}`)
+    }
+    if (found.length === 0) return undefined
+    if (rules.version <= used.recordedBy) steps.push(`give the rules version ${used.recordedBy + 1}`)
+    const message = `these rules cannot serve the rooms that have ${found.join('; ')}. Start with the newer rules. To go back, ${steps.join('; ')}`
+    return new HarmonyError('VERSION_MISMATCH', message)
+  }
+
+  /** A whole restore has replaced the row by that of the backup. @throws VERSION_MISMATCH */
+  async afterRestore(): Promise<void> {
+    await this.check()
+    this.recorded.clear()
+    await this.record('write')
+  }
+
+  /**
+   * Call it before a room can store a version. It does not reject, so a registry on a full disk
+   * stops no room. The next call then tries again.
+   */
+  async record(occasion: Occasion): Promise<void> {
+    const recording =
+      this.recorded.get(occasion) ??
+      this.raise(occasion).then(
+        () => void this.recorded.set(occasion, 'done'),
+        () => void this.recorded.delete(occasion),
+      )
+    this.recorded.set(occasion, recording)
+    await recording
+  }
+
+  private async raise(occasion: Occasion): Promise<void> {
+    const { registry, rules } = this.host
+    const entered = occasion === 'entry' ? rules.version : 1
+    const raised = (used = none): Versions | undefined => {
+      const newer = this.schemas.filter(([name, version]) => version > (used.schemas.get(name) ?? 1))
+      if (newer.length === 0 && entered <= used.entered) return undefined
+      return mergedVersions(used, { entered, recordedBy: rules.version, schemas: new Map(newer) })
+    }
+    if (raised() === undefined) return
+    await registry.db.transaction(async tx => {
+      const next = raised(await tx.get<Versions>(usedVersionsKey))
+      if (next !== undefined) tx.put(usedVersionsKey, next)
+    })
+  }
+}

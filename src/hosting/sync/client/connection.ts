@@ -1,0 +1,188 @@
+/** One socket to a host: its handshake, and the decoding of its messages. It is never reopened. */
+import { concatBytes } from '../../../base/bytes.ts'
+import { HarmonyError, receivedError } from '../../../base/errors.ts'
+import { randomBytes } from '../../../base/random.ts'
+import {
+  commonVersion,
+  decodeHostHello,
+  encodeGuestHello,
+  guestNonceBytes,
+  guestTranscript,
+  hostedVersions,
+  isHostProof,
+  ownVersions,
+  proveGuest,
+} from '../../../engine/mesh/guest-handshake.ts'
+import type { Identity } from '../../../engine/mesh/types.ts'
+import type { Random } from '../../../platform.ts'
+import type { Ancestry } from '../protocol/ancestry.ts'
+import { type Answer, decodeHostMessage, type HostMessage, type Welcome } from '../protocol/answers.ts'
+import type { GuestAddress } from '../protocol/guest-address.ts'
+import { type HandshakeOptions, withHandshakeOptions } from '../protocol/handshake-options.ts'
+import { helloType, proofType, proofWithOptionsType } from '../protocol/requests.ts'
+import type { Input } from './machine.ts'
+import type { Transport } from './transport.ts'
+
+/** What a WebSocket has in browsers and in Node. */
+export interface GuestSocket {
+  send(bytes: Uint8Array): void
+  close(): void
+  /** Within the host's process, this takes the place of the handshake. */
+  enter?(run: string, requested: HandshakeOptions): void
+}
+
+export interface SocketEvents {
+  onOpen(): void
+  onMessage(bytes: Uint8Array): void
+  /** Called once, also if the socket never opened. */
+  onClose(): void
+}
+
+export interface ConnectionOptions {
+  readonly address: GuestAddress
+  /** Without keys only for a socket with `enter`. */
+  readonly visitor: Identity | Pick<Identity, 'id'>
+  readonly random: Random
+  readonly openSocket: (url: string, events: SocketEvents) => GuestSocket
+}
+
+/** None is called after `close`: late answers would name the watches of another connection. */
+export interface ConnectionEvents {
+  onInput(input: Input): void
+  onAncestry(ancestry: Ancestry): void
+  onAnswer(number: number, answer: Answer): void
+  /** Called after each frame. @param isPart It is a part of a transfer, and no message. */
+  onHeard(isPart: boolean): void
+  transportFor(welcome: Welcome, write: (frame: Uint8Array) => void): Transport
+}
+
+type Stage =
+  | { readonly type: 'opening' | 'closed' }
+  | { readonly type: 'welcomed'; readonly transport: Transport }
+  | { readonly type: 'hello sent'; readonly hello: Uint8Array }
+  | { readonly type: 'greeted'; readonly transcript: Uint8Array; readonly peer: string; readonly protocol: number }
+
+export class Connection {
+  private readonly options: ConnectionOptions
+  private readonly events: ConnectionEvents
+  private readonly socket: GuestSocket
+  private readonly run: string
+  private stage: Stage = { type: 'opening' }
+
+  /** @param run Names the sequence of this tab's writes. */
+  constructor(options: ConnectionOptions, run: string, events: ConnectionEvents) {
+    this.options = options
+    this.events = events
+    this.run = run
+    this.socket = options.openSocket(options.address.url, {
+      onOpen: () => this.greet(run),
+      onMessage: frame => this.onFrame(frame),
+      onClose: () => this.lose(),
+    })
+  }
+
+  get isWelcomed(): boolean {
+    return this.stage.type === 'welcomed'
+  }
+
+  get isClosed(): boolean {
+    return this.stage.type === 'closed'
+  }
+
+  /** Undefined unless it is welcomed. */
+  get transport(): Transport | undefined {
+    return this.stage.type === 'welcomed' ? this.stage.transport : undefined
+  }
+
+  /** U1: without the host's proof, this client says nothing more. */
+  prove(token: Uint8Array, requested: HandshakeOptions): void {
+    if (this.stage.type !== 'greeted') return
+    const { visitor } = this.options
+    if (!('publicKey' in visitor)) return this.socket.enter!(this.run, requested)
+    const { protocol, transcript } = this.stage
+    const hasOptions = protocol >= 2
+    const proof = proveGuest(visitor, transcript, hasOptions ? withHandshakeOptions(requested, token) : token)
+    this.socket.send(concatBytes(Uint8Array.of(hasOptions ? proofWithOptionsType : proofType), proof))
+  }
+
+  close(): void {
+    this.transport?.close()
+    this.stage = { type: 'closed' }
+    this.socket.close()
+  }
+
+  private get versions(): typeof ownVersions {
+    return this.options.address.key === undefined ? hostedVersions : ownVersions
+  }
+
+  private greet(run: string): void {
+    if (this.stage.type !== 'opening') return
+    const { random, visitor } = this.options
+    if (!('publicKey' in visitor)) {
+      this.stage = { type: 'greeted', transcript: new Uint8Array(0), peer: '', protocol: this.versions.version }
+      return this.events.onInput({ type: 'greeted' })
+    }
+    const nonce = randomBytes(random, guestNonceBytes)
+    const hello = encodeGuestHello({ ...this.versions, publicKey: visitor.publicKey, nonce, run })
+    this.stage = { type: 'hello sent', hello }
+    this.socket.send(concatBytes(Uint8Array.of(helloType), hello))
+  }
+
+  private onFrame(frame: Uint8Array): void {
+    if (this.isClosed) return
+    const received = this.transport === undefined ? frame : this.transport.receive(frame)
+    if (received === 'malformed') return this.lose()
+    if (received !== undefined) this.onMessage(decodeHostMessage(received))
+    if (!this.isClosed) this.events.onHeard(received === undefined)
+  }
+
+  /** A message that does not belong to the stage ends the connection. */
+  private onMessage(message: HostMessage | undefined): void {
+    const { stage, events } = this
+    switch (message?.type) {
+      case 'refused':
+        return this.refuse(receivedError(message))
+      case 'hello':
+        return stage.type === 'hello sent' ? this.onHello(stage.hello, message.hello, message.proof) : this.lose()
+      case 'ancestry':
+        return stage.type === 'greeted' || this.isWelcomed ? events.onAncestry(message.ancestry) : this.lose()
+      case 'welcome': {
+        if (stage.type !== 'greeted') return this.lose()
+        const { type: _, ...welcome } = message
+        this.stage = { type: 'welcomed', transport: events.transportFor(welcome, frame => this.socket.send(frame)) }
+        const host = { ...welcome, protocol: stage.protocol, peer: welcome.about?.peer ?? stage.peer }
+        return events.onInput({ type: 'welcomed', host })
+      }
+      case 'expiring':
+        return this.isWelcomed ? events.onInput(message) : this.lose()
+      case 'answer':
+        return this.isWelcomed ? events.onAnswer(message.number, message.answer) : this.lose()
+      case undefined:
+        return this.lose()
+    }
+  }
+
+  private onHello(own: Uint8Array, hello: Uint8Array, proof: Uint8Array): void {
+    const { address } = this.options
+    const decoded = decodeHostHello(hello)
+    if (decoded === undefined) return this.lose()
+    const protocol = commonVersion(decoded, this.versions)
+    if (protocol === undefined)
+      return this.refuse(new HarmonyError('VERSION_MISMATCH', 'the host speaks another version; reload the page'))
+    const transcript = guestTranscript(own, hello)
+    if (address.key !== undefined && !isHostProof(proof, transcript, address.key)) {
+      const message = `${address.url} does not belong to the room of this guest key; if its secret was changed, use the new address`
+      return this.refuse(new HarmonyError('UNAUTHORIZED', message))
+    }
+    this.stage = { type: 'greeted', transcript, peer: decoded.peer, protocol }
+    this.events.onInput({ type: 'greeted' })
+  }
+
+  private refuse(error: HarmonyError): void {
+    this.events.onInput({ type: 'refused', error })
+  }
+
+  private lose(): void {
+    if (!this.isClosed) this.events.onInput({ type: 'lost' })
+  }
+}

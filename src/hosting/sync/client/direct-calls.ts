@@ -1,0 +1,35 @@
+/** `db.call`: the host runs a function of its rules now, or never. */
+
+import type { DirectCallOptions, UntypedCalls } from '../../../api/types.ts'
+import { decodeArgument, encodeArgument } from '../../../app/drafts/format/arguments.ts'
+import { byName } from '../../../app/drafts/format/by-name.ts'
+import { unlessAborted } from '../../../kv/database/abort.ts'
+import { inOrder } from '../../../kv/database/writes/blob-writes.ts'
+import { optionsOf } from '../../../kv/options/option-names.ts'
+import { aborted, idempotencyKeyOf, invalid, signalOf, timeoutOf } from '../../../kv/options/options.ts'
+import type { Data } from '../../../kv/ports/ports.ts'
+import { callNameLengthMax, type InvokeRequest } from '../protocol/requests.ts'
+
+export type DirectCall = Pick<InvokeRequest, 'name' | 'args' | 'idempotencyKey'>
+
+const names: { readonly [Name in keyof Required<DirectCallOptions>]: 1 } = {
+  idempotencyKey: 1,
+  signal: 1,
+  timeoutMs: 1,
+}
+
+/** @param send Resolves with the encoded result. */
+export function directCalls(
+  core: Data,
+  send: (call: DirectCall, timeoutMs: number) => Promise<Uint8Array>,
+): UntypedCalls {
+  return byName(name => async (args?: unknown, given?: DirectCallOptions) => {
+    const options = optionsOf(given, names)
+    const signal = signalOf(options)
+    if (name.length > callNameLengthMax) throw invalid(`the name of a call has at most ${callNameLengthMax} characters`)
+    if (signal?.aborted) throw aborted(signal, false)
+    const call = { name, args: encodeArgument(args), idempotencyKey: idempotencyKeyOf(options) }
+    const sending = inOrder(core, [{ value: call.args }], timeoutOf(options), ({ timeoutMs }) => send(call, timeoutMs))
+    return decodeArgument(await unlessAborted(sending, signal, true))
+  })
+}

@@ -1,0 +1,29 @@
+/** The status of a client. It knows nearly nothing of the cluster behind its host. */
+import { noStatus } from '../../../kv/ports/no-status.ts'
+import type { StatusSnapshot } from '../../../kv/ports/ports.ts'
+import { accessOf, healthOf, type State } from './machine.ts'
+
+/** @param version The newest one that the guest has seen. */
+export function guestStatus(state: State, self: string, version: number): StatusSnapshot {
+  const last = state.identity.last?.host
+  return {
+    cluster: {
+      health: healthOf(state),
+      self,
+      clusterId: '',
+      room: undefined,
+      role: 'learner',
+      voters: 'servers',
+      leader: undefined,
+      term: 0,
+      commitIndex: version,
+      appliedIndex: version,
+      lastIndex: version,
+      lag: 0,
+      access: accessOf(state),
+      ...(last === undefined ? {} : { guest: { id: last.id, host: last.peer, rules: last.rules } }),
+    },
+    members: [],
+    status: { ...noStatus, storage: { ...noStatus.storage, kind: 'guest' } },
+  }
+}

@@ -1,0 +1,208 @@
+/** Sends the writes, calls and drafts of a client to its host. */
+
+import type { Who } from '../../../api/types.ts'
+import { decodeArgument } from '../../../app/drafts/format/arguments.ts'
+import { HarmonyError, isHarmonyError } from '../../../base/errors.ts'
+import { decodeInteger } from '../../../engine/raft-group/additions/addition.ts'
+import { hasFound, versionOf } from '../../../engine/raft-group/versioned.ts'
+import { historyOf } from '../../../kv/ports/conflicts.ts'
+import type { Backend, CoreWrite, CoreWritten } from '../../../kv/ports/ports.ts'
+import type { Sequence } from '../protocol/pipelining.ts'
+import type { CallRequest, GuestRequest } from '../protocol/requests.ts'
+import type { Declaration } from './declaration.ts'
+import type { DirectCall } from './direct-calls.ts'
+import { assertTakesBlobs } from './former-host.ts'
+import type { HostLink } from './host-link.ts'
+import { unknown } from './link-errors.ts'
+import type { Asking } from './pending-requests.ts'
+import { WriteSchedule } from './write-schedule.ts'
+import { WriteWindow } from './write-window.ts'
+
+/** `result` is what a call has returned, encoded. */
+export type Written = { readonly version: string; readonly result: Uint8Array | undefined }
+type Numbered = (head: {
+  readonly number: number
+  readonly serial: number
+  readonly startVersion: number
+}) => GuestRequest
+
+type DraftCall = Omit<CallRequest, 'type' | 'number'> & Pick<Asking, 'onLeft'> & { readonly isBuiltIn?: boolean }
+
+export const callMs = 15_000
+
+export interface Writer {
+  readonly clock: Backend['clock']
+  readonly declaration: Declaration
+  who(): Who
+  /** @throws UNAUTHORIZED if the database belongs to another user than the present one. */
+  assertWriter(): void
+  /** Resolves when all reads see this write. @throws TIMEOUT, CLOSED */
+  untilReadable(version: number, timeoutMs?: number): Promise<void>
+}
+
+export class HostWrites {
+  private readonly link: HostLink
+  private readonly writer: Writer
+  private readonly schedule: WriteSchedule
+  private writes = 0
+  private readonly direct = new WriteWindow(() => this.window ?? 1)
+  /** The serials of the direct writes that may be sent again, in order. */
+  private readonly unanswered = new Set<number>()
+
+  constructor(link: HostLink, writer: Writer) {
+    this.link = link
+    this.writer = writer
+    this.schedule = new WriteSchedule(writer.clock)
+  }
+
+  /** Undefined while offline, and at a host of 0.3, which takes one write at a time. */
+  get window(): number | undefined {
+    return this.link.host?.about?.writeWindow
+  }
+
+  /** As `About.records`, of the last host. */
+  get takesRecords(): boolean {
+    return this.link.last?.about?.records === true
+  }
+
+  get messageBytes(): number {
+    return this.link.last?.messageBytes ?? 0
+  }
+
+  /** Returns the encoded result. */
+  async invoke(call: DirectCall, timeoutMs: number): Promise<Uint8Array> {
+    this.writer.declaration.start(this.link)
+    const { result } = await this.inTurn(timeoutMs, call.args.length, undefined, head => ({
+      ...head,
+      ...call,
+      type: 'invoke',
+    }))
+    return result ?? new Uint8Array(0)
+  }
+
+  /** Sends a draft of this user over the present connection. */
+  async call({ onLeft, ...call }: DraftCall, user: string, sequence?: Sequence) {
+    const { link } = this
+    assertTakesBlobs(link, [{ value: call.args }])
+    if (!call.isBuiltIn) this.writer.declaration.start(link)
+    // A pipelined draft waits at the host for as long as the rate limit takes.
+    const asking = {
+      connectionId: link.connectionId,
+      user,
+      sequence,
+      onLeft,
+      ...(this.window === undefined && { timeoutMs: callMs }),
+    }
+    return link.ask('written', number => ({ ...call, type: 'call', number }), asking)
+  }
+
+  /** The protocol cannot take back a part of a message, so this ends the connection. */
+  stopUpload(): void {
+    this.link.reconnect()
+  }
+
+  acknowledge(outbox: string, serial: number): void {
+    if (this.window !== undefined) this.link.tell({ type: 'acknowledge', outbox, serial }, this.link.connectionId)
+  }
+
+  recall(outbox: string, serial: number): void {
+    this.link.tell({ type: 'recall', outbox, serial }, this.link.connectionId)
+  }
+
+  async write(request: CoreWrite): Promise<CoreWritten> {
+    const { ops, checks, ranges = [], state, idempotencyKey, timeoutMs } = request
+    assertTakesBlobs(this.link, ops)
+    const readIn = () => (state === undefined ? this.link.history : historyOf(state))
+    // The host keeps the totals of collections itself.
+    const own = request.additions?.filter(({ total }) => total === undefined)
+    const additions = own?.length === 0 ? undefined : own
+    const numbered: Numbered = head => ({ ...head, type: 'write', idempotencyKey, ops, additions, checks, ranges })
+    const { version, result } = await this.inTurn(
+      timeoutMs,
+      sizeOf(request),
+      hasFound({ checks, ranges }) ? readIn : undefined,
+      numbered,
+    )
+    const value = result && decodeInteger(result)
+    return value === undefined ? { version } : { value, version }
+  }
+
+  /** As `HostCalls.intend`. */
+  async intend(intent: Uint8Array, idempotencyKey: string | undefined, timeoutMs: number) {
+    const { link } = this
+    // Offline, the caller's reads wait instead: an abort ends those without an effect.
+    if (!link.host?.about?.intents) return undefined
+    const numbered: Numbered = head => ({
+      ...head,
+      type: 'write',
+      idempotencyKey,
+      ops: [],
+      checks: [],
+      ranges: [],
+      intent,
+    })
+    try {
+      // Another history may have the effect of the first attempt from a merge, without its record.
+      const { version, result } = await this.inTurn(timeoutMs, intent.length, () => link.history, numbered)
+      if (result !== undefined) return { version, result: decodeArgument(result) }
+      // An earlier call has used the key. The caller's own write finds that, too.
+      if (idempotencyKey !== undefined) return undefined
+    } catch (error) {
+      if (isHarmonyError(error, 'CONFLICT') && !error.retryable) return undefined
+      throw error
+    }
+    throw unknown('the host no longer has its result')
+  }
+
+  /** @param readIn The history in which the conditions were read, if there are any. */
+  private async inTurn(
+    timeoutMs: number,
+    bytes: number,
+    readIn: (() => string) | undefined,
+    request: Numbered,
+  ): Promise<Written> {
+    this.writer.assertWriter()
+    const endMs = this.link.timeouts.now() + timeoutMs
+    const { id } = this.writer.who()
+    const leave = await this.direct.enter(bytes)
+    const { version, result } = await this.writeNow(request, readIn?.(), endMs, id).finally(leave)
+    // The write is committed, even if the replica fails to catch up.
+    await this.writer.untilReadable(version, endMs - this.link.timeouts.now()).catch(() => {})
+    return { version: versionOf(version as never), result }
+  }
+
+  private async writeNow(request: Numbered, history: string | undefined, endMs: number, user: string) {
+    const timeoutMs = endMs - this.link.timeouts.now()
+    if (timeoutMs <= 0)
+      throw new HarmonyError(
+        'TIMEOUT',
+        'earlier writes did not finish within timeoutMs; this one was not sent. Retry, or raise timeoutMs',
+      )
+    // A new run has to be admitted first.
+    if (this.link.startVersion === undefined) await this.link.ready(timeoutMs)
+    const startVersion = this.link.startVersion ?? 0
+    const serial = ++this.writes
+    const [oldest] = this.unanswered.add(serial)
+    const { maxWaitMs, onAnswer } = this.schedule.add(timeoutMs)
+    const sequence = { acknowledged: oldest! - 1, predecessor: 0, isRepeated: false, maxWaitMs }
+    const asking = { timeoutMs, isWrite: true, history, user, sequence }
+    return this.link
+      .ask('written', number => request({ number, serial, startVersion }), asking)
+      .finally(() => {
+        this.unanswered.delete(serial)
+        onAnswer()
+      })
+  }
+}
+
+/** Lengths, versions and bounds beside each key. */
+const itemBytes = 32
+
+/** The approximate size of the write's message. */
+function sizeOf({ ops, checks, ranges = [], additions = [] }: CoreWrite): number {
+  let bytes = 0
+  for (const { key } of [...ops, ...checks, ...additions]) bytes += itemBytes + key.length
+  for (const op of ops) if (op.type === 'put') bytes += op.value.length
+  for (const { from, to } of ranges) bytes += itemBytes + (from?.length ?? 0) + (to?.length ?? 0)
+  return bytes
+}

@@ -1,0 +1,63 @@
+/** Why a request of a guest is not sent, or has failed (`host-link.ts`). */
+
+import { refusedBy } from '../../../app/drafts/format/refusal.ts'
+import { HarmonyError, receivedError } from '../../../base/errors.ts'
+import { conflict } from '../../../kv/ports/conflicts.ts'
+import type { Answer, Welcome } from '../protocol/answers.ts'
+
+export interface Outgoing {
+  readonly bytes: Uint8Array
+  /** The protocol version that the request needs. */
+  readonly protocol: number
+  readonly isIntent?: boolean
+  /** See `Asking`. */
+  readonly history: string | undefined
+  readonly user: string | undefined
+}
+
+/** Why a request must not be sent: it would only end this connection, and then the next one. */
+export function refusalOf(
+  { bytes: { length }, protocol, isIntent, history, user }: Outgoing,
+  {
+    host,
+    history: present,
+  }: { readonly host: (Welcome & { readonly protocol: number }) | undefined; readonly history: string },
+): HarmonyError | undefined {
+  if (host === undefined) return undefined
+  if (isIntent && (!host.about?.intents || length > host.messageBytes))
+    return conflict('this host takes no such intent')
+  if (protocol > host.protocol)
+    return new HarmonyError(
+      'VERSION_MISMATCH',
+      'the host runs an older version of HarmonyDB, which lacks this; update it',
+    )
+  if (user !== undefined && user !== host.id) return otherUser()
+  if (history !== undefined && history !== present)
+    return conflict('what was read belongs to data that the host no longer has; read it again and retry')
+  if (length <= host.messageBytes) return undefined
+  const who = host.about?.access === 'member' ? 'member' : 'guest'
+  const advice = `send less at once, or raise messageBytes and valueBytes in ${who}s.limits of the rules`
+  const message = `a request of a ${who} has at most ${host.messageBytes} bytes (limit messageBytes), not ${length}; ${advice}`
+  return new HarmonyError('TOO_LARGE', message)
+}
+
+export const errorOf = (answer: Answer & { readonly type: 'error' }): HarmonyError =>
+  answer.refusedBy === undefined ? receivedError(answer) : refusedBy(answer.refusedBy, answer.message, answer.issues)
+
+export const otherUser = (): HarmonyError =>
+  new HarmonyError(
+    'UNAUTHORIZED',
+    'the user has signed out, or another user has signed in; close this database, and open it again whenever the user changes',
+  )
+
+export const unknown = (why: string): HarmonyError =>
+  new HarmonyError(
+    'COMMIT_UNKNOWN',
+    `this write may have taken effect (${why}); read the keys, or repeat it with its idempotencyKey`,
+  )
+
+export const lost = (): HarmonyError =>
+  new HarmonyError(
+    'SNAPSHOT_TOO_OLD',
+    'the connection to the host was lost, and with it the snapshot that was being read; read again',
+  )

@@ -1,0 +1,38 @@
+/**
+ * The time in which a host refills the requests that a large transaction or preview has used up.
+ * Meanwhile, requests wait for the rate limit instead of failing. The app cannot plan for those
+ * reads: the run may be discarded, and release 0.7 stopped it before them.
+ */
+import type { Clock } from '../../../platform.ts'
+import type { Asking } from './pending-requests.ts'
+
+/** Reading so many keys takes half of a guest's default `requestsBurst`. */
+const manyKeys = 5_000
+/** How long all of that burst takes to refill. */
+const refillMs = 5_000
+
+export class Refill {
+  private readonly clock: Pick<Clock, 'now'>
+  private endMs = Number.NEGATIVE_INFINITY
+
+  constructor(clock: Pick<Clock, 'now'>) {
+    this.clock = clock
+  }
+
+  get leftMs(): number {
+    return Math.max(0, this.endMs - this.clock.now())
+  }
+
+  /** @param keysRead In one snapshot, so far. */
+  onRead(keysRead: number): void {
+    if (keysRead >= manyKeys) this.endMs = this.clock.now() + refillMs
+  }
+
+  /** A direct write waits at the host, where it keeps its place. It leaves time for the answer. */
+  withWait(asking: Asking): Asking {
+    const { sequence, timeoutMs = 0 } = asking
+    const maxWaitMs = Math.floor(Math.min(this.leftMs, timeoutMs / 2))
+    if (sequence?.maxWaitMs === undefined || sequence.maxWaitMs >= maxWaitMs) return asking
+    return { ...asking, sequence: { ...sequence, maxWaitMs } }
+  }
+}

@@ -1,0 +1,14 @@
+/** The refusal of a user for whom the rule `access` returns false. */
+
+import { detailsOf, withDetails } from '../../../base/error-details.ts'
+import { HarmonyError } from '../../../base/errors.ts'
+
+/** It names the user. So a page can tell its own removal from the refusal of another user. */
+export const noAccess = (id: string): HarmonyError =>
+  withDetails(new HarmonyError('FORBIDDEN', `the rules give ${id} no access to this room`), { deniedUser: id })
+
+/** The user that a `noAccess` names. */
+export const userWithoutAccess = (error: HarmonyError): string | undefined => detailsOf(error).deniedUser
+
+export const noPresence = (): HarmonyError =>
+  new HarmonyError('FORBIDDEN', 'the rules do not let this user take part in presence; see the rule "presence"')

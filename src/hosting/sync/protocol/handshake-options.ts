@@ -1,0 +1,71 @@
+/**
+ * What a guest asks for when it enters, from version 2 of the protocol on. Its proof then has the
+ * type `proofWithOptionsType`, and signs this in the place of the token:
+ *
+ *   bytes options, encoded as a value | token
+ *
+ * A host leaves out the handshake options that it does not know, so a new one needs no new version.
+ */
+import { ByteReader, ByteWriter } from '../../../base/byte-codec.ts'
+import { optionsBytesMax } from '../../../engine/mesh/guest-handshake.ts'
+import { decodeValue } from '../../../kv/encoding/value-decode.ts'
+import { encodeValue } from '../../../kv/encoding/value-encode.ts'
+
+export interface HandshakeOptions {
+  /** Create the room if it does not exist. */
+  readonly create?: boolean | undefined
+  /** Send errors with their details. */
+  readonly details?: boolean | undefined
+  /** The room that this guest has been in. It enters no other one of the same name (HOST5). */
+  readonly roomId?: string | undefined
+  /** Offer `About.writeWindow`. */
+  readonly pipelining?: boolean | undefined
+  /** Send the message `ancestry` before the welcome, and when an epoch has begun. */
+  readonly ancestry?: boolean | undefined
+  /** Send the message `expiring` before the token expires. */
+  readonly renewal?: boolean | undefined
+  /** Use `chunks.ts` and `value-table.ts` after the welcome. */
+  readonly chunks?: boolean | undefined
+  /** Offer `About.live`. */
+  readonly live?: boolean | undefined
+  /** Offer `About.compact` to a member. */
+  readonly compact?: boolean | undefined
+  /** Use compression and deltas in the answer `compact`. Offer `About.deltas` to a guest. */
+  readonly compress?: boolean | undefined
+}
+
+const typeOfOption: { readonly [Name in keyof Required<HandshakeOptions>]: 'boolean' | 'string' | 'number' } = {
+  create: 'boolean',
+  details: 'boolean',
+  roomId: 'string',
+  pipelining: 'boolean',
+  ancestry: 'boolean',
+  renewal: 'boolean',
+  chunks: 'boolean',
+  live: 'boolean',
+  compact: 'boolean',
+  compress: 'boolean',
+}
+
+export const withHandshakeOptions = (requested: HandshakeOptions, token: Uint8Array): Uint8Array =>
+  new ByteWriter(256).bytes(encodeValue(requested)).raw(token).finish()
+
+/** Undefined for anything that `withHandshakeOptions` cannot produce. */
+export function handshakeOptionsIn(
+  signed: Uint8Array,
+): { readonly requested: HandshakeOptions; readonly token: Uint8Array } | undefined {
+  const reader = new ByteReader(signed)
+  const requested = fieldsOf<HandshakeOptions>(reader.bytes(optionsBytesMax), typeOfOption)
+  const token = reader.rest()
+  return requested === undefined || reader.failed ? undefined : { requested, token }
+}
+
+/** Decodes the known fields of an object, all optional. Undefined if one has another type. */
+export function fieldsOf<T>(bytes: Uint8Array, types: Readonly<Record<keyof T, string>>): T | undefined {
+  const decoded = decodeValue(bytes)
+  if (!decoded.ok || typeof decoded.value !== 'object' || decoded.value === null) return undefined
+  const fields = Object.entries(decoded.value).filter(([name, one]) => Object.hasOwn(types, name) && one !== undefined)
+  return fields.every(([name, one]) => typeof one === types[name as keyof T])
+    ? (Object.fromEntries(fields) as T)
+    : undefined
+}

@@ -1,0 +1,25 @@
+/** Which rows the replica of a member has. Both ends know them. */
+
+import type { ByteRange } from '../../../base/bytes.ts'
+import { rangeOf, systemRows } from '../../../engine/raft-group/system-rows.ts'
+import { dataRanges } from '../../../kv/rows/backup-rows.ts'
+
+/** Keys, the catalog, documents and index entries. A member may read all of them. */
+export const replicatedRanges: readonly ByteRange[] = dataRanges
+
+/**
+ * The host makes up this row for each device: `Executed`, encoded as a value. Without it, a page
+ * that is offline could not tell which of its drafts are part of the replica.
+ */
+export const executedRow = systemRows.visitors.from
+
+/** For each outbox of the device: its id, and its watermark (`kv/rows/serial-gaps.ts`). */
+export type Executed = readonly (readonly [outbox: string, serial: number, gaps?: Uint8Array])[]
+
+/** Only the host can read these rows (`server/sealed-rows.ts`). */
+export const sealedTimers = rangeOf(systemRows.sealedTimers)
+export const sealedReceipts = rangeOf(systemRows.sealedReceipts)
+
+/** The call with which a merge returns the values of sealed rows. */
+export const returnCall = '(sealed rows)'
+export const returnedRowsMax = 50

@@ -1,0 +1,7 @@
+/** Tells rows of collections from keys of users, for guests and hosts. */
+import { collectionsTag } from '../../../kv/encoding/range.ts'
+
+export const isRow = (key: Uint8Array): boolean => key[0] === collectionsTag
+/** The row that says which collections there are (`collections/format/layout.ts`). */
+export const catalogRow = Uint8Array.of(collectionsTag, 0, 0)
+export const isCatalog = (key: Uint8Array): boolean => key.length === 3 && isRow(key) && key[1] === 0 && key[2] === 0

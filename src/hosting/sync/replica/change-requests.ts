@@ -1,0 +1,106 @@
+/**
+ * The follower's requests for commits. Several wait at the host, so a commit leaves at once, also
+ * while the answer with the one before is on its way. A host of 0.3 gets one at a time.
+ */
+import { unpackBatches } from '../../../kv/ports/watch-batches.ts'
+import type { HostLink } from '../client/host-link.ts'
+import type { Position } from '../protocol/ancestry.ts'
+import { type Compact, wrongAnswer } from '../protocol/answers.ts'
+import type { CompactCommit } from '../protocol/compact-commits.ts'
+import { endsPrefetch } from '../protocol/pipelining.ts'
+import type { GuestRequest } from '../protocol/requests.ts'
+import type { Downloads } from './downloads.ts'
+
+/** All commits up to this position. */
+export interface Changes extends Position {
+  readonly commits: readonly CompactCommit[]
+}
+
+interface Part extends Changes {
+  /** In the place of `commits`. */
+  readonly compact: Compact | undefined
+  readonly isGap: boolean
+  /** The host ends the requests behind it. */
+  readonly isLast: boolean
+}
+
+interface Asked {
+  readonly answer: Promise<Part>
+  state: 'waiting' | 'urgent' | 'answered'
+}
+
+export const requestsAhead = 6
+
+export class ChangeRequests {
+  private readonly link: HostLink
+  private readonly downloads: Downloads
+  /** Requests of one connection. The first one goes on after `since`, and each other after that. */
+  private chain: { readonly connectionId: number; readonly asked: Asked[]; since: number } | undefined
+
+  constructor(link: HostLink, downloads: Downloads) {
+    this.downloads = downloads
+    this.link = link
+  }
+
+  /**
+   * The commits may begin before `since`. Undefined: there is a gap after it.
+   * @param isUrgent The host does not wait for a commit.
+   */
+  async next(connectionId: number, since: number, isUrgent: boolean): Promise<Changes | undefined> {
+    if (this.chain?.connectionId !== connectionId || this.chain.since > since || this.chain.asked.length === 0)
+      this.chain = {
+        connectionId,
+        since,
+        asked: [this.ask(connectionId, number => ({ type: 'changes', number, since, isUrgent }))],
+      }
+    const { chain } = this
+    const { asked } = chain
+    while (this.link.host?.about?.writeWindow !== undefined && asked.length < requestsAhead)
+      asked.push(this.ask(connectionId, number => ({ type: 'moreChanges', number })))
+    if (isUrgent) this.flush()
+    const commits: CompactCommit[] = []
+    const fail = (error: unknown): never => {
+      this.reset()
+      throw error
+    }
+    for (;;) {
+      const part = await asked[0]!.answer.catch(fail)
+      asked.splice(0, part.isLast ? asked.length : 1)
+      // Another tab may have brought the replica beyond the gap.
+      if (part.isGap) return chain.since === since ? undefined : this.next(connectionId, since, isUrgent)
+      const compact = part.version > since ? part.compact : undefined
+      commits.push(...(compact ? await this.downloads.decode(compact, connectionId).catch(fail) : part.commits))
+      chain.since = part.version
+      if (asked[0]?.state !== 'answered') return { commits, version: part.version, ancestry: part.ancestry }
+    }
+  }
+
+  /** Has the host answer the oldest request now. */
+  flush(): void {
+    const first = this.chain?.asked[0]
+    if (first?.state !== 'waiting') return
+    first.state = 'urgent'
+    this.link.tell({ type: 'flush' }, this.chain!.connectionId)
+  }
+
+  /** Ignores the answers that are still to come. */
+  reset(): void {
+    this.chain = undefined
+  }
+
+  private ask(connectionId: number, request: (number: number) => GuestRequest): Asked {
+    const answer = this.link.ask(undefined, request, { connectionId }).then((given): Part => {
+      if (given.type !== 'changes' && given.type !== 'compact') throw wrongAnswer()
+      const plain = given.type === 'changes' ? unpackBatches(given.batches) : []
+      const compact = given.type === 'compact' ? given : undefined
+      const isGap = plain.some(({ resync }) => resync)
+      // The commits before an offer do not wait for its download.
+      if (!isGap && compact?.offer === undefined) asked.state = 'answered'
+      const isLast = isGap || endsPrefetch(given)
+      return { commits: plain, compact, version: given.version, ancestry: this.link.seen.ancestry, isGap, isLast }
+    })
+    const asked: Asked = { answer, state: 'waiting' }
+    answer.catch(() => {})
+    return asked
+  }
+}

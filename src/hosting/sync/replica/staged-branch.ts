@@ -1,0 +1,86 @@
+/**
+ * What a three-way merge needs of a forked replica beside its changed rows. It lies under the same
+ * prefix (`own-rows.ts`). A tab of 0.4 neither stages nor reads it, and merges in two ways.
+ *
+ *   00         a `StagedBranch`, encoded as a value
+ *   01 | key   for each entry, document and note: 7 bytes version | the value of a note
+ */
+import { concatBytes } from '../../../base/bytes.ts'
+import { encodeValue } from '../../../kv/encoding/value-encode.ts'
+import type { MergeBatch } from '../../../kv/merge/batch.ts'
+import type { Branch } from '../../../kv/merge/branch.ts'
+import { decodeOrigin, originRow } from '../../../kv/merge/notes.ts'
+import { collectionName, prefixIn, prefixOfRows, provenanceOf } from '../../../kv/merge/own-batches.ts'
+import { readDefaults } from '../../../kv/options/options.ts'
+import { EntryReader } from '../../../kv/ports/entries.ts'
+import type { CoreOp, Data } from '../../../kv/ports/ports.ts'
+import { catalogRow } from '../../../kv/rows/backup-rows.ts'
+import { nextRow, rawRows } from '../../../kv/rows/own-row.ts'
+import { stagedPrefix } from './own-rows.ts'
+import { versionAt, versionBytes } from './replica-layout.ts'
+
+export interface StagedBranch extends Branch {
+  /** As `Fork.shared`. The host may go back further. */
+  readonly shared: number
+  /** False once the merge has met a host of 0.4: a replica from there lacks the notes. */
+  readonly hasNotes: boolean
+}
+
+export class StagedState {
+  private readonly local: Data
+  private readonly prefix: Uint8Array
+  private readonly branchRow: Uint8Array
+
+  constructor(local: Data, generation: number) {
+    this.local = local
+    this.prefix = stagedPrefix(generation)
+    this.branchRow = concatBytes(this.prefix, Uint8Array.of(0))
+  }
+
+  versionRow(key: Uint8Array): Uint8Array {
+    return concatBytes(this.prefix, Uint8Array.of(1), key)
+  }
+
+  branchOp(branch: StagedBranch): CoreOp {
+    return { type: 'put', key: this.branchRow, value: encodeValue(branch) }
+  }
+
+  async branch(): Promise<StagedBranch | undefined> {
+    return nextRow(new EntryReader(await this.local.getMany([this.branchRow], readDefaults))).value as never
+  }
+
+  /** Does nothing if another tab has ended the merge. */
+  async amend(branch: StagedBranch): Promise<void> {
+    const { at } = nextRow(new EntryReader(await this.local.getMany([this.branchRow], readDefaults)))
+    const write = { ops: [this.branchOp(branch)], checks: [{ key: this.branchRow, at }], idempotencyKey: undefined }
+    if (at > 0) await this.local.write({ ...write, timeoutMs: readDefaults.timeoutMs })
+  }
+
+  async withProvenance(batch: MergeBatch, { histories }: Branch): Promise<MergeBatch> {
+    const [name, prefix] = [collectionName(batch.collection), prefixOfRows(batch.collection)]
+    const keys = batch.items.flatMap(({ key }) => [concatBytes(prefix, key), originRow(name, key)])
+    const rows = await this.read(keys.map(key => this.versionRow(key)))
+    const items = batch.items.map((item, n) => {
+      const [row, note] = [rows[2 * n]?.value, rows[2 * n + 1]?.value]
+      const origin = note && decodeOrigin(note.subarray(versionBytes), versionAt(note, 0))
+      return row === undefined ? item : { ...item, ...provenanceOf(histories[0]!, versionAt(row, 0), origin) }
+    })
+    return { ...batch, items }
+  }
+
+  /** As `ForkedMerge.lacking`. */
+  readonly lacking = async (name: string, keys: readonly Uint8Array[]): Promise<readonly Uint8Array[]> => {
+    const [catalog] = await this.read([concatBytes(this.prefix, catalogRow)])
+    // A host of 0.4 also sends the states of an unfinished import, which have no catalog.
+    if (name !== '' && catalog === undefined) return []
+    const prefix = prefixIn(catalog?.value, name)
+    const rowKeys = prefix === undefined ? [] : keys.map(key => this.versionRow(concatBytes(prefix, key)))
+    const [branch, ...rows] = await this.read([this.branchRow, ...rowKeys])
+    // Another tab has ended the merge. It drops the row of the branch first.
+    return branch === undefined ? [] : keys.filter((_, n) => rows[n] === undefined)
+  }
+
+  private async read(keys: readonly Uint8Array[]) {
+    return rawRows(await this.local.getMany(keys, readDefaults))
+  }
+}

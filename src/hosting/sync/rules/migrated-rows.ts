@@ -1,0 +1,71 @@
+/**
+ * U24  A guest's rights follow the migrated fields of a document, also before it is rewritten. The
+ *      guest gets that form, so no value that a step has removed leaves the host.
+ *
+ * A document that cannot be migrated counts as it is stored, as it does in every query.
+ */
+import {
+  encodeDocument,
+  type StoredBytes,
+  schemaVersionOf,
+  wholeOf,
+} from '../../../app/collections/format/stored-document.ts'
+import { isOfDocument } from '../../../app/collections/maintenance/migration.ts'
+import { documentOf } from '../../../app/collections/migrations/migrated-document.ts'
+import { stepsAfter, stepsStartAt } from '../../../app/collections/migrations/steps.ts'
+import type { Definition } from '../../../app/collections/schema/definitions.ts'
+import { MigrationMemories } from '../../../app/collections/schema/migration-memory.ts'
+import { filled } from '../../../kv/encoding/blobs.ts'
+import { EntryPacker, EntryReader, type PackedEntries } from '../../../kv/ports/entries.ts'
+
+export class MigratedRows {
+  /** So a generated value stays the same from one read to the next. */
+  private memories = new MigrationMemories()
+
+  /** The row that a rewrite of this outdated document would store. */
+  async of(stored: StoredBytes, definition: Definition): Promise<StoredBytes> {
+    try {
+      const migrated = this.memories.of('', definition.name)
+      const bytes = encodeDocument(await documentOf(stored, { ...definition, migrated }), definition)
+      await filled(bytes)
+      return wholeOf(bytes)
+    } catch (error) {
+      if (isOfDocument(error)) return stored
+      throw error
+    }
+  }
+
+  /**
+   * Returns the same object if there is nothing to migrate. Each row keeps its version, on which
+   * the guest bases its writes.
+   * @param dueIn The definition of an entry that has to be migrated.
+   */
+  async in(entries: PackedEntries, dueIn: (entry: EntryReader) => Definition | undefined): Promise<PackedEntries> {
+    const rows = new Map<number, StoredBytes>()
+    for (let at = 0, entry = new EntryReader(entries); entry.next(); at++) {
+      const { present, bytes, valueFrom, valueTo } = entry
+      const definition = present && valueFrom < valueTo ? dueIn(entry) : undefined
+      if (definition !== undefined) rows.set(at, await this.of({ bytes, valueFrom, valueTo }, definition))
+    }
+    if (rows.size === 0) return entries
+    const packer = new EntryPacker()
+    for (let at = 0, entry = new EntryReader(entries); entry.next(); at++) {
+      const key = entry.present ? entry.key() : undefined
+      const { bytes, valueFrom, valueTo } = rows.get(at) ?? entry
+      if (key === undefined) packer.absent()
+      else packer.add(key, key.length, entry.timestamp(), bytes, valueFrom, valueTo)
+    }
+    return packer.finish()
+  }
+
+  clear(): void {
+    this.memories = new MigrationMemories()
+  }
+}
+
+/** Whether the migration of this outdated document may take a value out of it. */
+export function mayLoseValues(stored: StoredBytes, definition: Definition): boolean {
+  const from = schemaVersionOf(stored)
+  if (from < stepsStartAt(definition)) return true
+  return stepsAfter(definition, from).some(({ kind }) => kind !== 'addField' && kind !== 'renameField')
+}

@@ -1,0 +1,32 @@
+/** `Rules.outdatedCalls`: a page that stays open over a deploy calls with its old arguments. */
+
+import { refusalOfMutator } from '../../../app/collections/migrations/kept-mutators.ts'
+import type { Definition } from '../../../app/collections/schema/definitions.ts'
+import { HarmonyError } from '../../../base/errors.ts'
+import { ForGuest } from '../protocol/errors.ts'
+import type { RulesHost } from './rules.ts'
+import { printOnce } from './warn-once.ts'
+
+/**
+ * @param fields Those that the page has declared. A caller over HTTP declares none.
+ * @throws ForGuest with VERSION_MISMATCH
+ */
+export function admitDirectCall(
+  host: Pick<RulesHost, 'rules' | 'print'>,
+  definitions: readonly Definition[],
+  name: string,
+  fields: Uint8Array | undefined,
+): void {
+  const { outdatedCalls, calls = {} } = host.rules
+  if (outdatedCalls === 'run' || fields === undefined || !refusalOfMutator(definitions, name, fields)) return
+  if (outdatedCalls === 'refuse') {
+    const message = `this page is older than a migration whose keepMutators does not name "${name}", so the call has not run; reload the page`
+    throw new ForGuest(new HarmonyError('VERSION_MISMATCH', message))
+  }
+  // Any other name is the guest's own text, and nothing runs for it.
+  if (Object.hasOwn(calls, name))
+    printOnce(
+      host,
+      `an outdated page has called "${name}", which keepMutators of a later migration does not name. The call runs, although its argument may mean something else now. In defineRules, set outdatedCalls: 'refuse', or 'run' to allow this`,
+    )
+}

@@ -1,0 +1,76 @@
+/**
+ * Runs the rule `presence` for a user, in one state. Its result has the form of read rights, so
+ * that a `RightsWatch` can follow it. If the rule fails, the user takes no part.
+ */
+
+import type { Reader, Who } from '../../../api/types.ts'
+import { keyText } from '../../../base/key-map.ts'
+import { whoBytesMax } from '../../../engine/presence/limits.ts'
+import { encodeValue } from '../../../kv/encoding/value-encode.ts'
+import { invalid, shown } from '../../../kv/options/options.ts'
+import { ForGuest, isTransient } from '../protocol/errors.ts'
+import { policyOf } from './policy.ts'
+import { ReadRights } from './read-rights.ts'
+import { failedRights, noRights, type ReadRuleHost, unknownRights } from './read-rule.ts'
+import { RuleCrash } from './rule-crash.ts'
+import { RuleReader } from './rule-reader.ts'
+
+export class PresenceRights extends ReadRights {
+  override readonly text: string
+  /** The user as other tabs see it, encoded. */
+  readonly who: Uint8Array
+
+  constructor(who: Uint8Array) {
+    super([])
+    this.who = who
+    this.text = `presence ${keyText(who)}`
+  }
+}
+
+export class PresenceRule {
+  private readonly host: ReadRuleHost
+  private readonly access: 'member' | 'guest'
+
+  constructor(host: ReadRuleHost, access: 'member' | 'guest') {
+    this.host = host
+    this.access = access
+  }
+
+  /** @param isRetry The rule has failed on the same data before, and that was reported. */
+  async run(who: Who, state: Reader, isRetry = false): Promise<ReadRights> {
+    const { rules, limits, report, collectionsIn } = this.host
+    const { presence } = rules
+    const orDefault = (verdict: unknown = this.access === 'member'): unknown => verdict
+    try {
+      if (typeof presence !== 'function') return this.rightsOf(who, orDefault(presence))
+      const reader = new RuleReader(state, limits.ruleReads, collectionsIn)
+      const verdict = await policyOf(rules).runRule(this.host, who, reader, {
+        kind: 'presence',
+        name: 'presence',
+        source: presence,
+        code: async (user, read) => orDefault(await presence(user, read, this.access)),
+      })
+      return this.rightsOf(who, verdict)
+    } catch (error) {
+      const isLate = error instanceof ForGuest
+      if (!isRetry) report(isLate ? error : new RuleCrash('the rule "presence" has failed', error, who.id))
+      return isLate || isTransient(error) ? unknownRights : failedRights
+    }
+  }
+
+  decided(who: Who, state: Reader): Promise<ReadRights> {
+    return this.run(who, state)
+  }
+
+  /** PRESENCE10 */
+  private rightsOf({ id }: Who, verdict: unknown): ReadRights {
+    if (verdict === false) return noRights
+    const { claims, ...others } = verdict === true ? { claims: {} } : Object(verdict)
+    // A document that the rule has read and returned by mistake must not be shown to all tabs.
+    if (typeof claims !== 'object' || claims === null || Object.keys(others).length > 0)
+      throw invalid(`the rule "presence" must return true, false or { claims }, not ${shown(verdict)}`)
+    const who = encodeValue({ id, claims }, 'who')
+    if (who.length <= whoBytesMax) return new PresenceRights(who)
+    throw invalid(`the claims that the rule "presence" shows take at most ${whoBytesMax} bytes, not ${who.length}`)
+  }
+}

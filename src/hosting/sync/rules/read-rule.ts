@@ -1,0 +1,141 @@
+/**
+ * Runs the rules `access` and `read` for a user, in one state. If one fails, all is unauthorized.
+ */
+
+import type { Access, Reader, Who } from '../../../api/types.ts'
+import { HarmonyError } from '../../../base/errors.ts'
+import { isPermanentDamage } from '../../../base/permanent-damage.ts'
+import { invalid, isArray, shown } from '../../../kv/options/options.ts'
+import { noAccess } from '../protocol/access.ts'
+import { ForGuest, isTransient } from '../protocol/errors.ts'
+import type { HostDocuments } from './host-documents.ts'
+import { MemberRights } from './member-rights.ts'
+import { type Policy, type PrefixCheck, policyOf } from './policy.ts'
+import { ReadRights } from './read-rights.ts'
+import { RuleCrash } from './rule-crash.ts'
+import { type CollectionsIn, RuleReader } from './rule-reader.ts'
+import { accessIn, type RulesHost } from './rules.ts'
+
+export const noRights = new ReadRights([])
+
+export const undecided = (): HarmonyError => new HarmonyError('TIMEOUT', 'it is not known what this guest may read')
+
+export const accessUnknown = (): ForGuest =>
+  new ForGuest(new HarmonyError('TIMEOUT', 'the rule "access" has not decided; retry'))
+
+/** A FORBIDDEN would be final, so these rights refuse with an error that is retryable. */
+class UnknownRights extends ReadRights {
+  override readonly text: string = 'unknown'
+  override refusesKey = undecided
+  override refusesRange = undecided
+}
+
+/** No error of `access` counts as `false`: that would refuse the user's drafts for good. */
+class UnknownAccess extends UnknownRights {
+  override readonly access = undefined
+  override readonly text = 'unknown access'
+}
+
+class NoAccess extends ReadRights {
+  override readonly access = false
+  override readonly text = 'no access'
+}
+
+const unknownAccess: ReadRights = new UnknownAccess([])
+const withoutAccess: ReadRights = new NoAccess([])
+/** The rule was too slow, or could not read the state. */
+export const unknownRights: ReadRights = new UnknownRights([])
+/** The rule has thrown, or has returned something wrong. */
+export const failedRights = new ReadRights([])
+
+/** False if the rule has not returned these rights. Another run in the same state may work. */
+export const isSettled = (rights: ReadRights): boolean => !(rights instanceof UnknownRights) && rights !== failedRights
+
+export interface ReadRuleHost extends RulesHost {
+  readonly documents: HostDocuments | undefined
+  readonly collectionsIn?: CollectionsIn
+}
+
+/** Damage is no failure of a rule, and no retry mends it. */
+function rethrowDamage(error: unknown): undefined {
+  if (isPermanentDamage(error)) throw error
+}
+
+export class ReadRule {
+  private readonly host: ReadRuleHost
+  private readonly ofMembers: ReadRights
+  private readonly policy: Policy
+  private readonly checkPrefixes: PrefixCheck
+
+  constructor(host: ReadRuleHost) {
+    this.host = host
+    this.policy = policyOf(host.rules)
+    this.checkPrefixes = this.policy.prefixCheckFor(host)
+    this.ofMembers = new MemberRights(host.documents)
+  }
+
+  /** @param isRetry The rule has failed on the same data before, and that was reported. */
+  async run(who: Who, state: Reader, isRetry = false): Promise<ReadRights> {
+    const { rules, limits, documents, report, collectionsIn } = this.host
+    const rule = accessIn(rules) ?? 'guest'
+    const access = typeof rule === 'string' ? rule : await this.access(who, state, isRetry).catch(rethrowDamage)
+    if (access !== 'guest')
+      return access === 'member' ? this.ofMembers : access === false ? withoutAccess : unknownAccess
+    if (rules.read === undefined) return noRights
+    try {
+      const reader = new RuleReader(state, limits.ruleReads, collectionsIn)
+      const given = await this.policy.runRule(this.host, who, reader, {
+        kind: 'read',
+        name: 'read',
+        source: rules.read,
+        code: (user, read) => rules.read?.(user, read),
+      })
+      const rights = new ReadRights(given, documents)
+      this.checkPrefixes(isArray(given) ? given : [given], who)
+      return rights
+    } catch (error) {
+      rethrowDamage(error)
+      const isLate = error instanceof ForGuest
+      if (!isRetry) report(isLate ? error : new RuleCrash('the rule "read" has failed', error, who.id))
+      return isLate || isTransient(error) ? unknownRights : failedRights
+    }
+  }
+
+  /** @throws TIMEOUT if the rule was too slow, or could not read the state. */
+  async decided(who: Who, state: Reader): Promise<ReadRights> {
+    const rights = await this.run(who, state)
+    if (rights instanceof UnknownRights) throw undecided()
+    return rights
+  }
+
+  /**
+   * Admits a write or a call. Runs in its transaction, so the result still holds at the commit.
+   * @throws ForGuest with FORBIDDEN or TIMEOUT, and the errors of reads.
+   */
+  async admits(who: Who, state: Reader): Promise<'member' | 'guest'> {
+    const access = await this.access(who, state, false)
+    if (access === false) throw new ForGuest(noAccess(who.id))
+    return access
+  }
+
+  private async access(who: Who, state: Reader, isRetry: boolean): Promise<Access> {
+    const { rules, limits, report, collectionsIn } = this.host
+    if (typeof rules.access !== 'function') return rules.access ?? 'guest'
+    try {
+      const reader = new RuleReader(state, limits.ruleReads, collectionsIn)
+      const access = await this.policy.runRule(this.host, who, reader, {
+        kind: 'access',
+        name: 'access',
+        source: rules.access,
+        code: (user, read) => rules.access?.(user, read),
+      })
+      if (access === 'member' || access === 'guest' || access === false) return access
+      throw invalid(`the rule "access" must return 'member', 'guest' or false, not ${shown(access)}`)
+    } catch (error) {
+      if (isTransient(error) || isPermanentDamage(error)) throw error
+      if (!isRetry)
+        report(error instanceof ForGuest ? error : new RuleCrash('the rule "access" has failed', error, who.id))
+      throw error instanceof ForGuest ? error : accessUnknown()
+    }
+  }
+}

@@ -1,0 +1,32 @@
+/**
+ * Who learns of an error in the code of strict rules.
+ *
+ * U23  A caller reads only the reason of `tx.abort`, and the database's own refusals.
+ */
+import { quotes } from '../../../../base/error-text.ts'
+import { isHarmonyError } from '../../../../base/errors.ts'
+import { RuleCrash } from '../rule-crash.ts'
+import { LookupError } from './runs.ts'
+
+/** By name, because a test runner may have another realm. */
+const ofEngine: ReadonlySet<unknown> = new Set(['TypeError', 'ReferenceError', 'RangeError', 'SyntaxError'])
+const causesMax = 8
+
+/** Other errors may be meant: a job throws one to get another try. */
+export const isEngineError = (error: unknown): boolean => ofEngine.has(Object(error).name)
+
+/** As `Policy.crashOf`. */
+export function crashOf(what: string, error: unknown, reason: string): RuleCrash | undefined {
+  if (isHarmonyError(error, 'ABORTED') || isOwnRefusal(error, reason)) return undefined
+  const advice = error instanceof LookupError ? '' : '; to tell its caller why, throw tx.abort(reason)'
+  return new RuleCrash(`${what} has failed${advice}`, error)
+}
+
+/** A refusal of the database may quote what a getter or a migration of the app has thrown. */
+function isOwnRefusal(error: unknown, reason: string): boolean {
+  if (!isHarmonyError(error)) return false
+  let cause: unknown = error
+  for (let i = 0; i < causesMax && isHarmonyError(cause); i++) cause = cause.cause
+  const thrown = typeof cause === 'string' ? new Error(cause) : cause
+  return !(thrown instanceof Error && quotes(reason, thrown))
+}

@@ -1,0 +1,92 @@
+/**
+ * Runs the code of strict rules: once, and with plain objects.
+ *
+ * U22  No lookup with a condition that is `undefined` or `{}` is made. The run that has asked for
+ *      one fails, even if it catches the error.
+ */
+import type { Transaction, Who } from '../../../../api/types.ts'
+import { assert } from '../../../../base/assert.ts'
+import type { Lookup } from '../../../../kv/database/transaction/defaults.ts'
+import type { CoreTransaction } from '../../../../kv/database/transaction/transaction.ts'
+import type { CallRun } from '../call-run.ts'
+import { inTime } from '../in-time.ts'
+import type { RuleReader, RuleRun } from '../rule-reader.ts'
+import type { RulesHost } from '../rules.ts'
+import { gapIn } from './conditions.ts'
+
+/** Only the operator sees it. */
+export class LookupError extends TypeError {}
+
+const advice =
+  "check the value first, and refuse a user who lacks it: if (id === undefined) throw tx.abort('not allowed') in a call, return [] in read, or return false in other rules. Only for an optional filter, leave the condition out, as in { ...(id === undefined ? {} : { id }) }"
+
+class Run {
+  private failure: LookupError | undefined
+
+  /** Returns the error if the lookup must not be made. @param collection Undefined for a scan. */
+  refusalOf(lookup: Lookup, collection?: string, key?: string): LookupError | undefined {
+    const gap = gapIn(lookup, key)
+    if (gap === undefined) return undefined
+    const what = collection === undefined ? 'a scan' : `a lookup of "${collection}"`
+    const error = new LookupError(`${gap} in ${what}; ${advice}`)
+    this.failure ??= error
+    return error
+  }
+
+  /** @throws LookupError */
+  check(lookup: Lookup, collection?: string, key?: string): void {
+    const error = this.refusalOf(lookup, collection, key)
+    if (error !== undefined) throw error
+  }
+
+  /** @throws The first LookupError, in the place of whatever the code has made of it. */
+  async outcomeOf(code: () => unknown): Promise<unknown> {
+    let result: unknown
+    try {
+      result = await code()
+    } catch (error) {
+      throw this.failure ?? error
+    }
+    if (this.failure !== undefined) throw this.failure
+    return result
+  }
+}
+
+/** @throws What the rule throws, LookupError, and ForGuest if it is slow. */
+export function runRule<R extends RuleReader>(
+  { rules, clock, limits }: RulesHost,
+  who: Who,
+  reader: R,
+  { name, code }: RuleRun<R>,
+): Promise<unknown> {
+  assert(rules.strict === true, 'only strict rules run without a watch on their claims')
+  const run = new Run()
+  reader.guard = {
+    check(lookup, collection) {
+      run.check(lookup, collection, collection && rules.collections?.[collection]?.key)
+      return lookup
+    },
+  }
+  return inTime(clock, limits.ruleMs, `the rule "${name}"`, () => run.outcomeOf(() => code(who, reader, true)))
+}
+
+/** @throws What the call throws, and LookupError. */
+export function runCall({ rules }: RulesHost, who: Who, { tx, code, timed }: CallRun): Promise<unknown> {
+  assert(rules.strict === true, 'only strict calls run without a watch on their claims')
+  return timed(() => runIn(tx, () => code(tx, who, start => start())))
+}
+
+/**
+ * Runs a call, a job or `setUp`. The guard also sees the other spaces of the transaction. It stays
+ * after the run, because code that is not awaited may still write before the commit.
+ */
+export function runIn(tx: Transaction, code: () => unknown): Promise<unknown> {
+  const { defaults } = tx as unknown as CoreTransaction
+  const run = new Run()
+  defaults.onLookup = ({ name, key }, lookup) => {
+    const error = run.refusalOf(lookup, name, key)
+    return error && Promise.reject(error)
+  }
+  defaults.onScan = range => run.check({ query: range })
+  return run.outcomeOf(code)
+}

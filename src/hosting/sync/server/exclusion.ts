@@ -1,0 +1,30 @@
+/**
+ * U13 for `revoke` and new rules. `RulesGuard` closes connections for them, but it may have to wait
+ * for the leader. So the host looks at both rows itself before it sends data. The state of its peer
+ * is at least as new as those data.
+ */
+
+import { blockedRow } from '../../../kv/database/cluster/guest-access.ts'
+import { readOptions } from '../../../kv/options/options.ts'
+import { EntryReader, type PackedEntries } from '../../../kv/ports/entries.ts'
+import type { Data } from '../../../kv/ports/ports.ts'
+import { nextRow } from '../../../kv/rows/own-row.ts'
+import { type Admitted, isBlockedBy } from './blocked-guests.ts'
+import { type RulesInForce, rulesRow } from './guest-rows.ts'
+
+/** Why a guest may get nothing more over its connection. */
+export type Exclusion = 'blocked' | 'other rules' | undefined
+
+const local = readOptions({ consistency: 'local' })
+
+/** Returns a promise only if the read has to wait. @throws The errors of reads. */
+export function exclusionOf(core: Data, guest: Admitted, own: RulesInForce): Exclusion | Promise<Exclusion> {
+  const decide = (rows: PackedEntries): Exclusion => {
+    const reader = new EntryReader(rows)
+    if (isBlockedBy(nextRow(reader).value, guest)) return 'blocked'
+    const { version, hash } = (nextRow(reader).value as RulesInForce | undefined) ?? own
+    return version === own.version && hash === own.hash ? undefined : 'other rules'
+  }
+  const rows = core.getMany([blockedRow(guest.id), rulesRow], local)
+  return rows instanceof Promise ? rows.then(decide) : decide(rows)
+}

@@ -1,0 +1,316 @@
+/**
+ * One guest in its room, after the handshake (`server-handshake.ts`). No byte of a guest comes
+ * further than to the public interface of the database: nothing here knows consensus, membership or
+ * locks.
+ *
+ *   admitting   the rules are asked what the guest may read. It has to wait.
+ *   open        it sends requests (`session-requests.ts`)
+ *   leaving     its access has changed. It still gets the answers and commits that are due.
+ *   draining    it gets the rest of a transfer. Its requests are left to its next connection.
+ *   closed
+ *
+ * A connection is that of a guest or of a member, with the limits of one of them. When the rule
+ * `access` says something else, it ends soon, and the user comes back as what it is then.
+ *
+ * Anything that does not belong here and now closes the connection. So does the host when its peer
+ * has given up its data to join a room: whatever is under way may mix them with those of the room.
+ * The guest comes back, and reads everything again.
+ */
+
+import type { Who } from '../../../api/types.ts'
+import { assert } from '../../../base/assert.ts'
+import { HarmonyError } from '../../../base/errors.ts'
+import { parseVersion } from '../../../engine/raft-group/versioned.ts'
+import { readDefaults } from '../../../kv/options/options.ts'
+import type { Cancel } from '../../../platform.ts'
+import { noAccess } from '../protocol/access.ts'
+import { ancestryOf } from '../protocol/ancestry.ts'
+import type { Answer, HostMessage } from '../protocol/answers.ts'
+import { ForGuest, isTransient, negotiated, refusedMessage } from '../protocol/errors.ts'
+import { writeWindowOf } from '../protocol/pipelining.ts'
+import { accessUnknown } from '../rules/read-rule.ts'
+import { assertEntered, renewClaims } from '../rules/strict/identity.ts'
+import { type Admitted, admission } from './blocked-guests.ts'
+import { type Exclusion, exclusionOf } from './exclusion.ts'
+import type { Lane } from './guest-queue.ts'
+import { RightsWatch } from './rights-watch.ts'
+import { type Session, type SessionHost, SessionRequests } from './session-requests.ts'
+import { SessionTransport } from './session-transport.ts'
+import { TokenExpiry } from './token-expiry.ts'
+import type { Entrant, GuestLink, Inside } from './way-in.ts'
+import { turnOfReadRule } from './work-time.ts'
+import { blockedGuest } from './write-ledger.ts'
+
+const admissionMs = 10_000
+const idleMs = 60_000
+const leavingMs = 2_000
+
+type State =
+  | { readonly type: 'admitting' | 'closed'; readonly requests?: undefined }
+  | { readonly type: 'open' | 'leaving' | 'draining'; readonly requests: SessionRequests }
+
+const successors: Readonly<Record<State['type'], readonly State['type'][]>> = {
+  admitting: ['open', 'closed'],
+  open: ['leaving', 'closed'],
+  leaving: ['draining', 'closed'],
+  draining: ['closed'],
+  closed: [],
+}
+
+export class GuestSession implements Inside, Session {
+  readonly lane: Lane
+  readonly transport: SessionTransport
+  admitted: Admitted
+  /** As the newest token has them. Strict rules get others (ENTRY2). */
+  claims: Who['claims']
+  private readonly entrant: Entrant
+  private readonly host: SessionHost
+  private readonly onEnd: () => void
+  /** The timeline of the data that this guest reads. */
+  private readonly timeline: string | undefined
+  private readonly rights: RightsWatch
+  private readonly expiry: TokenExpiry
+  private state: State = { type: 'admitting' }
+  /** Each state but `closed` has a deadline. */
+  private cancelDeadline: Cancel
+  /** The newest epoch that the guest knows; empty if there is none. */
+  private toldEpoch: string | undefined
+
+  /** @param onEnd Called once. */
+  constructor(host: SessionHost, link: GuestLink, entrant: Entrant, onEnd: () => void) {
+    const { core, clock } = host
+    assertEntered(host.rules, entrant.who)
+    this.claims = entrant.signed?.who.claims ?? {}
+    this.host = host
+    this.transport = new SessionTransport(link, clock, host.memory)
+    this.lane = host.queue
+    this.entrant = entrant
+    this.onEnd = onEnd
+    this.timeline = core.timeline?.()
+    this.admitted = { id: entrant.who.id, issuedMs: entrant.signed?.issuedMs ?? 0 }
+    const turn = () => {
+      const { requests } = this.state
+      return requests && turnOfReadRule(requests.host, requests.quota.busy)
+    }
+    this.rights = new RightsWatch(host, entrant.who, () => this.onRights(), turn)
+    const ask = entrant.requested.renewal ? () => this.send({ type: 'expiring' }) : undefined
+    this.expiry = new TokenExpiry(clock, { ask, end: () => this.end() })
+    this.cancelDeadline = clock.after(admissionMs, () => this.end())
+  }
+
+  /** Admits the guest, or refuses it. */
+  start(): void {
+    this.admit().catch(error => this.refuse(error))
+  }
+
+  /** With the claims of its token. Undefined while the guest may send no requests. */
+  get who(): Who | undefined {
+    return this.state.requests && { ...this.entrant.who, claims: this.claims }
+  }
+
+  get isLeaving(): boolean {
+    return this.state.type === 'leaving'
+  }
+
+  /** True if the peer's timeline has changed since this session began. */
+  get isFormer(): boolean {
+    return this.host.core.timeline?.() !== this.timeline
+  }
+
+  onMessage(frame: Uint8Array): void {
+    const { type, requests } = this.state
+    if (requests === undefined || this.isFormer) return this.end()
+    const message = this.transport.receive(frame)
+    if (message === 'malformed') this.end()
+    else if (type === 'draining') this.endIfDrained()
+    else if (message !== undefined) requests.onMessage(message, this.host.clock.now())
+  }
+
+  answer(number: number, answer: () => Answer, hasData: boolean): void {
+    const send = (): void => this.send({ type: 'answer', number, answer: answer() })
+    if (hasData) this.unlessExcluded(send)
+    else send()
+  }
+
+  async renew(token: string, rightsHold: () => Promise<boolean>): Promise<void> {
+    const { who, identify } = this.entrant
+    const renewed = await identify?.(token)
+    const signed = renewed?.signed
+    if (renewed === undefined || signed?.who.id !== who.id)
+      throw new ForGuest(new HarmonyError('UNAUTHORIZED', 'the token of another user needs a new connection'))
+    if ((await admission(this.host.core, { id: who.id, issuedMs: signed.issuedMs })) === undefined) throw blockedGuest()
+    if (this.state.type !== 'open') return
+    // A block has to refuse all tokens of this connection.
+    this.admitted = { ...this.admitted, issuedMs: Math.max(this.admitted.issuedMs, signed.issuedMs) }
+    // All rules of this connection get this one object.
+    renewClaims(who, renewed.who)
+    this.claims = signed.who.claims
+    if (!(await rightsHold().catch(() => false))) this.end()
+    else if (this.state.type === 'open') this.expiry.set(signed.expiresMs)
+  }
+
+  async recheck(): Promise<void> {
+    if ((await this.state.requests?.rightsHold().catch(() => false)) === false) this.end()
+  }
+
+  refuse(error: unknown): void {
+    this.send(refusedMessage(error, this.host.report))
+    this.end()
+  }
+
+  /** Closes the connection and releases everything that the guest holds. */
+  end(): void {
+    const { type, requests } = this.state
+    if (type === 'closed') return
+    this.become({ type: 'closed' })
+    this.entrant.endConnect?.('CLOSED')
+    this.expiry.stop()
+    // A tab sends its last messages as it closes. They still need the rights.
+    if (requests === undefined) this.rights.close()
+    else requests.afterPresence(() => this.rights.close())
+    requests?.close()
+    this.transport.close()
+    this.onEnd()
+  }
+
+  /** As `end`, for a guest that does not come back. */
+  expel(): void {
+    this.state.requests?.endPresence(false)
+    this.end()
+  }
+
+  private become(next: State): void {
+    assert(successors[this.state.type].includes(next.type), 'a session never returns to a former state')
+    this.cancelDeadline()
+    this.state = next
+  }
+
+  private async admit(): Promise<void> {
+    const { host, entrant, rights } = this
+    const { core, rules } = host
+    const { who, signed } = entrant
+    await rights.start()
+    const registration = this.entrant.requested.ancestry ? await this.host.registration?.text() : undefined
+    const { name, version } = await core.snapshot(readDefaults)
+    core.release(name)
+    const admitted = await admission(core, this.admitted)
+    if (admitted === undefined) throw blockedGuest()
+    this.admitted = admitted
+    if (this.state.type !== 'admitting') return
+    const { access } = rights.current
+    if (access === undefined) throw accessUnknown()
+    if (access === false) throw new ForGuest(noAccess(who.id))
+    const requests = new SessionRequests(host, this, { entrant, admitted, access, rights })
+    this.become({ type: 'open', requests })
+    this.endWhenIdle()
+    if (signed !== undefined) this.expiry.set(signed.expiresMs)
+    const about = host.about()
+    // The handshake has checked the requested id. A restored room has two ids.
+    const { roomId = about.roomId } = this.entrant.requested
+    this.send({
+      type: 'welcome',
+      id: who.id,
+      claims: this.claims,
+      version: parseVersion(version) ?? 0,
+      rules: rules.version,
+      rights: rights.fingerprint,
+      messageBytes: Math.floor(requests.host.limits.messageBytes),
+      about:
+        this.entrant.version >= 2
+          ? {
+              ...about,
+              roomId,
+              fields: true,
+              records: true,
+              ...(entrant.requested.pipelining && { writeWindow: writeWindowOf(requests.host.limits), intents: true }),
+              renewal: entrant.requested.renewal,
+              ...(entrant.requested.live && { live: true }),
+              ...(entrant.requested.chunks && { chunks: true }),
+              ...(requests.transfers && { compact: true }),
+              ...(requests.deltas && { deltas: true }),
+              ...(access === 'member' && { access, history: rights.dataHistory, registration, notes: true }),
+            }
+          : undefined,
+    })
+  }
+
+  private onRights(): void {
+    const { state, rights, host } = this
+    state.requests?.checkWatches()
+    if (state.type !== 'open' || this.state !== state) return
+    const { requests } = state
+    const { access = requests.access } = rights.current
+    if (access === requests.access) return
+    this.become({ type: 'leaving', requests })
+    requests.endPresence(access !== false && requests.access === 'guest')
+    const leave = (): void => {
+      if (this.state.type !== 'leaving') return
+      this.become({ type: 'draining', requests })
+      this.endWhenIdle()
+      this.endIfDrained()
+    }
+    this.cancelDeadline = host.clock.after(leavingMs, leave)
+    // The user's own write may have changed its access. The commits before it must still be sent.
+    void requests.drained().then(() => host.clock.after(0, leave))
+  }
+
+  private endIfDrained(): void {
+    if (this.transport.isSending) return
+    if (this.rights.current.access === false) this.refuse(new ForGuest(noAccess(this.entrant.who.id)))
+    else this.end()
+  }
+
+  private unlessExcluded(send: () => void): void {
+    if (this.state.type === 'closed') return
+    const { core, inForce, blockedTokens, report } = this.host
+    const guest = this.admitted
+    const act = (exclusion: Exclusion): void => {
+      if (exclusion === undefined) return send()
+      if (exclusion !== 'blocked') return this.end()
+      blockedTokens.add(guest)
+      this.expel()
+    }
+    const fail = (error: unknown): void => {
+      if (!isTransient(error)) report(error)
+      this.end()
+    }
+    try {
+      const exclusion = exclusionOf(core, guest, inForce)
+      if (exclusion instanceof Promise) exclusion.then(act).catch(fail)
+      else act(exclusion)
+    } catch (error) {
+      fail(error)
+    }
+  }
+
+  private send(message: HostMessage): void {
+    if (this.state.type === 'closed') return
+    if (this.isFormer) return this.end()
+    if (message.type === 'welcome' || message.type === 'answer') this.tellAncestry()
+    if (message.type === 'welcome') this.entrant.endConnect?.('ok')
+    else if (message.type === 'refused') this.entrant.endConnect?.(message.code, message.details)
+    const { requests } = this.state
+    const { limits, clock } = requests?.host ?? this.host
+    const bytes = this.transport.send(negotiated(message, this.entrant.requested))
+    // `CompactAnswers` has counted these, as they would be without compression.
+    const isCounted =
+      message.type === 'answer' && (message.answer.type === 'compact' || message.answer.type === 'fetched')
+    if (!isCounted) requests?.quota.sent.spend(clock.now(), bytes)
+    if (this.transport.isOverrun(limits.bytesBurst)) this.end()
+  }
+
+  private tellAncestry(): void {
+    const epochs = this.entrant.requested.ancestry ? this.host.core.epochs?.() : undefined
+    const newest = epochs?.at(-1)?.id ?? ''
+    if (epochs === undefined || newest === this.toldEpoch) return
+    this.toldEpoch = newest
+    this.send({ type: 'ancestry', ancestry: ancestryOf(epochs) })
+  }
+
+  private endWhenIdle(): void {
+    const { clock } = this.host
+    const { silentMs } = this.transport
+    if (silentMs >= idleMs) return this.end()
+    this.cancelDeadline = clock.after(idleMs - silentMs, () => this.endWhenIdle())
+  }
+}

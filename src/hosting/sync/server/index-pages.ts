@@ -1,0 +1,63 @@
+/** What a host computes for the queries of a guest, from the documents that the guest may read. */
+
+import type { StoredCollection } from '../../../app/collections/format/catalog.ts'
+import type { EntrySource } from '../../../app/collections/query/entries.ts'
+import { misfitsIn } from '../../../app/collections/query/misfits.ts'
+import type { Remembered } from '../../../app/collections/query/state.ts'
+import type { ByteRange } from '../../../base/bytes.ts'
+import { EntryPacker, EntryReader } from '../../../kv/ports/entries.ts'
+import type { CorePage, PeekedRange } from '../../../kv/ports/ports.ts'
+import { allAllow, readableEntries } from '../rules/alike-indexes.ts'
+import type { DocumentRights } from '../rules/document-rights.ts'
+import type { RowOwner } from '../rules/host-documents.ts'
+
+/** One state of the host, for one guest. */
+export interface GuestState extends EntrySource {
+  /** Each of these has to allow a document. */
+  readonly allowed: readonly DocumentRights[]
+  readonly remembered: Remembered
+}
+
+/** A page ends once its documents have this much, also if it has only their entries. */
+const documentBytesMax = 1024 * 1024
+
+/** Whether the owner's index holds each readable document. A hidden one makes no difference. */
+export async function holdsAll(state: GuestState, { collection, index }: RowOwner): Promise<boolean> {
+  for await (const row of misfitsIn(state, { collection, index: index!, isPlanned: false }, state.remembered))
+    if (await allAllow(state.allowed, row.key(), row)) return false
+  return true
+}
+
+/** A page of an alike index (U19), in the form that `Data.scan` gives. */
+export async function alikePage(
+  state: GuestState,
+  collection: StoredCollection,
+  request: ByteRange & Pick<PeekedRange, 'reverse' | 'keysOnly' | 'limit' | 'with' | 'follow'>,
+): Promise<Omit<CorePage, 'snapshot'>> {
+  const { keysOnly, limit, follow } = request
+  const packer = new EntryPacker()
+  const add = (reader: EntryReader, hasValue: boolean, dated = reader): void => {
+    if (!reader.present) return packer.absent()
+    const { bytes, valueFrom, valueTo } = reader
+    const key = reader.key()
+    packer.add(key, key.length, dated.timestamp(), bytes, valueFrom, hasValue ? valueTo : valueFrom)
+  }
+  if (request.with !== undefined)
+    for (
+      const first = new EntryReader(await state.source.entriesOf(request.with, state.options, undefined));
+      first.next();
+    )
+      add(first, false)
+  let [count, bytes] = [0, 0]
+  let last: Uint8Array | undefined
+  for await (const { entry, row } of readableEntries(state, collection, request, state.allowed)) {
+    if (count++ === limit || bytes >= documentBytesMax) return { entries: packer.finish(), done: false, last }
+    bytes += row.valueTo - row.valueFrom
+    if (follow === undefined) add(entry, !keysOnly, row)
+    else {
+      add(row, true)
+      last = entry.key().slice()
+    }
+  }
+  return { entries: packer.finish(), done: true }
+}

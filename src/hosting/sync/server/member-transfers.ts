@@ -1,0 +1,46 @@
+/** The compressed and the resumable transfers of one connection with `About.compact`. */
+import type { Clock } from '../../../platform.ts'
+import type { UploadRequest } from '../protocol/requests.ts'
+import type { GuestLimits } from '../rules/limits.ts'
+import { CompactAnswers, type CompactHost } from './compact-answers.ts'
+import type { Quota } from './quotas.ts'
+import { type ReceiverHost, UploadReceiver } from './upload-receiver.ts'
+
+export interface TransfersHost
+  extends Pick<CompactHost, 'memory' | 'queue' | 'recent' | 'dataBytes'>,
+    Pick<ReceiverHost, 'staged'> {
+  readonly clock: Pick<Clock, 'now' | 'after'>
+  readonly limits: GuestLimits
+}
+
+type Member = Pick<ReceiverHost, 'user' | 'answer' | 'onWrite'> & Pick<CompactHost, 'compresses' | 'scope'>
+
+export class MemberTransfers {
+  readonly answers: CompactAnswers
+  private readonly direct: UploadReceiver
+  private readonly drafts: UploadReceiver
+
+  constructor(
+    { clock, limits, memory, queue, recent, dataBytes, staged }: TransfersHost,
+    quota: Quota,
+    member: Member,
+  ) {
+    const { bytesBurst, messageBytes } = limits
+    const shared = { ...member, clock, memory }
+    const chargeTo = (budget: Quota['sent']) => (bytes: number) => budget.spend(clock.now(), bytes)
+    const receiver = () => new UploadReceiver({ ...shared, staged, messageBytes, charge: chargeTo(quota.inflated) })
+    this.answers = new CompactAnswers({ ...shared, queue, recent, dataBytes, bytesBurst, charge: chargeTo(quota.sent) })
+    this.direct = receiver()
+    this.drafts = receiver()
+  }
+
+  /** Returns false if the connection has to end. */
+  receive(request: UploadRequest): boolean {
+    return (request.isDraft ? this.drafts : this.direct).receive(request)
+  }
+
+  close(): void {
+    this.direct.close()
+    this.drafts.close()
+  }
+}

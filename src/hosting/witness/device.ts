@@ -1,0 +1,163 @@
+/** One connection of a witness: its admission, and its requests that wait for their room. */
+import { type PeerId, peerId } from '../../base/ids.ts'
+import { provenName } from '../../engine/witness/access.ts'
+import { Channel, objectBytes } from '../../engine/witness/channel.ts'
+import { type Answer, answerCodec, protocolVersion, type Request, requestCodec } from '../../engine/witness/wire.ts'
+import type { Pipe } from '../../platform.ts'
+
+/** What the signalling server knows of a connection. */
+export interface Visitor {
+  readonly challenge: Uint8Array
+  readonly address: string | undefined
+  isAllowed(): Promise<boolean>
+}
+
+export interface DeviceRoom {
+  /** The device has requests. */
+  serve(device: Device): void
+  leave(device: Device): void
+}
+
+export interface DeviceHost {
+  enter(name: string, device: Device): DeviceRoom
+  onHeld(bytes: number): void
+  onRefused(): void
+  onClosed(device: Device): void
+}
+
+/** Far more than a leader has on their way. */
+const waitingMax = 8192
+const turnBytesMax = 4 * 1024 * 1024
+const strangerBytesMax = 4096
+const pullBytes = { first: 128 * 1024, fast: 256 * 1024, slow: 64 * 1024 }
+const fastPullMsMax = 1500
+
+export class Device {
+  id: PeerId = peerId('')
+  readonly address: string | undefined
+  /** Counts messages and their fragments. */
+  arrivals = 0
+  heldBytes = 0
+  /** An upload was begun or resumed on this connection. */
+  hasUploaded = false
+  /** It has sent `seal` on this connection. */
+  isMoving = false
+  /** The snapshot whose manifest it was sent last. */
+  knownSnapshot: string | undefined
+  private pulledMs: number | undefined
+  private state: 'new' | 'checking' | 'over' | DeviceRoom = 'new'
+  private readonly waiting: { readonly request: Request; readonly bytes: number }[] = []
+  private readonly channel: Channel<Request, Answer>
+  private readonly visitor: Visitor
+  private readonly host: DeviceHost
+
+  constructor(pipe: Pipe, visitor: Visitor, host: DeviceHost) {
+    this.visitor = visitor
+    this.address = visitor.address
+    this.host = host
+    this.channel = new Channel(pipe, requestCodec, answerCodec, {
+      onMessage: (request, bytes) => this.receive(request, bytes),
+      onFragment: () => {
+        this.arrivals++
+        this.send({ type: 'alive' })
+      },
+      onHeld: bytes => this.hold(bytes),
+      onClose: () => {
+        this.end()
+        host.onHeld(-this.heldBytes)
+        host.onClosed(this)
+      },
+    })
+  }
+
+  /** A device stores only whole answers, so a slow line gets short ones. */
+  nextPullBytes(nowMs: number): number {
+    const { pulledMs } = this
+    this.pulledMs = nowMs
+    return pullBytes[pulledMs === undefined ? 'first' : nowMs - pulledMs < fastPullMsMax ? 'fast' : 'slow']
+  }
+
+  listen(): void {
+    this.channel.listen()
+  }
+
+  send(answer: Answer): void {
+    if (this.state !== 'over') this.channel.send(answer)
+  }
+
+  /** The pipe stays open, because closing it could drop the answer. */
+  refuse(code: Answer<'refused'>['code'], message: string): void {
+    this.send({ type: 'refused', code, message })
+    this.host.onRefused()
+    this.end()
+  }
+
+  close(reason: string): void {
+    this.channel.close(reason)
+  }
+
+  /**
+   * The oldest request. Raft messages that wait behind each other share one turn, and one write.
+   */
+  nextTurn(): { readonly first: Request | undefined; readonly count: number; readonly bytes: number } {
+    const turn = { first: this.waiting[0]?.request, count: 0, bytes: 0 }
+    for (const { request, bytes } of this.waiting) {
+      const joins = turn.first?.type === 'raft' && request.type === 'raft' && turn.bytes + bytes <= turnBytesMax
+      if (turn.count > 0 && !joins) break
+      turn.count++
+      turn.bytes += bytes
+    }
+    return turn
+  }
+
+  /** None if the connection has ended. */
+  take(count: number): readonly Request[] {
+    return this.waiting.splice(0, count).map(({ request, bytes }) => {
+      this.hold(-bytes)
+      return request
+    })
+  }
+
+  private receive(request: Request, size: number): void {
+    const { state } = this
+    if (state === 'over') return
+    if ((state === 'new') !== (request.type === 'hello')) return this.close('a device says hello first, and once')
+    if (request.type === 'hello') return void this.admit(request)
+    if (this.waiting.length === waitingMax) return this.close('too many requests wait')
+    this.arrivals++
+    const entries = request.type === 'raft' && request.message.type === 'append' ? request.message.entries.length : 0
+    const bytes = size + objectBytes * (1 + entries)
+    this.waiting.push({ request, bytes })
+    this.hold(bytes)
+    if (typeof this.state === 'object') this.state.serve(this)
+  }
+
+  private async admit(hello: Request<'hello'>): Promise<void> {
+    this.state = 'checking'
+    if (hello.version !== protocolVersion)
+      return this.refuse('VERSION_MISMATCH', 'the witness runs another version of HarmonyDB: update its server')
+    const name = provenName(hello, this.visitor.challenge)
+    if (name === undefined) return this.refuse('UNAUTHORIZED', 'the signature is not that of the room')
+    const isAllowed = await this.visitor.isAllowed().catch(() => false)
+    if (this.state !== 'checking') return
+    if (!isAllowed) return this.refuse('FORBIDDEN', 'the server does not allow this device (option witness.allow)')
+    this.id = hello.device
+    this.state = this.host.enter(name, this)
+    this.state.serve(this)
+  }
+
+  private hold(bytes: number): void {
+    if (!this.channel.isOpen) return
+    this.heldBytes += bytes
+    this.host.onHeld(bytes)
+    const isStranger = this.state === 'new' || this.state === 'checking'
+    if (isStranger && this.heldBytes > strangerBytesMax) this.close('a device waits for its admission')
+  }
+
+  private end(): void {
+    const { state } = this
+    this.state = 'over'
+    this.take(this.waiting.length)
+    if (typeof state === 'object') state.leave(this)
+  }
+}

@@ -1,0 +1,464 @@
+/**
+ * One room of a witness while it has devices or work. It does one thing at a time, and changes its
+ * head in memory only when that is durable. So no answer tells what a crash could take back (WIT1).
+ */
+import type { Database, Op } from '../../api/types.ts'
+import type { Entry, Message } from '../../engine/raft/types.ts'
+import {
+  chunkBytes,
+  movedMessage,
+  type Request,
+  removedDevicesMax,
+  removedMessage,
+  reserveOf,
+  type Tombstone,
+} from '../../engine/witness/wire.ts'
+import type { Clock } from '../../platform.ts'
+import type { Device, DeviceRoom } from './device.ts'
+import { Leadership } from './leadership.ts'
+import { dayMs, smallEntryBytes, termsMax } from './limits.ts'
+import { behindSnapshot, hasEntry, stepLog, termAt, truncated } from './log.ts'
+import {
+  grantedBytesOf,
+  type Head,
+  manifestNumber,
+  RoomStore,
+  type StoredLog,
+  sizeOf,
+  type Upload,
+  usedBytesOf,
+} from './store.ts'
+import { objectionTo } from './uploads.ts'
+import type { Workspace } from './workspace.ts'
+
+export interface RoomHost {
+  readonly workspace: Workspace
+  readonly db: Database
+  readonly clock: Clock
+  readonly expireAfterMs: number
+  /** How large the room with this head may be now. */
+  allowedBytes(head: Head | undefined): number
+  /** The same with the grace of all rooms: see `graceOf`. */
+  toleratedBytes(head: Head | undefined): number
+  /** Why this address may create no room now. */
+  newRoomRefusal(address: string | undefined): string | undefined
+  onFull(head: Head | undefined): void
+  onSaved(before: Head | undefined, after: Head | undefined): void
+  /** A failed write may have taken effect. `counted` is corrected when the room is read again. */
+  onFailed(name: string, counted: Head | undefined): void
+  onLoaded(name: string, head: Head | undefined): void
+  /** It has neither devices nor work. */
+  onIdle(room: Room): void
+  onError(error: unknown): void
+}
+
+const hourMs = 3_600_000
+const abandonedAfterMs = 7 * dayMs
+
+/** Whether `Room.tidy` has anything to do. */
+export const needsTidying = (head: Head, nowMs: number, expireAfterMs: number): boolean =>
+  head.hasGarbage === true ||
+  (head.log !== undefined && nowMs - head.usedMs > expireAfterMs) ||
+  (head.upload !== undefined && nowMs - head.upload.atMs > abandonedAfterMs)
+
+export class Room implements DeviceRoom {
+  readonly name: string
+  readonly devices = new Set<Device>()
+  private readonly host: RoomHost
+  private readonly store: RoomStore
+  private readonly leadership: Leadership
+  /** Undefined before the first task, and after a failed one. */
+  private stored: { readonly head: Head | undefined; readonly manifest: Uint8Array | undefined } | undefined
+  /** The leader says that it refuses writes. */
+  private isFull = false
+  /** The least that a device may take for the limit of the room. */
+  private toldBytes = Number.POSITIVE_INFINITY
+  /** Devices whose next request is among the tasks. */
+  private readonly queued = new Set<Device>()
+  private tasks = 0
+  private tail: Promise<unknown> = Promise.resolve()
+
+  constructor(name: string, host: RoomHost) {
+    this.name = name
+    this.host = host
+    this.store = new RoomStore(host.db, name)
+    this.leadership = new Leadership(host.clock, () => this.tellAll())
+  }
+
+  enter(device: Device): void {
+    this.devices.add(device)
+    void this.run(async () => {
+      this.tell(device)
+      await this.touch()
+    })
+  }
+
+  leave(device: Device): void {
+    this.devices.delete(device)
+    void this.run(async () => {
+      if (this.leadership.holder === device) this.leadership.giveTo(undefined)
+      await this.touch()
+    })
+  }
+
+  /** The devices take turns. */
+  serve(device: Device): void {
+    if (this.queued.has(device)) return
+    this.queued.add(device)
+    void this.run(async () => {
+      this.queued.delete(device)
+      const { count, bytes } = this.turnOf(device)
+      if (count === 0) return
+      // Until then the requests count as the device's memory, and end with it.
+      await this.host.workspace.run(bytes, () => this.handle(device, device.take(count)))
+      this.serve(device)
+    })
+  }
+
+  /** Another room has shrunk. A leader refuses writes by the limit that it was told last. */
+  offerSpace(): void {
+    const slack = this.isFull ? 0 : (this.toldBytes - usedBytesOf(this.head.log)) / 8
+    if (this.host.allowedBytes(this.stored?.head) <= this.toldBytes + Math.max(0, slack)) return
+    this.toldBytes = Number.POSITIVE_INFINITY
+    void this.run(async () => this.tellAll())
+  }
+
+  /** False if the room has no data. */
+  delete(): Promise<boolean> {
+    return this.run(async () => {
+      const { log, upload } = this.head
+      if (log !== undefined || upload === undefined) return this.erase('deleted')
+      // No device relies on a first upload, so it needs no tombstone.
+      await this.save({ upload: undefined, hasGarbage: true })
+      return true
+    })
+  }
+
+  tidy(): Promise<void> {
+    return this.run(async () => {
+      if (this.devices.size > 0) await this.touch()
+      const { usedMs, upload, hasGarbage } = this.head
+      const nowMs = this.host.clock.wall()
+      if (nowMs - usedMs > this.host.expireAfterMs && (await this.erase('expired'))) return
+      if (upload !== undefined && nowMs - upload.atMs > abandonedAfterMs)
+        await this.save({ upload: undefined, hasGarbage: true })
+      else if (hasGarbage) this.collectGarbage()
+    })
+  }
+
+  async settled(): Promise<void> {
+    while (this.tasks > 0) await this.tail
+  }
+
+  private get head(): Head {
+    return this.stored?.head ?? { usedMs: 0 }
+  }
+
+  /** With the most that its answer can take. */
+  private turnOf(device: Device): { readonly count: number; readonly bytes: number } {
+    const { first, count, bytes } = device.nextTurn()
+    const { log } = this.head
+    if (first?.type !== 'pull' || log === undefined)
+      return { count, bytes: first?.type === 'download' ? chunkBytes : bytes }
+    const hasAll = first.after.index === log.lastIndex && hasEntry(log, first.after)
+    return { count, bytes: first.wantsEntries && !hasAll ? log.endOffset - log.baseOffset : bytes }
+  }
+
+  private run<T>(task: () => Promise<T>): Promise<T> {
+    this.tasks++
+    const result = this.tail.then(() => (this.stored === undefined ? this.load().then(task) : task()))
+    const end = (): void => {
+      if (--this.tasks === 0 && this.devices.size === 0) this.host.onIdle(this)
+    }
+    this.tail = result.then(end, error => {
+      // A failed write may have taken effect, so the head is read again.
+      this.stored = undefined
+      this.host.onError(error)
+      for (const device of this.devices) device.close('the storage of the witness has failed')
+      end()
+    })
+    return result
+  }
+
+  private async load(): Promise<void> {
+    const head = await this.store.load()
+    this.host.onLoaded(this.name, head)
+    this.stored = { head, manifest: head?.log && (await this.store.chunk(head.log.snapshot, manifestNumber)) }
+  }
+
+  private async save(change: Partial<Head>, rows: readonly Op[] = []): Promise<void> {
+    const before = this.stored!
+    const next = { ...this.head, ...change }
+    const head = (next.log ?? next.tombstone ?? next.upload ?? next.hasGarbage) ? next : undefined
+    // First, so that other rooms cannot take the same space meanwhile.
+    this.host.onSaved(before.head, head)
+    try {
+      await this.store.save(before.head, head, rows)
+    } catch (error) {
+      this.host.onFailed(this.name, head)
+      throw error
+    }
+    const isSame = next.log?.snapshot === before.head?.log?.snapshot
+    const manifest = isSame ? before.manifest : next.log && (await this.store.chunk(next.log.snapshot, manifestNumber))
+    this.stored = { head, manifest }
+    if (change.hasGarbage) this.collectGarbage()
+  }
+
+  /** In steps, so that commits go on between them. */
+  private collectGarbage(): void {
+    void this.run(async () => {
+      if (await this.store.collectGarbage(this.head)) this.collectGarbage()
+      else await this.save({ hasGarbage: false })
+    })
+  }
+
+  private async touch(): Promise<void> {
+    const usedMs = this.host.clock.wall()
+    const isDue = Math.abs(usedMs - this.head.usedMs) > Math.min(hourMs, this.host.expireAfterMs / 100)
+    // Devices that still knock must not keep a sealed log from expiring.
+    if (isDue && this.head.log !== undefined && this.head.sealedBy === undefined) await this.save({ usedMs })
+  }
+
+  private async erase(why: Tombstone['why']): Promise<boolean> {
+    const { log } = this.head
+    if (log === undefined) return false
+    const tombstone = { why, log: log.id, lastIndex: log.lastIndex }
+    await this.save({ log: undefined, upload: undefined, download: undefined, tombstone, hasGarbage: true })
+    this.leadership.giveTo(undefined)
+    this.tellAll()
+    return true
+  }
+
+  private tellAll(): void {
+    if (this.stored !== undefined) for (const device of this.devices) this.tell(device)
+  }
+
+  private refusalOf({ id, isMoving }: Device): string | undefined {
+    const { sealedBy, removed } = this.head
+    if (removed?.includes(id)) return removedMessage
+    return sealedBy === undefined || isMoving ? undefined : movedMessage
+  }
+
+  /** SEAL3, SEAL4. A name under which no log ever was takes no space, so it keeps nothing. */
+  private async lockOut(device: Device, change: Pick<Head, 'sealedBy' | 'removed'>): Promise<void> {
+    if (this.head.log ?? this.head.tombstone) await this.save(change)
+    const { sealedBy, removed = [] } = this.head
+    const { holder } = this.leadership
+    device.send({ type: 'lockout', sealedBy, removed })
+    if (holder && (sealedBy !== undefined || removed.includes(holder.id))) this.leadership.giveTo(undefined)
+    this.tellAll()
+  }
+
+  private tell(device: Device): void {
+    const message = this.refusalOf(device)
+    if (message !== undefined) {
+      device.knownSnapshot = undefined
+      return device.send({ type: 'refused', code: 'FORBIDDEN', message })
+    }
+    const { log, tombstone } = this.head
+    const allowedBytes = this.host.allowedBytes(this.stored?.head)
+    const granted = grantedBytesOf(log, allowedBytes)
+    this.toldBytes = Math.min(this.toldBytes, allowedBytes)
+    device.send({
+      type: 'state',
+      log: log && {
+        ...log,
+        last: { index: log.lastIndex, term: termAt(log, log.lastIndex) },
+        entryBytes: log.endOffset - log.baseOffset,
+        terms: log.termRuns.length,
+      },
+      manifest: log?.snapshot === device.knownSnapshot ? undefined : this.stored?.manifest,
+      tombstone,
+      leader: this.leadership.holder?.id,
+      allowedBytes,
+      reserveBytes: Math.max(0, reserveOf(granted) - Math.max(0, usedBytesOf(log) - granted)),
+      isFull: this.isFull,
+    })
+    device.knownSnapshot = log?.snapshot
+  }
+
+  private async handle(device: Device, requests: readonly Request[]): Promise<unknown> {
+    const [request] = requests
+    const { leadership } = this
+    const { sealedBy, removed = [] } = this.head
+    if (request?.type === 'seal' && !removed.includes(device.id)) {
+      device.isMoving = true
+      return this.lockOut(device, { sealedBy: sealedBy ?? device.id })
+    }
+    if (request?.type === 'dismiss' && sealedBy === undefined) {
+      const others = removed.filter(id => id !== request.device)
+      return this.lockOut(device, {
+        removed: request.isRemoved ? [...others, request.device].slice(-removedDevicesMax) : others,
+      })
+    }
+    const isRead = request?.type === 'pull' || request?.type === 'download'
+    if (this.refusalOf(device) !== undefined || (sealedBy !== undefined && !isRead)) return this.tell(device)
+    switch (request?.type) {
+      case 'raft':
+        return this.step(device, requests as readonly Request<'raft'>[])
+      case 'pull':
+        return this.pull(device, request)
+      case 'upload':
+        return this.beginUpload(device, request)
+      case 'chunk':
+        return this.takeChunk(device, request)
+      case 'download':
+        return this.giveChunk(device, request)
+      case 'remove':
+        return request.log === this.head.log?.id && this.erase('removed')
+      case 'pong':
+        return leadership.holder === device && leadership.giveTo(request.isLeading ? device : undefined)
+      case 'full':
+        this.isFull = request.isFull
+        if (this.isFull) this.host.onFull(this.stored?.head)
+        return this.tellAll()
+      case 'hello':
+      case 'seal':
+      case 'dismiss':
+      case undefined:
+        return undefined
+    }
+  }
+
+  private async step(device: Device, requests: readonly Request<'raft'>[]): Promise<void> {
+    const before = this.head.log
+    const messages: Message[] = []
+    let votes = before?.votes === true
+    for (const next of requests) {
+      const { message } = next
+      if (message.from !== device.id || message.to !== before?.id) continue
+      if (message.type === 'preVote' && !message.transfer && !this.leadership.isOpenTo(device)) continue
+      messages.push(message)
+      votes ||= next.votes
+    }
+    if (before === undefined) return this.tell(device)
+    const { log, entries, replies } = stepLog(before, messages)
+    if (log !== before || votes !== before.votes) {
+      if (!(await this.append({ ...before, ...log, votes }, entries))) {
+        this.host.onFull(this.stored?.head)
+        return device.refuse('QUOTA', 'the witness has no space for more entries of this room')
+      }
+    }
+    const leads = messages.some(({ type, term }) => type !== 'preVote' && type !== 'vote' && term === log.term)
+    if (leads || replies.some(reply => 'granted' in reply && reply.granted)) this.leadership.giveTo(device)
+    if (votes === before.votes) this.tell(device)
+    else this.tellAll()
+    for (const message of replies) device.send({ type: 'raft', message })
+  }
+
+  /** False if there is no space (WIT8). */
+  private async append(log: StoredLog, entries: readonly Entry[]): Promise<boolean> {
+    const before = this.head.log!
+    const bytes = entries.reduce((sum, entry) => sum + sizeOf(entry), 0)
+    const [first] = entries
+    const replaces = first !== undefined && first.index <= before.lastIndex
+    const endOffset = replaces ? await this.store.offsetAfter(before, first.index - 1) : before.endOffset
+    const granted = grantedBytesOf(before, this.host.allowedBytes(this.head))
+    const overdraft = Math.max(0, usedBytesOf({ ...before, endOffset }) + bytes - granted)
+    const reserves = entries.every(entry => sizeOf(entry) <= smallEntryBytes) ? 2 : 1
+    if (bytes > 0 && (overdraft > reserves * reserveOf(granted) || log.termRuns.length > termsMax)) return false
+    if (replaces) {
+      // The new rows may need several writes, and a crash must not mix them with the old ones.
+      const { lastIndex, termRuns } = truncated(before, first.index)
+      await this.save({ log: { ...log, lastIndex, termRuns, endOffset, overdraft: Math.max(0, overdraft - bytes) } })
+      while (await this.store.collectGarbage(this.head));
+    }
+    const rows = this.store.entryRows(entries, endOffset)
+    await this.save({ log: { ...log, overdraft, endOffset: endOffset + bytes }, usedMs: this.host.clock.wall() }, rows)
+    return true
+  }
+
+  private async pull(device: Device, { serial, commit, after, wantsEntries }: Request<'pull'>): Promise<void> {
+    const { log, download } = this.head
+    const prev = log && [after, commit].find(point => hasEntry(log, point))
+    const bytes = device.nextPullBytes(this.host.clock.now())
+    const found = prev && wantsEntries ? await this.store.entriesAfter(prev.index, log.lastIndex, bytes) : []
+    const isComplete = prev !== undefined && prev.index + found.length === log?.lastIndex
+    // The device will have the whole log, so this answer is its pre-vote.
+    const mayLead = wantsEntries && this.head.sealedBy === undefined && this.leadership.isOpenTo(device)
+    if (mayLead && isComplete && log.votes) this.leadership.giveTo(device)
+    this.tell(device)
+    const entries = found.map((data, at) => ({ term: termAt(log!, prev!.index + 1 + at), data }))
+    device.send({ type: 'pulled', serial, prev, entries })
+    if (download?.device === device.id && isComplete) await this.save({ download: undefined })
+  }
+
+  private async giveChunk(device: Device, { snapshot, number }: Request<'download'>): Promise<void> {
+    const { log, download } = this.head
+    if (log?.snapshot !== snapshot)
+      return device.send({ type: 'declined', snapshot, why: 'outdated', message: 'there is a newer snapshot' })
+    device.send({ type: 'chunk', snapshot, number, data: await this.store.chunk(snapshot, number) })
+    const atMs = this.host.clock.wall()
+    if (number > 0 && (download?.device !== device.id || atMs - download.atMs > hourMs))
+      await this.save({ download: { device: device.id, atMs } })
+  }
+
+  private async beginUpload(device: Device, { type: _, manifest, ...given }: Request<'upload'>): Promise<void> {
+    const { log, upload: former } = this.head
+    const { snapshot } = given
+    const isResumed = former?.snapshot === snapshot && former.replaces === given.replaces
+    const upload = {
+      ...(isResumed ? former : { ...given, chunks: 0 }),
+      device: device.id,
+      atMs: this.host.clock.wall(),
+    }
+    if (await this.declines(device, upload)) return
+    const message = (log ?? former) ? undefined : this.host.newRoomRefusal(device.address)
+    if (message !== undefined) return device.send({ type: 'declined', snapshot, why: 'limit', message })
+    // Each upload leaves garbage, so that of the last one goes first.
+    while (this.head.hasGarbage && (await this.store.collectGarbage(this.head)));
+    device.hasUploaded = true
+    const rows = isResumed ? [] : [this.store.chunkRow(snapshot, manifestNumber, manifest)]
+    await this.save({ upload, ...(former && !isResumed && { hasGarbage: true }) }, rows)
+    device.send({ type: 'stored', snapshot, chunks: upload.chunks })
+  }
+
+  private async declines(device: Device, upload: Upload): Promise<boolean> {
+    const objection = objectionTo(upload, this.head, {
+      allowedBytes: this.host.allowedBytes(this.stored?.head),
+      toleratedBytes: this.host.toleratedBytes(this.stored?.head),
+      // A device that has restarted may no longer lead, and then never resumes.
+      isConnected: id => [...this.devices].findLast(other => other.id === id)?.hasUploaded === true,
+    })
+    if (objection?.why === 'quota') {
+      this.host.onFull(this.stored?.head)
+      // Its chunks would keep other rooms out.
+      if (this.head.upload?.snapshot === upload.snapshot) await this.save({ upload: undefined, hasGarbage: true })
+      this.tell(device)
+    }
+    if (objection !== undefined) device.send({ type: 'declined', snapshot: upload.snapshot, ...objection })
+    return objection !== undefined
+  }
+
+  private async takeChunk(device: Device, { snapshot, number, data }: Request<'chunk'>): Promise<void> {
+    const { log: former, upload: before } = this.head
+    if (before?.snapshot !== snapshot || number > before.chunks)
+      return device.send({ type: 'declined', snapshot, why: 'later', message: 'the upload was interrupted' })
+    if (number < before.chunks) return
+    if (data.length !== Math.min(chunkBytes, before.bytes - number * chunkBytes))
+      return device.close('a chunk has a wrong size')
+    const upload = { ...before, chunks: number + 1, atMs: this.host.clock.wall() }
+    if (await this.declines(device, upload)) return
+    const rows = [this.store.chunkRow(snapshot, number, data)]
+    if (data.length === chunkBytes) await this.save({ upload }, rows)
+    else {
+      const log = await this.logBehind(upload)
+      const ended = { upload: undefined, download: undefined, tombstone: undefined }
+      await this.save({ log, ...ended, usedMs: upload.atMs, ...(former && { hasGarbage: true }) }, rows)
+      if (log.id !== former?.id) this.leadership.giveTo(undefined)
+      this.tellAll()
+    }
+    device.send({ type: 'stored', snapshot, chunks: upload.chunks })
+  }
+
+  private async logBehind({ log: id, base, snapshot, bytes }: Upload): Promise<StoredLog> {
+    const former = this.head.log
+    const log = behindSnapshot(former, id, base)
+    const endOffset = former?.endOffset ?? 0
+    const baseOffset = log.lastIndex > base.index ? await this.store.offsetAfter(former!, base.index) : endOffset
+    const granted = grantedBytesOf(former, this.host.toleratedBytes(this.head))
+    const overdraft = Math.max(0, bytes + endOffset - baseOffset - granted)
+    const votes = former?.id === id && former.votes
+    return { ...log, votes, snapshot, snapshotBytes: bytes, baseOffset, endOffset, overdraft }
+  }
+}

@@ -1,0 +1,236 @@
+/** A witness: its connections, the rooms that they use, and the budgets that all rooms share. */
+import type { Database } from '../../api/types.ts'
+import { Budget } from '../../base/budget.ts'
+import { chunkBytes, type Tombstone } from '../../engine/witness/wire.ts'
+import type { Cancel, Clock, Pipe } from '../../platform.ts'
+import { Device, type DeviceHost, type Visitor } from './device.ts'
+import { dayMs, graceOf, roomsMaxOf, type WitnessLimits, witnessLimitsOf } from './limits.ts'
+import { needsTidying, Room, type RoomHost } from './room.ts'
+import { claimDatabase, type Head, headsIn, usedBytesOf } from './store.ts'
+import { Workspace } from './workspace.ts'
+
+export interface WitnessServiceOptions {
+  /** A database with strict durability. The caller closes it after the service. */
+  readonly db: Database
+  readonly clock: Clock
+  readonly limits?: Partial<WitnessLimits> | undefined
+  onLimit(limit: keyof WitnessLimits, message: string): void
+  onError(error: unknown): void
+  /** Gets `WitnessStats.bytes` before each write. */
+  onStored?(bytes: number): void
+}
+
+export interface WitnessStats {
+  readonly rooms: number
+  /** The stored bytes, as `totalBytesMax` counts them. */
+  readonly bytes: number
+  readonly connections: number
+  /** Devices, new rooms and writes that were refused. */
+  readonly refused: number
+  /** Failures of the storage. */
+  readonly errors: number
+}
+
+export interface WitnessRoom {
+  /** A hash, which tells nothing of the link. */
+  readonly name: string
+  readonly state: 'stored' | 'sealed' | 'uploading' | Tombstone['why']
+  readonly bytes: number
+  readonly usedMs: number
+  readonly connections: number
+}
+
+/** Unfinished, waiting and unsent messages of all connections. */
+const heldBytesMax = 96 * 1024 * 1024
+const headBytes = 512
+const addressesMax = 65_536
+const makingSpace = 'the witness is making space on its disk'
+const tidyEveryMs = 3_600_000
+
+/** An upload counts as far as it has outgrown the log that it replaces. */
+const chargeOf = (head: Head | undefined): number =>
+  head === undefined ? 0 : headBytes + Math.max(usedBytesOf(head.log), (head.upload?.chunks ?? 0) * chunkBytes)
+
+const hasRows = (head: Head | undefined): boolean => (head?.log ?? head?.upload) !== undefined
+
+export class WitnessService {
+  private readonly options: WitnessServiceOptions
+  private readonly limits: WitnessLimits
+  private readonly awake = new Map<string, Room>()
+  private readonly devices = new Set<Device>()
+  private readonly newRooms = new Map<string | undefined, Budget>()
+  private readonly counts = { rooms: 0, bytes: 0, refused: 0, errors: 0 }
+  private readonly host: RoomHost & DeviceHost
+  /** The heads that are counted for rooms whose last write has failed. */
+  private readonly uncertain = new Map<string, Head | undefined>()
+  /** Includes the rooms that are being uploaded. */
+  private roomsWithRows = 0
+  private heldBytes = 0
+  private isAdmitting = true
+  /** Undefined once the service is closed. */
+  private cancelTidying: Cancel | undefined = () => {}
+  private tidying = Promise.resolve()
+
+  private constructor(options: WitnessServiceOptions) {
+    this.options = options
+    this.limits = witnessLimitsOf(options.limits)
+    this.host = {
+      db: options.db,
+      clock: options.clock,
+      expireAfterMs: this.limits.expireAfterDays * dayMs,
+      allowedBytes: head => this.allowedBytes(head),
+      toleratedBytes: head => this.allowedBytes(head, graceOf(this.limits)),
+      workspace: new Workspace(),
+      newRoomRefusal: address => this.newRoomRefusal(address),
+      onFull: head => {
+        const isOwn = this.allowedBytes(head) + 1 > this.limits.roomBytesMax
+        this.counts.refused++
+        options.onLimit(isOwn ? 'roomBytesMax' : 'totalBytesMax', `${isOwn ? 'a room' : 'the witness'} is full`)
+      },
+      onSaved: (before, after) => this.count(before, after),
+      onFailed: (name, counted) => this.uncertain.set(name, counted),
+      onLoaded: (name, head) => {
+        const counted = this.uncertain.get(name)
+        if (this.uncertain.delete(name)) this.count(counted, head)
+      },
+      onIdle: ({ name }) => this.awake.delete(name),
+      onError: error => {
+        this.counts.errors++
+        options.onError(error)
+      },
+      enter: (name, device) => {
+        const room = this.room(name)
+        room.enter(device)
+        return room
+      },
+      onHeld: bytes => this.hold(bytes),
+      onRefused: () => this.counts.refused++,
+      onClosed: device => this.devices.delete(device),
+    }
+  }
+
+  /** @throws HarmonyError VALIDATION, VERSION_MISMATCH, and the errors of the storage. */
+  static async open(options: WitnessServiceOptions): Promise<WitnessService> {
+    const service = new WitnessService(options)
+    await claimDatabase(options.db)
+    for await (const [, head] of headsIn(options.db)) service.count(undefined, head)
+    service.tidy()
+    return service
+  }
+
+  accept(pipe: Pipe, visitor: Visitor): void {
+    if (this.cancelTidying === undefined) return pipe.close('the witness stops')
+    if (!this.isAdmitting) return pipe.close(makingSpace)
+    const device = new Device(pipe, visitor, this.host)
+    this.devices.add(device)
+    device.listen()
+  }
+
+  stats(): WitnessStats {
+    return { ...this.counts, connections: this.devices.size }
+  }
+
+  /** Lists the rooms in the order of their names. */
+  async *rooms(after = ''): AsyncGenerator<WitnessRoom> {
+    for await (const [name, head] of headsIn(this.options.db, after)) {
+      const kept = head.sealedBy !== undefined ? 'sealed' : head.log === undefined ? 'uploading' : 'stored'
+      const state = head.log === undefined ? (head.tombstone?.why ?? kept) : kept
+      const connections = this.awake.get(name)?.devices.size ?? 0
+      yield { name, state, bytes: chargeOf(head) - headBytes, usedMs: head.upload?.atMs ?? head.usedMs, connections }
+    }
+  }
+
+  /** Erases a room, and leaves a tombstone. False if it has no data. */
+  delete(name: string): Promise<boolean> {
+    return this.room(name).delete()
+  }
+
+  /** Runs `work` while no device can take space. Its argument waits for all deletions. */
+  async withoutDevices<T>(work: (settled: () => Promise<void>) => Promise<T>): Promise<T> {
+    this.isAdmitting = false
+    for (const device of this.devices) device.close(makingSpace)
+    try {
+      await this.settled()
+      return await work(() => this.settled())
+    } finally {
+      this.isAdmitting = true
+    }
+  }
+
+  async close(): Promise<void> {
+    this.cancelTidying?.()
+    this.cancelTidying = undefined
+    for (const device of this.devices) device.close('the witness stops')
+    await this.tidying
+    await this.settled()
+  }
+
+  /** Resolves when the rooms have no work left. */
+  private async settled(): Promise<void> {
+    await Promise.all([...this.awake.values()].map(room => room.settled()))
+  }
+
+  private room(name: string): Room {
+    const room = this.awake.get(name) ?? new Room(name, this.host)
+    this.awake.set(name, room)
+    return room
+  }
+
+  private count(before: Head | undefined, after: Head | undefined): void {
+    this.counts.rooms += Number(after?.log !== undefined) - Number(before?.log !== undefined)
+    const wasScarce = this.allowedBytes(undefined) + 1 <= this.limits.roomBytesMax
+    this.counts.bytes += chargeOf(after) - chargeOf(before)
+    this.options.onStored?.(this.counts.bytes)
+    this.roomsWithRows += Number(hasRows(after)) - Number(hasRows(before))
+    if (wasScarce && chargeOf(after) < chargeOf(before)) for (const room of this.awake.values()) room.offerSpace()
+  }
+
+  private allowedBytes(head: Head | undefined, graceBytes = 0): number {
+    if (!hasRows(head) && this.roomsWithRows >= roomsMaxOf(this.limits)) return 0
+    const { roomBytesMax, totalBytesMax } = this.limits
+    const left = totalBytesMax + graceBytes - this.counts.bytes + chargeOf(head) - headBytes
+    return Math.floor(Math.max(0, Math.min(roomBytesMax, left, Number.MAX_SAFE_INTEGER)))
+  }
+
+  private newRoomRefusal(address: string | undefined): string | undefined {
+    const { newRoomsPerHourMax: rate } = this.limits
+    if (rate === Number.POSITIVE_INFINITY) return undefined
+    const nowMs = this.options.clock.now()
+    const budget = this.newRooms.get(address) ?? new Budget(rate, rate / 3600, nowMs)
+    this.newRooms.delete(address)
+    if (this.newRooms.set(address, budget).size > addressesMax) this.newRooms.delete(this.newRooms.keys().next().value)
+    if (budget.take(nowMs)) return undefined
+    this.counts.refused++
+    this.options.onLimit('newRoomsPerHourMax', `new rooms from ${address} are refused`)
+    return 'too many new rooms come from this address (limit newRoomsPerHourMax)'
+  }
+
+  /** Over the limit, the address that holds most loses a connection, so it cannot starve others. */
+  private hold(bytes: number): void {
+    this.heldBytes += bytes
+    if (bytes <= 0 || this.heldBytes <= heldBytesMax) return
+    const sums = new Map<string | undefined, number>()
+    for (const { address, heldBytes } of this.devices) sums.set(address, (sums.get(address) ?? 0) + heldBytes)
+    const rank = ({ address, heldBytes }: Device): number => sums.get(address)! + heldBytes / heldBytesMax
+    this.counts.refused++
+    const largest = [...this.devices].reduce((most, next) => (rank(next) > rank(most) ? next : most))
+    largest.close('the witness is short of memory')
+  }
+
+  /** Expires rooms, drops abandoned uploads, and deletes the garbage that a crash has left. */
+  private tidy(): void {
+    const { db, clock, expireAfterMs, onError } = this.host
+    const pass = async (): Promise<void> => {
+      for (const name of [...this.uncertain.keys()]) await this.room(name).tidy()
+      for await (const [name, head] of headsIn(db)) {
+        if (this.cancelTidying === undefined) return
+        if (this.awake.has(name) || needsTidying(head, clock.wall(), expireAfterMs)) await this.room(name).tidy()
+      }
+    }
+    this.tidying = pass()
+      .catch(onError)
+      .then(() => {
+        this.cancelTidying &&= clock.after(Math.min(tidyEveryMs, Math.max(1000, expireAfterMs / 4)), () => this.tidy())
+      })
+  }
+}

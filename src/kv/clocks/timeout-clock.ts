@@ -1,0 +1,14 @@
+/** Timeouts measure silence, never the duration of a transfer. */
+import type { Clock } from '../../platform.ts'
+import type { Data } from '../ports/ports.ts'
+
+/** The clock for deadlines. Its times cannot be compared with those of `clock`. */
+export const timeoutClock = (clock: Data['clock']): Pick<Clock, 'now' | 'after'> => clock.timeouts ?? clock
+
+export const withTimeouts = (clock: Data['clock'], timeouts: Pick<Clock, 'now' | 'after'>): Data['clock'] => ({
+  now: () => clock.now(),
+  wall: () => clock.wall(),
+  after: (delayMs, run, onClosed) => clock.after(delayMs, run, onClosed),
+  soon: run => clock.soon(run),
+  timeouts,
+})

@@ -1,0 +1,32 @@
+/** What one call of `import` works on: its destination, its options, and its platform. */
+import type { AbortSignalLike, ImportProgress } from '../../../api/types.ts'
+import type { HarmonyError } from '../../../base/errors.ts'
+import type { CrossSpace, Data, Preparing, Spaces, Witnessing } from '../../ports/ports.ts'
+import type { DeclaredCollection } from '../layers/collection-layer.ts'
+import type { RequireLevel } from '../writes/require-level.ts'
+import type { OpenSpool } from './spool.ts'
+
+export type ImportingDatabase = Data & Spaces & CrossSpace & Witnessing
+
+export interface Importing {
+  readonly core: Data & Preparing
+  /** The encoded name of `core`; empty for the database itself. */
+  readonly space: Uint8Array
+  readonly database: ImportingDatabase
+  /** The database, if the file may have several spaces. */
+  readonly whole: ImportingDatabase | undefined
+  /**
+   * That of the data when `import` was called. If the peer gives them up to join a room, what is
+   * there must neither be deleted nor mixed with the file. Undefined: that of the first answer,
+   * because the peer had no data, and could not store any yet.
+   */
+  readonly lineage: string | undefined
+  readonly declared: readonly DeclaredCollection[]
+  readonly requireLevel: RequireLevel
+  readonly replace: boolean
+  readonly signal: AbortSignalLike | undefined
+  readonly onProgress: ((progress: ImportProgress) => void) | undefined
+  readonly spool: OpenSpool | undefined
+  /** The error for all further calls; undefined while the database is open. */
+  readonly ended: () => HarmonyError | undefined
+}

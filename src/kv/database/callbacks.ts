@@ -1,0 +1,15 @@
+/**
+ * Calls an application's listener outside the core's turn, in a microtask of its own. A listener
+ * may then call the database, and one that throws interrupts nothing: the host reports the error as
+ * it reports any uncaught one (`window.onerror`, `uncaughtException`).
+ */
+import { bindContext } from '../../base/async-context.ts'
+import type { Clock } from '../../platform.ts'
+
+export function outsideCore<A extends readonly unknown[]>(
+  clock: Pick<Clock, 'soon'>,
+  listener: (...values: A) => void,
+): (...values: A) => void {
+  const bound = bindContext(listener)
+  return (...values) => clock.soon(() => bound(...values))
+}

@@ -1,0 +1,178 @@
+/**
+ * Joins of a room: in every Unicode form of its name and secret, with a time limit and a signal.
+ * The other calls that change the room come through here too, to keep their order (ENTER1).
+ */
+
+import type { AbortSignalLike, LinkOptions } from '../../../api/types.ts'
+import { databaseClosed, HarmonyError, isHarmonyError } from '../../../base/errors.ts'
+import { pairForms } from '../../../base/text-forms.ts'
+import { endsWithin } from '../../clocks/pause.ts'
+import { aborted, signalOf, timeoutOf } from '../../options/options.ts'
+import { CallOrder } from '../../ports/call-order.ts'
+import { coreJoin, type GivenJoin, isByLink } from '../../ports/join-options.ts'
+import { asPeer } from '../../ports/peers-only.ts'
+import type { Backend, CoreJoin, Joining } from '../../ports/ports.ts'
+
+const leaveAgainMs = 50
+/** Twice the longest hand-over of a vote. A full disk may hold a leave up for good. */
+const leaveMsMax = 10_000
+
+export class Joins {
+  private readonly core: Backend
+  readonly order = new CallOrder()
+  /** The number of calls of `leave`. A step of a call is left out if it has changed since. */
+  leaves = 0
+  private lastLeave: Promise<void> | undefined
+  /** Ends once a join that was aborted has been taken back. */
+  private givingUp: Promise<void> | undefined
+
+  constructor(core: Backend) {
+    this.core = core
+  }
+
+  /**
+   * @param background For `open`: a former member can be used at once, also without a network, and
+   *   so can a peer that waits for its room.
+   * @returns How much of `timeoutMs` is left.
+   * @throws As `Cluster.join`.
+   */
+  async join(given: GivenJoin, background: boolean): Promise<number> {
+    const request = background ? { ...coreJoin(given), background } : coreJoin(given)
+    const options: LinkOptions = typeof given === 'string' ? {} : given
+    const timeoutMs = options.timeoutMs === undefined ? undefined : timeoutOf(options)
+    const untilMs = this.core.clock.now() + (timeoutMs ?? Infinity)
+    const { leaves } = this
+    const peer = asPeer<Joining>(this.core, 'join a room')
+    const begin = (): Promise<void> => {
+      // Only now, because it may have fired meanwhile.
+      const signal = signalOf(options)
+      const joining = this.joinInAnyForm(peer, timeoutMs === undefined ? request : { ...request, timeoutMs }, leaves)
+      return this.bounded(() => peer.leave(request.room), joining, signal, timeoutMs)
+    }
+    await this.order.run(begin, () => this.givingUp)
+    return untilMs - this.core.clock.now()
+  }
+
+  leave(): Promise<void> {
+    const peer = asPeer<Joining>(this.core, 'leave a room')
+    this.leaves++
+    const leaving = this.order
+      .run(() => peer.leave())
+      .finally(() => {
+        if (this.lastLeave === leaving) this.lastLeave = undefined
+      })
+    this.lastLeave = leaving
+    return leaving
+  }
+
+  /** A close ends the other calls. If it ended a leave, the next opening could rejoin the room. */
+  untilLeft(): Promise<unknown> | undefined {
+    return this.lastLeave && endsWithin(this.core.clock, leaveMsMax, this.lastLeave)
+  }
+
+  /**
+   * Peers of earlier builds accept only the Unicode form that they were given, so a refusal of
+   * one form is no refusal of the secret.
+   */
+  private async joinInAnyForm(peer: Joining, request: CoreJoin, leaves: number): Promise<void> {
+    // A link has the form that a peer was given.
+    const forms = pairForms(request.room, request.secret).slice(0, request.link === undefined ? undefined : 1)
+    for (const [i, [room, secret]] of forms.entries()) {
+      try {
+        await peer.join({ ...request, room, secret })
+        this.core.context.room = { room, secret }
+        return
+      } catch (error) {
+        if (!isHarmonyError(error, 'UNAUTHORIZED') || i === forms.length - 1 || this.leaves !== leaves) throw error
+      }
+    }
+  }
+
+  /** Settles like `joining`, or cancels it when the time is over or the signal fires. */
+  private bounded(
+    cancelJoin: () => Promise<void>,
+    joining: Promise<void>,
+    signal: AbortSignalLike | undefined,
+    timeoutMs?: number,
+  ): Promise<void> {
+    if (signal === undefined && timeoutMs === undefined) return joining
+    return new Promise((resolve, reject) => {
+      const stop = (error: HarmonyError): void => {
+        settle()
+        const givingUp = this.giveUp(cancelJoin, joining).then(() => {
+          // The next join must hold back requests from its call on (INVITE7).
+          if (this.givingUp === givingUp) this.givingUp = undefined
+        })
+        this.givingUp = givingUp
+        reject(error)
+      }
+      const onAbort = (): void => stop(aborted(signal!, false))
+      const late = `the room was not joined within ${timeoutMs} ms; a device that has its data must be online. Also check that its signaling server and a peer can be reached. Between networks, that takes UDP, and STUN or TURN in rtc.iceServers, unless the server relays. cluster.diagnose() tells which step fails`
+      const outage = timeoutMs === undefined ? undefined : followOutage(this.core)
+      const cancel =
+        timeoutMs === undefined
+          ? undefined
+          : this.core.clock.after(
+              timeoutMs,
+              () => stop(new HarmonyError('TIMEOUT', late + outage?.text())),
+              () => reject(databaseClosed()),
+            )
+      const settle = (): void => {
+        cancel?.()
+        outage?.stop()
+        signal?.removeEventListener('abort', onAbort)
+      }
+      signal?.addEventListener('abort', onAbort)
+      joining.finally(settle).then(resolve, reject)
+    })
+  }
+
+  /** Cancels again until the join has ended: it may not have reached the core yet. */
+  private async giveUp(cancelJoin: () => Promise<void>, joining: Promise<void>): Promise<void> {
+    let over = false
+    const ended = joining
+      .then(cancelJoin)
+      .catch(() => {})
+      .finally(() => {
+        over = true
+      })
+    while (!over) {
+      await cancelJoin().catch(() => {})
+      await new Promise<void>(resolve => void ended.then(this.core.clock.after(leaveAgainMs, resolve)).then(resolve))
+    }
+  }
+}
+
+/**
+ * Collects why signalling is down, for example for a full room. The peer names that only in its own
+ * errors, and the caller's time limit may end the join first.
+ */
+function followOutage(core: Backend): { text(): string; stop(): void } {
+  const reasons = new Set<string>()
+  const stop = core.events(event => {
+    if (event.type !== 'signaling') return
+    if (event.state === 'down') reasons.add(event.message)
+    else reasons.clear()
+  })
+  // A first listener also gets the events of earlier joins.
+  reasons.clear()
+  return { stop, text: () => (reasons.size === 0 ? '' : `. Signalling is down: ${[...reasons].join('; ')}`) }
+}
+
+/**
+ * Joins for `open`. With mutators, a peer that has not met its room yet keeps what its user does as
+ * drafts. If it created a room instead, its data could never join the real one.
+ * @throws As `Cluster.join`.
+ */
+export function joinOnOpen(core: Backend, cluster: GivenJoin, hasMutators: boolean): Promise<unknown> {
+  if (isByLink(cluster)) return new Joins(core).join(cluster, true)
+  const waits = hasMutators && cluster.bootstrap !== true && cluster.servers === undefined
+  return new Joins(core).join(waits ? { ...cluster, bootstrap: false } : cluster, true)
+}
+
+/**
+ * The room that the options name for drafts. Those of a database with a link name their own room
+ * (D33), so that they are the same ones when it is opened without the option.
+ */
+export const roomOfDrafts = (cluster: GivenJoin | undefined): string | undefined =>
+  cluster === undefined || isByLink(cluster) ? undefined : cluster.room

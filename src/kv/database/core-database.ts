@@ -1,0 +1,329 @@
+/**
+ * The database as its users see it: its own data (`key-space.ts`), and everything that belongs to
+ * the whole peer.
+ */
+
+import type {
+  CallOptions,
+  Cluster,
+  Database,
+  Draft,
+  Key,
+  Live,
+  Presence,
+  Space,
+  SpaceRange,
+  Status,
+  Timers,
+  WatchAllOptions,
+} from '../../api/types.ts'
+import { deletionError } from '../../base/deleted.ts'
+import { databaseClosed, type HarmonyError } from '../../base/errors.ts'
+import { keyText } from '../../base/key-map.ts'
+import { callNames } from '../options/option-names.ts'
+import { invalid, readDefaults, signalOf, timeoutOf } from '../options/options.ts'
+import { asPeer, isPeer } from '../ports/peers-only.ts'
+import type { Backend, Joining, Maintenance, Spaces } from '../ports/ports.ts'
+import { quorumLoss } from '../ports/quorum-loss.ts'
+import { catalogRow } from '../rows/backup-rows.ts'
+import { unlessAborted } from './abort.ts'
+import { ClusterFacade } from './cluster/cluster.ts'
+import { Joins } from './cluster/joins.ts'
+import { noteCallback, noteSurplus, optionsIn, watchArguments } from './ignored-arguments.ts'
+import { type Inside, insideKey } from './inside.ts'
+import { CoreKeySpace } from './key-space.ts'
+import type { LayersAbove } from './layers/layers-above.ts'
+import { tracing } from './live/live-result.ts'
+import { Merges } from './merge/merges.ts'
+import { PresenceFacade } from './presence/facade.ts'
+import { CoreSpace, encodeSpaceName } from './space.ts'
+import { rememberSpaceRef } from './space-ref.ts'
+import { TimersFacade } from './timers/facade.ts'
+import { Scheduler } from './timers/schedule.ts'
+import { watchInnerWrites } from './transaction/inner-writes.ts'
+import { TransactionNumbers, Transactions } from './transaction/transactions.ts'
+import { Watch } from './watch/watch.ts'
+import { watchAllOf } from './watch/watch-all.ts'
+import { untilDelayedWritesEnd } from './writes/blob-writes.ts'
+
+/** As many spaces as there can be. */
+const namedMax = 64
+
+/** What a database has if it was opened with mutators. */
+export interface DatabaseDrafts extends Live<readonly Draft[]> {
+  readonly mutate: Database['mutate']
+  readonly draft: Database['draft']
+  draftOf(document: unknown): Draft | undefined
+  /** As `WaitingDrafts.wouldFreeSpace`. */
+  wouldFreeSpace(): Promise<boolean>
+  /** Returns the layers of this database, which then also show drafts. */
+  below(layers: LayersAbove): LayersAbove
+  /**
+   * Called when the database closes, before its core.
+   * @param last Runs transactions until then. Without it, no more drafts are sent.
+   */
+  close(last?: Pick<Database, 'transaction'>): Promise<void>
+  /** Called after `close` if the database is deleted. Empties the list. */
+  clear(why: HarmonyError): void
+}
+
+export const collectionLayerOf = (db: object): LayersAbove['collections'] => (db as CoreDatabase).collectionLayer
+
+/** Gives the database its `mutate` and `drafts`. Call it before the first use of live results. */
+export function addDrafts(db: object, drafts: DatabaseDrafts): void {
+  ;(db as CoreDatabase).takeDrafts(drafts)
+}
+
+/** What a database has if it was opened with jobs or actions. */
+export interface DatabaseRunner {
+  /** Called when the database closes, before its core. Undefined: there is nothing to wait for. */
+  stop(): Promise<void> | undefined
+}
+
+export function addRunner(db: object, runner: DatabaseRunner): void {
+  ;(db as CoreDatabase).takeRunner(runner)
+}
+
+/** `CoreDatabase.closeDeleted`, for a database that runs its peer. */
+export const closeDeleted = (db: object, message: string): Promise<void> =>
+  (db as CoreDatabase).closeDeleted(deletionError(message), { leave: true })
+
+/** What a deletion at this moment would do to the room. */
+export function deletionWarning(db: object): ReturnType<typeof quorumLoss> {
+  const open = db as CoreDatabase
+  return open.ended() === undefined ? quorumLoss(open.cluster.members()) : undefined
+}
+
+export class CoreDatabase extends CoreKeySpace<Backend> implements Database {
+  readonly timers: Timers
+  private readonly joins: Joins
+  private readonly facade: ClusterFacade
+  readonly merges: Merges | undefined
+  private readonly numbers: TransactionNumbers
+  private readonly onClosed: (() => void) | undefined
+  private closing: Promise<void> | undefined
+  private deletion: HarmonyError | undefined
+  /**
+   * The spaces that were asked for last, by name. Callers that name a space for each call share
+   * what belongs to it: the turns of its transactions, its live results, and what is known of its
+   * collections.
+   */
+  private readonly named = new Map<string, CoreSpace>()
+  private ownDrafts: DatabaseDrafts | undefined
+  private runner: DatabaseRunner | undefined
+  private ownPresence: PresenceFacade | undefined
+
+  constructor(core: Backend, onClosed: (() => void) | undefined, layers: LayersAbove) {
+    const numbers = new TransactionNumbers()
+    super(core, numbers, layers, new Set())
+    this.numbers = numbers
+    if (layers.warn !== undefined) {
+      watchInnerWrites(core, layers.warn)
+      watchArguments(core.context, layers.warn)
+    }
+    const scheduler = new Scheduler(core, layers.random, layers.isPreview === true)
+    rememberSpaceRef(this, { name: '', core, database: core, documents: () => this.documents, scheduler })
+    this.timers = new TimersFacade(core, () => this.assertOpen())
+    this.onClosed = onClosed
+    core.calls?.declare(layers.collections?.fields)
+    this.merges =
+      core.isPeer || core.merging !== undefined ? new Merges(this, core, layers, () => this.ownDrafts) : undefined
+    this.joins = new Joins(core)
+    this.facade = new ClusterFacade(core, this.joins, () => this.assertOpen(), this.merges, layers.addressOf)
+  }
+
+  /** The room, its members and their state. */
+  get cluster(): Cluster {
+    return this.facade
+  }
+
+  get presence(): Presence {
+    this.ownPresence ??= new PresenceFacade(this.core, this.layers.random, () => this.ended())
+    return this.ownPresence
+  }
+
+  /** For a page that is being unloaded: the other tabs need not wait for its return. */
+  leavePresence(): void {
+    void this.ownPresence?.close()
+  }
+
+  /** @throws VALIDATION if the database was opened without mutators. */
+  get mutate(): Database['mutate'] {
+    return this.drafts.mutate
+  }
+
+  /** @throws As `mutate`. */
+  get draft(): Database['draft'] {
+    return this.drafts.draft
+  }
+
+  /** @throws VALIDATION if no host answers for this database. */
+  get call(): Database['call'] {
+    if (this.core.calls !== undefined) return this.core.calls.functions
+    throw invalid('db.call asks a host: open({ name, cluster: { host, room } }); here, use db.transaction')
+  }
+
+  /** @throws As `mutate`. */
+  get drafts(): DatabaseDrafts {
+    if (this.ownDrafts !== undefined) return this.ownDrafts
+    throw invalid('drafts are turned off: pass offline: true, or mutators, to openDatabase')
+  }
+
+  /** @throws As `mutate`. */
+  draftOf(document: unknown): Draft | undefined {
+    return this.drafts.draftOf(document)
+  }
+
+  get collectionLayer(): LayersAbove['collections'] {
+    return this.layers.collections
+  }
+
+  [insideKey](): Inside {
+    const { layers, liveRegistries: lives, ownDrafts } = this
+    const declared = layers.collections?.declared ?? []
+    const isClosed = this.closing !== undefined
+    return { declared, layers, lives, tracing, hasDrafts: ownDrafts !== undefined, isClosed }
+  }
+
+  takeDrafts(drafts: DatabaseDrafts): void {
+    // The database was closed while its outbox was opening.
+    if (this.closing !== undefined) return void drafts.close().catch(() => {})
+    this.ownDrafts = drafts
+    this.layers = drafts.below(this.layers)
+    this.named.clear()
+  }
+
+  takeRunner(runner: DatabaseRunner): void {
+    if (this.closing === undefined) this.runner = runner
+    else void runner.stop()
+  }
+
+  /**
+   * Returns the space with this name, whether it exists or not.
+   * @throws INVALID_KEY, TOO_LARGE, CLOSED.
+   */
+  space(name: Key, surplus?: unknown, next?: unknown): Space {
+    this.assertViewable()
+    noteSurplus(this.core, 'space', surplus, next)
+    return this.spaceOf(encodeSpaceName(name))
+  }
+
+  /**
+   * Lists all spaces with a linearizable read, in the order of their names.
+   * @throws NO_QUORUM, TIMEOUT, ABORTED, CLOSED.
+   */
+  async spaces(options?: CallOptions): Promise<Space[]> {
+    this.assertOpen()
+    const given = optionsIn(this.core, options, callNames)
+    const signal = signalOf(given)
+    const timeoutMs = timeoutOf(given)
+    const peer = asPeer<Spaces>(this.core, 'list spaces')
+    const list = async () => {
+      // Like any read of the data, this one waits while an import replaces them, and their spaces.
+      await this.core.getMany([catalogRow], { ...readDefaults, timeoutMs })
+      return peer.spaces(timeoutMs)
+    }
+    const names = await unlessAborted(list(), signal, false)
+    return names.map(name => this.spaceOf(name))
+  }
+
+  /** Errors reject in the iteration, as those of `watch`. */
+  watchAll(ranges: readonly SpaceRange[], options?: WatchAllOptions): AsyncIterableIterator<never> {
+    this.assertOpen()
+    noteCallback(this.core, 'watchAll', ranges, options)
+    return new Watch(this.core, () => watchAllOf(this, ranges, options)) as AsyncIterableIterator<never>
+  }
+
+  private spaceOf(name: Uint8Array): Space {
+    const { numbers, layers, liveRegistries, named } = this
+    const core = asPeer<Backend & Spaces>(this.core, 'use spaces')
+    const text = keyText(name)
+    const space =
+      named.get(text) ?? new CoreSpace({ core, name, numbers, layers, liveRegistries, ended: () => this.ended() })
+    named.delete(text)
+    named.set(text, space)
+    const [oldest] = named.keys()
+    if (named.size > namedMax) named.delete(oldest!)
+    return space
+  }
+
+  /**
+   * Storage, log and queues of this peer, as last reported by the core.
+   * @throws CLOSED.
+   */
+  status(): Status {
+    this.assertOpen()
+    return { ...this.core.statusSnapshot().status, transactions: { ...this.numbers.counts } }
+  }
+
+  /**
+   * Returns the disk space of deleted data to the operating system, in small steps between reads
+   * and writes.
+   * @throws QUOTA, STORAGE_LOST, CORRUPT, CLOSED.
+   */
+  async compact(): Promise<{ bytesBefore: number; bytesAfter: number }> {
+    this.assertOpen()
+    const { bytesBefore, bytesAfter } = await asPeer<Maintenance>(this.core, 'compact the data').compact()
+    return { bytesBefore, bytesAfter }
+  }
+
+  /**
+   * Closes the storage. Calls in flight reject with CLOSED. Repeated calls return the same promise.
+   */
+  close(): Promise<void> {
+    return this.end({ leave: false })
+  }
+
+  /**
+   * Closes a database that is about to be deleted. Its data leave the screen at once.
+   * @param how With `leave`, the peer leaves its room first, so that no leader waits for its vote.
+   */
+  closeDeleted(error: HarmonyError, how: { readonly leave: boolean }): Promise<void> {
+    this.deletion = error
+    const closing = this.end(how)
+    for (const lives of this.liveRegistries) lives.deny(error)
+    this.ownDrafts?.clear(error)
+    this.ownPresence?.deny(error)
+    return closing
+  }
+
+  /** New calls are refused at once, also while the peer still leaves its room. */
+  private end({ leave }: { readonly leave: boolean }): Promise<void> {
+    if (this.closing === undefined) {
+      const { core, ownDrafts } = this
+      this.merges?.close()
+      const isKept = this.deletion === undefined
+      const close = (): Promise<void> =>
+        (isKept ? untilDelayedWritesEnd(core) : undefined)?.then(() => core.close()) ?? core.close()
+      // A peer that cannot leave closes all the same.
+      const closeCore = (): Promise<void> =>
+        leave && isPeer<Joining>(core) ? this.joins.leave().then(close, close) : close()
+      const before = [
+        this.joins.untilLeft(),
+        this.ownPresence?.close(),
+        this.runner?.stop(),
+        ownDrafts?.close(isKept ? this.whileClosing() : undefined),
+      ].filter(one => one !== undefined)
+      this.closing = (before.length === 0 ? closeCore() : Promise.all(before).then(closeCore)).finally(this.onClosed)
+    }
+    return this.closing
+  }
+
+  /** Transactions that work for as long as the core is open. */
+  private whileClosing(): Pick<Database, 'transaction'> {
+    const transactions = new Transactions(this.core, this.numbers, () => undefined, this)
+    return { transaction: (fn, options) => transactions.run(fn, options) }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.close()
+  }
+
+  protected get whole(): Backend {
+    return this.core
+  }
+
+  ended(): HarmonyError | undefined {
+    return this.closing === undefined ? undefined : (this.deletion ?? databaseClosed())
+  }
+}

@@ -1,0 +1,117 @@
+/**
+ * Gives a draft of `db.draft` its stored form. Operators cannot be stored, so `change` has their
+ * operands. `operators` has the kind for each such field, or another such object for a patch.
+ *
+ * D28  Code that knows no operators neither runs nor refuses such a draft. Its `version` is above
+ *      that of any schema, so released tabs and hosts let it wait. `schemaVersion` has the real one.
+ * D37  The same holds for code that knows no upsert, which would take it for an update. An upsert
+ *      has another such `version`, and `orInsert`: the document for a run that finds none. A field
+ *      that is `undefined` there has its value in `change`, so that a large one is stored once.
+ *
+ * An update or upsert with `editText` has a third such `version`. `change` has `to`. In place of a
+ * kind, `operators` has a list: the splice that gives `from`, and then `after`, if there is one.
+ */
+import {
+  editsText,
+  isOperator,
+  isTextEdit,
+  type Operator,
+  operandsOf,
+  withPlainTexts,
+} from '../../encoding/operator.ts'
+import { spliceOf } from './splice.ts'
+import {
+  type Base,
+  type Dependencies,
+  type DraftedText,
+  type Fields,
+  formatTags,
+  type Notes,
+  type SchemaEffects,
+  type StoredArgument,
+  type UpdateDraft,
+  type UpsertDraft,
+  type WriteDraft,
+} from './types.ts'
+
+const stored = (fields: object) => fields as StoredArgument
+
+/** The functions below add what only the outbox and the sender know. */
+export function encodeDraft(draft: WriteDraft): StoredArgument {
+  const { version } = draft
+  switch (draft.kind) {
+    case 'insert':
+      return stored({ version, document: draft.document })
+    case 'put':
+      return stored({ version, document: draft.document, names: encodeNotes(draft.notes) })
+    case 'update':
+    case 'upsert':
+      return stored({ ...encodeUpdate(draft), ...(draft.input && { input: draft.input }) })
+    case 'delete':
+      return stored({ ...(version && { version }), id: draft.id, ...(draft.isUnseen && { names: { isBlind: true } }) })
+  }
+}
+
+export const withDependencies = (argument: StoredArgument, { creators, prediction }: Dependencies): StoredArgument =>
+  stored({ ...argument, creators, ...(prediction !== undefined && { claim: prediction }) })
+
+/** It extends the stored form, because a newer tab may have stored more than the decoder knows. */
+export function withBase(argument: unknown, base: Base | 'on request'): StoredArgument {
+  if (base === 'on request') return stored({ ...(argument as object), base: true })
+  const { document, outputs, refusedFields: refused, undecidedFields: undecided } = base
+  const doubts = { ...(refused && { refused }), ...(undecided && { undecided }) }
+  return stored({ ...(argument as object), base: document, made: outputs, ...doubts })
+}
+
+/** Stores another `from` and `after` for some of the texts that the decoder has found here. */
+export function withTexts(argument: unknown, texts: readonly DraftedText[]): StoredArgument {
+  const replaced = (outer: unknown, [name, ...rest]: readonly string[], text: DraftedText): object =>
+    name === undefined
+      ? [...spliceOf(text), ...(text.after === undefined ? [] : [text.after])]
+      : { ...(outer as Fields), [name]: replaced((outer as Fields)[name], rest, text) }
+  return stored(texts.reduce((one, text) => replaced(one, ['operators', ...text.place], text), argument as object))
+}
+
+function encodeUpdate(draft: UpdateDraft | UpsertDraft): object {
+  const { version, id, change, notes } = draft
+  // Release 0.6 compares `names` with its own, so later notes lie beside them.
+  const beside = notes.schemaEffects && { parsing: encodeSchemaEffects(notes.schemaEffects) }
+  const plain = { version, id, change: operandsOf(change), names: encodeNotes(notes), ...beside }
+  const tagged = { schemaVersion: version, operators: kindsOf(change) }
+  const tag = formatTags[editsText(change) ? 'text' : draft.kind === 'upsert' ? 'upsert' : 'operators']
+  if (draft.kind === 'upsert')
+    return { ...plain, version: tag, orInsert: withoutShared(draft.orInsert, withPlainTexts(change)), ...tagged }
+  return Object.values(change).some(isOperator) ? { ...plain, version: tag, ...tagged } : plain
+}
+
+/** The stored `names`, which `collections/legacy/` reads as they are. */
+export function encodeNotes(notes: Notes): Fields {
+  const unlessEmpty = (key: string, list: readonly unknown[]) => list.length > 0 && { [key]: list }
+  return {
+    ...notes.names,
+    ...unlessEmpty('left', notes.otherVariantFields),
+    ...(notes.isUnseen && { isBlind: true }),
+    ...unlessEmpty('previewed', notes.uncommittedElements),
+    ...unlessEmpty('defaulted', notes.fieldsWithDefault),
+    ...unlessEmpty('filled', notes.objectDefaults),
+    ...unlessEmpty('refused', notes.variantIssues),
+  }
+}
+
+export const encodeSchemaEffects = ({ outputs, ignored, variantDefaults: entered }: SchemaEffects): object =>
+  outputs.length + ignored.length + entered.length === 0 ? {} : { outputs, ignored, entered }
+
+const kindsOf = (change: object): Fields =>
+  Object.fromEntries(
+    Object.entries(change).flatMap(([name, value]) => (isOperator(value) ? [[name, kindOf(value)]] : [])),
+  )
+
+function kindOf(operator: Operator): unknown {
+  if (isTextEdit(operator)) return spliceOf(operator.operand)
+  return operator.kind === 'patch' ? kindsOf(operator.operand as Fields) : operator.kind
+}
+
+const withoutShared = (orInsert: Fields, change: Fields): Fields =>
+  Object.fromEntries(
+    Object.entries(orInsert).map(([name, value]) => [name, Object.is(value, change[name]) ? undefined : value]),
+  )

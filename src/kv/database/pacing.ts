@@ -1,0 +1,62 @@
+/**
+ * Paces long calls. They wait out a host's rate limits, because an app cannot tell how many
+ * requests a call takes. And they let the page run between the parts of their own work.
+ */
+import type { AbortSignalLike } from '../../api/types.ts'
+import { detailsOf } from '../../base/error-details.ts'
+import { isHarmonyError } from '../../base/errors.ts'
+import { pause } from '../clocks/pause.ts'
+import { signalOf } from '../options/options.ts'
+import type { CoreReadOptions, Data } from '../ports/ports.ts'
+import { unlessAborted } from './abort.ts'
+
+export interface Patience {
+  readonly core: Data
+  /** The read options of each step. */
+  readonly options: CoreReadOptions
+  readonly signal: AbortSignalLike | undefined
+}
+
+const sliceMs = 12
+const stepsUnmeasured = 32
+/** The work before and after a loop of more steps, such as packing a write, fills a slice. */
+const longSteps = 1024
+
+/** Returns a function for each of `total` steps. The loop awaits its result, if there is one. */
+export function sliced(core: Pick<Data, 'clock' | 'nextTurn'>, total: number): () => Promise<void> | undefined {
+  let steps = 0
+  let beganMs = core.clock.now()
+  const begin = (): void => {
+    beganMs = core.clock.now()
+  }
+  return () => {
+    const isAtEdge = ++steps % total < 2 && total > longSteps
+    const isDue = isAtEdge || (steps % stepsUnmeasured === 0 && core.clock.now() - beganMs >= sliceMs)
+    return isDue ? core.nextTurn?.().then(begin) : undefined
+  }
+}
+
+/** By default, a guest gains ten requests in this time, which is enough for a batch. */
+const pauseMs = 500
+
+/**
+ * Repeats a step that a rate limit has refused, until the pauses add up to its timeout.
+ * @param only Waits for no other limit, and not beyond this time.
+ */
+export async function paced<T>(
+  { core, options, signal }: Patience,
+  step: () => T | Promise<T>,
+  only?: { readonly limit: string; readonly untilMs: number },
+): Promise<T> {
+  for (let waitedMs = pauseMs; ; waitedMs += pauseMs) {
+    signalOf({ signal })
+    try {
+      return await step()
+    } catch (error) {
+      const limit = isHarmonyError(error, 'TIMEOUT') && !error.maybeCommitted ? detailsOf(error).limit : undefined
+      if (limit === undefined || waitedMs >= options.timeoutMs) throw error
+      if (only !== undefined && (limit !== only.limit || core.clock.now() + pauseMs >= only.untilMs)) throw error
+      await unlessAborted(pause(core.clock, pauseMs), signal, false)
+    }
+  }
+}

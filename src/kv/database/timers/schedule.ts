@@ -1,0 +1,100 @@
+/**
+ * Turns `tx.schedule` and `tx.unschedule` into writes.
+ *
+ * TIME1  A timer is a row of the database, written in the caller's transaction. The same id
+ *       replaces it.
+ */
+
+import type { ScheduleOptions } from '../../../api/timer-types.ts'
+import { HarmonyError } from '../../../base/errors.ts'
+import { hexEncode } from '../../../base/hex.ts'
+import type { Random } from '../../../platform.ts'
+import { encodeWithGaps } from '../../encoding/value-encode.ts'
+import { optionsOf } from '../../options/option-names.ts'
+import { invalid, shown } from '../../options/options.ts'
+import { asPeer } from '../../ports/peers-only.ts'
+import type { CoreOp, Data } from '../../ports/ports.ts'
+import { type TimerRow, timerRow } from '../../rows/timer-rows.ts'
+import type { TransactionDefaults } from '../transaction/defaults.ts'
+
+const textLengthMax = 256
+/** A runner reads all timers when it starts. */
+const argsBytesMax = 256 * 1024
+/** The range of a `Date`. */
+const timeMsMax = 8.64e15
+const scheduleNames: { readonly [Name in keyof Required<ScheduleOptions>]: 1 } = { afterMs: 1, atMs: 1, id: 1 }
+
+interface Scheduling {
+  readonly nowMs: number
+  readonly defaults: TransactionDefaults
+}
+
+/** What the transactions of a database need to schedule. Its spaces have none. */
+export class Scheduler {
+  private readonly core: Data
+  private readonly random: Random | undefined
+  private readonly isPreview: boolean
+  private drawn = 0
+
+  /** @param isPreview Its transactions only show what drafts would write. */
+  constructor(core: Data, random: Random | undefined, isPreview: boolean) {
+    this.core = core
+    this.random = random
+    this.isPreview = isPreview
+  }
+
+  /** @throws VALIDATION, INVALID_VALUE, TOO_LARGE, FORBIDDEN */
+  schedule(
+    write: (op: CoreOp) => void,
+    { nowMs, defaults }: Scheduling,
+    name: string,
+    args: unknown,
+    given?: ScheduleOptions,
+  ): string {
+    asPeer(this.core, 'schedule timers')
+    const options = optionsOf(given, scheduleNames)
+    const key = defaults.timerKey?.(encodeWithGaps({ name: checkedText(name, 'name'), args }, 'timer')) ?? this.newKey()
+    const { id = key } = options
+    const row: TimerRow = { name: checkedText(name, 'name'), args, atMs: dueMsOf(options, nowMs), key, tries: 0 }
+    const op = { type: 'put', key: timerRow(checkedText(id, 'id')), value: encodeWithGaps(row, 'timer') } as const
+    if (op.value.length > argsBytesMax) {
+      const message = `the arguments of a timer take at most ${argsBytesMax} bytes; store the data under a key, and pass that`
+      throw new HarmonyError('TOO_LARGE', message)
+    }
+    // It does not count towards the limit.
+    const share = defaults.timerShare
+    if (!this.isPreview) write(share === undefined ? op : { ...op, value: encodeWithGaps({ ...row, share }, 'timer') })
+    return id
+  }
+
+  /** @throws VALIDATION, FORBIDDEN */
+  unschedule(write: (op: CoreOp) => void, id: string): void {
+    asPeer(this.core, 'unschedule timers')
+    const key = timerRow(checkedText(id, 'id'))
+    if (!this.isPreview) write({ type: 'delete', key })
+  }
+
+  private newKey(): string {
+    const { core, random } = this
+    // Tools have no source of randomness. The id of their peer is random.
+    if (random === undefined)
+      return `${core.statusSnapshot().cluster.self}-${Math.floor(core.clock.wall()).toString(36)}-${this.drawn++}`
+    const bytes = new Uint8Array(16)
+    random.fill(bytes)
+    return hexEncode(bytes)
+  }
+}
+
+/** @throws VALIDATION */
+export function checkedText(text: string, what: 'id' | 'name'): string {
+  if (typeof text === 'string' && text.length > 0 && text.length <= textLengthMax) return text
+  throw invalid(`the ${what} of a timer must be a string of 1 to ${textLengthMax} characters, not ${shown(text)}`)
+}
+
+function dueMsOf({ afterMs, atMs }: ScheduleOptions, nowMs: number): number {
+  if (afterMs !== undefined && atMs !== undefined) throw invalid('a timer takes afterMs or atMs, not both')
+  const [what, ms = 0] = atMs === undefined ? ['afterMs', afterMs] : ['atMs', atMs]
+  if (typeof ms !== 'number' || !(ms >= 0 && ms <= timeMsMax))
+    throw invalid(`${what} must be 0 to ${timeMsMax} milliseconds, not ${shown(ms)}`)
+  return atMs ?? nowMs + ms
+}

@@ -1,0 +1,172 @@
+/**
+ * The commit of a transaction that has touched several spaces. Between spaces there is no common
+ * state to read, so these transactions are checked at the end, whatever they did:
+ *
+ * - With writes, every space validates what was read there (`cluster/spaces/settlement.ts`).
+ * - Without writes, each space is asked, after the last read, whether everything that was read is
+ *   still current. So there was one moment at which all of it was. Where others write all the time
+ *   there is no such moment, so the next attempt makes one (`CrossSpace.moment`) and reads that.
+ *
+ * At the level `snapshot` everything that was read is checked, too: a snapshot of several spaces
+ * cannot be taken. At `read-committed` nothing is.
+ */
+
+import type { AbortSignalLike, Committed, Isolation } from '../../../api/types.ts'
+import { assert } from '../../../base/assert.ts'
+import { HarmonyError } from '../../../base/errors.ts'
+import { timestamp } from '../../../base/ids.ts'
+import { keyOfText, keyText } from '../../../base/key-map.ts'
+import { hasChanges } from '../../../engine/raft-group/additions/addition.ts'
+import { versionOf } from '../../../engine/raft-group/versioned.ts'
+import { asPeer } from '../../ports/peers-only.ts'
+import type { CorePart, CorePrepare, CoreWrite, CrossSpace, Data, Preparing } from '../../ports/ports.ts'
+import { unlessAborted } from '../abort.ts'
+import type { SpaceRef } from '../space-ref.ts'
+import { inOrder, writeInOrder } from '../writes/blob-writes.ts'
+import type { SpaceSnapshot } from './attempt.ts'
+import type { OwnWrites } from './own-writes.ts'
+import type { TransactionReads } from './transaction-reads.ts'
+
+/** What the transaction did in one space. */
+export interface DonePart {
+  readonly ref: SpaceRef
+  readonly reads: TransactionReads
+  readonly writes: OwnWrites
+}
+
+export interface AcrossOptions {
+  readonly isolation: Isolation
+  readonly idempotencyKey: string | undefined
+  readonly timeoutMs: number
+}
+
+/**
+ * Resolves with the version of the home.
+ * @throws CONFLICT, and the errors of a write.
+ */
+export async function commitAcross(
+  home: DonePart,
+  others: readonly DonePart[],
+  { isolation, idempotencyKey, timeoutMs }: AcrossOptions,
+): Promise<Committed> {
+  for (const { reads } of [home, ...others]) if (reads.taking !== undefined) await reads.taking
+  const readVersion = home.reads.version ?? versionOf(timestamp(0))
+  const own = partOf(home)
+  const all = others.map(partOf)
+  const parts = all.filter(isUsed)
+  const touched = isUsed(own) ? [own, ...parts] : parts
+  const { database } = home.ref
+  assert(
+    others.every(({ ref }) => ref.database === database),
+    'a commit stays within one database',
+  )
+  if (!touched.some(hasChanges)) {
+    await assertOneMoment([home, ...others], touched, { isolation, timeoutMs })
+    return { version: readVersion }
+  }
+  const [first] = touched as [CorePart]
+  if (touched.length > 1 || (first !== own && idempotencyKey !== undefined))
+    return inOrder(database, opsOf(touched), timeoutMs, ({ timeoutMs }) =>
+      asPeer<CrossSpace>(database, 'use spaces').commitAcross({ home: own, others: parts, idempotencyKey, timeoutMs }),
+    )
+  const { core } = (first === own ? home : others[all.indexOf(first)]!).ref
+  const committed = await writeInOrder(core, { ...first, idempotencyKey, timeoutMs })
+  return first === own ? committed : { version: readVersion }
+}
+
+/**
+ * @param read All that was read in these spaces.
+ * @throws CONFLICT if that may never have been there at one moment.
+ */
+export async function assertOneMoment(
+  done: readonly DonePart[],
+  read: readonly CorePart[],
+  { isolation, timeoutMs }: Omit<AcrossOptions, 'idempotencyKey'>,
+): Promise<void> {
+  // One space alone showed one state, unless a newer one has replaced it.
+  const isOneState = read.length < 2 && !done.some(({ reads }) => reads.isRenewed)
+  if (isOneState || isolation === 'read-committed' || done.every(({ reads }) => reads.isOfMoment)) return
+  if (await asPeer<CrossSpace>(done[0]!.ref.database, 'use spaces').areCurrent(read, timeoutMs)) return
+  const message = 'data that was read in several spaces has changed meanwhile; read it again'
+  throw new HarmonyError('CONFLICT', message, { retryable: true })
+}
+
+/** What was read in these spaces so far. */
+export const readIn = (done: readonly DonePart[]): readonly CorePart[] =>
+  done.map(one => ({ ...conditionsOf(one), ops: [], additions: undefined })).filter(isUsed)
+
+/**
+ * Prepares all parts. The home decides, also if the transaction did nothing there.
+ * @throws CONFLICT, EXISTS, TOO_LARGE, and the errors of a write.
+ */
+export async function prepareAcross(
+  home: DonePart,
+  others: readonly DonePart[],
+  as: CorePrepare,
+  timeoutMs: number,
+): Promise<{ readonly id: string }> {
+  for (const { reads } of [home, ...others]) if (reads.taking !== undefined) await reads.taking
+  const { space: _space, ...done } = partOf(home)
+  const parts = others.map(partOf).filter(isUsed)
+  const write = { ...done, idempotencyKey: undefined, timeoutMs }
+  return prepareInOrder(home.ref.core, write, parts.length === 0 ? as : { ...as, others: parts })
+}
+
+export function prepareInOrder(core: Data, write: CoreWrite, as: CorePrepare): Promise<{ readonly id: string }> {
+  const member = asPeer<Preparing>(core, 'prepare transactions')
+  return inOrder(core, opsOf([write, ...(as.others ?? [])]), write.timeoutMs, ({ timeoutMs, lineage: timeline }) =>
+    member.prepare({ ...write, timeoutMs, lineage: write.lineage ?? timeline }, as),
+  )
+}
+
+const opsOf = (parts: readonly Pick<CorePart, 'ops'>[]): CorePart['ops'] => parts.flatMap(({ ops }) => ops)
+
+/** States of these spaces at one moment. @throws ABORTED, and as `CrossSpace.moment`. */
+export async function momentOf(
+  refs: readonly SpaceRef[],
+  deadlineMs: number,
+  signal: AbortSignalLike | undefined,
+): Promise<readonly SpaceSnapshot[]> {
+  const taking = takeMoment(refs, deadlineMs)
+  try {
+    return await unlessAborted(taking, signal, false)
+  } catch (error) {
+    // The caller has given up, so nothing else would release what is still taken.
+    const release = (taken: readonly SpaceSnapshot[]): void => {
+      for (const { ref, state } of taken) ref.core.release(state.name)
+    }
+    taking.then(release, () => {})
+    throw error
+  }
+}
+
+async function takeMoment(refs: readonly SpaceRef[], deadlineMs: number): Promise<readonly SpaceSnapshot[]> {
+  const [{ database }] = refs as [SpaceRef]
+  const names = refs.flatMap(({ name }) => (name === '' ? [] : keyOfText(name)))
+  const found = await asPeer<CrossSpace>(database, 'use spaces').moment(
+    names,
+    Math.max(1, deadlineMs - database.clock.now()),
+  )
+  return found.flatMap(({ space, state }) => {
+    const ref = refs.find(({ name }) => name === (space === undefined ? '' : keyText(space)))
+    if (ref !== undefined) return { ref, state }
+    database.release(state.name)
+    return []
+  })
+}
+
+/** Releases the state that was read, as an ordinary commit does. */
+function partOf(done: DonePart): CorePart {
+  const part = conditionsOf(done)
+  done.reads.release()
+  return part
+}
+
+const conditionsOf = ({ ref: { name }, reads, writes }: DonePart): CorePart => ({
+  space: name === '' ? undefined : keyOfText(name),
+  ops: writes.ops,
+  additions: writes.additions,
+  ...reads.conditions(writes.ops, true),
+})
+
+const isUsed = (part: CorePart): boolean => hasChanges(part) || part.checks.length + part.ranges.length > 0

@@ -1,0 +1,60 @@
+/**
+ * What an attempt of a transaction is created with: options of the caller, its number and deadline,
+ * and what it shares with others.
+ */
+
+import type { AbortSignalLike, Isolation } from '../../../api/types.ts'
+import type { HarmonyError } from '../../../base/errors.ts'
+import type { DeadlockPolicy } from '../../../engine/locks/lock-kinds.ts'
+import type { CoreSnapshot, Data } from '../../ports/ports.ts'
+import type { SpaceRef } from '../space-ref.ts'
+import type { Deadlines } from './deadlines.ts'
+
+export interface AttemptOptions {
+  readonly isolation: Isolation
+  readonly readOnly: boolean
+  /**
+   * Whether reads are recorded, for the checks of the commit. A transaction that only reads one
+   * space needs none.
+   */
+  readonly isTracked: boolean
+  readonly locking: 'optimistic' | 'pessimistic'
+  readonly deadlocks: DeadlockPolicy
+  readonly idempotencyKey: string | undefined
+  readonly signal: AbortSignalLike | undefined
+  readonly timeoutMs: number
+  /** The caller has set no `timeoutMs`, so a large commit gets more time. */
+  readonly allowsForSize: boolean
+  /**
+   * Index entries count towards the limit of writes. A large attempt may fail by its size, so only
+   * a function that can then run again may make one.
+   */
+  readonly isSmall: boolean
+}
+
+export interface Attempt {
+  readonly number: number
+  /** From the previous attempt; 0 in the first one. */
+  readonly startOrder: number
+  /** For all attempts of a transaction together, in the time of `timeoutClock`. */
+  readonly deadlineMs: number
+  /** States of one moment, which the transaction reads (`across-spaces.ts`). */
+  readonly moment?: readonly SpaceSnapshot[] | undefined
+}
+
+export interface SpaceSnapshot {
+  readonly ref: SpaceRef
+  readonly state: CoreSnapshot
+}
+
+/** Shared by all transactions of a database. */
+export interface AttemptHost {
+  readonly core: Data
+  readonly deadlines: Deadlines
+  /** The object that users have: the database, or one of its spaces. */
+  readonly home: object
+  /** The error for all further calls; undefined while the database is open. */
+  ended(): HarmonyError | undefined
+  /** @param gaveWay It did not try to commit (`contended-keys.ts`). */
+  onOver(isCommitted: boolean, gaveWay: boolean): void
+}

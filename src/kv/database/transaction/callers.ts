@@ -1,0 +1,13 @@
+/** The caller that a transaction runs for. Most are a peer's own, and store nothing for it. */
+import type { Transaction, Who } from '../../../api/types.ts'
+
+const member: Who = Object.freeze({ id: 'member', claims: Object.freeze({}) })
+const callers = new WeakMap<object, Who>()
+
+export const callerOf = (tx: object): Who => callers.get(tx) ?? member
+
+/** Makes `who` the caller, unless it is undefined. Returns the transaction. */
+export function calledBy(tx: Transaction, who: Who | undefined): Transaction {
+  if (who !== undefined) callers.set(tx, who)
+  return tx
+}

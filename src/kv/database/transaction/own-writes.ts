@@ -1,0 +1,286 @@
+/** The uncommitted writes of a transaction: the last one for each key, encoded, and additions. */
+
+import { compareBytes } from '../../../base/bytes.ts'
+import { HarmonyError, isHarmonyError } from '../../../base/errors.ts'
+import { KeyMap } from '../../../base/key-map.ts'
+import { partitionPoint } from '../../../base/search.ts'
+import { type Addition, append, type KeyAdditions, numberAfter } from '../../../engine/raft-group/additions/addition.ts'
+import { hasBlob } from '../../encoding/blobs.ts'
+import { batchBytesMax, batchOpsMax, commitKeysMax } from '../../options/limits.ts'
+import { AdditionError } from '../../ports/addition-error.ts'
+import type { CoreOp } from '../../ports/ports.ts'
+import { tooMany } from '../reads/reader.ts'
+import { opAfter } from '../writes/additions.ts'
+
+export interface OwnChange {
+  readonly op: CoreOp
+  /**
+   * False: the key is again what it was before the transaction. Its reads see the write, and its
+   * commit leaves it out.
+   */
+  readonly isChange: boolean
+  /** An index entry does not count towards `batchOpsMax`. */
+  readonly isEntry?: boolean
+}
+
+/** The writes of one moment, in key order. */
+export class WritesThen {
+  private readonly sorted: readonly CoreOp[]
+  /** Of the other keys, in any order. */
+  private readonly added: readonly KeyAdditions[]
+
+  constructor(sorted: readonly CoreOp[], added: readonly KeyAdditions[] = []) {
+    this.sorted = sorted
+    this.added = added
+  }
+
+  get size(): number {
+    return this.sorted.length + this.added.length
+  }
+
+  /** The additions to keys with from ≤ key < to that have no write. */
+  addedWithin(from: Uint8Array | undefined, to: Uint8Array | undefined): readonly KeyAdditions[] {
+    return this.added.filter(
+      ([{ key }]) =>
+        (from === undefined || compareBytes(key, from) >= 0) && (to === undefined || compareBytes(key, to) < 0),
+    )
+  }
+
+  /** The writes with from ≤ key < to, in key order. */
+  within(from: Uint8Array | undefined, to: Uint8Array | undefined): CoreOp[] {
+    const placeOf = (end: Uint8Array): number => partitionPoint(this.sorted, ({ key }) => compareBytes(key, end) < 0)
+    return this.sorted.slice(from && placeOf(from), to && placeOf(to))
+  }
+}
+
+const noWrites = new WritesThen([])
+
+export class OwnWrites {
+  private readonly byKey = new KeyMap<CoreOp>()
+  /** Keys that are again what they were before the transaction. Undefined until there is one. */
+  private unchanged: KeyMap<boolean> | undefined
+  /** Those that came before any write of their key. Undefined until there is one. */
+  private added: KeyMap<[Addition, ...Addition[]]> | undefined
+  private addedCount = 0
+  /** The first addition to a written key that was refused. It refuses the commit, as others do. */
+  private refusal: AdditionError | undefined
+  private bytes = 0
+  /** Whether one of them has had a Blob. */
+  hasBlobs = false
+  /** Undefined until needed, and after each change. */
+  private present: WritesThen | undefined
+  /** Positions in `byKey`, in the order of their keys. Undefined until needed. */
+  private order: readonly number[] | undefined
+  /** The positions of index entries in `byKey`. Undefined until there is one. */
+  private entries: number[] | undefined
+  private keysMax = commitKeysMax
+  /** The keys of the largest write that was planned, even if it has not arrived here. */
+  private plannedKeys = 0
+
+  /** Counts index entries towards `batchOpsMax`, for code that writes less on TOO_LARGE. */
+  keepSmall(): void {
+    this.keysMax = batchOpsMax
+  }
+
+  /** For a trial that commits nothing, and for a caller that itself repeats with `keepSmall`. */
+  allowLarge(): void {
+    this.keysMax = commitKeysMax
+  }
+
+  get isKeptSmall(): boolean {
+    return this.keysMax === batchOpsMax
+  }
+
+  /** Refuses a write of so many keys before its plan is complete. @throws TOO_LARGE */
+  plan(keys: number): void {
+    if (keys > this.keysMax) throw this.tooManyEntries()
+    this.plannedKeys = Math.max(this.plannedKeys, keys)
+  }
+
+  /** Whether it has or plans more than `batchOpsMax` keys, as only index entries allow. */
+  get isLarge(): boolean {
+    return Math.max(this.size, this.plannedKeys) > batchOpsMax
+  }
+
+  get size(): number {
+    return this.byKey.size + this.addedCount
+  }
+
+  /** What the commit adds, before its `ops`. Undefined if there is nothing. */
+  get additions(): readonly Addition[] | undefined {
+    return this.added?.values.flat()
+  }
+
+  /** The additions to a key, in order. */
+  addedTo(key: Uint8Array): KeyAdditions | undefined {
+    return this.added?.get(key)?.slice() as KeyAdditions | undefined
+  }
+
+  get hasAdditions(): boolean {
+    return this.added !== undefined
+  }
+
+  /** @throws BOUND, INVALID_VALUE */
+  assertNotRefused(): void {
+    if (this.refusal !== undefined) throw this.refusal
+  }
+
+  /** @throws TOO_LARGE, without changing anything. */
+  add(addition: Addition): void {
+    this.setAll([], [addition])
+  }
+
+  private keepAddition(addition: Addition): void {
+    this.present = undefined
+    const known = this.byKey.get(addition.key)
+    if (known === undefined) {
+      this.added ??= new KeyMap()
+      const before = this.added.get(addition.key)?.length ?? 0
+      append(this.added, addition)
+      this.addedCount += this.added.get(addition.key)!.length - before
+      return
+    }
+    try {
+      this.keep(opAfter(numberAfter(known), [addition]), true)
+    } catch (error) {
+      if (!(error instanceof AdditionError)) throw error
+      this.refusal ??= error
+    }
+  }
+
+  /** What the commit writes. */
+  get ops(): readonly CoreOp[] {
+    const { unchanged } = this
+    if (unchanged === undefined) return this.byKey.values.slice()
+    return this.byKey.values.filter(({ key }) => unchanged.get(key) !== true)
+  }
+
+  /** `ops` without index entries. */
+  get plainOps(): readonly CoreOp[] {
+    const entries = new Set(this.entries)
+    return this.byKey.values.filter((_, at) => !entries.has(at))
+  }
+
+  /** @throws TOO_LARGE, without changing anything. */
+  set(op: CoreOp): void {
+    const known = this.byKey.get(op.key)
+    const bytes = this.bytes + growth(op, known)
+    this.assertRoom(this.size + (known === undefined ? 1 : 0), 0, bytes)
+    this.keep(op, true)
+    this.bytes = bytes
+  }
+
+  /**
+   * Sets all of them or none: the application may commit what it has written before the error.
+   * @param changes With different keys.
+   * @throws TOO_LARGE, without changing anything.
+   */
+  setAll(changes: readonly OwnChange[], additions: readonly Addition[] = []): void {
+    let { bytes } = this
+    let keys = this.size
+    let newEntries = 0
+    for (const { key, total } of additions) {
+      if (this.byKey.get(key) !== undefined || (total !== undefined && this.added?.get(key) !== undefined)) continue
+      bytes += key.length
+      keys++
+    }
+    for (const { op, isEntry } of changes) {
+      const known = this.byKey.get(op.key)
+      bytes += growth(op, known)
+      if (known !== undefined) continue
+      keys++
+      if (isEntry) newEntries++
+    }
+    this.assertRoom(keys, newEntries, bytes)
+    for (const addition of additions) this.keepAddition(addition)
+    if (newEntries > 0) this.entries ??= []
+    for (const { op, isChange, isEntry } of changes) {
+      const position = this.byKey.size
+      this.keep(op, isChange)
+      if (isEntry && this.byKey.size > position) this.entries!.push(position)
+    }
+    this.bytes = bytes
+  }
+
+  /** @throws TOO_LARGE */
+  private assertRoom(keys: number, newEntries: number, bytes: number): void {
+    const who = 'a transaction writes'
+    if (bytes > batchBytesMax) throw tooMany(who, batchBytesMax, 'bytes of keys and values')
+    if (keys - newEntries - (this.entries?.length ?? 0) > batchOpsMax) throw tooMany(who, batchOpsMax, 'keys')
+    if (keys > this.keysMax) throw this.tooManyEntries()
+  }
+
+  private tooManyEntries(): HarmonyError {
+    return this.isKeptSmall ? overLowerLimit() : tooManyEntries('a transaction writes', this.keysMax)
+  }
+
+  private keep(op: CoreOp, isChange: boolean): void {
+    this.present = undefined
+    this.hasBlobs ||= op.type === 'put' && hasBlob(op.value)
+    this.byKey.set(op.key, op)
+    if (isChange && this.unchanged === undefined) return
+    this.unchanged ??= new KeyMap()
+    this.unchanged.set(op.key, !isChange)
+  }
+
+  get(key: Uint8Array): CoreOp | undefined {
+    return this.byKey.get(key)
+  }
+
+  /** What there is now. Later writes do not change the result. */
+  get now(): WritesThen {
+    if (this.size === 0) return noWrites
+    this.present ??= new WritesThen(
+      this.sorted(),
+      this.added?.values.flatMap(([{ key }]) => (this.get(key) === undefined ? [this.addedTo(key)!] : [])),
+    )
+    return this.present
+  }
+
+  /** Merges the new keys in, because a transaction may scan after each of its writes. */
+  private sorted(): CoreOp[] {
+    const ops = this.byKey.values
+    const compare = (a: number, b: number): number => compareBytes(ops[a]!.key, ops[b]!.key)
+    const before = this.order ?? []
+    const added = Array.from({ length: ops.length - before.length }, (_, i) => before.length + i).sort(compare)
+    const order: number[] = []
+    let taken = 0
+    for (const next of added) {
+      const place = partitionPoint(before, one => compare(one, next) < 0)
+      while (taken < place) order.push(before[taken++]!)
+      order.push(next)
+    }
+    while (taken < before.length) order.push(before[taken++]!)
+    this.order = order
+    return order.map(at => ops[at]!)
+  }
+}
+
+const growth = (op: CoreOp, known: CoreOp | undefined): number =>
+  bytesOf(op) - (known === undefined ? 0 : bytesOf(known))
+
+export const tooLargeCommit = (cause: string): HarmonyError =>
+  new HarmonyError(
+    'TOO_LARGE',
+    `${cause}; split it. To delete more, mark the parent as deleted, then purge its documents with { atomic: false }`,
+  )
+
+export const tooManyEntries = (who: string, limit: number): HarmonyError =>
+  tooLargeCommit(`${who} at most ${limit} keys, including index entries and indexed words`)
+
+export const overLowerLimit = (): HarmonyError =>
+  tooManyEntries(
+    'a batch, or a write that is slow, keeps conflicting, exceeds a quota, or uses begin or retries: 0, has',
+    batchOpsMax,
+  )
+
+/**
+ * A function that fails at the lower limit has no fallback. Its caller then gets the error of the
+ * large attempt, which may be the function's own.
+ * @param outOfReads That error, if the attempt had run out of reads.
+ */
+export const errorAfterFallback = (error: unknown, outOfReads: unknown): unknown =>
+  isHarmonyError(error, 'TOO_LARGE') ? (outOfReads ?? error) : error
+
+/** The size of its data. */
+export const bytesOf = (op: CoreOp): number => op.key.length + (op.type === 'put' ? op.value.length : 0)

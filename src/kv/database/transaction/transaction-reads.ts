@@ -1,0 +1,576 @@
+/**
+ * The reads of one attempt of a transaction. They see one state (at `read-committed`, the newest
+ * state each time), overlaid with the transaction's own writes. Each read is recorded, because the
+ * commit checks that it is still valid.
+ *
+ * The first read takes the state. It is linearizable, so the state includes every write that was
+ * acknowledged before. A leader may check that only later (`presumption.ts`).
+ */
+
+import { assert } from '../../../base/assert.ts'
+import { type ByteRange, compareBytes } from '../../../base/bytes.ts'
+import { HarmonyError, isHarmonyError } from '../../../base/errors.ts'
+import { type Timestamp, timestamp } from '../../../base/ids.ts'
+import type { WriteCheck } from '../../../engine/raft-group/state-machine/command.ts'
+import { parseVersion } from '../../../engine/raft-group/versioned.ts'
+import { inState, invalid } from '../../options/options.ts'
+import { historyOf } from '../../ports/conflicts.ts'
+import { EntryPacker, EntryReader, lastKey, newestIn, type PackedEntries } from '../../ports/entries.ts'
+import type { CoreOp, CorePage, CorePart, CoreReadOptions, CoreScan, CoreSnapshot, Data } from '../../ports/ports.ts'
+import type { AttemptOptions } from './attempt.ts'
+import { type InnerChange, outdatedReads } from './inner-writes.ts'
+import { coveredBy, mergedEntries, mergedPage } from './merged-page.ts'
+import { sumsIn, withSums } from './own-additions.ts'
+import { withOwnBlobs } from './own-blobs.ts'
+import type { OwnWrites, WritesThen } from './own-writes.ts'
+import type { Presumption } from './presumption.ts'
+import { ReadAhead } from './read-ahead.ts'
+import { ReadSet } from './read-set.ts'
+
+/** Number of earlier states in which cursors can continue. */
+const olderMax = 16
+
+/**
+ * How often an attempt replaces a state that it cannot read any more. Where others write all the
+ * time it would never end; the next attempt may read a moment (`across-spaces.ts`).
+ */
+const lostStatesMax = 2
+
+/** What the reads need to know about their transaction. */
+export interface ReadingTransaction {
+  /** Why the transaction ended. Undefined while it is open or committing. */
+  readonly end: HarmonyError | undefined
+  /** @throws HarmonyError if the transaction has ended or is committing. */
+  assertOpen(): void
+}
+
+const changed = (message = 'data that this transaction has read has changed meanwhile; run it again'): HarmonyError =>
+  new HarmonyError('CONFLICT', message, { retryable: true })
+
+const changedBeforeLock = 'data that was read before the lock was granted has changed; lock first, then read'
+
+interface RecordedScan extends CoreScan {
+  /** The commit checks at every isolation level that the range is unchanged. */
+  readonly isRequired?: boolean
+}
+
+export class TransactionReads {
+  private core: Pick<Data, 'getMany' | 'scan' | 'snapshot' | 'release'>
+  private readonly options: AttemptOptions
+  private readonly writes: OwnWrites
+  private readonly transaction: ReadingTransaction
+  private readonly seen: ReadSet
+  private isTracked: boolean
+  private packer: EntryPacker | undefined
+  private state: CoreSnapshot | Promise<CoreSnapshot> | undefined
+  /** Earlier states, which `renew` has replaced with newer ones. */
+  private readonly older: CoreSnapshot[] = []
+  /** The state is being replaced. */
+  private renewing: Promise<void> | undefined
+  /** How often the state was replaced. */
+  private renewals = 0
+  private lostStates = 0
+  /** Some reads may have seen an earlier state than others. */
+  isRenewed = false
+  /** The state belongs to a moment that several spaces share. */
+  isOfMoment = false
+  /** After `nestIn`: a read has failed, perhaps only at a limit of the outer transaction. */
+  hasOuterFailed = false
+  /** Reads in flight, which still need the state. The application may not have awaited them. */
+  private underWayCount = 0
+  /** Awaited after each read that had to wait. Hosts use it to measure the work that follows. */
+  afterWait: (() => Promise<void> | undefined) | undefined
+  /** Called when the first read begins to wait for its state. */
+  onTaking: ((taking: Promise<unknown>) => void) | undefined
+  /** Set if a leader may take the state without a read round. */
+  presumption: Presumption | undefined
+
+  constructor(core: Data, options: AttemptOptions, writes: OwnWrites, transaction: ReadingTransaction) {
+    this.core = core
+    this.options = options
+    this.writes = writes
+    this.transaction = transaction
+    this.isTracked = options.isTracked
+    this.seen = new ReadSet(options.readOnly)
+  }
+
+  /** Reads this state instead of the newest one. */
+  startAt(state: CoreSnapshot): void {
+    this.state = state
+    this.isOfMoment = true
+  }
+
+  /** Reads the state and the writes of another transaction, whose commit checks these reads. */
+  nestIn(outer: TransactionReads): void {
+    assert(this.state === undefined, 'a transaction is nested before its first read')
+    const fail = (error: unknown): never => {
+      this.hasOuterFailed = true
+      throw error
+    }
+    const through = <T>(read: () => T | Promise<T>): T | Promise<T> => {
+      try {
+        const found = read()
+        return found instanceof Promise ? found.catch(fail) : found
+      } catch (error) {
+        return fail(error)
+      }
+    }
+    const state = outer.state!
+    this.state = state
+    this.core = {
+      getMany: (keys, options) => through(() => outer.entriesOf(keys, options, false)),
+      scan: request => through(() => outer.pageOf(request)),
+      snapshot: () => state,
+      release() {},
+    }
+  }
+
+  /** Reads the state of another open transaction, without its writes. It must not commit. */
+  startBeside(other: TransactionReads): void {
+    assert(this.state === undefined, 'a transaction gets its state before its first read')
+    const { core, state } = other
+    other.presumption?.readUnchecked()
+    this.state = state
+    this.core = {
+      getMany: (keys, options) => core.getMany(keys, options),
+      scan: request => core.scan(request),
+      snapshot: () => state!,
+      release() {},
+    }
+  }
+
+  get isReading(): boolean {
+    return this.underWayCount > 0
+  }
+
+  /** The keys that were read and recorded. */
+  get keys(): readonly Uint8Array[] {
+    return this.seen.checks.map(({ key }) => key)
+  }
+
+  /** A read has failed at the limit of reads. */
+  get hasRunOut(): boolean {
+    return this.seen.hasRefused
+  }
+
+  /** The pages of scans, if any write into them makes the commit fail. */
+  get checkedPages(): readonly ByteRange[] {
+    return this.options.isolation === 'serializable' ? this.seen.ranges : []
+  }
+
+  /** The state while it is being taken; otherwise undefined. */
+  get taking(): Promise<CoreSnapshot> | undefined {
+    return this.state instanceof Promise ? this.state : undefined
+  }
+
+  /** The version of the state; undefined if there is none. */
+  get version(): string | undefined {
+    return this.state instanceof Promise ? undefined : this.state?.version
+  }
+
+  /**
+   * @param locked Whether the transaction has locked the keys before this read.
+   * @param ahead An earlier read-ahead, which may have the keys already.
+   */
+  entriesOf(
+    keys: readonly Uint8Array[],
+    options: CoreReadOptions,
+    locked: boolean,
+    ahead?: ReadAhead,
+  ): PackedEntries | Promise<PackedEntries> {
+    if (!this.writes.hasBlobs) return this.underWay(this.getBytes(keys, options, locked, ahead))
+    const own = keys.map(key => this.writes.get(key))
+    return withOwnBlobs(own, () => this.underWay(this.getBytes(keys, options, locked, ahead)))
+  }
+
+  /** Records a version that an earlier read has shown, as if that had locked the key. */
+  dependOn({ key, at }: WriteCheck): void {
+    if (this.isTracked && this.writes.get(key) === undefined) this.seen.key(key, at, true)
+  }
+
+  /** Reads its state, without its own writes. The commit does not depend on what is found. */
+  unrecorded(keys: readonly Uint8Array[], options: CoreReadOptions): PackedEntries | Promise<PackedEntries> {
+    this.presumption?.readUnchecked()
+    return this.underWay(this.fetchBytes(keys, options))
+  }
+
+  /** Fetches keys for later calls of `entriesOf`. */
+  async readAhead(keys: readonly Uint8Array[], options: CoreReadOptions): Promise<ReadAhead> {
+    this.transaction.assertOpen()
+    const { renewals } = this
+    return new ReadAhead(keys, await this.underWay(this.fetchBytes(keys, options)), renewals)
+  }
+
+  /** @param own The writes that the page shows. A scan keeps those that it has begun with. */
+  pageOf(request: RecordedScan, own = this.writes.now): CorePage | Promise<CorePage> {
+    if (!this.writes.hasBlobs) return this.pageWith(request, own)
+    return withOwnBlobs(own.within(request.from, request.to), () => this.pageWith(request, own))
+  }
+
+  private pageWith(request: RecordedScan, own: WritesThen): CorePage | Promise<CorePage> {
+    // A scan that goes on stays in its state.
+    if (request.continuation !== undefined) return this.underWay(this.page(request, own))
+    const { renewals } = this
+    const renewed = (error: unknown): Promise<CorePage> =>
+      this.renewed(error, renewals, request, () => this.page(request, own))
+    try {
+      const page = this.page(request, own)
+      return this.underWay(page instanceof Promise ? page.catch(renewed) : page)
+    } catch (error) {
+      return this.underWay(renewed(error))
+    }
+  }
+
+  /**
+   * Records all reads from now on.
+   * @returns False if something was read before, which no check can cover.
+   */
+  track(): boolean {
+    const isComplete = this.isTracked || this.state === undefined
+    this.isTracked = true
+    return isComplete
+  }
+
+  /**
+   * What must still be true when `ops` are committed.
+   * @param isAcross The transaction has touched other spaces, too.
+   */
+  conditions(ops: readonly CoreOp[], isAcross = false): Pick<CorePart, 'checks' | 'ranges' | 'state'> {
+    if (this.state === undefined && this.options.isolation !== 'read-committed') return { checks: [], ranges: [] }
+    return this.protectedReads(ops, isAcross)
+  }
+
+  /** Names the reads that these changes make fail the commit. It also works after `release`. */
+  outdatedBy(changes: ReadonlyMap<string, InnerChange>, isAcross: boolean): ReadonlySet<string> {
+    return outdatedReads(this.protectedReads(this.writes.ops, isAcross), changes)
+  }
+
+  private protectedReads(ops: readonly CoreOp[], isAcross: boolean): Pick<CorePart, 'checks' | 'ranges' | 'state'> {
+    const { seen } = this
+    const state = this.state instanceof Promise ? undefined : this.state?.name
+    const { isolation } = this.options
+    if (isolation === 'read-committed') return { checks: seen.checks, ranges: seen.required }
+    if (isolation === 'serializable' || isAcross) return { state, checks: seen.checks, ranges: seen.ranges }
+    const changed = [...ops, ...(this.writes.additions ?? [])]
+    return { state, checks: seen.checksOf(changed.map(({ key }) => key)), ranges: seen.required }
+  }
+
+  /** Records the versions of keys that the transaction writes without having read them. */
+  async readUnread(ops: readonly CoreOp[], options: CoreReadOptions): Promise<void> {
+    if (this.state === undefined) return
+    const keys = ops.map(({ key }) => key).filter(key => !this.seen.has(key))
+    if (keys.length > 0) this.note(keys, await this.fetchBytes(keys, options), false)
+  }
+
+  /**
+   * Replaces the state with the newest one, after the transaction has waited for a lock.
+   * @throws CONFLICT (retryable) if something that it has read has changed.
+   */
+  renew(options: CoreReadOptions): Promise<void> {
+    return this.underWay(this.takeNewer(options))
+  }
+
+  /**
+   * For a commit that does not validate all reads: while a newer state was being taken, others may
+   * have gone on in the old one, as scans do.
+   * @throws CONFLICT (retryable) if the present state does not have all that was read.
+   */
+  async assertOneState(options: CoreReadOptions): Promise<void> {
+    if (!this.isRenewed || this.state === undefined) return
+    if (!(await this.seen.holdsIn(this.core, await this.state, options))) throw changed()
+  }
+
+  /** Releases the states, or leaves that to the last read in flight. */
+  release(): void {
+    this.presumption?.stop()
+    if (this.underWayCount > 0) return
+    if (this.state !== undefined && !(this.state instanceof Promise)) {
+      this.core.release(this.state.name)
+      this.state = undefined
+    }
+    if (this.older.length > 0) for (const { name } of this.older.splice(0)) this.core.release(name)
+  }
+
+  /**
+   * A state that was taken while another transaction across spaces was undecided may turn out to
+   * lack its writes. The transaction then continues with a newer one, and reads again.
+   * @param renewals As it was when the read began.
+   * @throws The error of the read, if that does not help.
+   */
+  private async renewed<T>(
+    error: unknown,
+    renewals: number,
+    options: CoreReadOptions,
+    read: () => T | Promise<T>,
+  ): Promise<T> {
+    const mayHelp = isHarmonyError(error, 'SNAPSHOT_TOO_OLD') && this.transaction.end === undefined
+    if (!mayHelp || this.state === undefined) throw error
+    if (renewals === this.renewals && this.lostStates >= lostStatesMax) throw error
+    await this.takeNewer(options, renewals)
+    return read()
+  }
+
+  /**
+   * One at a time: each has to compare what was read before.
+   * @param lost The state after this many renewals cannot be read any more.
+   */
+  private async takeNewer(options: CoreReadOptions, lost?: number): Promise<void> {
+    while (this.renewing !== undefined) await this.renewing
+    if (lost !== undefined && lost !== this.renewals) return
+    this.renewing = this.replaceState(options, lost !== undefined)
+    try {
+      await this.renewing
+    } finally {
+      this.renewing = undefined
+    }
+  }
+
+  private async replaceState(options: CoreReadOptions, isLost: boolean): Promise<void> {
+    const { transaction } = this
+    const before = this.state instanceof Promise ? await this.state : this.state
+    if (transaction.end !== undefined) throw transaction.end
+    // Nothing was read yet: the first read will take a new state anyway.
+    if (before === undefined) return
+    if (isLost) this.lostStates++
+    const now = await this.core.snapshot(options)
+    let released: CoreSnapshot | undefined = now
+    try {
+      const isComparable = historyOf(now.name) === historyOf(before.name)
+      const hasNothingNew = isComparable && now.version === before.version
+      // Without a record of its reads, it is unknown whether they still hold.
+      const isKnown = isComparable && this.isTracked
+      const holds = hasNothingNew || (isKnown && (await this.seen.holdsIn(this.core, now, options)))
+      if (transaction.end !== undefined) throw transaction.end
+      if (hasNothingNew && !isLost) return
+      if (!holds) throw changed(isLost ? undefined : changedBeforeLock)
+      this.older.push(before)
+      released = this.older.length > olderMax ? this.older.shift() : undefined
+      this.state = now
+      this.renewals++
+      this.isRenewed ||= !hasNothingNew
+      this.isOfMoment = false
+    } finally {
+      if (released !== undefined) this.core.release(released.name)
+    }
+  }
+
+  private getBytes(
+    keys: readonly Uint8Array[],
+    options: CoreReadOptions,
+    locked: boolean,
+    ahead: ReadAhead | undefined,
+  ): PackedEntries | Promise<PackedEntries> {
+    const own = this.writes.size === 0 ? [] : keys.map(key => this.writes.get(key))
+    const others = own.some(Boolean) ? keys.filter((_, i) => own[i] === undefined) : keys
+    if (others.length === 0) return mergedEntries(this.packing(), keys, own, undefined)
+    const entries = this.writes.hasAdditions
+      ? this.fetchSums(others, options, locked, ahead)
+      : this.fetchNoted(others, options, locked, ahead)
+    if (others.length === keys.length) return entries
+    const merged = (found: PackedEntries): PackedEntries => mergedEntries(this.packing(), keys, own, found)
+    return entries instanceof Promise ? entries.then(merged) : merged(entries)
+  }
+
+  private async fetchSums(
+    keys: readonly Uint8Array[],
+    options: CoreReadOptions,
+    locked: boolean,
+    ahead: ReadAhead | undefined,
+  ): Promise<PackedEntries> {
+    const added = keys.map(key => this.writes.addedTo(key))
+    const stored = await this.fetchNoted(keys, options, locked, ahead)
+    return added.some(Boolean) ? withSums(this.packing(), keys, added, stored) : stored
+  }
+
+  /**
+   * Reads keys that the transaction has not written, and records them. Without closures, because
+   * most transactions come here and find everything in memory.
+   */
+  private fetchNoted(
+    keys: readonly Uint8Array[],
+    options: CoreReadOptions,
+    locked: boolean,
+    ahead?: ReadAhead,
+  ): PackedEntries | Promise<PackedEntries> {
+    try {
+      const atHand = ahead?.renewals === this.renewals ? ahead.entriesOf(this.packing(), keys) : undefined
+      const fetched = atHand ?? this.fetchBytes(keys, options)
+      if (fetched instanceof Promise) return this.notedLater(fetched, keys, options, locked)
+      this.note(keys, fetched, locked)
+      return fetched
+    } catch (error) {
+      return this.fetchAgain(error, this.renewals, keys, options, locked)
+    }
+  }
+
+  private async notedLater(
+    fetching: Promise<PackedEntries>,
+    keys: readonly Uint8Array[],
+    options: CoreReadOptions,
+    locked: boolean,
+  ): Promise<PackedEntries> {
+    const { renewals } = this
+    let fetched: PackedEntries
+    try {
+      fetched = await fetching
+    } catch (error) {
+      return this.fetchAgain(error, renewals, keys, options, locked)
+    }
+    this.note(keys, fetched, locked)
+    return fetched
+  }
+
+  private fetchAgain(
+    error: unknown,
+    renewals: number,
+    keys: readonly Uint8Array[],
+    options: CoreReadOptions,
+    locked: boolean,
+  ): Promise<PackedEntries> {
+    return this.renewed(error, renewals, options, () => this.fetchNoted(keys, options, locked))
+  }
+
+  private fetchBytes(keys: readonly Uint8Array[], options: CoreReadOptions): PackedEntries | Promise<PackedEntries> {
+    const state = this.stateFor(options)
+    if (state instanceof Promise) return this.fetchLater(state, keys, options)
+    return this.core.getMany(keys, state === undefined ? options : inState(options, state.name))
+  }
+
+  private async fetchLater(
+    taking: Promise<CoreSnapshot>,
+    keys: readonly Uint8Array[],
+    options: CoreReadOptions,
+  ): Promise<PackedEntries> {
+    const { name } = await taking
+    return this.core.getMany(keys, inState(options, name))
+  }
+
+  /** Undefined at `read-committed`, where each read takes the newest state. */
+  private stateFor(options: CoreReadOptions): CoreSnapshot | undefined | Promise<CoreSnapshot> {
+    if (this.options.isolation === 'read-committed') return undefined
+    if (this.state === undefined) {
+      // A late lock or a slow iteration can cause a read after the end. The state that it would
+      // take would never be released.
+      this.transaction.assertOpen()
+      const taken = (this.presumption ?? this.core).snapshot(options)
+      this.state = taken
+      if (taken instanceof Promise) {
+        this.onTaking?.(taken)
+        taken.then(
+          state => {
+            this.state = state
+          },
+          () => {
+            // The next read tries again.
+            this.state = undefined
+          },
+        )
+      }
+    }
+    return this.state
+  }
+
+  private note(keys: readonly Uint8Array[], entries: PackedEntries, locked: boolean): void {
+    if (!this.isTracked || (this.options.isolation === 'read-committed' && !locked)) return
+    const reader = new EntryReader(entries)
+    for (const key of keys) {
+      reader.next()
+      this.seen.key(key, reader.timestamp(), locked)
+    }
+  }
+
+  private page(request: RecordedScan, own: WritesThen): CorePage | Promise<CorePage> {
+    const state = this.stateFor(request)
+    if (state instanceof Promise) return state.then(found => this.pageIn(request, found, own))
+    return this.pageIn(request, state, own)
+  }
+
+  private pageIn(
+    request: RecordedScan,
+    state: CoreSnapshot | undefined,
+    own: WritesThen,
+  ): CorePage | Promise<CorePage> {
+    const { continuation } = request
+    const continuesIn = continuation?.snapshot
+    const seen =
+      state === undefined || continuesIn === undefined || continuesIn === state.name
+        ? state
+        : this.older.find(({ name }) => name === continuesIn)
+    if (seen === undefined && state !== undefined) {
+      throw invalid(
+        `this cursor belongs to another transaction, or to a state that was released after ${olderMax} lock waits; start the scan again`,
+      )
+    }
+    const at = seen === undefined ? timestamp(0) : parseVersion(seen.version)!
+    // Own writes can push entries of the last page to another one, which needs the same state.
+    const unseen = own.size > 0 ? { ...request, stepwise: true } : request
+    const asked = seen === undefined ? unseen : { ...request, snapshot: seen.name }
+    const page = this.core.scan(asked)
+    if (own.size === 0) {
+      const arrived = (found: CorePage): CorePage => {
+        this.cover(request, found, at)
+        return found
+      }
+      return page instanceof Promise ? page.then(arrived) : arrived(page)
+    }
+    return this.withOwn(asked, page, at, own)
+  }
+
+  /** Records the part of the range that this page answers. */
+  private cover(request: RecordedScan, page: CorePage, at: Timestamp): ByteRange {
+    const covered = coveredBy(request, page)
+    if (request.isRequired === true) {
+      const { from, to } = covered
+      this.seen.require({ from, to, count: page.entries.count, at: newestIn(page.entries) })
+    }
+    // At level `snapshot`, `renew` needs the ranges, although the commit does not.
+    if (this.options.isolation !== 'read-committed' && this.isTracked)
+      this.seen.range(covered.from, covered.to, page.entries.count, at)
+    return covered
+  }
+
+  /** @param request As it was sent: further pages need the same state as the first. */
+  private async withOwn(
+    request: RecordedScan,
+    first: CorePage | Promise<CorePage>,
+    at: Timestamp,
+    writes: WritesThen,
+  ): Promise<CorePage> {
+    let asked = request
+    let page = await first
+    for (;;) {
+      const { from, to } = this.cover(asked, page, at)
+      const added = writes.addedWithin(from, to)
+      const own = writes.within(from, to)
+      if (added.length > 0) {
+        own.push(...sumsIn(page.entries, added, request.keysOnly))
+        own.sort((a, b) => compareBytes(a.key, b.key))
+      }
+      if (own.length === 0 && page.entries.count > 0) return page
+      if (request.reverse) own.reverse()
+      const merged = mergedPage(this.packing(), asked, page, own)
+      if (merged.entries.count > 0 || merged.done) return merged
+      // The transaction has deleted everything in this page, so continue with the next one.
+      asked = { ...asked, continuation: { snapshot: page.snapshot, after: lastKey(page.entries) } }
+      page = await this.core.scan(asked)
+    }
+  }
+
+  private packing(): EntryPacker {
+    this.packer ??= new EntryPacker()
+    return this.packer
+  }
+
+  private underWay<T>(read: Promise<T>): Promise<T>
+  private underWay<T>(read: T | Promise<T>): T | Promise<T>
+  private underWay<T>(read: T | Promise<T>): T | Promise<T> {
+    if (!(read instanceof Promise)) return read
+    this.underWayCount++
+    return read.finally(() => {
+      assert(this.underWayCount > 0, 'a read counts until it ends')
+      this.underWayCount--
+      if (this.transaction.end !== undefined) this.release()
+      return this.afterWait?.()
+    })
+  }
+}

@@ -1,0 +1,568 @@
+/**
+ * One attempt of a transaction. It reads one state (at `read-committed`, the newest state each
+ * time), and buffers its own writes until it commits. The commit is one write that depends on what
+ * was read: the first transaction to commit wins, and one whose reads are outdated is refused
+ * (optimistic concurrency control; Kung and Robinson, 1981).
+ *
+ *   isolation       reads                      a commit conflicts if
+ *   serializable    the state at its start     anything that it read has changed: keys, absent ones
+ *                                              included, and ranges
+ *   snapshot        the state at its start     another transaction has changed a key that it writes
+ *   read-committed  the newest committed data  never
+ *
+ * At every level, a commit also conflicts if something read with `forUpdate` has changed. Locks
+ * alone cannot prevent that: transactions without locks do not wait for them, and a new leader does
+ * not know them. After waiting for a lock, the transaction continues with the newest state,
+ * provided that everything it has read is unchanged there.
+ *
+ * A transaction without writes needs no check if it has read one state, once that is confirmed
+ * (`presumption.ts`). After a wait for a lock, it is checked that the newest state has everything
+ * that was read.
+ *
+ * This file has the life cycle, and `transaction-reads.ts` the reads.
+ */
+
+import type { LockOption } from '../../../api/lock-option.ts'
+import type {
+  Committed,
+  KeySpace,
+  OpenTransaction,
+  Prepared,
+  PrepareOptions,
+  ReadOptions,
+  Transaction,
+} from '../../../api/types.ts'
+import { assert } from '../../../base/assert.ts'
+import { HarmonyError, isHarmonyError, messageOf } from '../../../base/errors.ts'
+import { timestamp } from '../../../base/ids.ts'
+import { keyText } from '../../../base/key-map.ts'
+import { sharedError } from '../../../base/shared-error.ts'
+import type { LockMode } from '../../../engine/locks/lock-kinds.ts'
+import { versionOf } from '../../../engine/raft-group/versioned.ts'
+import { timeoutClock } from '../../clocks/timeout-clock.ts'
+import { isRecord } from '../../encoding/intrinsics.ts'
+import { aborted, flag, invalid, readDefaults, transferMs } from '../../options/options.ts'
+import { retryableConflict } from '../../ports/conflicts.ts'
+import type { CorePart, CoreWrite, CoreWritten, Data } from '../../ports/ports.ts'
+import { unlessAborted } from '../abort.ts'
+import { warnOnce } from '../ignored-arguments.ts'
+import { writeVisibly } from '../live/live-query-registry.ts'
+import { type SpaceRef, spaceRefOf } from '../space-ref.ts'
+import { writeInOrder } from '../writes/blob-writes.ts'
+import { commitAcross, type DonePart, prepareAcross, prepareInOrder, readIn } from './across-spaces.ts'
+import type { Attempt, AttemptHost, AttemptOptions, SpaceSnapshot } from './attempt.ts'
+import type { Touched } from './contended-keys.ts'
+import { endsOfWrittenRanges } from './contended-ranges.ts'
+import type { Expiring } from './deadlines.ts'
+import { TransactionDefaults } from './defaults.ts'
+import type { Body, InnerCall } from './inner-writes.ts'
+import { OwnLocks } from './own-locks.ts'
+import { prepareOptions } from './prepared.ts'
+import { SpacePart, TransactionPart, type WholeTransaction } from './space-part.ts'
+import { TransactionReads } from './transaction-reads.ts'
+
+/** Thousands are created each second, so parts that few transactions need are created on demand. */
+export class CoreTransaction extends TransactionPart implements OpenTransaction, Expiring, WholeTransaction {
+  private readonly core: Data
+  private readonly host: AttemptHost
+  readonly reads: TransactionReads
+  /** Undefined until the transaction requests a lock. */
+  private locks: OwnLocks | undefined
+  private readonly attempt: Attempt
+  slot: number | undefined
+  private isCommitted = false
+  /** After the commit of one addition: its sum, if that is known. */
+  sum: CoreWritten['value']
+  /** Whether the commit failed because of a conflict, so that a new attempt may succeed. */
+  hadConflict = false
+  /** `in` was called. A preview of a draft has no spaces, so its failure then says nothing. */
+  hasNamedSpace = false
+  /** Its function has asked for entries. Those of its own writes have no version yet. */
+  hasReadVersions = false
+  /** Whether the commit resolves only when live results show it. */
+  awaitsLiveResults = true
+  /** If it called `abort` after it had touched several spaces. */
+  readBeforeAbort: readonly CorePart[] | undefined
+  /** Why the transaction ended. Undefined while it is open or committing. */
+  end: HarmonyError | undefined
+  /** The run of its function, if that is watched for inner writes. */
+  body: Body | undefined
+  /** If the function of another transaction has started it. */
+  inner: InnerCall | undefined
+  /** Its commit has begun, and may have ended. */
+  committing = false
+  /** Its parts in other spaces. */
+  private others: Map<string, SpacePart> | undefined
+  private filled: TransactionDefaults | undefined
+  private wallMs: number | undefined
+  private onEnded: ((error: HarmonyError) => void) | undefined
+  private readonly onAbort: (() => void) | undefined
+
+  constructor(host: AttemptHost, options: AttemptOptions, attempt: Attempt) {
+    super(options)
+    const { core } = host
+    this.core = core
+    this.host = host
+    this.attempt = attempt
+    this.reads = new TransactionReads(core, options, this.writes, this)
+    if (options.isSmall) this.writes.keepSmall()
+    if (attempt.moment !== undefined) this.startAt(attempt.moment)
+    host.deadlines.add(this)
+    const { signal } = options
+    if (signal === undefined) return
+    this.onAbort = () => {
+      if (!this.committing) this.finish(aborted(signal, false))
+    }
+    signal.addEventListener('abort', this.onAbort)
+  }
+
+  get ref(): SpaceRef {
+    return spaceRefOf(this.host.home)
+  }
+
+  protected get whole(): this {
+    return this
+  }
+
+  override getEntry<V = unknown>(...given: Parameters<TransactionPart['getEntry']>) {
+    this.hasReadVersions = true
+    return super.getEntry<V>(...given)
+  }
+
+  override scan<V = unknown>(...given: Parameters<TransactionPart['scan']>) {
+    this.hasReadVersions = true
+    return super.scan<V>(...given)
+  }
+
+  private startAt(moment: readonly SpaceSnapshot[]): void {
+    const { name } = this.ref
+    for (const { ref, state } of moment) {
+      const { reads } = ref.name === name ? this : this.partIn(ref)
+      reads.startAt(state)
+    }
+  }
+
+  /** Read at its first use, because most transactions need no time. */
+  get nowMs(): number {
+    this.wallMs ??= this.core.clock.wall()
+    return this.wallMs
+  }
+
+  /** What schemas have filled into its documents, in all spaces. */
+  get defaults(): TransactionDefaults {
+    this.filled ??= new TransactionDefaults()
+    return this.filled
+  }
+
+  /**
+   * Returns the same transaction in another space of the database. Everything is committed
+   * together, or nothing.
+   * @throws VALIDATION, or the error that ended the transaction.
+   */
+  in(space: KeySpace): Transaction {
+    this.assertOpen()
+    this.hasNamedSpace = true
+    const ref = spaceRefOf(space)
+    const home = this.ref
+    if (ref.database !== home.database)
+      throw invalid('this space belongs to another database; a transaction stays within one')
+    if (ref.name === home.name) return this
+    const part = this.partIn(ref)
+    if (this.reads.track()) return part
+    // The next attempt records its reads from the start.
+    const message = 'a transaction with readOnly: true has read its home before another space; try again'
+    this.finish(new HarmonyError('CONFLICT', message, { retryable: true }))
+    throw this.end
+  }
+
+  private partIn(ref: SpaceRef): SpacePart {
+    this.others ??= new Map()
+    const part = this.others.get(ref.name) ?? new SpacePart(ref, this.options, this)
+    this.others.set(ref.name, part)
+    if (this.writes.isKeptSmall) part.writes.keepSmall()
+    return part
+  }
+
+  /** Whether it has touched another space than its home. */
+  get isAcross(): boolean {
+    return this.others !== undefined
+  }
+
+  get hasLocks(): boolean {
+    return this.locks !== undefined
+  }
+
+  /** What it did in each space that it has touched. */
+  get parts(): readonly DonePart[] {
+    return [this, ...(this.others?.values() ?? [])]
+  }
+
+  /** As `OwnWrites.isLarge`, in any space. */
+  get isLarge(): boolean {
+    return this.parts.some(({ writes }) => writes.isLarge)
+  }
+
+  /**
+   * It has run out of reads in some space, and was neither aborted nor sent. If it is large, the
+   * lower limit of writes might have stopped its function with reads to spare.
+   */
+  get isOutOfReads(): boolean {
+    return !this.committing && this.end?.code !== 'ABORTED' && this.parts.some(({ reads }) => reads.hasRunOut)
+  }
+
+  get hasWritten(): boolean {
+    return this.writes.size > 0 || (this.isAcross && this.parts.some(({ writes }) => writes.size > 0))
+  }
+
+  /** The keys that it has read or written in its home. */
+  get touched(): readonly Touched[] {
+    const { writes, reads } = this
+    const written = writes.ops.map(({ key }): Touched => ({ key: keyText(key), isWritten: true }))
+    const read = reads.keys.filter(key => writes.get(key) === undefined)
+    // An addition contends only if its number was read.
+    return [
+      ...written,
+      ...read.map((key): Touched => ({ key: keyText(key), isWritten: writes.addedTo(key) !== undefined })),
+    ]
+  }
+
+  /** Also the ends of the scans that it has written into. */
+  get touchedWithRanges(): readonly Touched[] {
+    const { touched } = this
+    return [...touched, ...endsOfWrittenRanges(this.reads.checkedPages, touched)]
+  }
+
+  /** Ends like a commit that has a conflict. Always throws. */
+  giveWay(): never {
+    this.hadConflict = true
+    this.finish(gaveWay())
+    throw gaveWay()
+  }
+
+  /**
+   * Ends the transaction without writing anything. Always throws: ABORTED, with `reason` as its
+   * cause, or VALIDATION if the transaction is already committing, which then continues.
+   */
+  abort(reason?: unknown): never {
+    if (this.committing) throw this.end ?? committing()
+    const why = reason === undefined ? '' : `: ${messageOf(reason)}`
+    if (this.isAcross) this.readBeforeAbort = readIn(this.parts)
+    this.finish(new HarmonyError('ABORTED', `the transaction called abort${why}`, { cause: reason }))
+    throw this.end
+  }
+
+  /**
+   * Writes everything or nothing. Resolves when the writes are durable on a majority of the voters.
+   * @throws CONFLICT (retryable) if data has changed that the isolation level protects: start a new
+   *   transaction. Otherwise as `Database.put`.
+   */
+  async commit(surplus?: unknown): Promise<Committed> {
+    if (isRecord(surplus)) warnOnce(this.core, 'commit ignores options; pass them to begin')
+    try {
+      return await this.commitOnce()
+    } catch (error) {
+      throw retryableConflict(error)
+    }
+  }
+
+  /**
+   * Like `commit`, but leaves a conflict as it is (see `hadConflict`). `Database.transaction`
+   * retries most conflicts, so a detailed error would be wasted.
+   */
+  async commitOnce(): Promise<Committed> {
+    this.assertOpen()
+    if (this.documents !== undefined || this.others !== undefined) await this.finishAllDocuments()
+    this.committing = true
+    try {
+      if (this.hasWritten) this.inner?.report()
+      const waiting = this.ready()
+      if (waiting !== undefined) await waiting
+      const write = this.awaitsLiveResults ? writeVisibly : writeInOrder
+      const committed: CoreWritten = await (this.others !== undefined
+        ? unlessAborted(this.commitAcross([...this.others.values()]), this.options.signal, this.hasWritten)
+        : this.writes.size === 0
+          ? { version: this.reads.version ?? versionOf(timestamp(0)) }
+          : unlessAborted(write(this.core, this.written()), this.options.signal, true))
+      this.isCommitted = true
+      // Other spaces have versions of their own, which are not known here.
+      if (this.writes.size > 0) this.inner?.onCommitted(this.ref.name, this.writes, committed.version)
+      this.sum = committed.value
+      return this.sum === undefined ? committed : { version: committed.version }
+    } catch (error) {
+      this.hadConflict = isHarmonyError(error, 'CONFLICT')
+      throw error
+    } finally {
+      this.finish(over())
+    }
+  }
+
+  /**
+   * Checks for conflicts like `commit`, and stores the writes durably until they are committed or
+   * rolled back through `Database.prepared`. This object then ends.
+   * @throws EXISTS; TOO_LARGE if the transaction is too large, or (retryable) too much is prepared
+   *   already; CONFLICT as in `commit`. After VALIDATION or READ_ONLY the transaction stays open.
+   */
+  async prepare(options?: PrepareOptions): Promise<Prepared> {
+    this.assertOpen()
+    const as = prepareOptions(this.core, options)
+    if (this.options.readOnly)
+      throw new HarmonyError(
+        'READ_ONLY',
+        'this transaction was started with readOnly: true, so there is nothing to prepare',
+      )
+    if (this.options.idempotencyKey !== undefined)
+      throw invalid(
+        'a transaction with an idempotencyKey cannot be prepared; use the id of prepare, which also makes it take effect once',
+      )
+    if (this.documents !== undefined || this.others !== undefined) await this.finishAllDocuments()
+    this.committing = true
+    try {
+      this.inner?.report()
+      await this.ready()
+      const { signal } = this.options
+      const preparing =
+        this.others === undefined
+          ? prepareInOrder(this.core, this.written(), as)
+          : prepareAcross(this.ownPart(), [...this.others.values()], as, this.commitMs())
+      const { id } = await unlessAborted(preparing, signal, true)
+      this.isCommitted = true
+      return { id, holdMs: as.holdMs }
+    } catch (error) {
+      throw retryableConflict(error)
+    } finally {
+      this.finish(over())
+    }
+  }
+
+  /**
+   * Ends the transaction without writing anything. Does nothing if it has ended or is committing.
+   */
+  async rollback(): Promise<void> {
+    if (!this.committing) this.finish(over())
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.rollback()
+  }
+
+  /**
+   * Calls the listener once if something other than its own commit or rollback ends the
+   * transaction.
+   */
+  whenEnded(listener: (error: HarmonyError) => void): void {
+    if (this.end !== undefined && this.end !== over()) listener(this.end)
+    else this.onEnded = listener
+  }
+
+  get deadlineMs(): number {
+    return this.attempt.deadlineMs
+  }
+
+  /** Called by `Deadlines` when the time limit has passed. */
+  expire(): void {
+    if (this.committing) return
+    // ADOPT13. Its first read has a longer time limit, and would name the cause only then.
+    if (this.reads.taking !== undefined) {
+      const { health, waitingFor = [] } = this.host.core.statusSnapshot().cluster
+      if (health === 'no-quorum' && waitingFor.length > 0)
+        return this.finish(
+          new HarmonyError('NO_QUORUM', 'most voters could not be reached within timeoutMs; try again'),
+        )
+    }
+    const message = `the transaction was not committed within ${this.options.timeoutMs} ms; make it shorter, or give it a longer timeoutMs`
+    this.finish(new HarmonyError('TIMEOUT', message, { retryable: true }))
+  }
+
+  /** No call waits for a transaction of `begin`. */
+  get isAwaited(): boolean {
+    return this.onEnded !== undefined
+  }
+
+  /** See `Attempt`. */
+  get startOrder(): number {
+    return this.locks?.startOrder ?? this.attempt.startOrder
+  }
+
+  ended(): HarmonyError | undefined {
+    return this.end ?? (this.committing ? committing() : this.host.ended())
+  }
+
+  ownLocks(): OwnLocks {
+    const { number, startOrder } = this.attempt
+    this.locks ??= new OwnLocks(number, this.options.deadlocks, startOrder, this)
+    return this.locks
+  }
+
+  lockOf(options: (ReadOptions & LockOption) | undefined): LockMode | undefined {
+    const { isolation, locking, readOnly } = this.options
+    if (flag(options?.forUpdate, 'forUpdate')) {
+      if (readOnly)
+        throw new HarmonyError(
+          'READ_ONLY',
+          'this transaction was started with readOnly: true, so it cannot lock; leave out readOnly, or read without a lock',
+        )
+      return 'exclusive'
+    }
+    return locking === 'pessimistic' && isolation === 'serializable' && !readOnly ? 'shared' : undefined
+  }
+
+  /**
+   * Prepares the commit. Returns undefined if there is nothing to wait for, as in most
+   * transactions.
+   */
+  private ready(): Promise<void> | undefined {
+    const { isolation, locking } = this.options
+    this.writes.assertNotRefused()
+    if (this.others !== undefined) for (const { writes } of this.others.values()) writes.assertNotRefused()
+    const isReady = this.reads.taking === undefined && locking === 'optimistic' && isolation !== 'snapshot'
+    return isReady && !this.reads.isRenewed && !this.needsReadRound ? undefined : this.makeReady()
+  }
+
+  /** PRESUME1. A commit across spaces takes many round trips anyway, so it relies on the round. */
+  private get needsReadRound(): boolean {
+    const { presumption } = this.reads
+    return presumption?.isOpen === true && (this.writes.size === 0 || this.isAcross || !presumption.isCheckedByCommit)
+  }
+
+  private async makeReady(): Promise<void> {
+    const { isolation, locking, signal } = this.options
+    const isSnapshot = isolation === 'snapshot'
+    // In the order of their names, so that transactions do not meet crosswise.
+    const others = [...(this.others?.values() ?? [])].sort((a, b) => (a.ref.name < b.ref.name ? -1 : 1))
+    for (const part of [this, ...others]) {
+      const { reads, writes } = part
+      if (reads.taking !== undefined) await reads.taking
+      if (part === this && this.needsReadRound) await unlessAborted(reads.presumption!.confirm(), signal, false)
+      // Reads in several spaces are checked at the end, whatever they have seen.
+      if (!this.isAcross && (isSnapshot || writes.size === 0)) await reads.assertOneState(readDefaults)
+      if (writes.size === 0) continue
+      const { ops } = writes
+      if (locking === 'pessimistic')
+        await unlessAborted(
+          part.locked.lockWrites([...ops, ...(writes.additions ?? [])], isSnapshot ? readDefaults : undefined),
+          signal,
+          false,
+        )
+      // Two writers of an index entry conflict over its document, or have both read the entry.
+      if (isSnapshot) await reads.readUnread(writes.plainOps, readDefaults)
+    }
+  }
+
+  /**
+   * Builds the write, and releases the state that the transaction has read: while a state is
+   * retained, each page must be copied before it changes.
+   */
+  private written(): CoreWrite {
+    assert(this.committing, 'a transaction takes no more writes once it sends them')
+    const { ops, additions } = this.writes
+    const { idempotencyKey } = this.options
+    this.assertNotAborted()
+    const write = {
+      ops,
+      additions,
+      ...this.reads.conditions(ops),
+      lineage: this.leveledIn,
+      idempotencyKey,
+      timeoutMs: this.commitMs(),
+    }
+    this.reads.release()
+    return write
+  }
+
+  /** `unlessAborted` notices only an abort that comes later. */
+  private assertNotAborted(): void {
+    const { signal } = this.options
+    if (signal?.aborted === true) throw aborted(signal, false)
+  }
+
+  /** Writes of documents that the caller has not awaited are a part of the transaction, too. */
+  private async finishAllDocuments(): Promise<void> {
+    try {
+      await this.finishDocuments()
+      for (const part of this.others?.values() ?? []) await part.finishDocuments()
+    } catch (error) {
+      this.finish(over())
+      throw error
+    }
+    this.assertOpen()
+    // Before the caller continues, the transaction could still end.
+    this.committing = true
+  }
+
+  /** Waits for those writes while the transaction stays open. The commit reports their errors. */
+  async documentsWritten(): Promise<void> {
+    await this.finishDocuments()?.catch(() => {})
+    for (const part of this.others?.values() ?? []) await part.finishDocuments()?.catch(() => {})
+  }
+
+  /** After the commit: waits until this peer has applied what was written in other spaces. */
+  async partsApplied(): Promise<void> {
+    for (const { ref } of this.others?.values() ?? []) {
+      const { name } = await ref.core.snapshot({
+        ...readDefaults,
+        consistency: 'local',
+        isWhole: true,
+        isOfStore: true,
+      })
+      ref.core.release(name)
+    }
+  }
+
+  private commitAcross(others: readonly SpacePart[]): Promise<Committed> {
+    const { isolation, idempotencyKey } = this.options
+    return commitAcross(this.ownPart(), others, { isolation, idempotencyKey, timeoutMs: this.commitMs() })
+  }
+
+  private commitMs(): number {
+    let ms = this.leftMs()
+    if (!this.options.allowsForSize) return ms
+    for (const { writes } of this.others?.values() ?? []) ms += transferMs(writes.ops)
+    return ms + transferMs(this.writes.ops)
+  }
+
+  /** What it did in its home, for a commit across spaces. @throws ABORTED */
+  private ownPart(): DonePart {
+    this.assertNotAborted()
+    return this
+  }
+
+  assertOpen(): void {
+    this.reader.assertOpen()
+  }
+
+  assertWritable(): void {
+    this.assertOpen()
+    if (this.options.readOnly)
+      throw new HarmonyError('READ_ONLY', 'this transaction was started with readOnly: true; write in another one')
+  }
+
+  leftMs(): number {
+    return Math.max(1, this.deadlineMs - timeoutClock(this.core.clock).now())
+  }
+
+  private finish(why: HarmonyError): void {
+    if (this.end !== undefined) return
+    assert(!this.isCommitted || why === over(), 'a committed transaction ends without a failure')
+    this.end = why
+    this.host.deadlines.delete(this)
+    if (this.onAbort !== undefined) this.options.signal?.removeEventListener('abort', this.onAbort)
+    this.host.onOver(this.isCommitted, why === gaveWay())
+    this.reads.release()
+    if (this.others !== undefined) for (const { reads } of this.others.values()) reads.release()
+    this.locks?.release()
+    if (why !== over() && why !== gaveWay()) this.onEnded?.(why)
+    this.onEnded = undefined
+  }
+}
+
+const unusable = (why: string): HarmonyError =>
+  new HarmonyError(
+    'VALIDATION',
+    `this transaction can no longer be used: ${why}. A step without await, as in forEach(async …), misses the commit: await each step, or start a new transaction`,
+  )
+
+const gaveWay = sharedError(
+  () => new HarmonyError('CONFLICT', 'another transaction is changing the same keys', { retryable: true }),
+)
+const over = sharedError(() => unusable('it was committed, prepared or rolled back'))
+const committing = sharedError(() => unusable('it is being committed'))

@@ -1,0 +1,443 @@
+/**
+ * Runs `Database.transaction` and `begin`: checks the options, and retries until an attempt
+ * commits.
+ */
+
+import type { Isolation, Transaction, TransactionOptions } from '../../../api/types.ts'
+import { assert } from '../../../base/assert.ts'
+import { backoffMs } from '../../../base/backoff.ts'
+import { detailsOf } from '../../../base/error-details.ts'
+import { HarmonyError, isHarmonyError, messageOf } from '../../../base/errors.ts'
+import { deadlockPolicies } from '../../../engine/locks/lock-kinds.ts'
+import { pause } from '../../clocks/pause.ts'
+import { timeoutClock } from '../../clocks/timeout-clock.ts'
+import { transactionNames } from '../../options/option-names.ts'
+import { flag, idempotencyKeyOf, invalid, oneOf, shown, signalOf, timeoutOf } from '../../options/options.ts'
+import { LostConflicts, retriesDefault, retryableConflict } from '../../ports/conflicts.ts'
+import type { Data } from '../../ports/ports.ts'
+import { unlessAborted } from '../abort.ts'
+import { optionsIn, type Warned, warnOnce } from '../ignored-arguments.ts'
+import type { SpaceRef } from '../space-ref.ts'
+import { assertOneMoment, momentOf, readIn } from './across-spaces.ts'
+import type { AttemptHost, AttemptOptions, SpaceSnapshot } from './attempt.ts'
+import { ContendedKeys, type Turn } from './contended-keys.ts'
+import { Deadlines } from './deadlines.ts'
+import { beginBody, type InnerCall, innerCall, ownConflict } from './inner-writes.ts'
+import { errorAfterFallback } from './own-writes.ts'
+import { Presumption } from './presumption.ts'
+import { CoreTransaction } from './transaction.ts'
+
+const lockings = ['optimistic', 'pessimistic'] as const
+const isolations: readonly Isolation[] = ['serializable', 'snapshot', 'read-committed']
+/** A function may write what it finds missing, and succeed at the next attempt. */
+const ownConflictsMax = 3
+/** From this retry on, each run is watched for inner writes. */
+const suspectAfter = 3
+const pauseMsMax = 100
+/** After this many failed reads across spaces in a row, a transaction reads a shared moment. */
+const momentAfter = 3
+/** A transaction that was too slow for its turn waits for a new one once in this many retries. */
+const slowTurnEvery = 4
+/** Weight of the newest attempt in the moving average. */
+const conflictsWeight = 1 / 64
+/**
+ * If no more than this part of the attempts has conflicts, the first retry follows without a pause.
+ */
+const rareConflicts = 1 / 8
+
+interface RunOptions extends AttemptOptions {
+  readonly retries: number
+}
+
+/** A call of `transaction`, which lasts until an attempt commits or no other one may succeed. */
+interface Call<T> {
+  readonly fn: (tx: Transaction) => T | Promise<T>
+  run: RunOptions
+  deadlineMs: number
+  retries: number
+  /** How many attempts in a row have failed to read several spaces. */
+  misread: number
+  /** For a transaction across spaces: every space that any attempt has touched. */
+  refs: Map<string, SpaceRef> | undefined
+  /** See `contended-keys.ts`. */
+  turn: Turn | undefined
+  /** The latest attempt had its turn. */
+  hadTurn: boolean
+  /** The call has waited for a turn without getting it, and commits without one. */
+  hasWaited: boolean
+  /** The function outlasted its last turn, so a new turn may delay other transactions again. */
+  isSlow: boolean
+  /** An attempt has ended with an unknown outcome. */
+  mayBeCommitted: boolean
+  /** Set if the function of another transaction has made this call. */
+  readonly inner: InnerCall | undefined
+  /** For each read: in how many attempts the function's own inner write has outdated it. */
+  ownConflicts: Map<string, number> | undefined
+  lost: LostConflicts | undefined
+  /** The error of a large attempt that ran out of reads. */
+  outOfReads: unknown
+  /** The present attempt. Undefined once that has failed. */
+  tx: CoreTransaction | undefined
+  readonly resolve: (result: T) => void
+  readonly reject: (error: unknown) => void
+}
+
+/** What the transactions of one handle have in common, whatever their space. */
+export class TransactionNumbers {
+  /** The last number given to an attempt, by which locks know it. */
+  last = 0
+  readonly counts = { active: 0, committed: 0, aborted: 0, retried: 0 }
+}
+
+/** Runs the transactions of one space. */
+export class Transactions {
+  private readonly core: Data
+  private readonly numbers: TransactionNumbers
+  private readonly host: AttemptHost
+  private readonly contended: ContendedKeys
+  /**
+   * Seeds the random pauses with this peer's id, so that competing peers pause for different times.
+   */
+  private pauses: number
+  /** Moving average of the attempts that failed to commit, from 0 to 1. */
+  private conflicts = 0
+  private readonly counts: TransactionNumbers['counts']
+
+  /** @param home See `AttemptHost`. */
+  constructor(core: Data, numbers: TransactionNumbers, ended: () => HarmonyError | undefined, home: object) {
+    this.core = core
+    this.numbers = numbers
+    const { counts } = numbers
+    this.counts = counts
+    const onOver = (isCommitted: boolean, gaveWay: boolean): void => {
+      assert(counts.active > 0, 'an attempt ends once')
+      counts.active--
+      if (isCommitted) counts.committed++
+      else counts.aborted++
+      if (!gaveWay) this.conflicts += ((isCommitted ? 0 : 1) - this.conflicts) * conflictsWeight
+    }
+    this.host = { core, deadlines: new Deadlines(timeoutClock(core.clock)), home, ended, onOver }
+    this.contended = new ContendedKeys(core.clock)
+    this.pauses = 0
+  }
+
+  begin(options: TransactionOptions | undefined): CoreTransaction {
+    // Without another attempt, reads must be recorded from the start.
+    const run = { ...runOptions(this.core, options), isTracked: true, isSmall: true }
+    if (options?.retries) warnOnce(this.core, 'begin ignores retries; db.transaction runs a function again')
+    const tx = this.attempt(run, 0, this.deadlineMs(run), undefined)
+    tx.inner = innerCall(this.core)
+    return tx
+  }
+
+  run<T>(fn: (tx: Transaction) => T | Promise<T>, options: TransactionOptions | undefined): Promise<T> {
+    return new Promise((resolve, reject) => {
+      if (typeof fn !== 'function') throw invalid(`transaction takes a function, not ${shown(fn)}`)
+      if (Object.prototype.toString.call(fn).endsWith('GeneratorFunction]'))
+        warnOnce(this.core, 'a transaction does not run a generator; pass an async function')
+      const run = runOptions(this.core, options)
+      const deadlineMs = this.deadlineMs(run)
+      const call: Call<T> = {
+        fn,
+        run,
+        deadlineMs,
+        retries: 0,
+        misread: 0,
+        refs: undefined,
+        turn: undefined,
+        hadTurn: false,
+        hasWaited: false,
+        isSlow: false,
+        mayBeCommitted: false,
+        inner: innerCall(this.core),
+        ownConflicts: undefined,
+        lost: undefined,
+        outOfReads: undefined,
+        tx: undefined,
+        resolve,
+        reject,
+      }
+      void this.carryOut(call, undefined, undefined)
+    })
+  }
+
+  private async carryOut<T>(
+    call: Call<T>,
+    previous: CoreTransaction | undefined,
+    moment: readonly SpaceSnapshot[] | undefined,
+  ): Promise<void> {
+    assert(call.tx === undefined, 'a transaction runs one attempt at a time')
+    const tx = this.attempt(call.run, previous?.startOrder ?? 0, call.deadlineMs, moment)
+    if (previous !== undefined) tx.defaults.earlier = previous.defaults.made()
+    call.tx = tx
+    tx.inner = call.inner
+    if (mayPresume(call)) tx.reads.presumption = new Presumption(this.core, tx)
+    const { turn } = call
+    if (turn !== undefined) tx.reads.onTaking = taking => this.contended.suspend(turn, taking)
+    const body = beginBody(this.core, call.fn, call.retries >= suspectAfter || call.ownConflicts !== undefined)
+    tx.body = body
+    // A timeout, a signal or another call may end the transaction while `fn` is still running.
+    tx.whenEnded(error => void this.failed(call, tx, error))
+    try {
+      const result = await (body === undefined ? call.fn(tx) : body.run(() => call.fn(tx)))
+      body?.end()
+      if (call.turn !== undefined && !tx.hasWritten) {
+        this.contended.releaseRanges(call.turn)
+        this.leaveTurn(call)
+      }
+      if (call.turn !== undefined || this.conflicts > rareConflicts) this.takeTurn(call, tx)
+      await tx.commitOnce()
+      this.leaveTurn(call)
+      call.resolve(result)
+    } catch (error) {
+      await this.failed(call, tx, error)
+    }
+  }
+
+  private async failed<T>(call: Call<T>, tx: CoreTransaction, error: unknown): Promise<void> {
+    tx.body?.end()
+    if (call.tx !== tx) return
+    call.tx = undefined
+    if (call.turn !== undefined && !tx.hadConflict) this.contended.releaseRanges(call.turn)
+    this.leaveTurn(call)
+    try {
+      let why = tx.isAcross ? await meant(call, tx, error) : error
+      await tx.rollback()
+      if (tx.reads.presumption?.isOpen) why = await confirmed(call, tx, why)
+      // Otherwise the attempt failed to commit its writes, for which it needs the newest state.
+      const wasReading = !tx.hasWritten || why !== error || isHarmonyError(error, 'SNAPSHOT_TOO_OLD')
+      call.misread = wasReading ? call.misread + 1 : 0
+      const moment = await this.beforeRetry(call, tx, why)
+      void this.carryOut(call, tx, moment)
+    } catch (reason) {
+      this.leaveTurn(call)
+      call.reject(call.mayBeCommitted ? afterUnknown(reason) : reason)
+    }
+  }
+
+  /**
+   * Called before the commit.
+   * @throws CONFLICT if the transaction would lose against one that has its turn, or make it lose.
+   */
+  private takeTurn<T>(call: Call<T>, tx: CoreTransaction): void {
+    // If the attempt has ended before `fn` returned, nothing would end the turn.
+    if (call.tx !== tx || (call.turn !== undefined && this.contended.keep(call.turn))) return
+    if (call.turn !== undefined) call.isSlow = true
+    call.turn = undefined
+    if (!tx.hasWritten || call.retries >= call.run.retries || tx.isAcross) return
+    call.turn = this.contended.takeNow(tx.touched)
+    if (call.turn === undefined && !call.isSlow && !call.hasWaited) tx.giveWay()
+  }
+
+  private async waitForTurn<T>(call: Call<T>, tx: CoreTransaction, leftMs: number): Promise<void> {
+    assert(call.turn === undefined, 'a transaction waits for a turn only without one')
+    const clock = timeoutClock(this.core.clock)
+    const [sinceMs, taking] = [clock.now(), this.contended.take(tx.touchedWithRanges, leftMs)]
+    try {
+      call.turn = await unlessAborted(taking, call.run.signal, false)
+    } catch (error) {
+      void taking.then(turn => turn && this.contended.leave(turn))
+      throw error
+    }
+    call.hadTurn = call.turn !== undefined
+    if (call.hadTurn) return
+    call.hasWaited = true
+    call.lost!.leaveOut(clock.now() - sinceMs)
+  }
+
+  private leaveTurn<T>(call: Call<T>): void {
+    if (call.turn === undefined) return
+    this.contended.leave(call.turn)
+    call.turn = undefined
+  }
+
+  /**
+   * Returns what the next attempt should read, if that is not the newest state.
+   * @throws The error for the caller, if there is to be no other attempt.
+   */
+  private async beforeRetry<T>(
+    call: Call<T>,
+    tx: CoreTransaction,
+    error: unknown,
+  ): Promise<readonly SpaceSnapshot[] | undefined> {
+    if (tx.isAcross && !call.run.isTracked) call.run = { ...call.run, isTracked: true }
+    const { run } = call
+    const { hadConflict } = tx
+    const nowMs = timeoutClock(this.core.clock).now()
+    if (hadConflict) call.lost ??= new LostConflicts()
+    const neededMs = hadConflict ? call.lost!.add(nowMs) : nowMs
+    const shrinks = tx.isLarge && failsBySize(call, tx, error)
+    if (shrinks) {
+      call.run = { ...run, isSmall: true }
+      if (tx.isOutOfReads) call.outOfReads = error
+      // The large attempts must not take the time that the app's fallback needs.
+      call.deadlineMs = this.deadlineMs(run)
+    }
+    const { deadlineMs } = call
+    const leftMs = deadlineMs - (shrinks ? nowMs : neededMs)
+    if (call.retries >= run.retries || leftMs <= 0 || !(hadConflict || shrinks || mayRetry(error, run))) {
+      const last = hadConflict ? retryableConflict(error) : errorAfterFallback(error, call.outOfReads)
+      throw call.mayBeCommitted ? last : (call.lost?.explaining(last) ?? last)
+    }
+    if (isHarmonyError(error, 'CONFLICT') && countOwnConflicts(call, tx) >= ownConflictsMax) throw ownConflict(error)
+    const waits = !call.isSlow || call.retries % slowTurnEvery === 0
+    if (hadConflict && this.conflicts > rareConflicts && !tx.isAcross && waits) {
+      // An attempt that lost during its turn lost to another peer, or to a call without a turn.
+      if (call.hadTurn) await this.pause(call.retries, leftMs)
+      await this.waitForTurn(call, tx, leftMs)
+    } else if (call.retries > 0 || this.conflicts > rareConflicts) await this.pause(call.retries, leftMs)
+    call.retries++
+    call.mayBeCommitted ||= isHarmonyError(error, 'COMMIT_UNKNOWN')
+    this.counts.retried++
+    // Throws if the signal was aborted meanwhile. If the database was closed, the next attempt
+    // fails.
+    if (run.signal !== undefined) signalOf({ signal: run.signal })
+    if (!tx.isAcross || run.isolation === 'read-committed') return undefined
+    call.refs ??= new Map()
+    for (const { ref } of tx.parts) call.refs.set(ref.name, ref)
+    return call.misread < momentAfter ? undefined : momentOf([...call.refs.values()], deadlineMs, run.signal)
+  }
+
+  private attempt(
+    run: RunOptions,
+    startOrder: number,
+    deadlineMs: number,
+    moment: readonly SpaceSnapshot[] | undefined,
+  ): CoreTransaction {
+    this.counts.active++
+    return new CoreTransaction(this.host, run, { number: ++this.numbers.last, startOrder, deadlineMs, moment })
+  }
+
+  private deadlineMs({ timeoutMs }: RunOptions): number {
+    return timeoutClock(this.core.clock).now() + timeoutMs
+  }
+
+  /** Waits for a random time, with a limit that grows with each attempt. */
+  private pause(attempt: number, leftMs: number): Promise<void> {
+    if (this.pauses === 0) this.pauses = 1 + Number.parseInt(this.core.statusSnapshot().cluster.self.slice(0, 8), 16)
+    const fraction = (Math.imul(++this.pauses, 0x9e3779b1) >>> 0) / 2 ** 32
+    const ms = Math.min(leftMs, fraction * backoffMs({ minMs: 1, maxMs: pauseMsMax }, attempt))
+    return pause(this.core.clock, ms)
+  }
+}
+
+/**
+ * Whether a large attempt may well fail like this again. The function then runs with the lower
+ * limit, because it may catch TOO_LARGE and write less.
+ */
+function failsBySize<T>({ run, deadlineMs, lost }: Call<T>, tx: CoreTransaction, error: unknown): boolean {
+  if (tx.hadConflict) return lost!.haveTakenHalf(deadlineMs, run.timeoutMs, run.retries)
+  if (tx.isOutOfReads) return true
+  if (!isHarmonyError(error) || error.maybeCommitted) return false
+  // At the commit, a timeout comes from a rate limit or an election.
+  return tx.committing ? error.code === 'TOO_LARGE' || detailsOf(error).limit === 'bytes' : error.code === 'TIMEOUT'
+}
+
+/** INNER2. Returns the highest count among the reads that this attempt has outdated itself. */
+function countOwnConflicts<T>(call: Call<T>, tx: CoreTransaction): number {
+  // A caller that has lowered `retries` gets the attempts that it has asked for.
+  if (!tx.body?.changes.size || call.run.retries < retriesDefault) return 0
+  call.ownConflicts ??= new Map()
+  let most = 0
+  for (const { ref, reads } of tx.parts) {
+    for (const read of reads.outdatedBy(tx.body.changes.get(ref.name) ?? new Map(), tx.isAcross)) {
+      const name = JSON.stringify([ref.name, read])
+      const count = (call.ownConflicts.get(name) ?? 0) + 1
+      call.ownConflicts.set(name, count)
+      most = Math.max(most, count)
+    }
+  }
+  return most
+}
+
+function checkedOptions(core: Warned, options: TransactionOptions): RunOptions {
+  const given = optionsIn(core, options, transactionNames)
+  const { isolation = 'serializable', locking = 'optimistic', deadlocks = 'detect', retries = retriesDefault } = given
+  if (!Number.isInteger(retries) || retries < 0)
+    throw invalid(`retries must be an integer from 0, not ${shown(retries)}`)
+  return {
+    isolation: oneOf(isolation, isolations, 'isolation'),
+    locking: oneOf(locking, lockings, 'locking'),
+    deadlocks: oneOf(deadlocks, deadlockPolicies, 'deadlocks'),
+    readOnly: flag(given.readOnly, 'readOnly'),
+    isTracked: given.readOnly !== true || retries === 0,
+    retries,
+    idempotencyKey: idempotencyKeyOf(given),
+    signal: signalOf(given),
+    timeoutMs: timeoutOf(given),
+    allowsForSize: given.timeoutMs === undefined,
+    isSmall: retries === 0,
+  }
+}
+
+/** Most transactions are started without options. */
+const usualOptions = checkedOptions({}, {})
+
+const runOptions = (core: Warned, options: TransactionOptions | undefined): RunOptions =>
+  options === undefined ? usualOptions : checkedOptions(core, options)
+
+/**
+ * See `presumption.ts`. A repeated idempotency key is answered without a check of the reads, and a
+ * transaction that only reads would gain nothing.
+ */
+const mayPresume = <T>({ run, retries }: Call<T>): boolean =>
+  run.isolation === 'serializable' && !run.readOnly && run.idempotencyKey === undefined && retries < run.retries
+
+/** PRESUME1. Returns `error` if it may reach the caller, and otherwise the failure of the round. */
+async function confirmed<T>({ run }: Call<T>, tx: CoreTransaction, error: unknown): Promise<unknown> {
+  // These errors are ours, and say nothing about what was read.
+  const isLate = error === tx.end && (isHarmonyError(error, 'TIMEOUT') || isHarmonyError(error, 'NO_QUORUM'))
+  if (isLate || tx.hadConflict || (tx.committing && isHarmonyError(error) && error.maybeCommitted)) return error
+  try {
+    await unlessAborted(tx.reads.presumption!.confirm(), run.signal, false)
+    return error
+  } catch (why) {
+    return why
+  }
+}
+
+/**
+ * An error thrown after reads in several spaces may stem from an inconsistent view. If so, this
+ * returns the conflict, so that the function runs again. Otherwise it returns `error`.
+ */
+async function meant<T>({ run }: Call<T>, tx: CoreTransaction, error: unknown): Promise<unknown> {
+  // Otherwise the commit, the time limit or the caller has ended it.
+  const read = tx.readBeforeAbort ?? (tx.ended() === undefined ? readIn(tx.parts) : undefined)
+  if (read === undefined || mayRetry(error, run)) return error
+  try {
+    await unlessAborted(assertOneMoment(tx.parts, read, { ...run, timeoutMs: tx.leftMs() }), run.signal, false)
+    return error
+  } catch (why) {
+    return isHarmonyError(why, 'CONFLICT') || isHarmonyError(why, 'ABORTED') ? why : error
+  }
+}
+
+/**
+ * Whether a new attempt may succeed. After an unknown outcome, a retry is safe only with an
+ * idempotency key.
+ */
+function mayRetry(error: unknown, { idempotencyKey }: RunOptions): boolean {
+  if (isHarmonyError(error, 'COMMIT_UNKNOWN')) return idempotencyKey !== undefined
+  // The next attempt takes a new state and new locks.
+  if (isHarmonyError(error, 'SNAPSHOT_TOO_OLD') || isHarmonyError(error, 'DEADLOCK')) return true
+  return isHarmonyError(error, 'CONFLICT') && error.retryable
+}
+
+/**
+ * The last error of a call of which an earlier attempt may have been committed. What the function
+ * throws may come from that, too: it finds what it has written itself.
+ */
+function afterUnknown(error: unknown): unknown {
+  if (isHarmonyError(error) && error.maybeCommitted) return error
+  const known = isHarmonyError(error) ? error : undefined
+  // If the function failed on its own earlier write, a retry would too, without this warning.
+  const advice =
+    known?.retryable === true
+      ? 'call it again with the same idempotencyKey'
+      : 'look for what it writes before you call it again'
+  const message = `${messageOf(error)}. An earlier attempt may have been committed: ${advice}`
+  // The reason that the function gave to `abort` stays the cause.
+  const cause = known?.cause ?? error
+  const details = { retryable: known?.retryable === true, issues: known?.issues, maybeCommitted: true, cause }
+  return new HarmonyError(known?.code ?? 'COMMIT_UNKNOWN', message, details)
+}

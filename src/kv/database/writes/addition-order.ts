@@ -1,0 +1,63 @@
+/**
+ * The unanswered writes with additions of one handle.
+ *
+ * ADD13  A leader of 0.8 or older lacks SEQ2, so such a write is repeated if it has guessed wrong
+ *       (ADD4). A later put, delete or batch of one of its keys waits for its answer, or the
+ *       repetition would overtake that. Writes with additions do not wait for each other: they
+ *       would take a round trip each.
+ */
+
+import { assert } from '../../../base/assert.ts'
+import { keyText } from '../../../base/key-map.ts'
+import type { CoreOp, CoreWrite } from '../../ports/ports.ts'
+
+interface Unanswered {
+  readonly text: string
+  count: number
+  /** Set once a write waits. */
+  onAnswered: (() => void) | undefined
+}
+
+export class AdditionOrder {
+  private readonly byKey = new Map<string, Unanswered>()
+
+  /** Call it for each write with additions. */
+  note({ ops, additions = [] }: Pick<CoreWrite, 'ops' | 'additions'>, answer: Promise<unknown>): void {
+    const keys = [...additions, ...ops].map(({ key }) => this.countUp(keyText(key)))
+    const answered = (): void => {
+      for (const one of keys) {
+        if (--one.count > 0) continue
+        if (one.onAnswered === undefined) this.byKey.delete(one.text)
+        else one.onAnswered()
+      }
+    }
+    answer.then(answered, answered)
+  }
+
+  /**
+   * What a write without additions has to wait for. All later writes must wait behind it (BLOB3),
+   * because these keys are forgotten here.
+   */
+  before(ops: readonly CoreOp[]): Promise<unknown> | undefined {
+    if (this.byKey.size === 0) return undefined
+    const answers: Promise<void>[] = []
+    for (const { key } of ops) {
+      const one = this.byKey.get(keyText(key))
+      if (one === undefined) continue
+      assert(one.count > 0 && one.onAnswered === undefined, 'ADD13: one write waits for unanswered additions')
+      this.byKey.delete(one.text)
+      answers.push(
+        new Promise(resolve => {
+          one.onAnswered = resolve
+        }),
+      )
+    }
+    return answers.length === 0 ? undefined : Promise.all(answers)
+  }
+
+  private countUp(text: string): Unanswered {
+    const one = this.byKey.get(text) ?? { text, count: 0, onAnswered: undefined }
+    if (one.count++ === 0) this.byKey.set(text, one)
+    return one
+  }
+}

@@ -1,0 +1,110 @@
+/**
+ * Writes with Blobs. Such a write waits until they are read, and until the room has the level for
+ * them.
+ *
+ * BLOB3  The writes of a database reach its core in the order of their calls: all later ones wait
+ *        behind a write that waits. Each keeps its own time limit.
+ * BLOB4  `close` gives such writes some time: without the Blob, they would have been sent already.
+ */
+import { databaseClosed, HarmonyError } from '../../../base/errors.ts'
+import { formatLevels } from '../../../base/levels.ts'
+import { endsWithin } from '../../clocks/pause.ts'
+import { timeoutClock } from '../../clocks/timeout-clock.ts'
+import { filled, hasBlob } from '../../encoding/blobs.ts'
+import type { CoreWrite, Data } from '../../ports/ports.ts'
+import { requireLevelIn } from './require-level.ts'
+
+type Ops = readonly { readonly key?: Uint8Array; readonly value?: Uint8Array }[]
+
+/** What a write has to use in place of its own. */
+interface Turn {
+  /** What is left of its time. */
+  readonly timeoutMs: number
+  /** The history that has the level. Undefined if it does not depend on one. */
+  readonly lineage: string | undefined
+}
+
+const closingMs = 2_000
+
+/** BLOB4. Undefined if there is nothing to wait for. Never rejects. */
+export function untilDelayedWritesEnd(database: Data): Promise<unknown> | undefined {
+  const writes = database.context.delayedWrites
+  return writes?.size ? endsWithin(database.clock, closingMs, Promise.allSettled(writes)) : undefined
+}
+
+const databaseOf = (core: Data): Data => core.context.database ?? core
+
+export const hasBlobs = (ops: Ops): boolean => ops.some(isBlobWrite)
+
+const isBlobWrite = ({ value }: Ops[number]): boolean => value !== undefined && hasBlob(value)
+
+/** Whether this write can go to the core at once. Nearly all can. */
+const isFreeToGo = (core: Data, ops: Ops): boolean =>
+  databaseOf(core).context.lastDelayedWrite === undefined && !hasBlobs(ops)
+
+/**
+ * `Data.write` for what the application has passed.
+ * @param after What else it has to wait for (ADD13).
+ */
+export function writeInOrder(core: Data, request: CoreWrite, after?: Promise<unknown>): ReturnType<Data['write']> {
+  if (after === undefined && isFreeToGo(core, request.ops)) return core.write(request)
+  const send = ({ timeoutMs, lineage: timeline }: Turn) =>
+    core.write({ ...request, timeoutMs, lineage: request.lineage ?? timeline })
+  return inOrder(core, request.ops, request.timeoutMs, send, after)
+}
+
+/** @throws INVALID_VALUE, TIMEOUT, the errors of `Levels.requireLevel`, and those of `send`. */
+export function inOrder<T>(
+  core: Data,
+  ops: Ops,
+  timeoutMs: number,
+  send: (turn: Turn) => Promise<T>,
+  after?: Promise<unknown>,
+): Promise<T> {
+  if (after === undefined && isFreeToGo(core, ops)) return send({ timeoutMs, lineage: undefined })
+  const database = databaseOf(core)
+  const { context } = database
+  const clock = timeoutClock(core.clock)
+  const untilMs = clock.now() + timeoutMs
+  const leftMs = (): number => Math.max(1, untilMs - clock.now())
+  const before = context.lastDelayedWrite
+  let cancel = (): void => {}
+  const late = new Promise<never>((_, reject) => {
+    cancel = clock.after(
+      timeoutMs,
+      () => reject(tooLate()),
+      () => reject(databaseClosed()),
+    )
+  })
+  const ready = Promise.all([hasBlobs(ops) ? prepared(database, ops, leftMs) : undefined, before, after])
+  // In an object, because the next write does not wait for the answer to this one.
+  const sent = Promise.race([ready, late])
+    .finally(() => cancel())
+    .then(([timeline]) => ({ answer: send({ timeoutMs: leftMs(), lineage: timeline }) }))
+  const last = Promise.allSettled([before, after, sent]).then(() => {
+    if (context.lastDelayedWrite === last) context.lastDelayedWrite = undefined
+  })
+  context.lastDelayedWrite = last
+  const writes = context.delayedWrites ?? new Set()
+  const answered: Promise<T> = sent.then(({ answer }) => answer).finally(() => writes.delete(answered))
+  context.delayedWrites = writes.add(answered)
+  return answered
+}
+
+/** Resolves with `Turn.timeline`. The level rises only for Blobs that could be read. */
+async function prepared(database: Data, ops: Ops, leftMs: () => number): Promise<string | undefined> {
+  await Promise.all(ops.map(({ value }) => value && filled(value)))
+  if (!database.isPeer) return undefined
+  const timeline = database.timeline?.()
+  await requireLevelIn(database, formatLevels.valueWithBlob, leftMs())
+  return timeline || undefined
+}
+
+const tooLate = (): HarmonyError =>
+  new HarmonyError(
+    'TIMEOUT',
+    'reading a Blob or an earlier write did not finish within timeoutMs; this write was not sent. Retry, or raise timeoutMs',
+    {
+      retryable: true,
+    },
+  )

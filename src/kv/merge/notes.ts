@@ -1,0 +1,64 @@
+/**
+ * The rows in which a space keeps what its versions do not tell a three-way merge. Replicas have
+ * them, and members write them. Releases up to 0.4 ignore them, and exports leave them out.
+ *
+ *   60 000e 03            the branches that were merged (`branch.ts`), the newest first
+ *   60 000e 04 | digest   an `Origin`: varint version | text epoch | text branch
+ *   60 000e 05 | digest   empty. A merge has had this row, and the room has not taken it
+ */
+
+import { sha256 } from '@noble/hashes/sha2.js'
+import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
+import { concatBytes, isInRange } from '../../base/bytes.ts'
+import { rangeOf, systemRows } from '../../engine/raft-group/system-rows.ts'
+import type { Provenance } from './branch.ts'
+
+const digestBytes = 12
+
+export const branchesRow = systemRows.mergedBranches.from
+export const refusalRows = rangeOf(systemRows.mergeRefusals)
+const noteRows = { from: branchesRow, to: refusalRows.to }
+
+export const isNote = (key: Uint8Array): boolean => key.length <= 4 + digestBytes && isInRange(key, noteRows)
+
+/**
+ * Collections may have other numbers in another history, and a note outlasts its row.
+ * @param collection Its name; empty for an entry.
+ */
+const digestOf = (collection: string, key: Uint8Array): Uint8Array =>
+  sha256(new ByteWriter().text(collection).raw(key).finish()).subarray(0, digestBytes)
+
+export const originRow = (collection: string, key: Uint8Array): Uint8Array =>
+  concatBytes(systemRows.mergedOrigins.from, digestOf(collection, key))
+
+export const refusalRow = (collection: string, key: Uint8Array): Uint8Array =>
+  concatBytes(refusalRows.from, digestOf(collection, key))
+
+/**
+ * A migration or a merge gives a row a new version, and is no edit. So the same commit notes the
+ * last edit. Without an epoch, that is a version of the room's own history.
+ */
+export interface Origin extends Provenance {
+  /** The id of the last branch that was merged into this row, or empty. */
+  readonly branch: string
+}
+
+export interface OriginNote extends Origin {
+  /** The version of the note. A row with another one was edited since. */
+  readonly notedAt: number
+}
+
+export const encodeOrigin = ({ at, epoch, branch }: Origin): Uint8Array =>
+  new ByteWriter(64).varint(at).text(epoch).text(branch).finish()
+
+/** Never throws. Undefined for an absent or malformed value. */
+export function decodeOrigin(value: Uint8Array | null | undefined, notedAt: number): OriginNote | undefined {
+  if (!value) return undefined
+  const reader = new ByteReader(value)
+  const note = { at: reader.varint(), epoch: reader.text(), branch: reader.text(), notedAt }
+  return reader.done() ? note : undefined
+}
+
+/** The last edit of a row that has this version. */
+export const originOf = (at: number, note: OriginNote | undefined): Origin =>
+  note?.notedAt === at ? note : { at, epoch: '', branch: note?.branch ?? '' }

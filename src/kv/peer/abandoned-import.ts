@@ -1,0 +1,124 @@
+/**
+ * Ends an import with `replace` whose caller is gone (`kv/replacement/`). A committed one
+ * is finished, and any other is discarded.
+ */
+import { backoffMs } from '../../base/backoff.ts'
+import { type HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import { pause } from '../clocks/pause.ts'
+import { readDefaults } from '../options/options.ts'
+import type { CrossSpace, Data, Spaces } from '../ports/ports.ts'
+import { Replacement } from '../replacement/replacement.ts'
+import { decodeHead, type Head, headRow, isCommitted } from '../replacement/rows.ts'
+import { onlyOf } from '../rows/own-row.ts'
+
+/** The leader goes first, but may run a release that cannot. */
+const stallMs = { leader: 250, follower: 5_000 } as const
+/** A staged file is given up if no part has come for this long. */
+const expiryMs = { usual: 10 * 60_000, inFullRoom: 60_000 } as const
+/** The same by this peer's own observation, because the clocks may differ. */
+const quietMs = 20_000
+const openWaitMs = 30_000
+const joinWaitMs = 10_000
+const retryPolicy = { minMs: 500, maxMs: 30_000 } as const
+
+export interface AbandonedImportHost {
+  readonly core: Data & Spaces & CrossSpace
+  /** Undefined while this peer cannot write, and once it is closed. */
+  role(): 'alone' | 'leader' | 'follower' | undefined
+  report(error: HarmonyError): void
+}
+
+export class AbandonedImport {
+  private readonly host: AbandonedImportHost
+  /** Present from a look until there is no import, or this peer cannot write. */
+  private watching: Promise<void> | undefined
+
+  constructor(host: AbandonedImportHost) {
+    this.host = host
+  }
+
+  /** Call it after commits, and when the role may have changed. */
+  look(): void {
+    if (this.watching !== undefined || !this.mayExist()) return
+    this.watching = this.watch().finally(() => {
+      this.watching = undefined
+    })
+  }
+
+  /** For the opening: a database that is alone can have no importer yet. Never rejects. */
+  endIfAlone(): Promise<void> | undefined {
+    return this.host.role() === 'alone' && this.mayExist() ? this.end() : undefined
+  }
+
+  private async end(): Promise<void> {
+    if ((await this.localHead()) === undefined) return
+    const replacement = this.replacement()
+    const { clock } = this.host.core
+    // A step across spaces that a crash has interrupted locks the head until it is rolled back.
+    for (const endMs = clock.now() + openWaitMs; clock.now() < endMs; await pause(clock, 100)) {
+      try {
+        await replacement.read()
+        return await replacement.discard()
+      } catch (error) {
+        if (!isHarmonyError(error, 'CONFLICT') && !isHarmonyError(error, 'TIMEOUT')) return
+      }
+    }
+  }
+
+  /** For a join, after which the app expects whole data. Never rejects. */
+  async untilFinished(): Promise<void> {
+    const { clock } = this.host.core
+    for (const endMs = clock.now() + joinWaitMs; this.mayExist() && clock.now() < endMs; await pause(clock, 50)) {
+      const head = await this.localHead()
+      if (head === undefined || !isCommitted(head)) return
+    }
+  }
+
+  private mayExist(): boolean {
+    if (this.host.role() === undefined) return false
+    try {
+      const row = this.host.core.peek(headRow)
+      return row === undefined || onlyOf(row) !== undefined
+    } catch {
+      return false
+    }
+  }
+
+  /** The peer itself reports why it cannot be read. */
+  private async localHead(): Promise<Head | undefined> {
+    try {
+      const row = onlyOf(await this.host.core.getMany([headRow], { ...readDefaults, consistency: 'local' }))
+      return row && decodeHead(row.bytes.subarray(row.valueFrom, row.valueTo))
+    } catch {
+      return undefined
+    }
+  }
+
+  private async watch(): Promise<void> {
+    const { host } = this
+    const { clock } = host.core
+    let seen = { wallMs: -1, sinceMs: 0 }
+    for (let failures = 0; host.role() !== undefined; await pause(clock, backoffMs(retryPolicy, failures))) {
+      const head = await this.localHead()
+      if (head === undefined) return
+      if (head.wallMs !== seen.wallMs) seen = { wallMs: head.wallMs, sinceMs: clock.now() }
+      const idleMs = clock.now() - seen.sinceMs
+      const limitMs = expiryMs[host.core.statusSnapshot().cluster.witness === 'full' ? 'inFullRoom' : 'usual']
+      const isExpired = idleMs > quietMs && Math.max(idleMs, clock.wall() - head.wallMs) > limitMs
+      if (head.phase === 'staging' && !isExpired) continue
+      try {
+        const replacement = this.replacement()
+        await replacement.read()
+        await replacement.takeOver(host.role() === 'follower' ? stallMs.follower : stallMs.leader)
+        await (isExpired && replacement.head?.wallMs === head.wallMs ? replacement.discard() : replacement.finish())
+      } catch (error) {
+        if (!isHarmonyError(error)) throw error
+        if (++failures === 3 && host.role() !== undefined) host.report(error)
+      }
+    }
+  }
+
+  private replacement(): Replacement {
+    return new Replacement(this.host.core, this.host.core.timeline?.())
+  }
+}

@@ -1,0 +1,53 @@
+/**
+ * The option `compress` of `share` and `join`: the store remembers it, and `true` raises the level.
+ */
+import type { HarmonyError } from '../../base/errors.ts'
+import { formatLevels, isLevelRefusal } from '../../base/levels.ts'
+import type { Life } from '../../engine/cluster/life/driver.ts'
+import type { LinkFile } from './room/link-file.ts'
+
+const raiseMsMax = 10_000
+
+export class CompressOption {
+  private readonly life: Life
+  private readonly file: LinkFile
+  private readonly report: (error: HarmonyError) => void
+  /** `refused`: an old voter or `levelMax` is in the way. The next call or opening asks again. */
+  private raise: 'idle' | Promise<void> | 'refused' = 'idle'
+
+  constructor(life: Life, file: LinkFile, report: (error: HarmonyError) => void) {
+    this.life = life
+    this.file = file
+    this.report = report
+  }
+
+  /** Runs a `share` or a `join`. Without a network, the level rises later. */
+  during<T>(compress: boolean | undefined, call: () => Promise<T>): Promise<T> {
+    if (compress === undefined) return call()
+    const { file } = this
+    file.compress = compress
+    if (this.raise === 'refused') this.raise = 'idle'
+    return call().then(async result => {
+      await file.save()
+      this.onChange()
+      await this.raise
+      return result
+    })
+  }
+
+  /** Called after each change of the peer. Only a witness stores what needs the level. */
+  onChange(): void {
+    if (this.file.compress !== true || this.raise !== 'idle') return
+    const { peer } = this.life
+    const { replica } = peer
+    const level = formatLevels.packedEntry
+    if (replica?.witness === undefined || replica.status().level >= level || peer.health() !== 'ok') return
+    this.raise = new Promise<HarmonyError | undefined>(done => peer.requireLevel(level, raiseMsMax, done)).then(
+      error => {
+        const isRefused = error !== undefined && isLevelRefusal(error)
+        this.raise = isRefused ? 'refused' : 'idle'
+        if (isRefused) this.report(error)
+      },
+    )
+  }
+}

@@ -1,0 +1,686 @@
+/**
+ * The data of one space on the peer in this realm: turns the callbacks of the peer's clients into
+ * promises, and reads scans in pages from one snapshot. `held-snapshots.ts` bounds how long and how
+ * many snapshots are retained. `readable/` holds calls back while the state is not whole: here, a
+ * read of such a state gives undefined.
+ */
+
+import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import type { TakenSnapshot } from '../../engine/cluster/clients/clients.ts'
+import type { Covers } from '../../engine/cluster/clients/guarded-reads.ts'
+import { sessionGoneError, type WriteName, type WriteRequest } from '../../engine/cluster/clients/writes.ts'
+import type { Life } from '../../engine/cluster/life/driver.ts'
+import type { Peer } from '../../engine/cluster/peer.ts'
+import type { ReadLevel } from '../../engine/cluster/peer-types.ts'
+import type { DataClients } from '../../engine/cluster/spaces/space-clients.ts'
+import { noRanges } from '../../engine/raft-group/state-machine/command.ts'
+import { checkStored, hasFound, versionOf } from '../../engine/raft-group/versioned.ts'
+import { randomId } from '../../engine/recovery/store.ts'
+import type { EngineSnapshot, Row, View } from '../../engine/storage/engine.ts'
+import type { Platform } from '../../platform.ts'
+import { readDefaults } from '../options/options.ts'
+import { clusterIn, conflict, detachedMark, historyIn, historyOf } from '../ports/conflicts.ts'
+import { EntryPacker, type PackedEntries } from '../ports/entries.ts'
+import type {
+  CoreContext,
+  CoreDecide,
+  CoreHistory,
+  CoreLock,
+  CorePage,
+  CorePart,
+  CorePrepare,
+  CorePrepared,
+  CoreReadOptions,
+  CoreScan,
+  CoreSnapshot,
+  CoreVersions,
+  CoreWatch,
+  CoreWrite,
+  CoreWritten,
+  Cursor,
+  NamedAnswer,
+  PeekedRange,
+  SpaceCore,
+  StatusSnapshot,
+} from '../ports/ports.ts'
+import { importRow, isReplaced } from '../rows/backup-rows.ts'
+import type { FormerState } from './merge/former-state.ts'
+import type { FormerReader, Staging } from './merge/staging.ts'
+import { outcome, readFrom } from './outcome.ts'
+import { type Changes, isStepOfImport, scansData } from './readable/app-calls.ts'
+import { ReadableState } from './readable/readable-state.ts'
+import { isWholeView } from './readable/whole-view.ts'
+import { type ExportHost, stateToExport } from './reads/export-state.ts'
+import { HeldSnapshots, type HeldState } from './reads/held-snapshots.ts'
+import { entriesOf, type Page, pageOf } from './reads/page-read.ts'
+import { isPast, PastReads } from './reads/past-reads.ts'
+import { type ReadThreads, ReadThreadsUse } from './reads/read-threads.ts'
+import type { Room } from './room/driver.ts'
+import type { Turns } from './turns.ts'
+import { Watches } from './watch/watches.ts'
+import { decideAcrossIn, type HeldSpacesHost, prepareAcrossIn } from './writes/held-spaces.ts'
+import type { WriteGate } from './writes/write-gate.ts'
+import { preparationOf, preparedIn, prepareIn, settled, settledNamed } from './writes/writes.ts'
+
+const noKey = new Uint8Array(0)
+const everything: Covers = { from: undefined, to: undefined }
+/** For fewer keys, a message to a thread and back costs more than reading them here. */
+const threadKeysMin = 200
+const threadEntriesMin = 200
+/** A write takes some ten times as long as reading an entry, and one across spaces far longer. */
+const writeWeight = 16
+/** Unlike `local`, this level waits for undecided transactions across spaces (GUARD1). */
+const withoutRound = { consistency: 'bounded', maxStalenessMs: Number.POSITIVE_INFINITY } as const
+const busy: NamedAnswer = { unexecuted: 'busy' }
+
+type IfWhole<T> = T | undefined | Promise<T | undefined>
+
+export abstract class LocalSpace implements SpaceCore {
+  readonly context: CoreContext = {}
+  readonly isPeer = true
+  protected abstract readonly life: Life
+  protected abstract readonly room: Pick<Room, 'holding' | 'currentJoin'>
+  protected abstract readonly staging: Staging
+  /** The clients of the present peer, which is replaced after a recovery or a full disk. */
+  protected abstract get clients(): DataClients
+  protected readonly turns: Turns
+  protected readonly gate: WriteGate
+  protected readonly snapshots: HeldSnapshots
+  protected readonly watches = new Watches({
+    life: () => this.life,
+    clients: () => this.clients,
+    inTurn: answer => this.inTurn(answer),
+    isStaging: () => this.staging.former(this.spaceName, 'read') !== undefined,
+  })
+  readonly readable: ReadableState = new ReadableState({
+    clients: () => this.clients,
+    clock: () => this.clock,
+    timeline: () => this.timeline(),
+    isRestoring: () => this.staging.isRestoring,
+    home: () => (this.spaceName === undefined ? undefined : this.spaceOf(undefined).readable),
+  })
+  protected readThreads: ReadThreads | undefined
+  private readonly threadsUse = new ReadThreadsUse()
+  private readonly past = new PastReads(() => this.clients)
+  private readonly packer = new EntryPacker()
+  /** Counts the snapshots that got a unique name so that they are not shared. */
+  private unshared = 0
+  /** The last former state with a snapshot. A watch may continue it even after its end. */
+  private former: FormerState | undefined
+  private sought: Uint8Array = noKey
+  /** Made once, because a function for each `find` would cost as much as encoding its key. */
+  private readonly findSought = (view: View): Row | null | undefined => {
+    if (!this.readable.isWhole(view)) return undefined
+    const row = view.find(this.sought)
+    if (row === undefined) return null
+    checkStored(row.value, row.valueFrom, row.valueTo)
+    return row
+  }
+  private readonly platform: Platform
+
+  /** All spaces share `turns` and `gate`. */
+  constructor(platform: Platform, turns: Turns, gate: WriteGate, heldBytesMin: number | undefined) {
+    this.platform = platform
+    this.turns = turns
+    this.gate = gate
+    this.snapshots = new HeldSnapshots(
+      () => platform.clock.now(),
+      () => {
+        const { held, bytes, cache } = this.life.store.engine.status()
+        return { keptBytes: held.bytes, dataBytes: bytes, cacheBytes: cache.bytesMax }
+      },
+      heldBytesMin,
+    )
+  }
+
+  /** The encoded name; undefined for the database itself. */
+  protected abstract get spaceName(): Uint8Array | undefined
+
+  /** @param name As `spaceName`. */
+  protected abstract spaceOf(name: Uint8Array | undefined): LocalSpace
+
+  abstract statusSnapshot(): StatusSnapshot
+
+  timeline(): string {
+    const { peer, droppedForks } = this.life
+    return droppedForks === 0 ? peer.cluster : `${peer.cluster}/${droppedForks}`
+  }
+
+  /** Evicts snapshots that have expired. */
+  expire(): void {
+    this.snapshots.expire()
+  }
+
+  /** The store was closed or replaced, so its snapshots and watches have ended. */
+  restart(): void {
+    this.snapshots.close()
+    this.watches.clear()
+    this.readable.forget()
+  }
+
+  /** As `Watches.endLive`. */
+  endLive(): void {
+    this.watches.endLive()
+  }
+
+  get clock(): Platform['clock'] {
+    return this.life.clientClock
+  }
+
+  getMany(keys: readonly Uint8Array[], options: CoreReadOptions): PackedEntries | Promise<PackedEntries> {
+    const pause = this.turns.pause(keys.length)
+    return pause === undefined ? this.getManyNow(keys, options) : pause.then(() => this.getManyNow(keys, options))
+  }
+
+  private getManyNow(keys: readonly Uint8Array[], options: CoreReadOptions): PackedEntries | Promise<PackedEntries> {
+    const name = options.snapshot
+    if (name !== undefined) {
+      if (isPast(name)) return this.past.getMany(name, keys, options.timeoutMs)
+      return this.readingHere(options, () => readFrom(this.snapshots.use(name).snapshot, entriesOf(this.packer, keys)))
+    }
+    const read = this.reading(options, () => this.readKeys(keys, options))
+    if (read instanceof Promise) return read.then(entries => entries ?? this.getManyLater(keys, options))
+    return read ?? this.getManyLater(keys, options)
+  }
+
+  private getManyLater(keys: readonly Uint8Array[], options: CoreReadOptions): Promise<PackedEntries> {
+    return this.readable.readLater(options, left => this.getManyNow(keys, left))
+  }
+
+  private readKeys(keys: readonly Uint8Array[], options: CoreReadOptions): IfWhole<PackedEntries> {
+    const { readThreads } = this
+    const entries = entriesOf(this.packer, keys)
+    const isInternal = options.isOfStore === true || !keys.some(isReplaced)
+    const former = this.formerFor(options, 'read')
+    if (former !== undefined)
+      return readFrom(former, view => (isInternal || isWholeView(view) ? entries(view) : undefined))
+    if (isInternal) return this.read(options, entries)
+    if (readThreads !== undefined && keys.length >= threadKeysMin && this.threadsUse.worthwhile()) {
+      return this.getManyOnThread(readThreads, keys, options)
+    }
+    return this.read(options, this.ifWhole(entries))
+  }
+
+  private ifWhole<T>(operation: (view: View) => T): (view: View) => T | undefined {
+    return view => (this.readable.isWhole(view) ? operation(view) : undefined)
+  }
+
+  private async getManyOnThread(
+    threads: ReadThreads,
+    keys: readonly Uint8Array[],
+    options: CoreReadOptions,
+  ): Promise<PackedEntries | undefined> {
+    // Waits until this peer may answer and no update is in progress. The threads then read this
+    // state or a newer one.
+    const applied = await this.read(options, () => this.life.store.engine.applied)
+    const { calm } = this.clients
+    const entries = calm === undefined ? undefined : await threads.getMany([importRow, ...keys], applied)
+    if (calm !== undefined) this.threadsUse.record(entries !== undefined)
+    // A transaction across spaces may have taken effect before it did so in the state that was
+    // read.
+    const isCurrent = entries !== undefined && calm === this.clients.calm && !this.readable.isDatabaseIncomplete
+    return (
+      (isCurrent ? afterAbsent(entries) : undefined) ?? this.read(options, this.ifWhole(entriesOf(this.packer, keys)))
+    )
+  }
+
+  find(key: Uint8Array, options: CoreReadOptions): Row | null | undefined {
+    if (this.turns.pause(1) !== undefined) return undefined
+    this.sought = key
+    return this.peekAt(options, this.findSought)?.value
+  }
+
+  peek(key: Uint8Array): PackedEntries | undefined {
+    const entry = entriesOf(this.packer, [key])
+    return this.inMemory(isReplaced(key) ? this.ifWhole(entry) : entry)
+  }
+
+  peekPage(range: PeekedRange): Page | undefined {
+    return this.inMemory(this.ifWhole(pageOf(this.packer, range)))
+  }
+
+  /** Undefined if the read has to wait, also for the disk. */
+  private inMemory<T>(operation: (view: View) => T): T | undefined {
+    if (this.staging.former(this.spaceName, 'snapshot') !== undefined) return undefined
+    return this.life.store.engine.inMemory(() => this.peekAt({ consistency: 'local' }, operation))?.value
+  }
+
+  snapshot(options: CoreReadOptions): CoreSnapshot | Promise<CoreSnapshot> {
+    if (options.exports !== undefined) return stateToExport(this.exportHost, options)
+    const pause = this.turns.pause(1)
+    if (pause === undefined) return this.snapshotNow(options)
+    // The state is that of the call. Only the answer may wait for a turn, also a refusal.
+    return after(pause, async () => this.snapshotNow(options))
+  }
+
+  private snapshotNow(options: CoreReadOptions): CoreSnapshot | Promise<CoreSnapshot> {
+    const presumed = options.leadership === 'presume' ? this.clients.presumedLeadership : undefined
+    const taken = this.reading(presumed === undefined ? options : { ...options, ...withoutRound }, this.takeForUsers)
+    if (presumed === undefined && options.leadership !== 'confirm') return taken
+    const named = ({ name, version }: HeldState) => ({ name, version, leadership: presumed ?? this.clients.leadership })
+    return taken instanceof Promise ? taken.then(named) : named(taken)
+  }
+
+  private get exportHost(): ExportHost {
+    const { clock, room, staging } = this
+    return {
+      clock,
+      holding: () => room.holding,
+      hasItems: () => staging.hasItems,
+      hasFormerData: () => staging.former(undefined, 'export') !== undefined,
+      isJoining: () => room.currentJoin !== undefined,
+      refusal: () => this.life.peer.refusal(),
+      take: options => this.reading(options, this.takeForUsers),
+      release: state => this.snapshots.release(state, 'users'),
+    }
+  }
+
+  private readonly takeForUsers = (options: CoreReadOptions): HeldState | Promise<HeldState> => {
+    const taken = this.takeSnapshot(options, 'users', options.isWhole ? everything : undefined)
+    if (options.isOfStore === true) return taken
+    const whole = this.keptIfWhole(taken, 'users')
+    if (whole instanceof Promise) return whole.then(state => state ?? this.snapshotLater(options))
+    return whole ?? this.snapshotLater(options)
+  }
+
+  private snapshotLater(options: CoreReadOptions): Promise<HeldState> {
+    return this.readable.readLater(options, this.takeForUsers)
+  }
+
+  /** Releases a snapshot that does not have whole data. */
+  private keptIfWhole(taken: HeldState | Promise<HeldState>, by: 'scans' | 'users'): IfWhole<HeldState> {
+    if (taken instanceof Promise) return taken.then(state => this.keptIfWhole(state, by))
+    if (taken.isChecked && !this.readable.isDatabaseIncomplete) return taken
+    const end = (isWhole: boolean): HeldState | undefined => {
+      taken.isChecked = isWhole && (taken.isDetached || !this.readable.isDatabaseIncomplete)
+      return taken.isChecked ? taken : void this.snapshots.release(taken, by)
+    }
+    const failed = (error: unknown): undefined => {
+      end(false)
+      // A transaction across spaces has set or removed the mark meanwhile.
+      if (!isHarmonyError(error, 'SNAPSHOT_TOO_OLD')) throw error
+    }
+    try {
+      const isWhole = readFrom(taken.snapshot, isWholeView)
+      return isWhole instanceof Promise ? isWhole.then(end, failed) : end(isWhole)
+    } catch (error) {
+      return failed(error)
+    }
+  }
+
+  /** Whether a snapshot that the caller holds has whole data. */
+  async isWholeIn(snapshot: string): Promise<boolean> {
+    return readFrom(this.snapshots.use(snapshot).snapshot, isWholeView)
+  }
+
+  /** The newest state, once no transaction across spaces is undecided here. */
+  async calmSnapshot(timeoutMs: number): Promise<CoreSnapshot> {
+    const covers = { ...everything, waitMs: timeoutMs }
+    const { name, version } = await this.takeSnapshot({ ...readDefaults, timeoutMs }, 'users', covers)
+    return { name, version }
+  }
+
+  release(snapshot: string): void {
+    this.snapshots.releaseNamed(snapshot)
+  }
+
+  at(version: string, timeoutMs: number): Promise<CoreSnapshot> {
+    return this.inTurn(this.past.open(version, timeoutMs))
+  }
+
+  history(request: CoreHistory): Promise<CoreVersions> {
+    return this.inTurn(this.past.history(request))
+  }
+
+  scan(request: CoreScan): CorePage | Promise<CorePage> {
+    const pause = this.turns.pause(request.limit)
+    return pause === undefined ? this.scanNow(request) : pause.then(() => this.scanNow(request))
+  }
+
+  private scanNow(request: CoreScan): CorePage | Promise<CorePage> {
+    const name = request.snapshot ?? request.continuation?.snapshot
+    if (isPast(name)) return this.past.scan(name, request)
+    if (name !== undefined) {
+      const resumes = request.snapshot === undefined && request.resumes === true
+      return this.readingHere(request, () =>
+        this.scanState(resumes ? this.snapshots.resume(name) : this.snapshots.use(name), request),
+      )
+    }
+    // A query's only page needs no snapshot if it is read in one step. Threads take no such pages.
+    const isOnlyPage = request.once && request.with !== undefined
+    const page = isOnlyPage ? this.peekAt(request, this.ifWhole(pageOf(this.packer, request)))?.value : undefined
+    return page === undefined ? this.reading(request, this.startScan) : pageIn('', page)
+  }
+
+  private readonly startScan = (request: CoreScan): CorePage | Promise<CorePage> => {
+    const taken = this.takeSnapshot(request, 'scans', { from: request.from, to: request.to })
+    const whole = request.isOfStore === true || !scansData(request) ? taken : this.keptIfWhole(taken, 'scans')
+    return whole instanceof Promise
+      ? whole.then(state => this.firstPage(state, request))
+      : this.firstPage(whole, request)
+  }
+
+  private firstPage(state: HeldState | undefined, request: CoreScan): CorePage | Promise<CorePage> {
+    return state === undefined ? this.readable.readLater(request, this.startScan) : this.scanState(state, request)
+  }
+
+  private scanState(state: HeldState, request: CoreScan): CorePage | Promise<CorePage> {
+    const finish = (page: Page): CorePage => {
+      const { entries, done } = page
+      if (request.snapshot === undefined) {
+        // A scan that is at its end needs its snapshot no longer, unless its caller stops before.
+        if (request.once || (done && !request.stepwise)) this.snapshots.release(state, 'scans')
+        // Long values may have filled the page before it reached the limit.
+        else if (done || (request.last && entries.count >= request.limit)) this.snapshots.leaveToCursor(state)
+      }
+      return pageIn(state.name, page)
+    }
+    const page = this.readPage(state.snapshot, request)
+    return page instanceof Promise ? page.then(finish) : finish(page)
+  }
+
+  /**
+   * Whether a write depends on data that this peer has given up to join a cluster. What was absent
+   * there can be validated in the cluster.
+   */
+  protected isDiscarded({
+    state,
+    checks,
+    ranges = noRanges,
+    lineage: timeline,
+  }: Omit<CoreWrite, 'timeoutMs' | 'idempotencyKey'>): boolean {
+    const present = this.life.peer.cluster
+    // Other tabs may know only the cluster.
+    if (timeline !== undefined && clusterIn(timeline) !== present) return true
+    if (state === undefined) return false
+    // A peer that drops a fork returns to the same cluster.
+    const { dropped } = this.life.runs
+    const isOfFork = dropped.size > 0 && dropped.has(state.split('.')[1] ?? '')
+    return (isOfFork || historyOf(state) !== present.slice(0, 8)) && hasFound({ checks, ranges })
+  }
+
+  write(request: CoreWrite): Promise<CoreWritten> {
+    if (this.gate.isShut) return this.gate.later(request.timeoutMs, () => this.write(request))
+    if (this.isDiscarded(request)) return Promise.reject(discarded())
+    if (this.readable.holdsBack(request)) return this.writeLater(request, request.timeoutMs)
+    const checks = this.readable.checksOf(request)
+    const again = checks === request.checks ? undefined : this.inTime(request, ms => this.writeLater(request, ms))
+    const write = requestOf(request, checks)
+    return this.inTurn(settled(this.gate.through(this.clients), write, request.timeoutMs, undefined, again))
+  }
+
+  private writeLater(request: CoreWrite, leftMs: number): Promise<CoreWritten> {
+    return this.readable.writeLater(leftMs, timeoutMs => this.write({ ...request, timeoutMs }))
+  }
+
+  /** Returns a function that passes what is then left of the write's time. */
+  private inTime<T>({ timeoutMs }: CoreWrite, call: (leftMs: number) => T): () => T {
+    const untilMs = this.clock.now() + timeoutMs
+    return () => call(untilMs - this.clock.now())
+  }
+
+  /** WHOLE2 for the parts of a transaction. `call` gets them with their conditions. */
+  protected whenWhole<P extends Changes & Pick<CorePart, 'space'>, T>(
+    parts: readonly P[],
+    timeoutMs: number,
+    call: (parts: readonly P[]) => Promise<T>,
+    again: (timeoutMs: number) => Promise<T>,
+  ): Promise<T> {
+    if (parts.some(part => isStepOfImport(part) || this.readable.isRestoringWith(part))) return call(parts)
+    const stateOf = ({ space }: P): ReadableState => this.spaceOf(space).readable
+    const held = parts.find(part => stateOf(part).holdsBack(part))
+    if (held !== undefined) return stateOf(held).writeLater(timeoutMs, again)
+    return call(parts.map(part => ({ ...part, checks: stateOf(part).checksOf(part) })))
+  }
+
+  async openSession(timeoutMs: number): Promise<string> {
+    const session = randomId(this.platform.random)
+    const name = { session, serial: 0, floor: 0, isRepeated: false }
+    await settled(this.clients, { ops: [], checks: [], ranges: noRanges, idempotencyKey: undefined, name }, timeoutMs)
+    return session
+  }
+
+  writeNamed(write: CoreWrite, name: WriteName, as?: CorePrepare): Promise<NamedAnswer> {
+    if (this.gate.isShut) return this.gate.later(write.timeoutMs, () => this.writeNamed(write, name, as))
+    if (this.isDiscarded(write)) return Promise.reject(name.isRepeated ? sessionGoneError() : discarded())
+    // It keeps its serial, and so its place. A repeated one is sent, to learn what became of it.
+    if (write.isOrdered && !name.isRepeated && this.readable.holdsBack(write))
+      return this.readable.writeLater(write.timeoutMs, timeoutMs => this.writeNamed({ ...write, timeoutMs }, name))
+    // Others are sent even if their condition cannot hold: later serials must not overtake them.
+    const checks = this.readable.checksOf(write)
+    const request =
+      as?.id === undefined
+        ? requestOf(write, checks, name)
+        : { ...preparationOf({ ...write, checks }, { id: as.id, holdMs: as.holdMs }), name }
+    const mayHaveCheck = checks !== write.checks || name.isRepeated
+    const again = mayHaveCheck ? this.inTime(write, ms => this.readable.writeLater(ms, () => busy)) : undefined
+    return this.inTurn(settledNamed(this.gate.through(this.clients), request, write.timeoutMs, as?.id, again))
+  }
+
+  /** Work begins at once, in the order of the calls. Only the answer may wait for a turn. */
+  protected inTurn<T>(work: Promise<T>): Promise<T> {
+    const pause = this.turns.pause(writeWeight)
+    return pause === undefined ? work : after(pause, () => work)
+  }
+
+  prepare(write: CoreWrite, { id, holdMs, others }: CorePrepare): Promise<{ readonly id: string }> {
+    if (this.gate.isShut) return this.gate.later(write.timeoutMs, () => this.prepare(write, { id, holdMs, others }))
+    if ([write, ...(others ?? [])].some(part => this.isDiscarded(part))) return Promise.reject(discarded())
+    const { random } = this.platform
+    const as = { id: id ?? randomId(random), holdMs }
+    const prepare = ([home, ...parts]: readonly CorePart[]): Promise<{ readonly id: string }> => {
+      const own = { ...write, checks: home!.checks }
+      if (others === undefined) return this.inTurn(prepareIn(this.gate.through(this.clients), own, as))
+      return this.inTurn(this.gate.during(prepareAcrossIn(this.held, own, parts, as, randomId(random))))
+    }
+    const parts = [{ ...write, ranges: write.ranges ?? noRanges, space: this.spaceName }, ...(others ?? [])]
+    const again = (timeoutMs: number) => this.prepare({ ...write, timeoutMs }, { ...as, others })
+    return this.whenWhole(parts, write.timeoutMs, prepare, again)
+  }
+
+  decide(request: CoreDecide): Promise<{ readonly version: string }> {
+    if (this.gate.isShut) return this.gate.later(request.timeoutMs, () => this.decide(request))
+    return this.inTurn(this.gate.during(decideAcrossIn(this.held, request)))
+  }
+
+  private get held(): HeldSpacesHost {
+    const { clients, clock, spaceName: home } = this
+    return { clients, clock, home, spaces: this.life.peer.spaces }
+  }
+
+  prepared(timeoutMs: number, withParts?: boolean): Promise<readonly CorePrepared[]> {
+    return this.inTurn(preparedIn(this.clients, timeoutMs, withParts))
+  }
+
+  lock({ timeoutMs, ...parameters }: CoreLock): Promise<{ readonly startOrder: number }> {
+    const locked = new Promise<{ readonly startOrder: number }>((resolve, reject) => {
+      this.clients.lock(parameters, timeoutMs, answer => {
+        if (answer instanceof HarmonyError) reject(answer)
+        else resolve(answer)
+      })
+    })
+    return this.inTurn(locked)
+  }
+
+  unlock(transaction: number): void {
+    this.clients.unlock(transaction)
+  }
+
+  watch(request: CoreWatch): Promise<Cursor> {
+    return this.watches.start(request, this.former)
+  }
+
+  /** STAGE7 */
+  private formerFor(read: ReadLevel & Pick<CoreReadOptions, 'isOfStore'>, by: FormerReader) {
+    return read.consistency === 'local' && !read.isOfStore ? this.staging.former(this.spaceName, by) : undefined
+  }
+
+  private read<T>(options: CoreReadOptions, operation: (view: View) => T): T | Promise<T> {
+    const level: ReadLevel = options
+    const read = this.peekAt(level, operation)
+    if (read !== undefined) return read.value
+    return outcome(done => this.clients.read(level, options.timeoutMs, operation, done))
+  }
+
+  /** Undefined if the read has to wait, also for the peer that replaces a stopped one. */
+  private peekAt<T>(level: ReadLevel, operation: (view: View) => T): { readonly value: T } | undefined {
+    if (this.formerFor(level, 'read') !== undefined) return undefined
+    try {
+      return this.clients.peek(level, operation)
+    } catch (error) {
+      const isReplacing = isHarmonyError(error, 'CLOSED') && this.life.current.phase.type === 'replacing'
+      if (isReplacing || isHarmonyError(error, 'QUOTA')) return undefined
+      throw error
+    }
+  }
+
+  /**
+   * A full disk, a recovery and a join that gives up shared data stop the peer, and another one
+   * replaces it. Local reads that fail in between are repeated there. So are the reads of a held
+   * snapshot, which then report that it has expired: CLOSED would end live results for good.
+   */
+  private reading<O extends CoreReadOptions, T>(options: O, read: (options: O) => T | Promise<T>): T | Promise<T> {
+    const { consistency } = options
+    return consistency === 'local' ? this.readingHere(options, read) : read(options)
+  }
+
+  private readingHere<O extends CoreReadOptions, T>(options: O, read: (options: O) => T | Promise<T>): T | Promise<T> {
+    const { peer } = this.life
+    const again = async (error: unknown): Promise<T> => {
+      const isStopped = isHarmonyError(error, 'QUOTA') || isHarmonyError(error, 'CLOSED')
+      if (!isStopped || !(await this.isReplaced(peer, options.timeoutMs))) throw error
+      return this.readingHere(options, read)
+    }
+    try {
+      const answer = read(options)
+      return answer instanceof Promise ? answer.catch(again) : answer
+    } catch (error) {
+      return again(error)
+    }
+  }
+
+  private isReplaced(peer: Peer, timeoutMs: number): Promise<boolean> {
+    return new Promise(resolve => {
+      const cancelTimer = this.clock.after(timeoutMs, () => {
+        cancelWait()
+        resolve(false)
+      })
+      const cancelWait = this.life.whenReplaced(peer, isReplaced => {
+        cancelTimer()
+        resolve(isReplaced)
+      })
+    })
+  }
+
+  private readPage(snapshot: EngineSnapshot, request: CoreScan): Page | Promise<Page> {
+    const { readThreads } = this
+    // Threads can read only the present state.
+    if (
+      readThreads !== undefined &&
+      request.limit >= threadEntriesMin &&
+      request.with === undefined &&
+      request.follow === undefined &&
+      request.count === undefined &&
+      snapshot.standing() === 'present' &&
+      this.threadsUse.worthwhile()
+    ) {
+      return this.readPageOnThread(readThreads, snapshot, request)
+    }
+    return this.readPageHere(snapshot, request)
+  }
+
+  private readPageHere(snapshot: EngineSnapshot, request: CoreScan): Page | Promise<Page> {
+    return readFrom(snapshot, pageOf(this.packer, request))
+  }
+
+  private async readPageOnThread(threads: ReadThreads, snapshot: EngineSnapshot, request: CoreScan): Promise<Page> {
+    const { limit, keysOnly, from, to, reverse, continuation } = request
+    const page = await threads.page({ limit, keysOnly, from, to, reverse, continuation }, snapshot.applied)
+    this.threadsUse.record(page !== undefined)
+    // The log index alone does not tell whether the store was replaced meanwhile.
+    return page !== undefined && snapshot.standing() !== 'gone' ? page : this.readPageHere(snapshot, request)
+  }
+
+  private takeSnapshot(
+    options: CoreReadOptions,
+    by: 'scans' | 'users',
+    covers?: Covers,
+  ): HeldState | Promise<HeldState> {
+    const staged = this.formerFor(options, by === 'scans' ? 'read' : options.exports ? 'export' : 'snapshot')
+    const former = staged ?? (options.isLive === true && by === 'users' ? this.staging.emptied() : undefined)
+    if (former !== undefined) {
+      if (options.exports === undefined) this.former = former
+      const name = `${detachedMark}${historyIn(former.cluster)}.${randomId(this.platform.random)}`
+      const state = this.snapshots.take(name, former, former.version, by)
+      state.isDetached = true
+      return state
+    }
+    // Concurrent readers share one snapshot. While a transaction across spaces is undecided, it may
+    // have taken effect since that was taken.
+    const isCalm = this.clients.calm !== undefined
+    const newest = isCalm && this.clients.passes(options) ? this.snapshots.takeNewest(by) : undefined
+    return newest ?? this.takeNew(options, by, covers)
+  }
+
+  private takeNew(
+    options: CoreReadOptions,
+    by: 'scans' | 'users',
+    covers: Covers | undefined,
+  ): HeldState | Promise<HeldState> {
+    return outcome<HeldState>(done => {
+      this.clients.snapshot(
+        options,
+        options.timeoutMs,
+        result => {
+          if (result instanceof HarmonyError) return done(result)
+          const { snapshot, at } = result
+          done(this.snapshots.take(this.stateOf(result, options), snapshot, versionOf(at), by))
+        },
+        covers,
+      )
+    })
+  }
+
+  /** Names what a new snapshot shows. Those with the same name are shared. */
+  private stateOf({ group, snapshot }: TakenSnapshot, { consistency }: ReadLevel): string {
+    // A cursor must not continue in another space.
+    const space = group === 0 ? '' : `${group?.toString(36) ?? ''}.`
+    const { cluster, clients } = this.life.peer
+    // A client that outlives this process must not find another snapshot under a name that it has.
+    const run = clients.writes.own.lifeNumber.toString(36)
+    this.life.runs.all.add(run)
+    const state = `${cluster.slice(0, 8)}.${run}.${space}${snapshot.applied.toString(36)}`
+    if (this.clients.calm !== undefined) return state
+    // While a transaction across spaces is undecided, linearizable readers wait for it. Others wait
+    // once this process was told that it is committed, which may happen before the next snapshot.
+    return consistency === 'local' ? `${state}-${++this.unshared}` : `${state}+`
+  }
+}
+
+/** The remaining entries if the first one is absent, which is encoded as one zero byte. */
+const afterAbsent = ({ count, bytes }: PackedEntries): PackedEntries | undefined =>
+  bytes[0] === 0 ? { count: count - 1, bytes: bytes.subarray(1) } : undefined
+
+const pageIn = (snapshot: string, { entries, done, count, last }: Page): CorePage =>
+  last === undefined && count === undefined ? { entries, snapshot, done } : { entries, snapshot, done, count, last }
+
+const requestOf = (
+  { ops, additions, ranges = noRanges, idempotencyKey, isOrdered, lineage: timeline }: CoreWrite,
+  checks: CoreWrite['checks'],
+  name?: WriteName,
+): WriteRequest => ({
+  ops,
+  additions,
+  checks,
+  ranges,
+  idempotencyKey,
+  isBound: timeline !== undefined,
+  isOrdered: isOrdered === true,
+  name,
+})
+
+export const discarded = (): HarmonyError =>
+  conflict('what was read belongs to data that this peer has given up to join another cluster; read it again and retry')
+
+/** Delays the result, not the work. */
+const after = <T>(pause: Promise<void>, work: () => Promise<T>): Promise<T> => work().finally(() => pause)

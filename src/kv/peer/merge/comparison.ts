@@ -1,0 +1,239 @@
+/**
+ * Compares the staged data with the room that the peer is in, and so finds the next batch to add.
+ * Each batch gets a new comparison, because the room may go back meanwhile.
+ *
+ * FORK11  A merge adds nothing to a space that the room has dropped. If the device may have later
+ *       commits, its rows become conflicts. A space that a recovery may have lost is not dropped.
+ * FORK12  If the room has forgotten the epochs of a device that follows a move, a row that differs
+ *       may be stale, or a lost commit. So it is neither added nor deleted, but becomes a conflict.
+ */
+import { concatBytes, equalBytes } from '../../../base/bytes.ts'
+import { HarmonyError } from '../../../base/errors.ts'
+import { keyText } from '../../../base/key-map.ts'
+import type { Life } from '../../../engine/cluster/life/driver.ts'
+import { readSpaces, type SpaceRows } from '../../../engine/raft-group/space-rows.ts'
+import { unknownVersions } from '../../../engine/recovery/lost-spaces.ts'
+import type { FormerRoom } from '../../encoding/link.ts'
+import type { Item, PlacedBatch } from '../../merge/batch.ts'
+import { type Divergence, isShared } from '../../merge/branch.ts'
+import { collectionName, prefixIn } from '../../merge/own-batches.ts'
+import { readDefaults, storeReads } from '../../options/options.ts'
+import { latestVersion } from '../../ports/latest-version.ts'
+import type { Data, Spaces } from '../../ports/ports.ts'
+import { catalogRow, isUsers } from '../../rows/backup-rows.ts'
+import { rawRows } from '../../rows/own-row.ts'
+import { timerIdOf } from '../../rows/timer-rows.ts'
+import { wholeMovesSince } from '../move/history-end.ts'
+import { isApart, isCopyFor, keepSplits, splitsRow } from '../move/splits.ts'
+import { outcome } from '../outcome.ts'
+import { finderIn } from './former-state.ts'
+import { divergenceOf, endOf, isForgotten, lacksCommitsOf, type SpaceBranch, unknownTo } from './provenance.ts'
+import type { StagingFile } from './staging-file.ts'
+
+interface ComparisonHost {
+  readonly core: Data & Spaces
+  readonly life: Life
+  /** The peer is the only member of its cluster. */
+  readonly isAlone: boolean
+  /** As in the link of the peer's room. */
+  readonly former: readonly FormerRoom[]
+}
+
+/** How one space of the device stands to that of the room. */
+interface Relation {
+  /** Undefined: the two have no common past. */
+  readonly fork: Divergence | undefined
+  /** The room's newest version. After a fork it is 0, because versions may have been used twice. */
+  readonly sureUpTo: number
+  /**
+   * What becomes of the device's changes since then.
+   * - `repeated`: its edits overwrite, and its deletions delete (FORK8).
+   * - `offered`: the room takes only what it lacks (FORK10).
+   * - `refused`: they become conflicts (SEAL7).
+   * - `unproven`: the same, but there may be none (FORK11, FORK12).
+   * - `dropped`: there are none, and the room has dropped the space (FORK11).
+   */
+  readonly changes: 'repeated' | 'offered' | keyof typeof reasons | 'dropped'
+}
+
+/** The watermark after the deletions of a three-way merge. */
+const endOffset = Number.MAX_SAFE_INTEGER
+const none = new Uint8Array()
+
+const reasons = {
+  refused: 'the moved room lacks this change, and a lost device may have made it',
+  unproven: 'the room lacks this value, and may have changed or deleted it while this device was away',
+}
+
+export class Comparison {
+  private readonly host: ComparisonHost
+  private readonly file: StagingFile
+  private readonly needsProof: boolean
+  private readonly relations = new Map<string, Promise<Relation>>()
+
+  constructor(host: ComparisonHost, file: StagingFile, needsProof: boolean) {
+    this.host = host
+    this.file = file
+    this.needsProof = needsProof
+  }
+
+  /** The branch of space 0. */
+  private get home(): SpaceBranch | undefined {
+    return this.file.branches.get(keyText(none))
+  }
+
+  /** Undefined unless the device follows a move. */
+  private get end(): FormerRoom | undefined {
+    return this.host.former.find(({ cluster }) => cluster === this.file.origin)
+  }
+
+  /** Returns undefined once all items are added. */
+  async nextBatch(from: number): Promise<PlacedBatch | undefined> {
+    return (await this.nextUnknown(from)) ?? this.lastBatch(from)
+  }
+
+  /** Whether the room lacks commits that were not allowed to come along. */
+  async hasRefused(): Promise<boolean> {
+    const all = (await this.allRelations()).map(({ changes }) => changes)
+    if (all.includes('refused')) return true
+    return this.needsProof && all.includes('unproven') && (await this.file.conflicts(0)) !== undefined
+  }
+
+  /** FORK10. The data have a common past with the room, but are those of a copy. */
+  async isOfCopy(): Promise<boolean> {
+    const all = await this.allRelations()
+    return all.some(({ fork, changes }) => changes === 'offered' && fork?.shared.some(at => at > 0))
+  }
+
+  /** FORK6 */
+  private async nextUnknown(from: number): Promise<PlacedBatch | undefined> {
+    const { file } = this
+    for (let batch = await file.open(from); batch !== undefined; batch = await file.open(batch.next)) {
+      if (batch.items[0]?.written === undefined) return batch
+      const { fork, changes, sureUpTo } = await this.relationOf(batch.space)
+      const isOld = ({ written, edited }: Item): boolean =>
+        fork !== undefined && (isShared(fork, written) || (changes !== 'repeated' && isShared(fork, edited)))
+      const items = unknownTo(this.host.life.peer, batch.space, batch.items, sureUpTo).filter(item => !isOld(item))
+      // Also unrelated data have rows of the room, if it has moved during their merge.
+      if (items.length === 0 || changes === 'dropped') continue
+      if (changes === 'offered') return { ...batch, items: items.map(withoutProvenance) }
+      if (changes === 'repeated') return { ...batch, items, forks: fork ? [fork] : [] }
+      // The rows of drafts stay behind with their effects.
+      const isData = ({ key }: Item) => batch.collection.length > 0 || isUsers(key) || timerIdOf(key) !== undefined
+      const refusal = { code: 'ROOM_CONFLICT', message: reasons[changes] } as const
+      const differing = await this.differing({ ...batch, items: items.filter(isData) })
+      await file.setBackIn(
+        batch.at,
+        differing.map(({ index }) => ({ index, refusal })),
+      )
+    }
+    return undefined
+  }
+
+  /** The items for which the room has no equal row. */
+  private async differing({ space, collection, items }: PlacedBatch): Promise<readonly Item[]> {
+    const read = async (keys: readonly Uint8Array[]) => rawRows(await this.roomIn(space).getMany(keys, storeReads))
+    const prefix = prefixIn((await read([catalogRow]))[0]?.value, collectionName(collection))
+    const rows = prefix === undefined ? [] : await read(items.map(({ key }) => concatBytes(prefix, key)))
+    return items.filter(({ value }, n) => rows[n] === undefined || !equalBytes(rows[n].value, value))
+  }
+
+  private roomIn(space: Uint8Array): Data {
+    return space.length === 0 ? this.host.core : this.host.core.space(space)
+  }
+
+  /** The last batch stands for the deletions. A tab of 0.4 skips it. */
+  private async lastBatch(from: number): Promise<PlacedBatch | undefined> {
+    if (from === endOffset) return undefined
+    const relations = await this.allRelations()
+    const forks = relations.flatMap(({ fork, changes }) => (changes === 'repeated' && fork) || [])
+    if (forks.length > 0)
+      return { space: none, collection: none, source: 0, items: [], at: from, next: endOffset, forks }
+    return undefined
+  }
+
+  private allRelations(): Promise<readonly Relation[]> {
+    return Promise.all([...this.file.branches.values()].map(({ space }) => this.relationOf(space)))
+  }
+
+  private relationOf(space: Uint8Array): Promise<Relation> {
+    const name = keyText(space)
+    if (!this.relations.has(name)) this.relations.set(name, this.compare(space))
+    return this.relations.get(name)!
+  }
+
+  private async compare(space: Uint8Array): Promise<Relation> {
+    const { file } = this
+    const { core, life } = this.host
+    const { peer } = life
+    const isBack = await this.isComingBack()
+    // A replica that is behind lacks the epochs.
+    const latest = await latestVersion(this.roomIn(space), readDefaults)
+    const find = finderIn(file.pages.get(keyText(none)) ?? [], async at => (await file.page(at)).items)
+    const splits = (await find(splitsRow))?.value
+    // Data that come back stay a copy, and keep their provenance.
+    if (isBack && splits !== undefined) await keepSplits(core, splits)
+    const isCopy = await isApart(splits, core)
+    const branch = file.branches.get(keyText(space))
+    const drop = branch && space.length > 0 && !isBack ? await this.dropOf(branch, splits) : undefined
+    if (peer !== life.peer)
+      throw new HarmonyError('CONFLICT', 'the peer has restarted during a merge', { retryable: true })
+    if (branch === undefined || drop !== undefined) return { fork: undefined, sureUpTo: 0, changes: drop ?? 'repeated' }
+    const sureUpTo = branch.isForked ? 0 : latest
+    const found = divergenceOf(peer, { ...branch, isWhole: branch.isWhole && file.isSealed }, latest)
+    // Data that the peer gets back keep their provenance for the next attempt.
+    const isRelated = isBack || (branch.isForked && space.length === 0) || found.shared.some(at => at > 0)
+    const fork = isRelated ? found : undefined
+    if (this.needsProof && lacksCommitsOf(peer, branch, latest)) return { fork, sureUpTo, changes: 'refused' }
+    if (found.shared[0] === 0 && (this.needsProof || (!isBack && this.isLongBehind(branch))))
+      return { fork, sureUpTo, changes: 'unproven' }
+    return { fork, sureUpTo, changes: isCopy || (!branch.isForked && !isRelated) ? 'offered' : 'repeated' }
+  }
+
+  /**
+   * STAGE6. The data return to a new cluster of this peer. To be alone is no proof: the peer
+   * may have recovered or moved the room, or the other members may have left.
+   */
+  private async isComingBack(): Promise<boolean> {
+    const { home, host } = this
+    if (!host.isAlone) return false
+    const latest = await latestVersion(host.core, readDefaults)
+    // Each recovery skips that many versions.
+    if (latest >= unknownVersions) return false
+    return home === undefined || divergenceOf(host.life.peer, home, latest).shared.every(at => at === 0)
+  }
+
+  /** FORK12. By the numbers in the link, the room has all that this device has. */
+  private isLongBehind(branch: SpaceBranch): boolean {
+    const { home, end, host } = this
+    if (!home?.isWhole || end === undefined) return false
+    return endOf(home) <= end.at && [home, branch].some(one => isForgotten(host.life.peer, one))
+  }
+
+  /** FORK11. Undefined: the room has this space, has never had it, or may have lost it. */
+  private async dropOf(
+    branch: SpaceBranch,
+    splits: Uint8Array | undefined,
+  ): Promise<'dropped' | 'unproven' | undefined> {
+    const { core, life, former } = this.host
+    const { home } = this
+    const shared = (await this.relationOf(none)).fork?.shared[0]
+    if (home === undefined || !shared || (branch.createdAt ?? endOf(home)) > shared) return undefined
+    const list = await outcome<SpaceRows>(done =>
+      life.peer.clients.read({ consistency: 'linearizable' }, readDefaults.timeoutMs, readSpaces, done),
+    )
+    const row = list.byName.get(keyText(branch.space))
+    if (row !== undefined && row.at <= shared) return undefined
+    // Each recovery skips that many versions. One that loses a space also adds them to the floor.
+    const recoveries = Math.floor((list.at - shared) / unknownVersions)
+    if (list.floor >= unknownVersions && recoveries > wholeMovesSince(this.file.origin, former)) {
+      // The link of a copy does not say whether it has taken all spaces along.
+      return (await isCopyFor(splits, core)) ? 'unproven' : undefined
+    }
+    // A drop raises the floor to the last version of its space. A fork uses versions twice.
+    const isBehind = endOf(branch) <= list.floor && (!branch.isForked || this.end !== undefined)
+    return isBehind && endOf(home) <= shared ? 'dropped' : 'unproven'
+  }
+}
+
+const withoutProvenance = (item: Item): Item => ({ ...item, written: undefined, edited: undefined })

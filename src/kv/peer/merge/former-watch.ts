@@ -1,0 +1,57 @@
+/**
+ * A watch that continues a former state (STAGE7): no commits until that ends, then a resync, then
+ * those of the room. Until then it needs no store, which may still wait for the room's data.
+ */
+import { HarmonyError } from '../../../base/errors.ts'
+import type { Watching } from '../../../engine/cluster/clients/clients.ts'
+import type { DataClients } from '../../../engine/cluster/spaces/space-clients.ts'
+import type { FormerState } from './former-state.ts'
+
+type Receiver = Parameters<Watching['next']>[0]
+type WatchRoom = (done: Parameters<DataClients['watch']>[3]) => void
+
+export class FormerWatch implements Watching {
+  private readonly former: FormerState
+  private readonly watchRoom: WatchRoom
+  private readonly forCaller: (room: Watching) => Watching
+  private room: Watching | undefined
+  private waiting: Receiver | undefined
+
+  constructor(former: FormerState, watchRoom: WatchRoom, forCaller: (room: Watching) => Watching) {
+    this.former = former
+    this.watchRoom = watchRoom
+    this.forCaller = forCaller
+  }
+
+  next(done: Receiver): void {
+    if (this.room !== undefined) return this.room.next(done)
+    this.waiting = done
+    if (this.former.onEnd === undefined) this.moveToRoom()
+    else this.former.onEnd.add(this.moveToRoom)
+  }
+
+  requestProgress(): void {
+    if (this.former.onEnd === undefined) this.room?.requestProgress()
+    else this.answer([])
+  }
+
+  close(): void {
+    this.room?.close()
+    this.answer(new HarmonyError('CLOSED', 'this watch has ended'))
+  }
+
+  private readonly moveToRoom = (): void =>
+    this.watchRoom(started => {
+      if (started instanceof HarmonyError) return this.answer(started)
+      if (this.waiting === undefined) return started.watching.close()
+      this.room = this.forCaller(started.watching)
+      this.answer([{ at: started.at, resync: true, ops: [] }])
+    })
+
+  private answer(result: Parameters<Receiver>[0]): void {
+    const { waiting } = this
+    this.waiting = undefined
+    this.former.onEnd?.delete(this.moveToRoom)
+    waiting?.(result)
+  }
+}

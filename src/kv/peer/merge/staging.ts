@@ -1,0 +1,484 @@
+/**
+ * The data that a peer has staged for a merge, in the realm of the peer. The application's realm
+ * adds them to the room (`collections/transfer/merge.ts`), because the schemas are there.
+ *
+ * STAGE1  The peer gives up its data only after a durable copy of all acknowledged writes exists.
+ * STAGE2  A file counts once the peer has another cluster than the file's origin. So the one write
+ *       that drops the data also makes their copy count, and no crash comes between the two.
+ * STAGE3  A batch is added in one transaction with the watermark (`merge/watermark.ts`). A key that
+ *       is deleted in the room afterwards stays deleted.
+ * STAGE4  What the room refuses is durable in the file before that transaction commits.
+ * STAGE5  One file counts at a time. A new one takes over what is left in the one before: items
+ *       behind the watermark, and conflicts.
+ * STAGE6  The file is added to the cluster that the peer ends up in. If its join fails or stalls
+ *       after the data were dropped, that is a new one of its own, and the peer has its data again.
+ *       The app's calls wait for them (WHOLE1).
+ * STAGE7  Until the merge ends, local snapshots show the state from before it. So do other local
+ *       reads while no batch can be added. That ends early if the merge stalls despite a quorum,
+ *       except for exports (WHOLE5).
+ * STAGE8  A peer that follows a recovery with all its commits stages no items, only that state.
+ *       It shows it until it is a member again, also after a restart. If it ends up in another
+ *       cluster, the rows of that state become the items.
+ * STAGE9  A merge waits in a full room, and drafts wait for the merge. So it gives way to a draft
+ *       that frees space: it halves its batches, and a single item that does not fit becomes a
+ *       conflict. Watermarks never do. They take the reserve of a witness.
+ *
+ * `room/machine.ts` decides whether the file waits, is added, or is deleted.
+ */
+
+import type { ClusterStatus } from '../../../api/types.ts'
+import * as advice from '../../../base/advice.ts'
+import { concatBytes } from '../../../base/bytes.ts'
+import { HarmonyError, isHarmonyError } from '../../../base/errors.ts'
+import { keyText } from '../../../base/key-map.ts'
+import type { Life } from '../../../engine/cluster/life/driver.ts'
+import { roomPhaseIn } from '../../../engine/cluster/life/machine.ts'
+import { membershipOf } from '../../../engine/cluster/peer-types.ts'
+import { mergeNumberOf } from '../../../engine/recovery/files.ts'
+import { randomId } from '../../../engine/recovery/store.ts'
+import type { Cancel, Directory, Random } from '../../../platform.ts'
+import { formerOf } from '../../encoding/link.ts'
+import type { MergeBatch, PlacedBatch, RejectedItem } from '../../merge/batch.ts'
+import { formerPages, type OwnState, ownBatches, prefixIn } from '../../merge/own-batches.ts'
+import { isUnrelated } from '../../merge/verdicts.ts'
+import { watermarkIn, watermarkRow } from '../../merge/watermark.ts'
+import { readDefaults } from '../../options/options.ts'
+import type { Backend, CoreMerge, CoreReadOptions, Preparing, Spaces } from '../../ports/ports.ts'
+import { releaseStates, takeStates } from '../../ports/space-snapshots.ts'
+import { catalogRow } from '../../rows/backup-rows.ts'
+import { isContradicted, unprovenCommits } from '../move/history-end.ts'
+import { TaskQueue } from '../record-file.ts'
+import type { Room } from '../room/driver.ts'
+import type { WriteGate } from '../writes/write-gate.ts'
+import { Comparison } from './comparison.ts'
+import { FormerState, finderIn, savedStateOf } from './former-state.ts'
+import { branchOf } from './provenance.ts'
+import { type Contents, StagingFile } from './staging-file.ts'
+
+export interface StagingHost {
+  readonly core: Backend & Preparing & Spaces & { isWholeIn(snapshot: string): Promise<boolean> }
+  readonly life: Life
+  readonly gate: WriteGate
+  readonly directory: Directory
+  readonly random: Random
+  readonly room: Pick<
+    Room,
+    'fate' | 'link' | 'needsProof' | 'isRelated' | 'isEmptied' | 'noted' | 'noteCopy' | 'noteMerge'
+  >
+  onChange(): void
+  report(error: HarmonyError): void
+}
+
+/** A merge may wait for weeks, for a level or a newer page. The screen must not stop that long. */
+const stalledMs = 30_000
+const leftBehind = `this device had data that the moved room lacks. A lost device may have written them, or the room may have changed them since. They were not brought along: ${advice.listConflicts}`
+
+function withRemedy(cause: unknown): unknown {
+  if (!isHarmonyError(cause, 'QUOTA')) return cause
+  const message = `this device has no space for a copy of its data, and keeps them (${cause.message}); free space, or ${advice.discard}`
+  return new HarmonyError('QUOTA', message, { cause })
+}
+
+export type FormerReader = 'read' | 'snapshot' | 'export'
+
+export class Staging {
+  private readonly host: StagingHost
+  private readonly queue = new TaskQueue()
+  /** Oldest first. After a copy there are two files, until the new one is known to be final. */
+  private files: StagingFile[] = []
+  private lastNumber = 0
+  /** The cluster to which the last file was added. */
+  private addedTo: string | undefined
+  /** What reads have used of a file, by the text of the space's name. */
+  private shown: { readonly file: StagingFile; readonly spaces: Map<string, FormerState> } | undefined
+  /** What live results show while `Room.isEmptied` holds. */
+  private blank: FormerState | undefined
+  /** Set while batches could be added, but none was since the watermark reached `from`. */
+  private stall: { readonly from: number; readonly cancel: Cancel } | undefined
+
+  constructor(host: StagingHost) {
+    this.host = host
+  }
+
+  /** STAGE2 */
+  private get current(): StagingFile | undefined {
+    return this.files.filter(({ origin }) => origin !== this.host.life.peer.cluster).at(-1)
+  }
+
+  /** The file of an unfinished merge. */
+  get copy(): StagingFile | undefined {
+    const file = this.files.length === 0 ? undefined : this.current
+    return file?.origin ? file : undefined
+  }
+
+  /** Whether items have yet to be added. */
+  get hasItems(): boolean {
+    return this.copy?.isRedundant === false
+  }
+
+  /** The peer has its data back, and still looks for the room to merge them (ROOM14). */
+  private get isSetBack(): boolean {
+    const { peer, current } = this.host.life
+    if (this.addedTo !== peer.cluster) return false
+    return current.phase.type === 'looking' && current.phase.visit.desired.options.onConflict === 'merge'
+  }
+
+  private get isDiscarding(): boolean {
+    return roomPhaseIn(this.host.life.current.phase)?.visit.desired.options.onConflict === 'discard-local'
+  }
+
+  private get isAlone(): boolean {
+    const { peer } = this.host.life
+    const { isSoleVoter, hasOtherMembers } = membershipOf(peer.id, peer.progress().raft)
+    return isSoleVoter && !hasOtherMembers
+  }
+
+  /** A newcomer adds items only to a cluster of its own: it may drop any other without a copy. */
+  get state(): ClusterStatus['merge'] {
+    if (this.host.gate.isShut) return 'waiting'
+    if (this.copy === undefined) return this.isSetBack ? 'waiting' : undefined
+    if (this.host.room.fate === 'wait') return 'waiting'
+    const { desired, phase } = this.host.life.current
+    if (this.isAlone && !this.isDiscarding && this.hasItems) return 'adding'
+    return phase.type === 'member' || (phase.type === 'outside' && desired.type !== 'room') ? 'adding' : 'waiting'
+  }
+
+  get merge(): CoreMerge | undefined {
+    const { state } = this
+    return state && { id: state === 'adding' ? this.current?.id : undefined }
+  }
+
+  private get fileToShow(): StagingFile | undefined {
+    const file = this.files.length === 0 ? undefined : this.current
+    return file?.isSealed && !file.isExpired && file.pages.size > 0 ? file : undefined
+  }
+
+  /** STAGE6. The store is the peer's own, and lacks a part of the state that it shows. */
+  get isRestoring(): boolean {
+    if (this.fileToShow === undefined || this.isDiscarding) return false
+    const { phase } = this.host.life.current
+    return phase.type === 'replacing' ? phase.into === undefined : this.isAlone
+  }
+
+  private get canAdd(): boolean {
+    return this.state === 'adding' && ['ok', 'solo'].includes(this.host.life.peer.summary().health)
+  }
+
+  /** STAGE7. Undefined: the store answers. */
+  former(space: Uint8Array | undefined, by: FormerReader): FormerState | undefined {
+    const file = by === 'export' && this.hasItems && this.copy!.isSealed ? this.copy : this.fileToShow
+    if (file === undefined || (by === 'read' && this.canAdd && !this.isRestoring)) return undefined
+    const name = keyText(space ?? new Uint8Array())
+    const pages = file.pages.get(name)
+    if (pages === undefined) return undefined
+    this.refresh()
+    const load = async (at: number) => {
+      if (this.files.includes(file)) return (await file.page(at)).items
+      throw new HarmonyError('SNAPSHOT_TOO_OLD', 'this state was from before a merge, which has ended; read again')
+    }
+    const open = (): FormerState => new FormerState(file.origin, pages, at => this.queue.run(() => load(at)))
+    if (file.isExpired) return open()
+    this.shown ??= { file, spaces: new Map() }
+    const state = this.shown.spaces.get(name) ?? open()
+    this.shown.spaces.set(name, state)
+    return state
+  }
+
+  /** The cluster whose data local snapshots show. */
+  get shownCluster(): string {
+    return this.fileToShow?.origin ?? this.host.life.peer.cluster
+  }
+
+  /** `discard-local` makes no copy. Live results need a state all the same, to show drafts. */
+  emptied(): FormerState | undefined {
+    if (!this.host.room.isEmptied) return undefined
+    this.refresh()
+    this.blank ??= new FormerState(this.host.life.peer.cluster, [], async () => [])
+    return this.blank
+  }
+
+  /** Call this when the peer or the files have changed. @param from The watermark's position. */
+  refresh(from = this.stall?.from ?? 0): void {
+    const { fileToShow: file, shown, blank } = this
+    if (blank !== undefined && (!this.host.room.isEmptied || blank.cluster !== this.host.life.peer.cluster)) {
+      this.blank = undefined
+      blank.end()
+    }
+    if (shown !== undefined && shown.file !== file) {
+      this.shown = undefined
+      for (const state of shown.spaces.values()) state.end()
+    }
+    if (file === undefined || !this.canAdd) return this.stopTiming()
+    if (this.stall !== undefined && from <= this.stall.from) return
+    const expire = async (): Promise<void> => {
+      if (file === this.fileToShow && this.canAdd) await file.expirePages().catch(this.host.report)
+      this.stopTiming()
+      this.refresh()
+    }
+    this.stopTiming()
+    this.stall = { from, cancel: this.host.core.clock.after(stalledMs, () => void this.queue.run(expire)) }
+  }
+
+  private stopTiming(): void {
+    this.stall?.cancel()
+    this.stall = undefined
+  }
+
+  /** Reads the files among these names, and removes those that do not count. */
+  async load(names: readonly string[]): Promise<void> {
+    const { directory, life } = this.host
+    for (const number of names.flatMap(name => mergeNumberOf(name) ?? []).sort((a, b) => a - b)) {
+      const file = new StagingFile(directory, number)
+      this.lastNumber = number
+      await file.load()
+      const isCutShort = !file.isSealed && (file.id === '' || (file.origin === '' && this.files.length > 0))
+      if (isCutShort || file.origin === life.peer.cluster) {
+        await file.remove()
+        continue
+      }
+      this.files.push(file)
+      if (file.isSealed) continue
+      const message = 'the data that wait for a merge are damaged; only the part before the damage is merged'
+      this.host.report(new HarmonyError('CORRUPT', message))
+    }
+    await this.keepOnly(this.current)
+  }
+
+  /**
+   * STAGE1. Writes wait from now until `done` has returned. For `discard-local`, it removes the
+   * copy of an earlier merge instead.
+   * @param done Drops the data, unless it gets an error, or the join has ended meanwhile.
+   */
+  stageData(job: 'saving' | 'following', done: (error: unknown) => void): void {
+    const { gate, life, room, onChange } = this.host
+    const drained = gate.shut()
+    onChange()
+    const end = (error: unknown): void => {
+      done(error)
+      gate.open()
+      onChange()
+    }
+    void this.queue.run(async () => {
+      await room.noted
+      if (job === 'saving' && this.isDiscarding) return this.keepOnly(undefined).then(end, end)
+      if (job === 'saving' && room.needsProof && isContradicted(life.peer)) return end(unprovenCommits())
+      const origin = life.peer.cluster
+      const isRedundant = job === 'following' && !this.hasItems
+      const copy = (): Promise<StagingFile> => this.makeCopy(origin, isRedundant)
+      // The other voters may follow a recovery meanwhile. The second copy then needs no leader.
+      const again = (error: unknown) => (isHarmonyError(error, 'NO_QUORUM') ? copy() : Promise.reject(error))
+      const file = await (isRedundant ? copy() : drained.then(copy))
+        .catch(again)
+        .catch(error => void end(withRemedy(error)))
+      if (file === undefined) return
+      end(undefined)
+      // The new file must not take effect if the data are later dropped for another reason.
+      if (life.peer.cluster === origin && life.current.phase.type !== 'replacing')
+        await this.keepOnly(this.current).catch(() => {})
+    })
+  }
+
+  private async makeCopy(origin: string, isRedundant: boolean): Promise<StagingFile> {
+    const { core, life } = this.host
+    const before = this.current
+    await this.keepOnly(before)
+    // A peer that has left the others has no leader, and takes no writes.
+    const { health } = life.peer.summary()
+    const hasLeader = !isRedundant && (health === 'ok' || health === 'solo')
+    const read: CoreReadOptions = {
+      ...readDefaults,
+      consistency: hasLeader ? 'linearizable' : 'local',
+      isOfStore: true,
+    }
+    if (hasLeader) await assertAllDecided(core)
+    const snapshot = await core.snapshot({ ...read, isWhole: true })
+    const states = await takeStates({ name: new Uint8Array(), core, snapshot }, core, read)
+    try {
+      const found = await Promise.all(states.map(one => branchOf(life.peer, randomId(this.host.random), one, read)))
+      // Only a room with the same history has the rest of that import.
+      if (!this.host.room.isRelated && !(await core.isWholeIn(states[0]!.snapshot.name))) throw amidImport()
+      const own = states.map((one, n) => ({ ...one, history: found[n]!.histories[0]! }))
+      // The store has only a part of the data if an earlier merge is unfinished.
+      const earlier =
+        this.fileToShow ?? (this.hasItems && before!.isSealed && before!.branches.size > 0 ? before : undefined)
+      const pages = earlier?.allPages() ?? formerPages(states, read)
+      // An import notes its progress in one space, and may concern all.
+      const isWhole = earlier === undefined && !this.hasItems && found.every(one => one.isWhole)
+      const isContinued = earlier !== undefined && earlier.branches.size > 0 && (isRedundant || !earlier.isRedundant)
+      const branches = isContinued ? [...earlier.branches.values()] : found.map(one => ({ ...one, isWhole }))
+      const batches = isRedundant ? all(async at => before?.conflicts(at), 0) : withRestOf(before, own, read)
+      return await this.write(origin, { batches, pages, branches, isRedundant })
+    } finally {
+      releaseStates(states)
+    }
+  }
+
+  /** The next batch to add. If there is none, the merge ends, and only its conflicts are kept. */
+  batch(id: string, from: number): Promise<PlacedBatch | undefined> {
+    return this.queue.run(async () => {
+      const { current } = this
+      if (current?.id !== id || current.origin === '') return undefined
+      const { core, life, room } = this.host
+      const { fate } = room
+      // The device has left its room since the caller has looked.
+      if (fate === 'wait') return undefined
+      this.refresh(from)
+      if (current.isRedundant && fate === 'add') return this.makeItemsOfPages(current)
+      if (fate !== 'delete') {
+        const host = { core, life, isAlone: this.isAlone, former: formerOf(room.link) }
+        const comparison = new Comparison(host, current, fate === 'prove')
+        const batch = await comparison.nextBatch(from)
+        if (batch !== undefined && isUnrelated(batch)) await room.noteMerge(current.origin)
+        if (batch !== undefined) return batch
+        if (await comparison.isOfCopy()) await room.noteCopy()
+        // The caller of such a join gets no list of conflicts.
+        if (await comparison.hasRefused()) this.host.report(new HarmonyError('ROOM_CONFLICT', leftBehind))
+      }
+      this.addedTo = this.host.life.peer.cluster
+      // An older file would count again without this one.
+      await this.keepOnly(current)
+      const hasConflicts = (await current.conflicts(0)) !== undefined
+      await this.keepOnly(
+        hasConflicts ? await this.write('', { batches: all(at => current.conflicts(at), 0) }) : undefined,
+      )
+      this.host.onChange()
+      return undefined
+    })
+  }
+
+  /** STAGE8. The merge goes on with the new file. */
+  private async makeItemsOfPages(file: StagingFile): Promise<undefined> {
+    const states: OwnState[] = []
+    for (const pages of file.pages.values()) {
+      const { space } = await file.page(pages[0]!.at)
+      states.push(savedStateOf(space, new FormerState(file.origin, pages, async at => (await file.page(at)).items)))
+    }
+    async function* batches(): AsyncGenerator<MergeBatch> {
+      for await (const batch of ownBatches(states, readDefaults)) {
+        // The pages have no versions, so each row counts as written by the last commit.
+        const end = file.branches.get(keyText(batch.space))?.histories[0]?.at(-1)
+        const written = end && { at: end.last, epoch: end.id }
+        yield { ...batch, items: batch.items.map(item => ({ ...item, written })) }
+      }
+      yield* all(at => file.conflicts(at), 0)
+    }
+    const contents = { batches: batches(), pages: file.allPages(), branches: [...file.branches.values()] }
+    await this.keepOnly(await this.write(file.origin, contents))
+    this.host.onChange()
+    return undefined
+  }
+
+  /** As `Merging.mergeLacking`. */
+  lacking(
+    id: string,
+    space: Uint8Array,
+    collection: string,
+    keys: readonly Uint8Array[],
+  ): Promise<readonly Uint8Array[]> {
+    return this.queue.run(async () => {
+      const { current } = this
+      if (current?.id !== id) return []
+      const find = finderIn(current.pages.get(keyText(space)) ?? [], async at => (await current.page(at)).items)
+      const prefix = prefixIn((await find(catalogRow))?.value, collection)
+      if (prefix === undefined) return keys
+      const lacking: Uint8Array[] = []
+      for (const key of keys) if ((await find(concatBytes(prefix, key))) === undefined) lacking.push(key)
+      return lacking
+    })
+  }
+
+  addConflict(id: string, conflict: MergeBatch): Promise<void> {
+    return this.queue.run(async () => {
+      const { current } = this
+      if (current?.id === id) await current.addConflict(conflict)
+    })
+  }
+
+  /** STAGE4 */
+  setBack(id: string, at: number, rejectedItems: readonly RejectedItem[]): Promise<void> {
+    return this.queue.run(async () => {
+      const { current } = this
+      if (current?.id === id) await current.setBackIn(at, rejectedItems)
+    })
+  }
+
+  /** @param after The last answer. If another file has taken over since, the list starts again. */
+  conflicts(after: { readonly id: string; readonly next: number } | undefined) {
+    return this.queue.run(async () => {
+      const { current } = this
+      const batch = await current?.conflicts(after?.id === current.id ? after.next : 0)
+      return batch && current && { ...batch, id: current.id }
+    })
+  }
+
+  dismiss(name: string): Promise<void> {
+    return this.queue.run(async () => {
+      const { current } = this
+      await current?.dismiss(name)
+      if (current?.origin !== '' || (await current.conflicts(0)) !== undefined) return
+      await current.remove()
+      this.files = this.files.filter(file => file !== current)
+    })
+  }
+
+  private async write(origin: string, contents: Contents): Promise<StagingFile> {
+    const file = new StagingFile(this.host.directory, ++this.lastNumber)
+    try {
+      await file.write(randomId(this.host.random), origin, contents)
+    } catch (error) {
+      await file.remove().catch(() => {})
+      throw error
+    }
+    this.files.push(file)
+    return file
+  }
+
+  private async keepOnly(kept: StagingFile | undefined): Promise<void> {
+    for (const file of this.files) {
+      if (file === kept) continue
+      await file.remove()
+      this.files = this.files.filter(other => other !== file)
+    }
+    this.refresh()
+  }
+}
+
+/** STAGE5 */
+async function* withRestOf(
+  before: StagingFile | undefined,
+  states: readonly OwnState[],
+  read: CoreReadOptions,
+): AsyncGenerator<MergeBatch> {
+  const { core, snapshot } = states.find(({ name }) => name.length === 0)!
+  const watermark =
+    before && watermarkIn(await core.getMany([watermarkRow(before.id)], { ...read, snapshot: snapshot.name }))
+  yield* ownBatches(states, read)
+  if (before === undefined || watermark === undefined) return
+  yield* all(at => before.open(at), watermark.next)
+  yield* all(at => before.conflicts(at), 0)
+}
+
+async function* all(
+  find: (from: number) => Promise<PlacedBatch | undefined>,
+  from: number,
+): AsyncGenerator<MergeBatch> {
+  for (let batch = await find(from); batch !== undefined; batch = await find(batch.next)) yield { ...batch, source: 0 }
+}
+
+const amidImport = (): HarmonyError =>
+  new HarmonyError(
+    'CONFLICT',
+    'nothing was merged, because an import has replaced only a part of these data. Let it end, and join again. A device that has left its room ends it after cluster.share',
+    { retryable: true },
+  )
+
+/** A prepared transaction has promised to commit, and could not do so in another cluster. */
+async function assertAllDecided(core: Preparing & Spaces): Promise<void> {
+  const { timeoutMs } = readDefaults
+  for (const space of [core, ...(await core.spaces(timeoutMs)).map(name => core.space(name))]) {
+    const [first] = await space.prepared(timeoutMs)
+    if (first === undefined) continue
+    const message = `nothing was merged, because the transaction ${JSON.stringify(first.id)} is prepared; commit it or roll it back, then join again`
+    throw new HarmonyError('CONFLICT', message, { retryable: true })
+  }
+}

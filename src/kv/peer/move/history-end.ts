@@ -1,0 +1,53 @@
+/** SEAL7: where the history of a room has ended for the one to which it has moved. */
+import * as advice from '../../../base/advice.ts'
+import { HarmonyError } from '../../../base/errors.ts'
+import { clusterId } from '../../../base/ids.ts'
+import type { Life } from '../../../engine/cluster/life/driver.ts'
+import { decodeHome } from '../../../engine/cluster/life/home.ts'
+import type { Peer } from '../../../engine/cluster/peer.ts'
+import { manifestIn } from '../../../engine/cluster/witness/finding.ts'
+import { isSuccessor } from '../../../engine/recovery/lineage.ts'
+import type { FormerRoom } from '../../encoding/link.ts'
+import { historyUpTo, lacksEndOf } from '../../merge/branch.ts'
+
+/** @param isWhole This peer has the sealed log, of which it may not have applied all. */
+export function endOfHistory({ peer, store }: Life, isWhole: boolean): FormerRoom {
+  const { cluster, replica, witness, spaces } = peer
+  const { room = 0 } = decodeHome(store.superblock.home)
+  // The place in space 0 says nothing of later commits in the others.
+  if (replica === undefined || (!isWhole && spaces.directory.spaces.byName.size > 0))
+    return { room, cluster, index: 0, at: 0 }
+  const sealedIndex = (isWhole && witness.server?.report?.state.log?.last.index) || 0
+  return { room, cluster, index: Math.max(sealedIndex, replica.status().commit), at: replica.stateTimestamp }
+}
+
+/** Whether the peer has commits past the old room's end. False proves nothing after a restore. */
+export function isBeyond(peer: Peer, former: readonly FormerRoom[]): boolean {
+  const end = former.find(({ cluster }) => cluster === peer.cluster)
+  const own = peer.replica?.position()
+  const isWithin = end !== undefined && own !== undefined && (own.index <= end.index || own.at <= end.at)
+  return !isWithin && peer.summary().hasData
+}
+
+/**
+ * How many of the recoveries since this cluster were moves that took all spaces along. It counts
+ * from the first one, and stops at any other recovery.
+ */
+export function wholeMovesSince(origin: string, former: readonly FormerRoom[]): number {
+  const moves = former.slice(0, former.findIndex(({ cluster }) => cluster === origin) + 1).reverse()
+  const isWhole = ({ cluster, index }: FormerRoom, n: number): boolean =>
+    index > 0 && (n === 0 || isSuccessor(clusterId(cluster), clusterId(moves[n - 1]!.cluster)))
+  return [...moves.map(isWhole), false].indexOf(false)
+}
+
+/** The witness of the new room has answered, and its epochs show that it lacks a commit. */
+export function isContradicted({ replica, witness }: Peer): boolean {
+  const [own, room] = [replica?.position(), manifestIn(witness.server?.report)?.position]
+  return own !== undefined && room !== undefined && lacksEndOf(historyUpTo(own.epochs, own.at), room.epochs, room.at)
+}
+
+export const unprovenCommits = (): HarmonyError =>
+  new HarmonyError(
+    'ROOM_CONFLICT',
+    `this device has commits that the moved room may lack, and a lost device may have made them: ${advice.bringOrDiscard}`,
+  )

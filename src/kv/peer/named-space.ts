@@ -1,0 +1,63 @@
+/** The data of a space that the application names, on the peer in this realm. */
+
+import type { Life } from '../../engine/cluster/life/driver.ts'
+import type { Peer } from '../../engine/cluster/peer.ts'
+import type { DataClients } from '../../engine/cluster/spaces/space-clients.ts'
+import type { StatusSnapshot } from '../ports/ports.ts'
+import { LocalSpace } from './local-space.ts'
+import type { Staging } from './merge/staging.ts'
+import type { LocalCoreOptions } from './options.ts'
+import type { Room } from './room/driver.ts'
+import type { Turns } from './turns.ts'
+import type { WriteGate } from './writes/write-gate.ts'
+
+export interface NamedSpaceOptions extends Pick<LocalCoreOptions, 'platform' | 'heldBytesMin'> {
+  /** The encoded name of the space. */
+  readonly name: Uint8Array
+  readonly life: Life
+  readonly room: Room
+  readonly staging: Staging
+  readonly turns: Turns
+  readonly gate: WriteGate
+  readonly statusSnapshot: () => StatusSnapshot
+  readonly spaceOf: (name: Uint8Array | undefined) => LocalSpace
+}
+
+export class NamedSpace extends LocalSpace {
+  protected readonly life: Life
+  protected readonly room: Room
+  protected readonly staging: Staging
+  private readonly options: NamedSpaceOptions
+  private current: { readonly peer: Peer; readonly clients: DataClients } | undefined
+
+  constructor(options: NamedSpaceOptions) {
+    super(options.platform, options.turns, options.gate, options.heldBytesMin)
+    this.options = options
+    this.life = options.life
+    this.room = options.room
+    this.staging = options.staging
+  }
+
+  protected get spaceName(): Uint8Array {
+    return this.options.name
+  }
+
+  protected spaceOf(name: Uint8Array | undefined): LocalSpace {
+    return this.options.spaceOf(name)
+  }
+
+  protected get clients(): DataClients {
+    const { peer } = this.life
+    if (this.current?.peer !== peer) this.current = { peer, clients: peer.spaces.clientsOf(this.options.name) }
+    return this.current.clients
+  }
+
+  /** No snapshot and no watch needs this object. */
+  get isIdle(): boolean {
+    return this.snapshots.count === 0 && this.watches.count === 0
+  }
+
+  statusSnapshot(): StatusSnapshot {
+    return this.options.statusSnapshot()
+  }
+}

@@ -1,0 +1,95 @@
+/**
+ * Options of a core in this realm: the host, the directory, and sizes that tests and applications
+ * choose.
+ */
+
+import type { DatabaseEvent } from '../../api/types.ts'
+import type { CommitBudget } from '../../base/commit-budget.ts'
+import { HarmonyError } from '../../base/errors.ts'
+import type { AdoptionMode } from '../../engine/cluster/adoption/other-slots.ts'
+import type { PeerOptions } from '../../engine/cluster/peer-types.ts'
+import type { CacheBudget } from '../../engine/storage/buffer-pool/cache-budget.ts'
+import type { SharedPool } from '../../engine/storage/buffer-pool/pool-memory.ts'
+import type { WriteHelpers } from '../../engine/storage/threads/parallel-batch.ts'
+import type { Directory, Platform, Rendezvous, Slots } from '../../platform.ts'
+import type { CoreJoin } from '../ports/ports.ts'
+import type { CheckServer } from './diagnosis/diagnose.ts'
+import type { StartReadThreads } from './reads/read-threads.ts'
+import type { NextTurn } from './turns.ts'
+
+const certainBytes = 2 ** 30
+
+/**
+ * The page cache is one array, which the host may refuse. Asks before anything is opened.
+ * @throws HarmonyError VALIDATION
+ */
+export function assertMemory(cacheBytes: number): void {
+  try {
+    // The system provides the memory only when it is used.
+    if (cacheBytes > certainBytes) new ArrayBuffer(cacheBytes * 1.1)
+  } catch (cause) {
+    const message = `this device cannot provide ${cacheBytes} bytes of memory; choose a smaller cacheBytes`
+    throw new HarmonyError('VALIDATION', message, { cause })
+  }
+}
+
+export interface LocalCoreOptions {
+  readonly platform: Platform
+  readonly directory: Directory
+  /** For display: `memory`, `opfs`, `indexeddb`, or the path of the directory. */
+  readonly storageKind: string
+  /** Only repeated in the status. */
+  readonly durability?: 'strict' | 'relaxed' | undefined
+  /** Events from opening the storage. */
+  readonly events?: readonly DatabaseEvent[]
+  /** Creates the signaling for a join. @throws HarmonyError VALIDATION */
+  readonly rendezvous: (join: CoreJoin) => readonly Rendezvous[]
+  /** Awaited before each `join`, `share` and `move`. */
+  readonly loadTransport?: () => Promise<void>
+  /** Prints a warning for the developer. */
+  readonly warn?: (message: string) => void
+  /** For `diagnose`. */
+  readonly checkServer?: CheckServer
+  /** Lets loops of calls pause for the rest of the program. Default: they never pause. */
+  readonly nextTurn?: NextTurn
+  /** Size of the page cache in bytes. Default: 64 MiB. */
+  readonly cacheBytes?: number
+  /** A limit that the cache shares with those of other databases in this thread. */
+  readonly cacheBudget?: CacheBudget | undefined
+  /** See `PeerOptions.commitBudget`. */
+  readonly commitBudget?: CommitBudget | undefined
+  /** Puts the page cache in memory that other threads can map, if the host supports it. */
+  readonly shared?: boolean
+  /** Starts reader threads. Needs `shared`. */
+  readonly readThreads?: StartReadThreads
+  /** Starts threads that help with large batches. Needs `shared`. */
+  readonly writeHelpers?: (pool: SharedPool) => WriteHelpers
+  /** As `StoreOptions.historyBytes`. */
+  readonly historyBytes?: number | undefined
+  /**
+   * For tools: fails with CORRUPT on a damaged store, even if the peer could rejoin its cluster as
+   * a new member.
+   */
+  readonly refuseDamaged?: boolean
+  /** Members with a login keep their copies in this kind of storage (REPL5). */
+  readonly mayHaveReplica?: boolean
+  /** The storage of this peer and of the other tabs of its browser. Default: there are none. */
+  readonly slots?: Slots
+  /** Which of those this process runs after their own is gone. Default: `voters`. */
+  readonly adoption?: AdoptionMode
+  readonly checkpointBytes?: number
+  /** See `PeerOptions.keepsLog`. */
+  readonly keepsLog?: boolean | undefined
+  /** See `PeerOptions.feedsReplicas`. */
+  readonly feedsReplicas?: boolean | undefined
+  /** Retained snapshots may take at least this much disk space. */
+  readonly heldBytesMin?: number
+  /** Undefined: no lease reads. */
+  readonly leaseDriftMax?: number | undefined
+  readonly levelMax?: number | undefined
+  /** Its joins give the room and the secret of a link, with options of their own. */
+  readonly joinsByLink?: boolean | undefined
+  readonly limits?: PeerOptions['limits']
+  readonly timing?: PeerOptions['timing']
+  readonly policy?: PeerOptions['policy']
+}

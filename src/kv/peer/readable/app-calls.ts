@@ -1,0 +1,36 @@
+/**
+ * Tells the calls of an app from internal work (WHOLE3). That work touches no row which an import
+ * replaces, or is a step of an import or a merge, or reads with `isOfStore`.
+ */
+import { compareBytes, equalBytes } from '../../../base/bytes.ts'
+import { isWatermarkRow } from '../../merge/watermark.ts'
+import type { CoreOp, CoreWrite, PeekedRange } from '../../ports/ports.ts'
+import { isHead } from '../../replacement/rows.ts'
+import { importRow, isCatalog, isReplaced, replacedRanges } from '../../rows/backup-rows.ts'
+
+export type Changes = Pick<CoreWrite, 'ops' | 'additions' | 'checks' | 'ranges'>
+
+export const scansData = ({ from, to, with: keys }: PeekedRange): boolean =>
+  keys?.some(isReplaced) === true ||
+  replacedRanges.some(
+    range =>
+      (from === undefined || compareBytes(from, range.to!) < 0) &&
+      (to === undefined || compareBytes(range.from!, to) < 0),
+  )
+
+const isProgress = (op: CoreOp): boolean => op.key[0] === importRow[0] && (isHead(op) || equalBytes(op.key, importRow))
+const isOfData = ({ key }: CoreOp): boolean => isReplaced(key)
+
+export const isStepOfImport = ({ ops }: Changes): boolean => ops.some(isProgress)
+
+export const isStepOfMerge = ({ ops }: Changes): boolean => ops.some(({ key }) => isWatermarkRow(key))
+
+export const changesData = (write: Changes): boolean =>
+  (write.additions !== undefined || write.ops.some(isOfData)) && !isStepOfImport(write)
+
+/** The commit that sets the mark deletes the catalog, so a check of the catalog covers the mark. */
+export const checksCatalog = ({ checks }: Changes): boolean => checks.some(check => check.at > 0 && isCatalog(check))
+
+/** Such a write, wherever it lands in an import, acts like a write before or after the import. */
+export const isSingleBlindChange = ({ ops, additions, checks, ranges }: Changes): boolean =>
+  ops.length === 1 && additions === undefined && checks.length === 0 && !ranges?.length

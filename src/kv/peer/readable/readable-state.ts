@@ -1,0 +1,183 @@
+/**
+ * Whether the state of one space is whole, and the calls that wait until it is. It is not while an
+ * import has replaced only a part of its data (IMPORT3), or while a peer gets its own data back
+ * from the staged copy (STAGE6).
+ *
+ * WHOLE1  No read of an app answers from such a state, and no snapshot of an app shows it. The call
+ *         waits, and fails with TIMEOUT. Earlier snapshots and past versions stay readable.
+ * WHOLE2  A write of an app waits, too. This peer may not have the mark yet, so a write that
+ *         depends on the data, or has several changes, checks the version of the mark's row.
+ * WHOLE3  Internal work never waits (`app-calls.ts`). So an import can be finished in any state.
+ * WHOLE4  The row is looked up once for each version of the state, not once for each read.
+ */
+
+import { databaseClosed } from '../../../base/errors.ts'
+import { type Timestamp, timestamp } from '../../../base/ids.ts'
+import type { DataClients } from '../../../engine/cluster/spaces/space-clients.ts'
+import type { WriteCheck } from '../../../engine/raft-group/state-machine/command.ts'
+import { timestampOf } from '../../../engine/raft-group/versioned.ts'
+import type { View } from '../../../engine/storage/engine.ts'
+import type { Clock } from '../../../platform.ts'
+import { timeoutMsDefault } from '../../options/options.ts'
+import type { CoreReadOptions } from '../../ports/ports.ts'
+import { importRow, underReplacement } from '../../rows/backup-rows.ts'
+import { type Changes, changesData, checksCatalog, isSingleBlindChange, isStepOfMerge } from './app-calls.ts'
+import { isMark } from './whole-view.ts'
+
+export interface ReadableHost {
+  /** The clients of the present peer. */
+  clients(): DataClients
+  clock(): Pick<Clock, 'now' | 'after'>
+  timeline(): string
+  /** STAGE6. No other peer writes then, so this one decides alone. */
+  isRestoring(): boolean
+  /** For a named space, the state of the database itself. An import marks spaces one at a time. */
+  home(): ReadableState | undefined
+}
+
+/** How often waiting calls look at the row. A watch would end whenever the peer is replaced. */
+const lookEveryMs = 50
+/** A plain import changes the row with each batch. It counts as running for this long after one. */
+const runningMs = 1000
+/** A check that fails: a new store has not had the row as early as version 1. */
+const neverHolds: WriteCheck = { key: importRow, at: timestamp(1) }
+const local = { consistency: 'local' } as const
+
+export class ReadableState {
+  private readonly host: ReadableHost
+  /** WHOLE4: the last state that was found whole. */
+  private wholeAt = -1
+  private wholeIn = ''
+  /** The version of the row in that state, and when a plain import last changed it. */
+  private rowAt: Timestamp = timestamp(0)
+  private advancedMs = Number.NEGATIVE_INFINITY
+  /** The waiting calls, in the order in which they were made. */
+  private readonly waiting = { reads: new Set<() => void>(), writes: new Set<() => void>() }
+  private isLooking = false
+
+  constructor(host: ReadableHost) {
+    this.host = host
+  }
+
+  /** @param view The newest state of the store. */
+  isWhole(view: View): boolean {
+    return this.isUnmarked(view) && !this.isDatabaseIncomplete
+  }
+
+  get isDatabaseIncomplete(): boolean {
+    return this.host.isRestoring() || this.host.home()?.peek() === false
+  }
+
+  private get isKnownWhole(): boolean {
+    return this.wholeAt === this.host.clients().stateTimestamp && this.wholeIn === this.host.timeline()
+  }
+
+  private readonly isUnmarked = (view: View): boolean => {
+    if (this.isKnownWhole) return true
+    const row = view.find(importRow)
+    if (isMark(row)) return false
+    const at = row === undefined ? timestamp(0) : timestampOf(row.value, row.valueFrom, row.valueTo)
+    if (at !== this.rowAt && at > 0 && this.rowAt > 0) this.advancedMs = this.host.clock().now()
+    this.rowAt = at
+    const { calm, stateTimestamp } = this.host.clients()
+    // An undecided transaction across spaces may hide the row.
+    this.wholeAt = calm === undefined ? -1 : stateTimestamp
+    this.wholeIn = this.host.timeline()
+    return true
+  }
+
+  /** Whether this peer's state lacks the mark. Undefined if finding out would take a wait. */
+  private peek(): boolean | undefined {
+    if (this.isKnownWhole) return true
+    try {
+      return this.host.clients().peek(local, this.isUnmarked)?.value
+    } catch {
+      // The call itself reports why the peer cannot be used.
+      return undefined
+    }
+  }
+
+  /** The store was replaced, so its versions may name other states. */
+  forget(): void {
+    this.wholeAt = -1
+  }
+
+  /** WHOLE2. A write also waits behind those that already do. */
+  holdsBack(write: Changes): boolean {
+    return this.holdsBackData && changesData(write) && !this.isRestoringWith(write)
+  }
+
+  isRestoringWith(write: Changes): boolean {
+    return this.host.isRestoring() && isStepOfMerge(write)
+  }
+
+  get holdsBackData(): boolean {
+    return this.waiting.writes.size > 0 || this.peek() === false || this.isDatabaseIncomplete
+  }
+
+  /** WHOLE2. Returns the write's own conditions, or a new list that begins with that of the row. */
+  checksOf(write: Changes): readonly WriteCheck[] {
+    const { checks } = write
+    if (!changesData(write) || this.isRestoringWith(write)) return checks
+    if (this.host.isRestoring()) return [neverHolds, ...checks]
+    if (checksCatalog(write)) return checks
+    if (this.peek() === true && (isSingleBlindChange(write) || this.isImportRunning)) return checks
+    return [{ key: importRow, at: this.rowAt }, ...checks]
+  }
+
+  /** While an import runs, no condition on its row would hold for long enough. */
+  private get isImportRunning(): boolean {
+    return this.rowAt > 0 && this.host.clock().now() - this.advancedMs < runningMs
+  }
+
+  /** WHOLE1. Live results keep their values and ask again, so they are refused at once. */
+  readLater<O extends Pick<CoreReadOptions, 'timeoutMs' | 'isLive'>, T>(
+    options: O,
+    read: (options: O) => T | Promise<T>,
+  ): Promise<T> {
+    if (options.isLive === true) return Promise.reject(underReplacement())
+    return this.later(this.waiting.reads, options.timeoutMs, timeoutMs => read({ ...options, timeoutMs }))
+  }
+
+  /** @param write Gets the time that is left. */
+  writeLater<T>(timeoutMs: number, write: (timeoutMs: number) => T | Promise<T>): Promise<T> {
+    return this.later(this.waiting.writes, timeoutMs, write)
+  }
+
+  private later<T>(queue: Set<() => void>, timeoutMs: number, call: (leftMs: number) => T | Promise<T>): Promise<T> {
+    const clock = this.host.clock()
+    const untilMs = clock.now() + timeoutMs
+    return new Promise((resolve, reject) => {
+      const expire = (): void => {
+        queue.delete(wake)
+        reject(underReplacement())
+      }
+      const cancel = clock.after(Math.max(0, timeoutMs), expire, () => reject(databaseClosed()))
+      const wake = (): void => {
+        cancel()
+        const leftMs = untilMs - clock.now()
+        if (leftMs < 1) reject(underReplacement())
+        else new Promise<T>(done => done(call(leftMs))).then(resolve, reject)
+      }
+      queue.add(wake)
+      this.lookSoon()
+    })
+  }
+
+  private lookSoon(): void {
+    const { reads, writes } = this.waiting
+    if (this.isLooking || reads.size + writes.size === 0) return
+    this.isLooking = true
+    this.host.clock().after(lookEveryMs, () =>
+      this.host.clients().read(local, timeoutMsDefault, this.isUnmarked, found => {
+        this.isLooking = false
+        if (found === false || (found === true && this.isDatabaseIncomplete)) return this.lookSoon()
+        // Calls resume after an error too. Each then gets that error itself.
+        const due = [...writes, ...reads]
+        writes.clear()
+        reads.clear()
+        for (const wake of due) wake()
+      }),
+    )
+  }
+}

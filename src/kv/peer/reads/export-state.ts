@@ -1,0 +1,76 @@
+/**
+ * The state from which a peer exports, by whose data it has (`Holding`).
+ *
+ * WHOLE5  An export has all committed data of the device, or fails. With `nothing`, it waits for
+ *         the room's data. While a merge has items, it has the former data if it is `local`, and
+ *         the room's if the caller has asked for those.
+ */
+import * as advice from '../../../base/advice.ts'
+import { HarmonyError } from '../../../base/errors.ts'
+import type { Clock } from '../../../platform.ts'
+import { pause } from '../../clocks/pause.ts'
+import type { Holding } from '../../ports/holding.ts'
+import type { CoreReadOptions } from '../../ports/ports.ts'
+import type { HeldState } from './held-snapshots.ts'
+
+const lookEveryMs = 50
+
+export interface ExportHost {
+  readonly clock: Clock
+  holding(): Holding
+  hasItems(): boolean
+  /** Whether local snapshots can show the data from before the merge. */
+  hasFormerData(): boolean
+  /** Whether a join is under way that may still bring the room's data. */
+  isJoining(): boolean
+  /** Why the peer refuses requests that need a quorum. */
+  refusal(): HarmonyError | undefined
+  take(options: CoreReadOptions): HeldState | Promise<HeldState>
+  release(state: HeldState): void
+}
+
+/** @throws NO_QUORUM, TIMEOUT, CONFLICT, and the errors of a snapshot. */
+export async function stateToExport(host: ExportHost, options: CoreReadOptions): Promise<HeldState> {
+  const { clock } = host
+  const untilMs = clock.now() + options.timeoutMs
+  for (let { timeoutMs } = options; ; timeoutMs = Math.max(1, untilMs - clock.now())) {
+    if (host.holding() === 'nothing') {
+      await untilArrival(host, untilMs)
+      continue
+    }
+    const isFormer = options.consistency === 'local' && host.hasFormerData()
+    const state = await host.take({ ...options, timeoutMs })
+    // The store may have been dropped while the snapshot waited.
+    const isPartial = host.hasItems() && !isFormer && !state.isDetached && options.exports !== 'room'
+    if (!isPartial && host.holding() !== 'nothing') return state
+    host.release(state)
+    if (isPartial) throw amidMerge()
+  }
+}
+
+async function untilArrival(host: ExportHost, untilMs: number): Promise<void> {
+  for (;;) {
+    // A join that has failed leaves an empty database, which is not what the caller has asked for.
+    if (!host.isJoining()) throw noData('NO_QUORUM')
+    if (host.holding() !== 'nothing') return
+    const refusal = host.refusal()
+    if (refusal !== undefined) throw refusal.code === 'NO_QUORUM' ? noData('NO_QUORUM', refusal) : refusal
+    const leftMs = untilMs - host.clock.now()
+    if (leftMs <= 0) throw noData('TIMEOUT')
+    await pause(host.clock, Math.min(lookEveryMs, leftMs))
+  }
+}
+
+const noData = (code: 'NO_QUORUM' | 'TIMEOUT', cause?: HarmonyError): HarmonyError =>
+  new HarmonyError(
+    code,
+    `this peer has not received the data of its room yet, so it has nothing to export; export again once it has joined${cause === undefined ? '' : ` (${cause.message})`}`,
+    { retryable: true, ...(cause && { cause }) },
+  )
+
+const amidMerge = (): HarmonyError =>
+  new HarmonyError(
+    'CONFLICT',
+    `a merge has yet to add some of this device's data to the room; export again once it has ended. Until then, ${advice.localReads} exports the data from before the merge, and 'linearizable' those of the room`,
+    { retryable: true },
+  )

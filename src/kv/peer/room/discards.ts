@@ -1,0 +1,44 @@
+/**
+ * The data that a device has given up with `discard-local`, so that their drafts stay out of an
+ * unrelated database (D40). A discard is noted when its join begins, and counts only once the
+ * device has another cluster.
+ */
+import type { ClusterId } from '../../../base/ids.ts'
+import type { RoomHash } from '../../../engine/cluster/life/home.ts'
+import { areRelated } from '../../../engine/recovery/lineage.ts'
+import { formerOf } from '../../encoding/link.ts'
+import type { CoreJoin, DraftRooms } from '../../ports/ports.ts'
+import type { Discard } from './link-file.ts'
+import type { View } from './machine.ts'
+
+const discardsMax = 8
+
+/** The notes after a join has begun, the latest first. It replaces those of the present data. */
+export function withJoin(
+  discards: readonly Discard[],
+  { onConflict }: CoreJoin,
+  view: View,
+  present: Omit<Discard, 'cluster'>,
+): readonly Discard[] {
+  if (discards.length === 0 && onConflict !== 'discard-local') return discards
+  const clusters = [view.copy?.origin ?? [], view.hasData ? view.cluster : []].flat()
+  const noted = onConflict === 'discard-local' ? clusters.map(cluster => ({ ...present, cluster })) : []
+  return [...noted, ...discards.filter(({ cluster }) => !clusters.includes(cluster))].slice(0, discardsMax)
+}
+
+/** The join has founded its room with the data of a lone database, and so has dropped nothing. */
+export const isVoid = ({ cluster, from }: Discard, view: View): boolean =>
+  from === undefined && view.isMember && cluster === view.cluster
+
+/** The clusters whose data were dropped, and have no common past with the present ones. */
+export function droppedIn(
+  discards: readonly Discard[],
+  left: DraftRooms['left'],
+  link: string | undefined,
+  view: View,
+): readonly string[] {
+  const isLeft = (from: RoomHash | undefined) => from === undefined || left.some(({ room }) => room === from)
+  const present = [view.cluster, ...formerOf(link).map(({ cluster }) => cluster)] as ClusterId[]
+  const isRelated = (cluster: string): boolean => present.some(one => areRelated(one, cluster as ClusterId))
+  return discards.flatMap(({ cluster, from }) => (isLeft(from) && !isRelated(cluster) ? cluster : []))
+}

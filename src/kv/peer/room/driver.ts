@@ -1,0 +1,454 @@
+/**
+ * Runs the machine that changes rooms (`machine.ts`). The driver decides nothing: it turns calls
+ * and results into events, and carries out the effects.
+ */
+import * as advice from '../../../base/advice.ts'
+import { unreachable } from '../../../base/assert.ts'
+import { HarmonyError, isHarmonyError } from '../../../base/errors.ts'
+import type { Life } from '../../../engine/cluster/life/driver.ts'
+import { decodeHome, hasBeenMember, isAtHome, roomHashOf } from '../../../engine/cluster/life/home.ts'
+import { closed } from '../../../engine/cluster/life/messages.ts'
+import type { Declaration } from '../../../engine/cluster/peer-host.ts'
+import { fatalError } from '../../../engine/cluster/refusals.ts'
+import type { Directory, Platform } from '../../../platform.ts'
+import { pause } from '../../clocks/pause.ts'
+import { decodeLink, encodeLink, formerOf } from '../../encoding/link.ts'
+import { invalid } from '../../options/options.ts'
+import type { Holding } from '../../ports/holding.ts'
+import { coreJoin } from '../../ports/join-options.ts'
+import type { CoreJoin, CoreMove, CoreShare, DraftData, DraftRooms } from '../../ports/ports.ts'
+import { endOfHistory, isBeyond, unprovenCommits } from '../move/history-end.ts'
+import { recordReturn } from '../move/removal.ts'
+import type { Rows } from '../move/rows.ts'
+import { lookEveryMs, patienceMs, seal } from '../move/seal.ts'
+import { hasMergedBranches, hasSplitFrom, noteSplit } from '../move/splits.ts'
+import { probeWitness, sealAgain, type VisitHost } from '../move/witness-visits.ts'
+import { outcome } from '../outcome.ts'
+import { droppedIn, isVoid, withJoin } from './discards.ts'
+import { holdingOf } from './holding.ts'
+import { type Discard, LinkFile, type Passage } from './link-file.ts'
+import * as machine from './machine.ts'
+import { withMerge } from './merges.ts'
+import { draftRooms, onlyInserts, passageOf, roomOfData, withPassage } from './passages.ts'
+import { Stays } from './stay.ts'
+import { viewOf } from './view.ts'
+
+export interface RoomHost extends VisitHost {
+  readonly life: Life
+  readonly directory: Directory
+  readonly platform: Pick<Platform, 'clock' | 'random'>
+  readonly rows: Rows
+  copy(): Omit<machine.Copy, 'isInherited'> | undefined
+  join(join: CoreJoin): Promise<void>
+  leave(): Promise<void>
+  /** Reports errors that no caller would see. */
+  report(error: HarmonyError): void
+  /** Another device has moved the room. */
+  onMoved(): void
+  /** `fate` or `hasMoved` may have changed. */
+  onChange(): void
+}
+
+type Answer = (result: HarmonyError | string | undefined) => void
+
+const tick: machine.Event = { type: 'tick' }
+
+export class Room {
+  readonly file: LinkFile
+  /** Resolves when the last passage is stored. The store is not dropped before. Never rejects. */
+  noted: Promise<void> | undefined
+  private readonly host: RoomHost
+  private readonly stays: Stays
+  private readonly view: machine.View
+  private state = machine.initialState
+  /** A queue, so that no effect re-enters the machine. The first event is being handled. */
+  private readonly events: machine.Event[] = []
+  private readonly callers = new Map<machine.CallId, Answer>()
+  private lastCall: machine.CallId = 0
+
+  constructor(host: RoomHost) {
+    this.host = host
+    this.file = new LinkFile(host.directory)
+    this.stays = new Stays({ ...host, report: this.report })
+    this.view = viewOf(host, this.stays)
+  }
+
+  /** The link whose room `open` joins. */
+  get link(): string | undefined {
+    return this.state.links.remembered?.link
+  }
+
+  get isInRoom(): boolean {
+    return this.stays.current !== undefined
+  }
+
+  get draftRooms(): DraftRooms {
+    return draftRooms(this.file.passages, this.link, this.view, this.holding)
+  }
+
+  get holding(): Holding {
+    return holdingOf(this.view, this.state.expected[0] ?? this.storedJoin)
+  }
+
+  /** A tool joins no room, but the file may say that an empty device is on its way to one. */
+  private get storedJoin(): Pick<CoreJoin, 'room' | 'bootstrap'> | undefined {
+    const { link, view } = this
+    if (view.stay !== undefined || view.hasData) return undefined
+    const room = link === undefined ? this.sought : decodeLink(link).room
+    return room === undefined ? undefined : { room, bootstrap: false }
+  }
+
+  /** Release 0.6 keeps the note when it writes or joins, so the store has the last word. */
+  private get sought(): string | undefined {
+    const { file, view } = this
+    return file.sought === undefined || view.hasData || hasBeenMember(view.home) ? undefined : file.sought
+  }
+
+  /** WHOLE5. Stores that this join is unfinished, in place of an earlier one. Never rejects. */
+  noteJoin(join?: CoreJoin): Promise<unknown> {
+    this.file.sought = join?.bootstrap === false && this.holding !== 'room' ? join.room : undefined
+    return this.saveNotes()
+  }
+
+  get currentJoin(): CoreJoin | undefined {
+    return machine.currentJoin(this.state, this.view)
+  }
+
+  /** See `PeerHost.declaration`. */
+  get declaration(): Declaration | undefined {
+    const join = this.currentJoin
+    const count = join === undefined ? this.state.servers : join.servers?.count
+    return count === undefined ? undefined : { count, join: join === undefined ? 'ended' : 'running' }
+  }
+
+  get isExpecting(): boolean {
+    return this.state.expected.length > 0
+  }
+
+  get holdsRequests(): boolean {
+    return machine.holdsRequests(this.state, this.view)
+  }
+
+  /** The peer is a cluster of its own, and still looks for its room. */
+  get isStranger(): boolean {
+    const { stay, home, hasOtherMembers } = this.view
+    return stay !== undefined && stay.bootstrap !== true && !hasOtherMembers && !isAtHome(home, roomHashOf(stay))
+  }
+
+  /** Counts a join as the current one while the peer has no stay. Returns what ends that. */
+  expect(join: CoreJoin): () => void {
+    const own = { ...join }
+    this.sendAtOnce({ type: 'expect', join: own })
+    this.host.onChange()
+    return () => {
+      this.sendAtOnce({ type: 'ended', join: own })
+      this.host.onChange()
+    }
+  }
+
+  draftData(shown: DraftData['shown']): DraftData {
+    const { view } = this
+    const { discards, merges } = this.file
+    return {
+      shown,
+      merges,
+      isDiscarding: view.stay?.onConflict === 'discard-local' && !view.isMember,
+      dropped: discards.length === 0 ? [] : droppedIn(discards, this.draftRooms.left, this.link, view),
+    }
+  }
+
+  /** `discard-local` has dropped the data, and the store cannot answer local reads yet. */
+  get isEmptied(): boolean {
+    const [last] = this.file.discards
+    const { store, peer } = this.host.life
+    return last !== undefined && store.generation <= last.generation + 1 && peer.clients.awaitsCatchUp
+  }
+
+  get hasMoved(): boolean {
+    return machine.hasMoved(this.state, this.view)
+  }
+
+  get fate(): machine.Fate | undefined {
+    return machine.fateOf(this.state.links, this.view)
+  }
+
+  /** The application has not allowed the present switch to bring commits along (SEAL7). */
+  get needsProof(): boolean {
+    return this.view.stay?.onConflict === 'fail' && this.isSwitching
+  }
+
+  /** The room of the stay is that of the device's data, or the one to which that has moved. */
+  get isRelated(): boolean {
+    const { stay, home } = this.view
+    return this.isSwitching || (stay !== undefined && home.room === roomHashOf(stay))
+  }
+
+  private get isSwitching(): boolean {
+    return machine.isSwitching(this.state.links, this.view)
+  }
+
+  /** Call this only if the link file exists. */
+  async load(): Promise<void> {
+    this.send({ type: 'loaded', links: await this.file.load() })
+  }
+
+  /** Joins the remembered room in the background. Its problems are events. */
+  open(): void {
+    const { remembered } = this.state.links
+    try {
+      // A later release may have stored an option that this one lacks.
+      if (remembered !== undefined) machine.joinOf(remembered, this.view)
+    } catch (error) {
+      return this.report(error)
+    }
+    this.send({ type: 'open' })
+  }
+
+  async join(join: CoreJoin): Promise<void> {
+    await this.call(id => ({ type: 'join', id, join }))
+  }
+
+  /** Requests no longer wait for the join of this room. `leave` then takes it back. */
+  giveUp(room: string): void {
+    this.sendAtOnce({ type: 'givenUp', room })
+  }
+
+  /** @param cancelled The room of a join whose caller has given up. */
+  async leave(cancelled?: string): Promise<void> {
+    await this.call(id => (cancelled === undefined ? { type: 'leave', id } : { type: 'cancel', id, room: cancelled }))
+  }
+
+  share(options: CoreShare): Promise<string> {
+    const id = this.lastCall + 1
+    const cancel = this.host.life.clientClock.after(patienceMs, () => this.send({ type: 'overdue', id }))
+    return this.call(() => ({ type: 'share', id, options })).finally(cancel) as Promise<string>
+  }
+
+  async move(options: CoreMove): Promise<string> {
+    const link = (await this.call(id => ({ type: 'move', id, options })))!
+    // The call has met a move to other addresses.
+    if (options.signaling !== undefined && `${options.signaling}` !== `${decodeLink(link).signaling}`)
+      return this.move(options)
+    // The caller will pass the link on, and may then close this device.
+    const witness = () => this.host.life.peer.witness
+    await this.until(
+      () => witness().standing?.status !== 'joining',
+      () => witness().uploaded !== undefined,
+    )
+    return link
+  }
+
+  /** FORK10. The staged data are from a copy of this room, so their drafts may only add to it. */
+  noteCopy(): Promise<void> {
+    return this.note(onlyInserts(this.file.passages, this.link, this.view))
+  }
+
+  /** D41. The peer is about to add unrelated data, which were those of this cluster. */
+  async noteMerge(origin: string): Promise<void> {
+    const { id, cluster } = this.host.life.peer
+    const merges = withMerge(this.file.merges, { self: id, clusterId: cluster }, origin)
+    if (merges === this.file.merges) return
+    this.file.merges = merges
+    await this.saveNotes()
+  }
+
+  /** Called after each change of the peer. */
+  onChange(): void {
+    this.stays.onChange()
+    const { discards } = this.file
+    if (discards.length > 0 && isVoid(discards[0]!, this.view)) this.noteDiscards(discards.slice(1))
+    // Until its end, a join may still drop the store that outdates the note.
+    if (this.file.sought !== this.sought && (this.view.isMember || !this.isExpecting)) void this.noteJoin()
+    this.send(tick)
+  }
+
+  private call(make: (id: machine.CallId) => machine.Call): Promise<string | undefined> {
+    return new Promise((resolve, reject) => {
+      this.callers.set(++this.lastCall, result => (result instanceof HarmonyError ? reject(result) : resolve(result)))
+      this.send(make(this.lastCall))
+    })
+  }
+
+  private send(event: machine.Event): void {
+    const { events } = this
+    if (events.push(event) > 1) return
+    for (; events.length > 0; events.shift()) this.host.life.peer.guarded(() => this.handle(events[0]!))
+  }
+
+  private sendAtOnce(event: machine.Expectation): void {
+    const [state, failsRequests] = machine.stepAtOnce(this.state, event, this.view)
+    this.state = state
+    if (failsRequests) this.host.life.peer.failHeldRequests()
+  }
+
+  private handle(event: machine.Event): void {
+    const before = this.state
+    const [state, effects] = machine.step(before, event, this.view)
+    this.state = state
+    for (const effect of effects) this.run(effect)
+    if (effects.some(({ type }) => type === 'start')) this.events.push(tick)
+    if (state.links !== before.links || state.change?.kind !== before.change?.kind) this.host.onChange()
+  }
+
+  private run(effect: machine.Effect): void {
+    const { host } = this
+    switch (effect.type) {
+      case 'start': {
+        const { job } = effect
+        return void this.work(job).then(
+          sealed => this.send({ type: 'done', job, sealed }),
+          error => this.send({ type: 'done', job, error: fatalError(error) }),
+        )
+      }
+      case 'answer':
+        return this.answer(effect.id, effect.result)
+      case 'pass': {
+        const { id, join } = effect
+        return void this.stays.join(join, (join.link ?? this.link) !== undefined).then(
+          () => this.send({ type: 'passed', id, error: undefined }),
+          error => this.send({ type: 'passed', id, error: fatalError(error) }),
+        )
+      }
+      case 'answerUnlessSplit':
+        return void hasSplitFrom(host.rows, effect.cluster).then(
+          isSplit => this.answer(effect.id, isSplit ? inCopy() : undefined),
+          error => this.answer(effect.id, fatalError(error)),
+        )
+      case 'reseal':
+        return void this.reseal(effect.links, effect.cluster).catch(this.report)
+      case 'report':
+        return this.report(effect.error)
+      case 'dropDecisions':
+        return this.stays.dropDecisions()
+      case 'tellMoved':
+        return host.onMoved()
+      default:
+        unreachable(effect)
+    }
+  }
+
+  private answer(id: machine.CallId, result: HarmonyError | string | undefined): void {
+    this.callers.get(id)!(result)
+    this.callers.delete(id)
+  }
+
+  private async work(job: machine.Job): Promise<machine.Sealed | undefined> {
+    const { host } = this
+    const { life, rows } = host
+    switch (job.type) {
+      case 'store':
+        return void (await this.file.save(job.links))
+      case 'enter':
+        return void (await this.enter(job.join, job.replaces === true))
+      case 'leave':
+        return void (await host.leave())
+      case 'abandon':
+        return void life.peer.lockout.setAbandoned(job.isAbandoned)
+      case 'flush':
+        return outcome<undefined>(done => life.store.wal.flush(done))
+      case 'recover':
+        return void (await outcome(done => life.recover(done)))
+      case 'noteSplit':
+        return void (await noteSplit(rows, job.cluster, life.peer.cluster))
+      case 'noteOrigin': {
+        const { cluster } = life.peer
+        if (job.hasPast || (await hasMergedBranches(rows))) await noteSplit(rows, cluster, cluster)
+        return undefined
+      }
+      case 'compare':
+        await this.until(() => life.peer.progress().raft.applied >= life.peer.progress().raft.commit)
+        if (isBeyond(life.peer, formerOf(job.link))) throw unprovenCommits()
+        return undefined
+      case 'probe':
+        return void (await probeWitness(host, this.visitOf(job.link)))
+      case 'seal': {
+        const isWhole = await seal(life, rows, () => machine.sealOptions(this.state, job))
+        const { former = [], ...room } = decodeLink(job.link)
+        const link = encodeLink({ ...room, former: [endOfHistory(life, isWhole), ...former.slice(1)] })
+        return { link, isOnWitness: life.peer.witness.server?.isSealed === true }
+      }
+      default:
+        return unreachable(job)
+    }
+  }
+
+  private async enter(join: CoreJoin, replaces: boolean): Promise<void> {
+    const { life, rows, leave } = this.host
+    // The search has found its room while the link was stored.
+    if (replaces && machine.isIn(this.view.stay, join) && !this.view.isSearching) return this.stays.join(join, true)
+    const present = { from: roomOfData(this.file.passages, this.view), generation: life.store.generation }
+    this.noteDiscards(withJoin(this.file.discards, join, this.view, present))
+    const passage = passageOf(this.file.passages, join, this.view)
+    // Not awaited, because the machine counts on a job that begins in this turn.
+    if (passage !== undefined) this.noted = this.note(withPassage(this.file.passages, passage)).catch(this.report)
+    const { lockout, id, holdsRequests } = life.peer
+    const home = decodeHome(life.store.superblock.home)
+    // The life machine drops a store only with `onConflict`. `needsProof` bounds that merge.
+    const isImplied = join.onConflict === 'fail' && this.isSwitching
+    const given = {
+      ...join,
+      keepsSeeking: replaces && holdsRequests,
+      ...(isImplied && { onConflict: 'merge' as const }),
+    }
+    // SEAL3
+    const isBack = home.standing === 'left' && home.room === roomHashOf(join)
+    const isReturning = isBack && join.link !== undefined && join.background !== true
+    if (isReturning) lockout.returning.add(id)
+    try {
+      // INVITE6. The leave and the join are made in one turn, so that no write gets between them.
+      await Promise.all([replaces && leave(), this.stays.enter(join, given)])
+      if (isReturning) await recordReturn(life, rows)
+    } finally {
+      if (isReturning) lockout.returning.delete(id)
+    }
+  }
+
+  private note(passages: readonly Passage[]): Promise<void> {
+    this.file.passages = passages
+    return this.file.save()
+  }
+
+  private noteDiscards(discards: readonly Discard[]): void {
+    if (discards.length + this.file.discards.length === 0) return
+    this.file.discards = discards
+    void this.saveNotes()
+  }
+
+  /** A full disk is a reason to discard, so the notes may have to do with memory. */
+  private saveNotes(): Promise<unknown> {
+    return this.file.save().catch(error => isHarmonyError(error, 'QUOTA') || this.report(error))
+  }
+
+  /** SEAL9. A server that the room has left may be gone for good, so only the others count. */
+  private async reseal(links: readonly string[], cluster: string): Promise<void> {
+    const present = this.view.stay?.signaling ?? []
+    const visits = links.map(link => this.visitOf(link))
+    const answered = await Promise.all(visits.map(join => sealAgain(this.host, join)))
+    if (visits.every(({ signaling }, n) => answered[n] || !signaling!.some(url => present.includes(url))))
+      this.send({ type: 'resealed', cluster })
+  }
+
+  /** The join for a visit. It has the stay's options, which the platform's transport must keep. */
+  private visitOf(link: string): CoreJoin {
+    const { rtc, tcp } = this.view.last ?? {}
+    return { ...coreJoin(link), rtc, tcp }
+  }
+
+  /** Waits for `isDone`. After a while without progress, it returns without an error. */
+  private async until(isDone: () => boolean, isBusy = () => false): Promise<void> {
+    const { life } = this.host
+    const clock = life.clientClock
+    for (let sinceMs = clock.now(); !isDone() && clock.now() - sinceMs < patienceMs; await pause(clock, lookEveryMs)) {
+      if (life.current.desired.type === 'closed') throw closed()
+      if (isBusy()) sinceMs = clock.now()
+    }
+  }
+
+  private readonly report = (error: unknown): void => {
+    if (!isHarmonyError(error)) throw error
+    if (error.code !== 'CLOSED' && error.code !== 'ABORTED') this.host.report(error)
+  }
+}
+
+const inCopy = (): HarmonyError =>
+  invalid(`this peer is in a room that was made from a copy of that one; ${advice.leaveCopy}`)

@@ -1,0 +1,138 @@
+/**
+ * The file `link`: the link of a peer's room, and its options there. Each record is an encoded
+ * value, and the last one counts. Releases before 0.3 ignore the file.
+ *
+ * `compress` is a record of its own before the last one, because 0.4 refuses an unknown option. So
+ * are the other `Links`, the passages, discards and merges, and `sought`, in a list of one element.
+ * They hold only for the record that follows them. Without a link, that record is no value.
+ */
+
+import type { LinkJoinOptions } from '../../../api/types.ts'
+import { concatBytes, equalBytes } from '../../../base/bytes.ts'
+import type { RoomHash } from '../../../engine/cluster/life/home.ts'
+import { linkFile } from '../../../engine/recovery/files.ts'
+import type { Directory } from '../../../platform.ts'
+import { decodeValue } from '../../encoding/value-decode.ts'
+import { encodeValue } from '../../encoding/value-encode.ts'
+import type { PastMerge } from '../../merge/verdicts.ts'
+import { RecordFile, removeFile, TaskQueue } from '../record-file.ts'
+
+export interface Remembered extends Pick<LinkJoinOptions, 'link' | 'rtc' | 'tcp' | 'role' | 'onConflict'> {
+  /** The stage of a move. `moved`: another device has sealed the room. */
+  readonly move?:
+    | { readonly stage: 'sealing'; readonly to: string; readonly force: boolean }
+    /** `isSplit`: the old room goes on, because this device has only left it. */
+    | { readonly stage: 'founding'; readonly isSplit?: true }
+    | { readonly stage: 'moved' }
+}
+
+export interface Links {
+  readonly remembered?: Remembered | undefined
+  /** The link from before the last switch (SWITCH2). */
+  readonly before?: Remembered | undefined
+  /** The links of the last rooms that this device has sealed on a witness, the latest first. */
+  readonly sealed?: readonly string[]
+  /** The cluster in which the device has last made sure of those seals (SEAL9). */
+  readonly resealedIn?: string
+}
+
+/** See `passages.ts`. */
+export interface Passage {
+  /** The cluster of the data when the join began. */
+  readonly cluster: string
+  readonly from: RoomHash
+  readonly to: RoomHash
+  /** Which drafts come along. Undefined: none, unless the whole cluster has changed its room. */
+  readonly takes: 'all' | 'inserts' | undefined
+}
+
+/** See `discards.ts`. */
+export interface Discard {
+  readonly cluster: string
+  /** The room of the data. Undefined for a lone database. */
+  readonly from: RoomHash | undefined
+  /** That of the store when the join began. */
+  readonly generation: number
+}
+
+type Stored = Links & Partial<Pick<LinkFile, 'passages' | 'discards' | 'merges' | 'sought'>>
+
+const noLink = Uint8Array.of(0xff)
+
+export class LinkFile {
+  /**
+   * See `JoinOptions.compress`. It holds until the application changes it, and `save` stores it.
+   */
+  compress: boolean | undefined
+  /** `save` stores these, too. */
+  passages: readonly Passage[] = []
+  discards: readonly Discard[] = []
+  merges: readonly PastMerge[] = []
+  /** The room that `serve` may not found, and has not joined yet. */
+  sought: string | undefined
+  /** The links as of the last call, which may not be durable yet. */
+  private links: Links = {}
+  private readonly directory: Directory
+  private readonly queue = new TaskQueue()
+  /** The records of the last save. Empty: there may be a file, with any content. */
+  private stored: Uint8Array | undefined
+
+  constructor(directory: Directory) {
+    this.directory = directory
+  }
+
+  /** Call this only if the file exists. */
+  async load(): Promise<Links> {
+    let others: Stored = {}
+    const file = await RecordFile.open(this.directory, linkFile, ({ content }) => {
+      const decoded = decodeValue(content, 0, content.length)
+      const value = decoded.ok ? decoded.value : undefined
+      if (typeof value === 'boolean') this.compress = value
+      else if (Array.isArray(value)) others = value[0]
+      else {
+        const { passages = [], discards = [], merges = [], sought, ...links } = others
+        this.links = { ...links, remembered: value as Remembered | undefined }
+        this.passages = passages
+        this.discards = discards
+        this.merges = merges
+        this.sought = sought
+        others = {}
+      }
+    })
+    await file.close()
+    this.stored = concatBytes(...this.recordsOf(this.links))
+    return this.links
+  }
+
+  save(links = this.links): Promise<void> {
+    this.links = links
+    return this.queue.run(async () => {
+      const { directory, stored } = this
+      const records = this.recordsOf(links)
+      const bytes = records.length === 0 ? undefined : concatBytes(...records)
+      if (bytes === undefined ? stored === undefined : stored !== undefined && equalBytes(bytes, stored)) return
+      this.stored = new Uint8Array()
+      // Earlier records have the secret of the room.
+      if (links.remembered === undefined) await removeFile(directory, linkFile)
+      if (bytes !== undefined) {
+        const file = await RecordFile.open(directory, linkFile)
+        for (const record of records) file.append(record)
+        await file.sync().finally(() => file.close())
+      }
+      this.stored = bytes
+    })
+  }
+
+  private recordsOf(links: Links): readonly Uint8Array[] {
+    const { passages, discards, merges, sought, compress } = this
+    const notes = { ...(passages.length > 0 && { passages }), ...(discards.length > 0 && { discards }) }
+    return recordsOf({ ...links, ...notes, ...(merges.length > 0 && { merges }), ...(sought && { sought }) }, compress)
+  }
+}
+
+function recordsOf({ remembered, ...others }: Stored, compress: boolean | undefined): readonly Uint8Array[] {
+  const hasOthers = Object.values(others).some(value => value !== undefined)
+  if (remembered === undefined) return hasOthers ? [encodeValue([others]).slice(), noLink] : []
+  const values = [compress, hasOthers ? [others] : undefined, remembered]
+  return values.filter(value => value !== undefined).map(value => encodeValue(value).slice())
+}

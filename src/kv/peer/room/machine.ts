@@ -1,0 +1,951 @@
+/**
+ * How a device changes rooms, as a pure state machine. It owns the stored link, and decides what
+ * becomes of the staged copy of the device's data (`fateOf`). Admission and identity are in
+ * `cluster/life/`. `driver.ts` runs the jobs.
+ *
+ * A call becomes a *change*: a list of jobs that run in order. If one fails, `undo` replaces the
+ * rest. One change runs at a time. Other calls queue behind it, unless it waits for the network.
+ *
+ *   join      store → enter
+ *   share     enter → note → store
+ *   leave     leave → store
+ *   switch    compare → store → abandon → leave → enter
+ *   sealing   probe → store → seal, and then founding
+ *   founding  abandon → flush → store → leave → abandon → recover → enter → store
+ *
+ * INVITE1  `share` founds a room at most once. In a room, it returns the link of that room, unless
+ *       that is sealed.
+ * INVITE3  A link is remembered from the start of its join until that fails, or the peer leaves.
+ *       So after a crash, the join goes on. Only `discard-local` is never repeated.
+ * INVITE6  A new device that seeks its room commits nothing alone, also if another join takes over
+ *       the search. Its pending drafts are for the room to decide. If that join fails, the device
+ *       leaves the room, as after any failed join.
+ * SEAL6  Each stage of a move is durable before it begins, and can be repeated.
+ * SEAL7  Without `onConflict`, a switch brings no commit that the new room lacks, because it may
+ *       be a thief's. The numbers in the new link refuse it early, and the room's epochs decide.
+ * SEAL8  A device that is in the new room never returns to the old one by its link.
+ * SEAL9  A mover seals its last rooms again after their witness may have been put back.
+ * SWITCH1  The staged copy is deleted only when a member has a store with all of it, or for
+ *       `discard-local`.
+ * SWITCH2  A switch that fails before the store is dropped returns to the old link.
+ * SWITCH3  After that only its call ends. The device keeps the new link until `leave`.
+ */
+import * as advice from '../../../base/advice.ts'
+import { assert, unreachable } from '../../../base/assert.ts'
+import { HarmonyError, isHarmonyError } from '../../../base/errors.ts'
+import { type Home, isAtHome, roomHash, roomHashOf } from '../../../engine/cluster/life/home.ts'
+import { leftWhileJoining, leftWhileMoving } from '../../../engine/cluster/life/messages.ts'
+import { roomHasMoved } from '../../../engine/cluster/lockout.ts'
+import {
+  decodeLink,
+  encodeLink,
+  type FormerRoom,
+  formerOf,
+  formerRoomsMax,
+  type LinkedRoom,
+} from '../../encoding/link.ts'
+import { invalid } from '../../options/options.ts'
+import { coreJoin } from '../../ports/join-options.ts'
+import type { CoreJoin, CoreMove, CoreShare } from '../../ports/ports.ts'
+import { holdingOf } from './holding.ts'
+import type { Links, Remembered } from './link-file.ts'
+
+// State
+
+export type CallId = number
+
+export interface State {
+  /** The links as of the last `store` job that has started. A leave forgets them at once. */
+  readonly links: Links
+  readonly change: Change | undefined
+  /** The calls that have yet to be taken up, the oldest first. */
+  readonly queue: readonly Call[]
+  /** Joins of the room that the peer is in. They change no link, so they run beside a change. */
+  readonly passed: readonly JoinCall[]
+  /** Joins count from their call on, even before they reach the queue (INVITE7). */
+  readonly expected: readonly CoreJoin[]
+  /** The number that the last join has declared, until the application leaves (SERVERS5). */
+  readonly servers: number | undefined
+  /** The room of the last first join. A cancellation may cross its answer. */
+  readonly joined: string | undefined
+  /** The cluster whose seal was reported to the application. */
+  readonly told: string | undefined
+  /** The cluster and the status of its witness at the last attempt of SEAL9. */
+  readonly resealedAt: string | undefined
+}
+
+export interface Change {
+  /** `return` takes a failed change back. `resume` goes on with the stored link. */
+  readonly kind: 'join' | 'share' | 'switch' | 'sealing' | 'founding' | 'leave' | 'resume' | 'remember' | 'return'
+  /** The remaining jobs. The first one is running. */
+  readonly jobs: readonly Job[]
+  /** The calls that get the outcome of this change. */
+  readonly callers: readonly Call[]
+  /** The links and the stay from before this change. */
+  readonly from: { readonly links: Links; readonly stay: CoreJoin | undefined }
+  /** The outcome of the change, once a job has failed. */
+  readonly error?: HarmonyError | undefined
+}
+
+export type Job =
+  | { readonly type: 'store'; readonly links: Links }
+  /** With `replaces`, the job also ends the search for a room, in the same turn (INVITE6). */
+  | { readonly type: 'enter'; readonly join: CoreJoin; readonly replaces?: boolean }
+  /** Marks the peer's cluster as ended, or takes that back. */
+  | { readonly type: 'abandon'; readonly isAbandoned: boolean }
+  /** `compare`: SEAL7, by the numbers in this link. `probe`: whether its witness answers. */
+  | { readonly type: 'compare' | 'probe' | 'seal'; readonly link: string }
+  /** Notes in the data that they are a copy of this cluster, which goes on. */
+  | { readonly type: 'noteSplit'; readonly cluster: string }
+  /** Like `noteSplit`, for data that have been in another room, or were merged from one. */
+  | { readonly type: 'noteOrigin'; readonly hasPast: boolean }
+  | { readonly type: 'leave' | 'flush' | 'recover' }
+
+/** The staged copy of the data from before the store was dropped. */
+export interface Copy {
+  /** The cluster that the data belonged to. */
+  readonly origin: string
+  /** The room for which the copy was made already has all its data (STAGE8). */
+  readonly isRedundant: boolean
+  /** The peer's cluster was recovered from `origin`. */
+  readonly isInherited: boolean
+}
+
+/** What the machine knows of its peer. Most steps read little of it. */
+export interface View {
+  readonly cluster: string
+  readonly home: Home
+  /** The join by which the peer is in a room, or is on its way there. */
+  readonly stay: CoreJoin | undefined
+  /** The last stay, also if it has ended. */
+  readonly last: CoreJoin | undefined
+  /** The stay looks for its room in the background, and has changed nothing yet. */
+  readonly isSearching: boolean
+  /** The join is complete, so the store has all data of the room. */
+  readonly isMember: boolean
+  /** The peer has left the room of its last stay. */
+  readonly hasLeft: boolean
+  /** The peer is closing, or has stopped for good. */
+  readonly isOver: boolean
+  /** The store is being dropped, which nothing can stop. */
+  readonly isDropping: boolean
+  /** The store has taken the place of an earlier one. */
+  readonly isReplaced: boolean
+  readonly isForked: boolean
+  /** The peer is forked, or is giving way to another cluster in its room. */
+  readonly isRepairing: boolean
+  readonly isSealed: boolean
+  /** The witness of the present stay says that the room has moved. */
+  readonly isTurnedAway: boolean
+  /** The room was sealed without a commit, so the store has no record of the seal. */
+  readonly isAbandoned: boolean
+  /** See `holdsRequests` in `cluster/life/health.ts`. */
+  readonly holdsRequests: boolean
+  readonly hasData: boolean
+  /** The store is a cluster of its own, or has all that its cluster had when it was admitted. */
+  readonly isAdmitted: boolean
+  readonly hasOtherMembers: boolean
+  readonly voters: CoreJoin['voters']
+  /** Undefined in a room without a witness. */
+  readonly witness: 'ok' | 'lost' | 'other' | undefined
+  readonly copy: Copy | undefined
+  /** Where the peer's history ends. */
+  readonly end: FormerRoom
+  newRoom(signaling: readonly string[]): LinkedRoom
+}
+
+// Events and effects
+
+export interface JoinCall {
+  readonly type: 'join'
+  readonly id: CallId
+  readonly join: CoreJoin
+}
+
+export type Call =
+  | JoinCall
+  /** A passed join has succeeded, and its options are to be stored. */
+  | { readonly type: 'remember'; readonly id: CallId; readonly join: CoreJoin }
+  /** `isOverdue`: the call no longer waits for a seal, which needs the network. */
+  | { readonly type: 'share'; readonly id: CallId; readonly options: CoreShare; readonly isOverdue?: true }
+  | { readonly type: 'move'; readonly id: CallId; readonly options: CoreMove }
+  | { readonly type: 'leave'; readonly id: CallId }
+  /** The caller of a join of this room has given up. That join may not have arrived yet. */
+  | { readonly type: 'cancel'; readonly id: CallId; readonly room: string }
+
+export interface Sealed {
+  /** The new link, which includes the end of the old history. */
+  readonly link: string
+  readonly isOnWitness: boolean
+}
+
+export type Event =
+  | Call
+  | { readonly type: 'loaded'; readonly links: Links }
+  /** `open` goes on with the stored link. `tick`: the view has changed. */
+  | { readonly type: 'open' | 'tick' }
+  | {
+      readonly type: 'done'
+      readonly job: Job
+      readonly error?: HarmonyError | undefined
+      readonly sealed?: Sealed | undefined
+    }
+  | { readonly type: 'passed'; readonly id: CallId; readonly error: HarmonyError | undefined }
+  | { readonly type: 'overdue'; readonly id: CallId }
+  | { readonly type: 'resealed'; readonly cluster: string }
+
+export type Effect =
+  | { readonly type: 'start'; readonly job: Job }
+  | { readonly type: 'answer'; readonly id: CallId; readonly result: HarmonyError | string | undefined }
+  | { readonly type: 'pass'; readonly id: CallId; readonly join: CoreJoin }
+  /** Answers a join of this former cluster. It is refused if that room goes on beside this one. */
+  | { readonly type: 'answerUnlessSplit'; readonly id: CallId; readonly cluster: string }
+  | { readonly type: 'reseal'; readonly links: readonly string[]; readonly cluster: string }
+  | { readonly type: 'report'; readonly error: HarmonyError }
+  /** The `onConflict` of passed joins no longer decides anything. */
+  | { readonly type: 'dropDecisions' }
+  /** Another device has moved the room. */
+  | { readonly type: 'tellMoved' }
+
+// The step
+
+export const initialState: State = {
+  links: {},
+  change: undefined,
+  queue: [],
+  passed: [],
+  expected: [],
+  servers: undefined,
+  joined: undefined,
+  told: undefined,
+  resealedAt: undefined,
+}
+
+type Machine = { -readonly [Part in keyof State]: State[Part] } & { readonly view: View; readonly effects: Effect[] }
+
+export function step(state: State, event: Event, view: View): [State, readonly Effect[]] {
+  // This runs after each commit, and V8 adds properties behind a spread very slowly.
+  const { links, change, queue, passed, expected, servers, joined, told, resealedAt } = state
+  const machine: Machine = {
+    links,
+    change,
+    queue,
+    passed,
+    expected,
+    servers,
+    joined,
+    told,
+    resealedAt,
+    view,
+    effects: [],
+  }
+  handle(machine, event)
+  if (machine.queue.length > 0) takeUpCalls(machine)
+  if (machine.change === undefined && !view.isOver) look(machine)
+  const next = stateOf(machine)
+  assert(next.change !== undefined || next.queue.length === 0, 'a call waits although no change runs')
+  return [next, machine.effects]
+}
+
+function stateOf({ links, change, queue, passed, expected, servers, joined, told, resealedAt }: Machine): State {
+  return { links, change, queue, passed, expected, servers, joined, told, resealedAt }
+}
+
+function handle(machine: Machine, event: Event): void {
+  const { links, change } = machine
+  switch (event.type) {
+    case 'join':
+    case 'remember':
+    case 'share':
+    case 'move':
+    case 'leave':
+    case 'cancel':
+      machine.queue = [...machine.queue, event]
+      return
+    case 'loaded':
+      machine.links = event.links
+      return
+    case 'open':
+      if (change === undefined) resume(machine)
+      return
+    case 'tick':
+      return
+    case 'done':
+      // The job of a change that another one has superseded ends by itself.
+      if (change?.jobs[0] === event.job) finish(machine, change, event)
+      return
+    case 'passed': {
+      const call = machine.passed.find(({ id }) => id === event.id)
+      machine.passed = machine.passed.filter(other => other !== call)
+      if (call === undefined) return
+      if (event.error !== undefined) return answer(machine, call, event.error)
+      machine.queue = [...machine.queue, { ...call, type: 'remember' }]
+      return
+    }
+    case 'overdue':
+      machine.queue = machine.queue.map(call => (call.id === event.id ? { ...call, isOverdue: true } : call))
+      return
+    case 'resealed':
+      if (change === undefined && links.sealed !== undefined)
+        begin(machine, 'remember', [store({ ...links, resealedIn: event.cluster })])
+      return
+    default:
+      unreachable(event)
+  }
+}
+
+// Expected joins
+
+export type Expectation =
+  | { readonly type: 'expect' | 'ended'; readonly join: CoreJoin }
+  | { readonly type: 'givenUp'; readonly room: string }
+
+/** These events start no job, and must not queue: the caller's next request depends on them. */
+export function stepAtOnce(state: State, event: Expectation, view: View): [next: State, failsRequests: boolean] {
+  if (event.type === 'expect') {
+    const servers = (currentJoin(state, view) ?? event.join).servers?.count
+    return [{ ...state, expected: [...state.expected, event.join], servers }, false]
+  }
+  const isMeant = (join: CoreJoin): boolean =>
+    event.type === 'givenUp' ? join.room.normalize() === event.room.normalize() : join === event.join
+  const next = { ...state, expected: state.expected.filter(join => !isMeant(join)) }
+  const endsHold =
+    event.type === 'givenUp'
+      ? holdsRequests(state, view) && isMeant(currentJoin(state, view)!)
+      : (holdsRequests(state, view) || event.join.servers !== undefined) && currentJoin(next, view) === undefined
+  return [next, endsHold && view.holdsRequests]
+}
+
+/** The join of the stay, or else one that is about to begin. */
+export const currentJoin = ({ expected }: State, view: View): CoreJoin | undefined => view.stay ?? expected[0]
+
+/** INVITE7. This is one of the reasons for `View.holdsRequests`. */
+export function holdsRequests(state: State, view: View): boolean {
+  const join = currentJoin(state, view)
+  return join !== undefined && join.onConflict !== 'merge' && holdingOf(view, join) === 'nothing'
+}
+
+// Changes
+
+const store = (links: Links): Job => ({ type: 'store', links })
+const abandon = (isAbandoned: boolean): Job => ({ type: 'abandon', isAbandoned })
+const leave = (): Job => ({ type: 'leave' })
+
+/** A change that waits for the network is superseded. */
+function begin(machine: Machine, kind: Change['kind'], jobs: readonly Job[], callers: readonly Call[] = []): void {
+  const { change, links, view } = machine
+  assert(change === undefined || isInterruptible(change), 'a change has begun amid another one')
+  if (change !== undefined) end(machine, { ...change, error: change.error ?? aborted(change) })
+  proceed(machine, { kind, jobs, callers, from: { links, stay: view.stay } })
+}
+
+const isInterruptible = ({ kind, jobs: [job] }: Change): boolean =>
+  kind !== 'founding' && kind !== 'share' && ['enter', 'probe', 'seal'].includes(job!.type)
+
+const aborted = ({ kind }: Change): HarmonyError => (kind === 'sealing' ? leftWhileMoving() : leftWhileJoining())
+
+function proceed(machine: Machine, change: Change): void {
+  const [job] = change.jobs
+  if (job === undefined) return end(machine, change)
+  machine.change = change
+  if (job.type === 'store') {
+    const keepsLink = job.links.remembered !== undefined || change.from.links.remembered === undefined
+    assert(keepsLink || !isOnItsWay(machine, machine.view), 'SWITCH3: a device without its data forgets their room')
+    machine.links = job.links
+  }
+  machine.effects.push({ type: 'start', job })
+}
+
+/**
+ * The queued calls that fail with a change. A `share` that has waited for one room must not found
+ * another, and a founding would only fail again.
+ */
+const failingAlong: Partial<Record<Change['kind'], readonly Call['type'][]>> = {
+  join: ['share'],
+  share: ['share'],
+  switch: ['share'],
+  return: ['share'],
+  founding: ['share', 'join', 'move'],
+}
+
+function end(machine: Machine, { kind, callers, error }: Change): void {
+  machine.change = undefined
+  // ENTER1. A call after a leave has not waited for this room.
+  const leaveId = machine.queue.find(({ type }) => type === 'leave')?.id ?? Number.POSITIVE_INFINITY
+  const failed = machine.queue.filter(({ type, id }) => error && id < leaveId && failingAlong[kind]?.includes(type))
+  machine.queue = machine.queue.filter(call => !failed.includes(call))
+  for (const call of [...callers, ...failed]) {
+    const hasLink = call.type === 'share' || call.type === 'move'
+    if (call.type === 'cancel') answer(machine, call)
+    else answer(machine, call, error ?? (hasLink ? machine.links.remembered!.link : undefined))
+  }
+  if (error !== undefined && callers.length + failed.length === 0) machine.effects.push({ type: 'report', error })
+}
+
+function answer(machine: Machine, { id }: Call, result?: HarmonyError | string): void {
+  machine.effects.push({ type: 'answer', id, result })
+}
+
+function finish(machine: Machine, change: Change, { job, error, sealed }: Extract<Event, { type: 'done' }>): void {
+  const rest = { ...change, jobs: change.jobs.slice(1) }
+  if (error === undefined) return sealed === undefined ? proceed(machine, rest) : foundAfter(machine, change, sealed)
+  const failed = { ...rest, error: change.error ?? error }
+  // A leave and a return go on with their remaining jobs after a failure.
+  if (change.kind === 'leave' || change.kind === 'return') return proceed(machine, failed)
+  // The next opening resumes the change. So does any call that needs the room to be founded.
+  if (error.code === 'CLOSED' || change.kind === 'founding') return end(machine, failed)
+  if (job.type === 'compare' && isInBackground(change)) {
+    machine.effects.push({ type: 'report', error })
+    return end(machine, change)
+  }
+  const jobs = undo(machine, change, job)
+  if (jobs.length === 0) return end(machine, failed)
+  proceed(machine, { ...failed, kind: change.kind === 'sealing' ? 'remember' : 'return', jobs })
+}
+
+const isInBackground = ({ callers }: Change): boolean =>
+  callers.every(call => call.type === 'join' && call.join.background === true)
+
+/** The jobs that take back a change whose `job` has failed, or is cancelled. */
+function undo(machine: Machine, { kind, from }: Change, job: Job): readonly Job[] {
+  const { links, view } = machine
+  if (kind === 'resume' || kind === 'remember' || job.type === 'compare' || job.type === 'probe') return []
+  if (kind === 'share') return job.type === 'enter' ? [] : [leave(), store(from.links)]
+  // A seal whose answer was lost names this device, so its next call goes on from there.
+  if (kind === 'sealing') return [store({ ...from.links, remembered: withoutOwnMove(from.links.remembered) })]
+  if (job.type === 'store') return [store(from.links)]
+  // SWITCH3
+  if (kind === 'switch' ? isDropped(machine) : isOnItsWay(machine, view)) return goOn(machine, job)
+  if (kind === 'switch') return turnBack(machine, from.stay)
+  assert(job.type === 'enter', 'a join has other jobs')
+  const leaves = isIn(view.stay, job.join) ? [leave()] : []
+  const before = from.links.remembered
+  const way = wayBackToSearch(machine, from)
+  if (way === 'none') return goOn(machine, job)
+  if (way === 'return') return [...leaves, store(from.links), { type: 'enter', join: joinOf(before!, view) }]
+  if (before === undefined || before.link !== job.join.link)
+    return links === from.links ? leaves : [...leaves, store(from.links)]
+  // INVITE3. A device that had only sought this room forgets it.
+  if (!isAtHome(view.home, roomHashOf(job.join))) return [...leaves, store(only(undefined, links))]
+  return job.replaces === true && leaves.length === 0 ? goOn(machine, job) : leaves
+}
+
+/**
+ * SWITCH2 and SWITCH3 for a device with data that was looking for the moved room. A member that has
+ * taken its data back (ROOM14) has no home, so its switch runs as a join.
+ */
+function wayBackToSearch({ links: { remembered }, view }: Machine, { links, stay }: Change['from']) {
+  if (!links.remembered || !stay || !formerRoomIn(remembered?.link, stay)) return undefined
+  if (view.hasData && view.home.standing === 'none' && !view.isDropping) return 'return'
+  return remembered?.onConflict === 'merge' && (view.hasData || view.copy !== undefined) ? 'none' : undefined
+}
+
+/** Keeps the link, and looks for its room in the background. */
+function goOn({ links: { remembered }, view }: Machine, failed: Job): readonly Job[] {
+  if (view.stay !== undefined) return []
+  if (remembered !== undefined) return [{ type: 'enter', join: joinOf(remembered, view) }]
+  return failed.type === 'enter' ? [{ type: 'enter', join: repeated(failed.join) }] : []
+}
+
+/** SWITCH2. @param stay From before the switch, for a room that has no stored link. */
+function turnBack({ links, view }: Machine, stay: CoreJoin | undefined): readonly Job[] {
+  const { before } = links
+  const isOld = (join: CoreJoin | undefined) => join !== undefined && roomHashOf(join) === view.home.room
+  const join = before === undefined ? (isOld(stay) ? repeated(stay!) : undefined) : joinOf(before, view, 'left')
+  return [
+    ...(view.stay === undefined || isOld(view.stay) ? [] : [leave()]),
+    store({ ...links, remembered: before }),
+    abandon(before?.move?.stage === 'moved'),
+    ...(join === undefined || isOld(view.stay) ? [] : [{ type: 'enter', join } as const]),
+  ]
+}
+
+// Calls
+
+/** Stops when a job is about to start, because a job changes the view. A tick follows. */
+function takeUpCalls(machine: Machine): void {
+  for (let at = 0; at < machine.queue.length && !machine.effects.some(({ type }) => type === 'start'); ) {
+    const { change, queue } = machine
+    const call = queue[at]!
+    if (change !== undefined && mustWait(machine, change, call)) {
+      at++
+      continue
+    }
+    const { remembered } = machine.links
+    const needsRoom = call.type === 'join' ? !changesNothing(machine, call.join) : call.type === 'share'
+    if (remembered?.move?.stage === 'founding' && change === undefined && (needsRoom || call.type === 'move')) {
+      found(machine, machine.links, [])
+      continue
+    }
+    machine.queue = queue.filter(other => other !== call)
+    try {
+      takeUp(machine, call)
+    } catch (error) {
+      if (!isHarmonyError(error)) throw error
+      answer(machine, call, error)
+    }
+    // A change that was superseded may have had calls that waited for it.
+    at = 0
+  }
+}
+
+function mustWait(machine: Machine, change: Change, call: Call): boolean {
+  // A second move shares the running one, but may correct its address while that is only probed.
+  if (call.type === 'move' && isMoving(change)) return change.jobs[0]!.type === 'probe'
+  // The database has to open, also if a full disk holds up its move.
+  if (call.type === 'join' && change.kind === 'founding') return !changesNothing(machine, call.join)
+  if (!isInterruptible(change)) return true
+  if (call.type !== 'share') return false
+  // A share returns the link that the change ends with, so it waits.
+  if (change.kind === 'sealing') return call.isOverdue !== true
+  return change.callers.length > 0 || machine.view.stay === undefined
+}
+
+/** @throws HarmonyError to refuse the call. */
+function takeUp(machine: Machine, call: Call): void {
+  const { links, change, view } = machine
+  switch (call.type) {
+    case 'join':
+      // An earlier leave may have been taken up since this join was expected.
+      machine.servers = (view.stay ?? call.join).servers?.count
+      return join(machine, call)
+    case 'remember': {
+      const next = linksFor(machine, call.join)
+      if (change !== undefined || !isIn(view.stay, call.join) || next === links) return answer(machine, call)
+      return begin(machine, 'remember', [store(next)], [call])
+    }
+    case 'share':
+      return share(machine, call)
+    case 'move':
+      if (change === undefined || !isMoving(change)) return move(machine, call)
+      machine.change = { ...change, callers: [...change.callers, call] }
+      return
+    case 'leave': {
+      // ENTER1. The calls that still wait end with the change, and later ones outlast it.
+      const isOvertaken = ({ type, id }: Call): boolean => id < call.id && (type === 'share' || type === 'move')
+      const { queue } = machine
+      machine.queue = []
+      machine.servers = undefined
+      leaveRoom(machine, call)
+      for (const other of queue.filter(isOvertaken)) answer(machine, other, aborted(change!))
+      machine.queue = queue.filter(other => !isOvertaken(other))
+      return
+    }
+    case 'cancel':
+      return cancel(machine, call)
+    default:
+      unreachable(call)
+  }
+}
+
+/** The link is removed last. If a crash keeps it, the next start sees that the peer has left. */
+function leaveRoom(machine: Machine, call: Call): void {
+  machine.links = only(undefined, machine.links)
+  machine.joined = undefined
+  machine.effects.push({ type: 'dropDecisions' })
+  begin(machine, 'leave', [leave(), store(machine.links)], [call])
+}
+
+function cancel(machine: Machine, call: Extract<Call, { type: 'cancel' }>): void {
+  const { change, view } = machine
+  // A join tries each Unicode form of the name.
+  const isOfRoom = (room: string | undefined): boolean => room?.normalize() === call.room.normalize()
+  const isMeant = (other: Call): boolean =>
+    other.type === 'join' && isOfRoom(other.join.room) && other.join.background !== true
+  const [job] = change?.jobs ?? []
+  const isOwn = job?.type === 'enter' && change!.kind !== 'return' && change!.callers.some(isMeant)
+  const way = wayBack(machine, isOwn ? change : undefined)
+  if (way === 'return') {
+    const jobs = undo(machine, change!, job!)
+    const callers = [...change!.callers, call]
+    return proceed(machine, { ...change!, kind: 'return', jobs, callers, error: leftWhileJoining() })
+  }
+  // A first join or a repair ends with a leave. A member stays, and only its call ends.
+  const hasBegunStay = isOfRoom(machine.joined) || (machine.passed.some(isMeant) && !isSettled(view))
+  if (way === 'leave' && (isOwn || (hasBegunStay && isOfRoom(view.stay?.room)))) return leaveRoom(machine, call)
+  const ended = [...(isOwn ? change!.callers : []), ...machine.passed].filter(isMeant)
+  if (ended.length > 0) machine.effects.push({ type: 'dropDecisions' })
+  if (isOwn) machine.change = { ...change!, callers: change!.callers.filter(one => !isMeant(one)) }
+  machine.passed = machine.passed.filter(one => !isMeant(one))
+  for (const one of ended) answer(machine, one, leftWhileJoining())
+  answer(machine, call)
+}
+
+/**
+ * How a cancelled join can be taken back (SWITCH2, SWITCH3).
+ * @param change The change that runs for that join.
+ */
+function wayBack(machine: Machine, change: Change | undefined): 'return' | 'leave' | 'none' {
+  const { links, view } = machine
+  if (isOnItsWay(machine, view)) return 'none'
+  if (change?.kind === 'switch') return isDropped(machine) || view.isDropping ? 'none' : 'return'
+  const way = change?.kind === 'join' ? wayBackToSearch(machine, change.from) : undefined
+  return way ?? (isSwitching(links, view) ? 'none' : 'leave')
+}
+
+const isSettled = (view: View): boolean => !view.isRepairing && ['room', 'merging'].includes(holdingOf(view))
+
+// Joins
+
+/** Whether the join is for a room that has moved. */
+function changesNothing({ links: { remembered }, view }: Machine, join: CoreJoin): boolean {
+  if (formerRoomIn(remembered?.link, join) !== undefined) return true
+  if (remembered?.move === undefined) return false
+  if (remembered.link === join.link && join.background === true) return true
+  return view.home.room === roomHashOf(join) && view.stay !== undefined && remembered.move.stage !== 'founding'
+}
+
+function join(machine: Machine, given: JoinCall): void {
+  const { links, view } = machine
+  const { stay } = view
+  if (changesNothing(machine, given.join)) return joinFormer(machine, given)
+  // A tab that only opens must not cancel the merge by which this device follows a move.
+  const isFollowing = formerOf(given.join.link).length > 0 && stay?.link === given.join.link && !view.isMember
+  const inherits = isFollowing && given.join.onConflict === 'fail'
+  const call = inherits ? { ...given, join: { ...given.join, onConflict: stay!.onConflict } } : given
+  const { join } = call
+  const isAgain = isIn(stay, join) && (join.link ?? links.remembered) !== undefined
+  // Nothing has happened yet, so the caller's join takes the place of the search.
+  const replaces = isAgain && view.isSearching && (join.background !== true || join.onConflict !== stay!.onConflict)
+  if (view.isOver || (isAgain && !replaces)) return pass(machine, call)
+  if (leadsAway(join.link, view.home) && !replaces) return switchTo(machine, call)
+  const isRedirected = stay !== undefined && formerRoomIn(join.link, stay) !== undefined
+  if ((stay !== undefined || view.isForked) && !replaces && !isRedirected) return pass(machine, call)
+  if (fateOf(links, view) === 'wait' && join.onConflict === 'fail' && !replaces && !leadsToCopy(join, view)) {
+    const error = new HarmonyError('ROOM_CONFLICT', foreignCopy)
+    if (join.background !== true) throw error
+    machine.effects.push({ type: 'report', error })
+    return answer(machine, call)
+  }
+  // The device's data were being merged into the room that has moved.
+  // A member asks for that by a join that begins no stay.
+  const merging = machine.passed.find(one => isIn(stay, one.join) && one.join.onConflict === 'merge')?.join ?? stay
+  const asked = isRedirected && join.onConflict === 'fail' ? { ...join, onConflict: ownMerge(merging) } : join
+  const next = linksFor(machine, asked)
+  const jobs: Job[] = next === links ? [] : [store(next)]
+  takeOver(machine)
+  const kind = isSwitching(next, view) || isOnItsWay({ ...machine, links: next }, view) ? 'switch' : 'join'
+  machine.joined = kind === 'join' ? join.room : undefined
+  begin(machine, kind, [...jobs, { type: 'enter', join: asked, replaces: stay !== undefined }], [call])
+}
+
+const foreignCopy = `this device has data of a room that it has left: ${advice.bringOrDiscard} to discard them`
+
+/** SEAL8 */
+function joinFormer(machine: Machine, call: JoinCall): void {
+  const { join, id } = call
+  const former = formerRoomIn(machine.links.remembered?.link, join)
+  if (former !== undefined && machine.view.stay === undefined && machine.change === undefined) resume(machine)
+  if (former === undefined || join.background === true || join.onConflict === 'fail') answer(machine, call)
+  else machine.effects.push({ type: 'answerUnlessSplit', id, cluster: former.cluster })
+}
+
+function pass(machine: Machine, call: JoinCall): void {
+  machine.passed = [...machine.passed, call]
+  if (call.join.background !== true) machine.joined = undefined
+  machine.effects.push({ type: 'pass', id: call.id, join: call.join })
+}
+
+/** Callers that only open the database need not know that another join goes on in their place. */
+function takeOver(machine: Machine): void {
+  const { change } = machine
+  if (change !== undefined && change.error === undefined && change.kind !== 'sealing' && isInBackground(change))
+    end(machine, change)
+}
+
+/** SEAL7 */
+function switchTo(machine: Machine, call: JoinCall): void {
+  const { links, view } = machine
+  const { link, onConflict } = call.join
+  const isOwn = formerOf(link).some(({ cluster }) => cluster === view.cluster)
+  // The device's own data were being merged into the old room.
+  const isMerging = !isOwn && view.home.standing !== 'member' && onConflict === 'fail'
+  const join = isMerging ? { ...call.join, onConflict: ownMerge(view.stay) } : call.join
+  const before = isSwitching(links, view) ? links.before : withoutOwnMove(links.remembered)
+  const isSeeking = view.holdsRequests && !view.isForked
+  takeOver(machine)
+  machine.joined = undefined
+  const jobs: Job[] = [
+    ...(join.onConflict === 'fail' ? [{ type: 'compare', link: link! } as const] : []),
+    store({ ...links, remembered: rememberedOf(join, link!), before }),
+    ...leaveFor(join, isSeeking),
+  ]
+  begin(machine, 'switch', jobs, [call])
+}
+
+/** Leaves the old room without notifying it. */
+const leaveFor = (join: CoreJoin, replaces: boolean): readonly Job[] => [
+  abandon(true),
+  ...(replaces ? [] : [leave()]),
+  { type: 'enter', join, replaces },
+]
+
+/** Goes on with the stored link, in the background. Its problems are events. */
+function resume(machine: Machine): void {
+  const { links, view } = machine
+  const { remembered } = links
+  if (remembered === undefined) return
+  const { move } = remembered
+  const join = joinOf(remembered, view)
+  if (move?.stage === 'founding') return found(machine, links, [])
+  if (isSwitching(links, view)) return begin(machine, 'switch', leaveFor(join, false))
+  // A crash came between a leave and the removal of the link.
+  if (standingIn(join, view) === 'left' && !isReturning(links)) return forget(machine)
+  const enter: Job = { type: 'enter', join }
+  if (move?.stage === 'sealing') return begin(machine, 'sealing', [enter, { type: 'seal', link: move.to }])
+  // The peer may meet the lost device before the witness.
+  begin(machine, 'resume', move?.stage === 'moved' ? [abandon(true), enter] : [enter])
+}
+
+function forget(machine: Machine): void {
+  machine.links = only(undefined, machine.links)
+  begin(machine, 'remember', [store(machine.links)])
+}
+
+// Sharing and moving
+
+/** INVITE1 */
+function share(machine: Machine, call: Extract<Call, { type: 'share' }>): void {
+  const { links, view } = machine
+  const { stay, home } = view
+  const { signaling, ...options } = call.options
+  if (stay !== undefined) {
+    if (hasMoved(machine, view) && (view.isTurnedAway || home.room === roomHashOf(stay)))
+      throw new HarmonyError('ROOM_CONFLICT', `${roomHasMoved}. Do not call share while status().witness is 'moved'`)
+    const link = links.remembered?.link ?? stay.link
+    return answer(machine, call, link ?? encodeLink({ ...stay, signaling: signaling ?? stay.signaling ?? [] }))
+  }
+  if (view.hasOtherMembers && home.standing !== 'left') {
+    throw invalid(
+      'these data belong to a room with other peers, so they cannot start another one. Join that room and share it, or call cluster.leave() to go on without it',
+    )
+  }
+  if (signaling === undefined)
+    throw invalid("share needs via: where the devices find each other, such as { via: 'wss://app.example/signal' }")
+  const room = view.newRoom(signaling)
+  if (home.standing === 'left' && (view.isSealed || view.hasOtherMembers)) {
+    // The old room goes on without this peer.
+    const link = encodeLink({ ...room, former: [view.end] })
+    const remembered = { ...rememberedOf({ ...options, onConflict: 'fail' }, link), move: splitting }
+    return found(machine, only(remembered, links), [call])
+  }
+  const link = encodeLink(room)
+  const join: CoreJoin = { ...options, ...room, link, ownSignaling: undefined, bootstrap: true, onConflict: 'fail' }
+  // The room comes first: a remembered link whose room was never founded would lead nowhere.
+  const hasPast = home.standing === 'left' || view.copy !== undefined
+  const jobs: Job[] = [
+    { type: 'enter', join },
+    { type: 'noteOrigin', hasPast },
+    store(only(rememberedOf(join, link), links)),
+  ]
+  begin(machine, 'share', jobs, [call])
+}
+
+const splitting = { stage: 'founding', isSplit: true } as const
+
+function move(machine: Machine, call: Extract<Call, { type: 'move' }>): void {
+  const { links, change, view } = machine
+  const { stay } = view
+  if (stay === undefined) throw invalid('this peer is in no room, so there is none to move: call cluster.share')
+  const standing = standingIn(stay, view)
+  const isInside = standing === 'member' || (standing === 'left' && isReturning(links))
+  if (!isInside || (change !== undefined && !isInBackground(change)))
+    throw new HarmonyError('NO_QUORUM', 'this peer has not entered its room yet: call again once it has joined')
+  const { force } = call.options
+  const present = stay.ownSignaling === undefined ? (stay.signaling ?? []) : undefined
+  const signaling = call.options.signaling ?? present
+  if (signaling === undefined) throw invalid('move needs via here: a link cannot carry an object with connect()')
+  const old = links.remembered ?? rememberedOf(stay, stay.link ?? encodeLink({ ...stay, signaling: present ?? [] }))
+  // Includes the former rooms, so that a link that is too long fails before the seal.
+  const former = [view.end, ...formerOf(old.link)].slice(0, formerRoomsMax)
+  const link = encodeLink({ ...view.newRoom(signaling), former })
+  const isUntried = view.witness !== undefined && !force && `${signaling}` !== `${present}`
+  takeOver(machine)
+  const jobs: Job[] = [
+    ...(isUntried ? [{ type: 'probe', link } as const] : []),
+    store({ ...links, remembered: { ...old, move: { stage: 'sealing', to: link, force } } }),
+    { type: 'seal', link },
+  ]
+  begin(machine, 'sealing', jobs, [call])
+}
+
+function foundAfter(machine: Machine, { callers }: Change, { link, isOnWitness }: Sealed): void {
+  const { remembered: old, sealed = [] } = machine.links
+  assert(old?.move?.stage === 'sealing', 'SEAL6: a room was sealed before that stage was stored')
+  const remembered: Remembered = { ...old, link, onConflict: 'fail', move: { stage: 'founding' } }
+  const all = isOnWitness ? [old.link, ...sealed].slice(0, formerRoomsMax) : sealed
+  machine.change = undefined
+  found(machine, { remembered, ...(all.length > 0 && { sealed: all }) }, callers)
+}
+
+/** Makes a new cluster of the data that are here, and founds the room of the link with it. */
+function found(machine: Machine, links: Links, callers: readonly Call[]): void {
+  const { view } = machine
+  const founding = links.remembered!
+  const { move, ...remembered } = founding
+  const [{ cluster }] = formerOf(founding.link) as [FormerRoom]
+  const given = coreJoin(remembered)
+  const background = view.home.room === roomHashOf(given)
+  const isSplit = move?.stage === 'founding' && move.isSplit === true
+  // The recovery reads the pulled entries from the disk. A leave may start another peer.
+  const recovery: Job[] = [abandon(true), { type: 'flush' }, store(links), leave(), abandon(true), { type: 'recover' }]
+  const jobs: Job[] = [
+    ...(view.cluster === cluster || view.isForked ? recovery : []),
+    ...(isSplit && !background ? [{ type: 'noteSplit', cluster } as const] : []),
+    { type: 'enter', join: { ...given, bootstrap: true, voters: view.voters, background } },
+    store({ ...links, remembered }),
+  ]
+  begin(machine, 'founding', jobs, callers)
+}
+
+// Without a call
+
+/** Follows what has happened to the peer. No change runs. */
+function look(machine: Machine): void {
+  const { links, view } = machine
+  const { remembered } = links
+  if (remembered !== undefined && view.stay === undefined && view.last?.link === remembered.link) {
+    // The life machine has given up a switch in the background, and has reported why.
+    if (isSwitching(links, view) && !isDropped(machine)) return begin(machine, 'return', turnBack(machine, undefined))
+    // Another member has removed this peer.
+    if (view.hasLeft && remembered.move?.stage !== 'founding' && !isOnItsWay(machine, view)) return forget(machine)
+  }
+  if (machine.told !== view.cluster && hasMoved(machine, view) && !isSwitching(links, view)) {
+    machine.told = view.cluster
+    machine.effects.push({ type: 'tellMoved' })
+  }
+  if (view.isAbandoned && remembered !== undefined && !remembered.move && !isSwitching(links, view))
+    return begin(machine, 'remember', [store({ ...links, remembered: { ...remembered, move: { stage: 'moved' } } })])
+  if (links.sealed !== undefined) reseal(machine, links.sealed)
+}
+
+/** SEAL9. A witness that has answered once is not asked again until something else has happened. */
+function reseal(machine: Machine, links: readonly string[]): void {
+  const { witness, cluster } = machine.view
+  const isDue = witness === 'lost' || (witness === 'ok' && machine.links.resealedIn !== cluster)
+  const at = isDue ? `${cluster} ${witness}` : undefined
+  if (isDue && machine.resealedAt !== at) machine.effects.push({ type: 'reseal', links, cluster })
+  machine.resealedAt = at
+}
+
+// Queries on the state
+
+/**
+ * What becomes of the staged copy.
+ * - `wait`: it is the device's data, until the room for which it was made has arrived.
+ * - `add`: its rows are merged into the cluster that the peer ends up in.
+ * - `prove`: the same, but changes that the room lacks become conflicts (SEAL7).
+ * - `delete`: the store has all of it.
+ */
+export type Fate = 'wait' | 'add' | 'prove' | 'delete'
+
+/** SWITCH1 */
+export function fateOf({ remembered }: Links, view: View): Fate | undefined {
+  const { copy } = view
+  if (copy === undefined) return undefined
+  const isFollowed = formerOf(remembered?.link).some(({ cluster }) => cluster === copy.origin)
+  if (copy.isRedundant) {
+    if (!view.isMember) return 'wait'
+    return isFollowed || copy.isInherited || view.stay?.onConflict === 'discard-local' ? 'delete' : 'add'
+  }
+  if (!isFollowed) return 'add'
+  // The copy's drafts would commit in a lone cluster (ROOM14), and then conflict with the room.
+  if (view.home.standing !== 'member') return 'wait'
+  return remembered!.onConflict === 'merge' ? 'add' : 'prove'
+}
+
+/** The link is that of a move, and the store is still the one of the old room. */
+export const isSwitching = ({ remembered }: Links, { home }: View): boolean =>
+  remembered !== undefined && remembered.move === undefined && leadsAway(remembered.link, home)
+
+/** The device waits for the new link, or for the room of that link. */
+export const hasMoved = ({ change }: State, view: View): boolean =>
+  (change === undefined || !isMoving(change)) && (view.isSealed || (view.copy !== undefined && view.isTurnedAway))
+
+/** Undefined once the move was given up. A seal with no caller to retry it keeps waiting. */
+export function sealOptions({ change, links }: State, job: Job): { force: boolean; isAwaited: boolean } | undefined {
+  const move = links.remembered?.move
+  if (change?.jobs[0] !== job || move?.stage !== 'sealing') return undefined
+  const force = move.force || change.callers.some(call => call.type === 'move' && call.options.force)
+  return { force, isAwaited: change.callers.length > 0 }
+}
+
+const isMoving = ({ kind }: Change): boolean => kind === 'sealing' || kind === 'founding'
+
+/** The store was dropped for the room that the device has yet to enter. */
+function isOnItsWay({ links }: State, view: View): boolean {
+  if (fateOf(links, view) !== 'wait') return false
+  return (
+    links.remembered === undefined || leadsToCopy({ ...decodeLink(links.remembered.link), ...links.remembered }, view)
+  )
+}
+
+const leadsToCopy = ({ room, link }: Pick<CoreJoin, 'room' | 'link'>, { home, copy }: View): boolean =>
+  home.standing === 'none' || home.room === roomHash(room) || formerOf(link).some(one => one.cluster === copy?.origin)
+
+const isDropped = ({ links, view }: Machine): boolean => !isSwitching(links, view) || fateOf(links, view) === 'wait'
+
+/** SWITCH2. The peer has left its room for a switch that has failed, and is on its way back. */
+const isReturning = ({ before, remembered }: Links): boolean => before !== undefined && before.link === remembered?.link
+
+const leadsAway = (link: string | undefined, home: Home): boolean =>
+  formerOf(link).some(({ room }) => room === home.room)
+
+const formerRoomIn = (link: string | undefined, join: CoreJoin): FormerRoom | undefined =>
+  formerOf(link).find(former => former.room === roomHashOf(join))
+
+const standingIn = (join: CoreJoin, { home }: View): Home['standing'] =>
+  home.room === roomHashOf(join) ? home.standing : 'none'
+
+export const isIn = (stay: Pick<CoreJoin, 'room' | 'secret'> | undefined, join: CoreJoin): boolean =>
+  stay?.room === join.room && stay.secret === join.secret
+
+// Links and joins
+
+const rememberedOf = (
+  { rtc, tcp, role, onConflict }: Pick<CoreJoin, 'rtc' | 'tcp' | 'role' | 'onConflict'>,
+  link: string,
+): Remembered => ({ link, rtc, tcp, role, onConflict: onConflict === 'merge' ? onConflict : 'fail' })
+
+/** The seals of a device outlast its stay in a room (SEAL9). */
+const only = (remembered: Remembered | undefined, { sealed }: Links): Links => ({
+  remembered,
+  ...(sealed && { sealed }),
+})
+
+/** What the store remembers for this join. The same object if nothing changes. */
+function linksFor({ links, view }: Machine, join: CoreJoin): Links {
+  const { remembered } = links
+  if (join.link === undefined)
+    return remembered === undefined || isIn(decodeLink(remembered.link), join) ? links : only(undefined, links)
+  if (remembered?.link !== join.link) return only(rememberedOf(join, join.link), links)
+  // The merge that the application has asked for is not over.
+  const goesOn = view.copy !== undefined && remembered.onConflict === 'merge'
+  const next = { ...remembered, ...rememberedOf(goesOn ? { ...join, onConflict: 'merge' } : join, join.link) }
+  return JSON.stringify(next) === JSON.stringify(remembered) ? links : { ...links, remembered: next }
+}
+
+const withoutOwnMove = (remembered: Remembered | undefined): Remembered | undefined => {
+  if (remembered?.move?.stage !== 'sealing') return remembered
+  const { move: _, ...rest } = remembered
+  return rest
+}
+
+/** @throws VALIDATION for an option of a later release. */
+export function joinOf({ move: _, ...remembered }: Remembered, view: View, standing?: 'left'): CoreJoin {
+  const join = coreJoin(remembered)
+  const at = standing ?? standingIn(join, view)
+  const onConflict = at === 'member' || at === 'left' ? 'fail' : join.onConflict
+  return { ...join, bootstrap: at === 'member', onConflict, background: true }
+}
+
+/** The join without the options that must take effect only once. */
+const repeated = (join: CoreJoin): CoreJoin => ({
+  ...join,
+  voters: undefined,
+  onConflict: 'fail',
+  bootstrap: false,
+  background: true,
+})
+
+const ownMerge = (stay: CoreJoin | undefined): 'merge' | 'fail' => (stay?.onConflict === 'merge' ? 'merge' : 'fail')

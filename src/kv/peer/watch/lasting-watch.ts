@@ -1,0 +1,55 @@
+/**
+ * The watch of an app, which outlasts the peer below it. A move, a recovery, a repair and a full
+ * disk each replace that peer, while the database stays open.
+ *
+ * WATCH5  At the next peer it goes on with a `resync`. That waits until local reads leave the
+ *       former state (STAGE7), because the app answers it by reading.
+ */
+import { HarmonyError, isHarmonyError } from '../../../base/errors.ts'
+import type { Life } from '../../../engine/cluster/life/driver.ts'
+import { pause } from '../../clocks/pause.ts'
+import { withResync } from '../../ports/cursor.ts'
+import type { CoreWatch, Cursor } from '../../ports/ports.ts'
+import { ResumingCursor } from '../../ports/resuming-cursor.ts'
+
+export interface LastingHost {
+  readonly life: Pick<Life, 'peer' | 'current' | 'clientClock'>
+  /** As `WatchesHost.isStaging`. */
+  isStaging(): boolean
+  /** Starts a watch that ends with the present peer. */
+  start(request: CoreWatch): Promise<Cursor>
+}
+
+const retryMs = 100
+
+/** Errors: those of `start`. */
+export async function lastingWatch({ life, isStaging, start }: LastingHost, request: CoreWatch): Promise<Cursor> {
+  const clock = life.clientClock
+  const mayGoOn = (): boolean => life.current.desired.type !== 'closed' && life.current.phase.type !== 'stopped'
+  let { peer } = life
+  const open = (what: CoreWatch): Promise<Cursor> => {
+    peer = life.peer
+    return start(what)
+  }
+
+  const untilMs = clock.now() + request.timeoutMs
+  const openFirst = (): Promise<Cursor> =>
+    open(request).catch(async error => {
+      const isStopped = isHarmonyError(error, 'CLOSED') || isHarmonyError(error, 'QUOTA')
+      if (!isStopped || !mayGoOn() || clock.now() >= untilMs) throw error
+      await pause(clock, retryMs)
+      return openFirst()
+    })
+
+  const fromNow = { ...request, since: undefined, spaces: request.spaces?.map(one => ({ ...one, since: undefined })) }
+  const isShowingFormer = (): boolean => mayGoOn() && isStaging()
+  return new ResumingCursor(await openFirst(), {
+    clock,
+    async reopen() {
+      if (isShowingFormer()) throw new HarmonyError('TIMEOUT', 'the data of the room have not arrived yet')
+      return withResync(await open(fromNow))
+    },
+    isStale: () => peer !== life.peer || isShowingFormer(),
+    retryAfterMs: error => (isHarmonyError(error) && error.code !== 'TOO_LARGE' && mayGoOn() ? retryMs : undefined),
+  })
+}

@@ -1,0 +1,150 @@
+/** Transactions across spaces on a peer in this realm. */
+
+import { backoffMs } from '../../../base/backoff.ts'
+import { type HarmonyError, withoutStack } from '../../../base/errors.ts'
+import { timestamp } from '../../../base/ids.ts'
+import type { TakenSnapshot } from '../../../engine/cluster/clients/clients.ts'
+import type { Part } from '../../../engine/cluster/clients/commit-requests.ts'
+import { discardedError, type WriteOutcome, type WriteResult } from '../../../engine/cluster/clients/writes.ts'
+import type { Group } from '../../../engine/cluster/group.ts'
+import type { AcrossSpaces } from '../../../engine/cluster/spaces/settlement.ts'
+import type { DataClients } from '../../../engine/cluster/spaces/space-clients.ts'
+import type { Spaces } from '../../../engine/cluster/spaces/spaces.ts'
+import { hasChanges } from '../../../engine/raft-group/additions/addition.ts'
+import { unchanged } from '../../../engine/raft-group/space-rows.ts'
+import type { WriteCheck } from '../../../engine/raft-group/state-machine/command.ts'
+import { hasFound, versionOf } from '../../../engine/raft-group/versioned.ts'
+import { group0 } from '../../../engine/recovery/group-replay.ts'
+import { randomUint32 } from '../../../engine/recovery/store.ts'
+import { firstKey } from '../../../engine/storage/engine.ts'
+import { pause } from '../../clocks/pause.ts'
+import { conflict } from '../../ports/conflicts.ts'
+import type { CoreAcross, CorePart } from '../../ports/ports.ts'
+import { refusalOf } from '../../ports/refusals.ts'
+import { outcome } from '../outcome.ts'
+import { settled } from './writes.ts'
+
+/** Creates the spaces that it writes and that do not exist yet. */
+export async function commitAcrossIn(
+  spaces: Spaces,
+  { idempotencyKey, timeoutMs, ...request }: CoreAcross,
+): Promise<{ readonly version: string }> {
+  const { home, others } = withoutAbsent(spaces, request)
+  if (others.length === 0) return settled(spaces.home, { ...home, idempotencyKey }, timeoutMs)
+  const { clientClock: clock } = spaces
+  const deadlineMs = clock.now() + timeoutMs
+  const leftMs = (): number => Math.max(1, deadlineMs - clock.now())
+  const cluster = spaces.cluster()
+  const all = [home, ...others]
+  const [own, ...parts] = (await located(spaces, all, timeoutMs)) as [Part, ...Part[]]
+  const transaction = { home: own, others: parts, idempotencyKey }
+  for (let attempt = 0; ; attempt++) {
+    const [result, part] = await new Promise<readonly [WriteResult, Part]>(resolve => {
+      spaces.settlement.commit(transaction, leftMs(), (...answer) => resolve(answer))
+    })
+    if ('error' in result) throw result.error
+    const { outcome: found } = result
+    if (found.type === 'committed' || found.type === 'repeated') return { version: versionOf(found.at) }
+    if (found.type === 'refusedAddition' && part !== own) {
+      const earlier = await earlierCommit(spaces, transaction, leftMs())
+      if (earlier !== undefined) return earlier
+    }
+    if (found.type === 'refusedAddition') await assertCurrent(spaces, all, leftMs())
+    // Callers that add do not conflict: they take turns at the lock that a part has on its number.
+    const mayPass = found.type === 'outdated' || (found.type === 'busy' && part.additions !== undefined)
+    const pauseMs = (randomUint32(spaces.random) / 2 ** 32) * backoffMs({ minMs: 1, maxMs: pauseMsMax }, attempt)
+    if (!mayPass || leftMs() <= pauseMs + pauseMsMax) throw withoutStack(() => refusalAcross(found, part.checks))
+    await pause(clock, pauseMs)
+    if (spaces.cluster() !== cluster) throw discardedError()
+  }
+}
+
+const pauseMsMax = 256
+
+/**
+ * ADD10  Only the home knows the idempotency key. So before the bound of another space refuses a
+ *       transaction, the home is asked whether this one repeats a commit.
+ */
+async function earlierCommit(spaces: Spaces, { home, idempotencyKey }: AcrossSpaces, timeoutMs: number) {
+  if (idempotencyKey === undefined) return undefined
+  // The home answers a known key before it looks at conditions. These two cannot both hold.
+  const checks = [0, 1].map(at => ({ key: firstKey, at: timestamp(at) }))
+  const request = { ops: [], checks, ranges: [], idempotencyKey }
+  const result = await new Promise<WriteResult>(resolve => spaces.writeIn(home.group, request, timeoutMs, resolve))
+  if ('error' in result) throw result.error
+  return result.outcome.type === 'committed' ? { version: versionOf(result.outcome.at) } : undefined
+}
+
+/**
+ * An addition that was computed from outdated reads in another space must not count as refused.
+ * @throws CONFLICT
+ */
+export async function assertCurrent(spaces: Spaces, parts: readonly CorePart[], timeoutMs: number): Promise<void> {
+  const read = parts.filter(({ checks, ranges }) => checks.length + ranges.length > 0)
+  // Until they are rolled back, its own parts look like changes of what it has read.
+  const settling = read.map(async ({ space }) => {
+    const clients: DataClients = space === undefined ? spaces.home : spaces.clientsOf(space)
+    const all = { from: undefined, to: undefined }
+    const level = { consistency: 'linearizable' } as const
+    const { snapshot } = await outcome<TakenSnapshot>(done => clients.snapshot(level, timeoutMs, done, all))
+    snapshot.release()
+  })
+  await Promise.all(settling)
+  if (!(await areCurrentIn(spaces, read, timeoutMs)))
+    throw conflict('data that was read in another space has changed; read it again and retry')
+}
+
+/** The error for a transaction across spaces, or a part of one, that had no effect. */
+export function refusalAcross(found: WriteOutcome, checks: readonly WriteCheck[], id?: string): HarmonyError {
+  if (found.type === 'unknown') return conflict('a space of this transaction was dropped meanwhile; run it again')
+  // Its home was asked for the decision before it was asked to commit.
+  return refusalOf(found.type === 'decided' ? { type: 'late' } : found, checks, id)
+}
+
+type Parts = Pick<CoreAcross, 'home' | 'others'>
+
+/**
+ * A space that was only read, and does not exist, is not created for that. Instead, the database is
+ * asked whether it still does not exist: so nothing that was read there has changed. If this peer
+ * does not know of a new space yet, that condition fails, and the transaction runs again.
+ * @throws HarmonyError CONFLICT if something was found in a space that was dropped since.
+ */
+export function withoutAbsent({ directory }: Spaces, { home, others }: Parts): Parts {
+  const absent = others.filter(
+    part => part.space !== undefined && !hasChanges(part) && directory.find(part.space) === undefined,
+  )
+  if (absent.length === 0) return { home, others }
+  if (absent.some(hasFound)) throw conflict('a space that was read has been dropped; read it again and retry')
+  const rows = absent.flatMap(({ space }) => (space === undefined ? [] : unchanged(space, timestamp(0))))
+  const isDatabase = ({ space }: CorePart): boolean => space === undefined
+  const asked = (part: CorePart): CorePart => ({ ...part, ranges: [...part.ranges, ...rows] })
+  const left = others.filter(part => !absent.includes(part))
+  if (isDatabase(home)) return { home: asked(home), others: left }
+  const database = left.find(isDatabase) ?? { space: undefined, ops: [], checks: [], ranges: [] }
+  return { home, others: [asked(database), ...left.filter(part => !isDatabase(part))] }
+}
+
+/**
+ * Finds the groups of the parts, and creates the spaces that do not exist.
+ * @throws HarmonyError CONFLICT if this peer has joined another cluster meanwhile, where the same
+ *   numbers are other spaces.
+ */
+export async function located(spaces: Spaces, parts: readonly CorePart[], timeoutMs: number): Promise<readonly Part[]> {
+  const cluster = spaces.cluster()
+  const finding = parts.map(async ({ space, ops, additions, checks, ranges }): Promise<Part> => {
+    if (space === undefined) return { group: group0, ops, additions, checks, ranges }
+    const { id: group } = await outcome<Group>(done => spaces.clientsOf(space).ensure(timeoutMs, done))
+    return { group, ops, additions, checks, ranges }
+  })
+  const found = await Promise.all(finding)
+  if (spaces.cluster() !== cluster) throw discardedError()
+  return found
+}
+
+export async function areCurrentIn(spaces: Spaces, parts: readonly CorePart[], timeoutMs: number): Promise<boolean> {
+  const answers = parts.map(async ({ space, checks, ranges }) => {
+    const clients: DataClients = space === undefined ? spaces.home : spaces.clientsOf(space)
+    return outcome<boolean>(done => clients.areCurrent({ checks, ranges }, timeoutMs, done))
+  })
+  return (await Promise.all(answers)).every(Boolean)
+}

@@ -1,0 +1,99 @@
+/** The conditions of a write. `refusals.ts` has the errors for those that do not hold. */
+import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import { timestamp } from '../../base/ids.ts'
+import type { WriteCheck } from '../../engine/raft-group/state-machine/command.ts'
+import { parseVersion } from '../../engine/raft-group/versioned.ts'
+import { invalid, type Name, nameText, shown } from '../options/options.ts'
+
+/**
+ * The condition that a key still has the version of an earlier read, or is absent (null).
+ * @throws VALIDATION, or CONFLICT for a version that this database has never used, because no key
+ *   can match it.
+ */
+export function checkOf(key: Uint8Array, version: string | null, name: Name): WriteCheck {
+  if (version === null) return { key, at: timestamp(0) }
+  if (typeof version !== 'string')
+    throw invalid(
+      `${nameText(name)} must be a version that a read returned, or null for "absent", not ${shown(version)}`,
+    )
+  const at = parseVersion(version)
+  // 0 is the version of a transaction's own writes. In a check it would mean "absent".
+  if (at === undefined || at === 0)
+    throw conflict(`no key has ever had the version "${version}"; pass a version that a read returned`)
+  return { key, at }
+}
+
+/**
+ * The history that a snapshot belongs to, by its name. In another one, the same versions name other
+ * data.
+ */
+export const historyOf = (state: string): string => (state.includes('.') ? state.slice(0, 8) : '')
+
+/** As `historyOf`, for the states of this cluster. */
+export const historyIn = (cluster: string): string => cluster.slice(0, 8)
+
+/** Begins the name of a state that a peer shows in place of its store. Its history follows. */
+export const detachedMark = 'former.'
+
+/** As `historyOf`, but a detached state counts for the cluster whose data it has. */
+export const historyShownBy = (state: string): string =>
+  historyOf(state.startsWith(detachedMark) ? state.slice(detachedMark.length) : state)
+
+/** The part of `Data.timeline` that is equal on all peers. */
+export const clusterIn = (timeline = ''): string => timeline.split('/', 1)[0]!
+
+export const conflict = (message: string): HarmonyError => new HarmonyError('CONFLICT', message, { retryable: false })
+
+/** Makes a conflict retryable, because a new attempt reads the present versions. */
+export function retryableConflict(error: unknown): unknown {
+  if (!isHarmonyError(error, 'CONFLICT') || error.retryable) return error
+  return new HarmonyError('CONFLICT', `another write came first: ${error.message}`, { retryable: true, cause: error })
+}
+
+export const retriesDefault = 30
+
+/** The conflicts of one call that tries again and again. Its last error has to name them. */
+export class LostConflicts {
+  private count = 0
+  private lastMs = Number.NEGATIVE_INFINITY
+  /** The duration of the fastest attempt. */
+  private attemptMs = Number.POSITIVE_INFINITY
+  /** The last result of `add`. */
+  private neededMs = Number.NEGATIVE_INFINITY
+
+  /**
+   * Returns the time that the caller needs for another attempt. One that its time limit cuts short
+   * would leave the outcome unknown.
+   */
+  add(nowMs: number): number {
+    this.attemptMs = Math.min(this.attemptMs, nowMs - this.lastMs)
+    this.lastMs = nowMs
+    // After few losses the next attempt may well win, so it gets any chance that it has.
+    this.neededMs = ++this.count === 1 ? nowMs : nowMs + (this.count < 5 ? 1 : 1.5) * this.attemptMs
+    return this.neededMs
+  }
+
+  /** The call has waited for something that the next attempt will not need. */
+  leaveOut(waitedMs: number): void {
+    this.lastMs += waitedMs
+  }
+
+  /**
+   * Whether conflicts have taken half of a call's retries, or of its time. A large write then gets
+   * the lower limit: it may lose for ever, and apps fall back to batches only on TOO_LARGE.
+   */
+  haveTakenHalf(untilMs: number, timeoutMs: number, retries = retriesDefault): boolean {
+    return 2 * this.count > retries || 2 * (untilMs - this.neededMs) < timeoutMs
+  }
+
+  /** After several conflicts, reports them as the reason why the time or a rate limit ran out. */
+  explaining(error: unknown): unknown {
+    const isSpent = (isHarmonyError(error, 'TIMEOUT') || isHarmonyError(error, 'CONFLICT')) && error.retryable
+    return isSpent && !error.maybeCommitted && this.count > 2 ? this.error(error.message, error) : error
+  }
+
+  error(why: string, cause?: unknown): HarmonyError {
+    const message = `this call has lost too many conflicts with other writes (${this.count}): ${why}`
+    return new HarmonyError('CONFLICT', message, { retryable: true, cause })
+  }
+}

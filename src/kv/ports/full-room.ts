@@ -1,0 +1,7 @@
+/** Tells the refusal of a room that has reached its limit, on a witness or on a host. */
+import { detailsOf } from '../../base/error-details.ts'
+import { type HarmonyError, isHarmonyError } from '../../base/errors.ts'
+
+/** Excludes a full disk, where deletions fail too. */
+export const isFullRoom = (error: unknown): error is HarmonyError =>
+  isHarmonyError(error, 'QUOTA') && !error.maybeCommitted && detailsOf(error).limit === 'bytes'

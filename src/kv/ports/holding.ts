@@ -1,0 +1,16 @@
+/** Whose data a peer has. `kv/peer/room/holding.ts` computes it. */
+
+/**
+ * - `own`: those of a database that has never been in a room.
+ * - `room`: those of a room, which the device may have left.
+ * - `nothing`: it has never had the data of the room that it joins, and cannot found that room. It
+ *   is empty, or amid its first download.
+ * - `former`: a staged copy of what it had before the drop, until it is a member or has them back.
+ * - `merging`: those of its room, and a staged copy with items that the room still lacks.
+ * - `vacant`: like `own`, but the store is no place for the drafts of a room. The application has
+ *   given its data up, or a join that is over has dropped them.
+ */
+export type Holding = 'own' | 'room' | 'nothing' | 'former' | 'merging' | 'vacant'
+
+/** The store only stands in until a join brings the data of a room. */
+export const standsIn = (holding: Holding): boolean => holding === 'nothing' || holding === 'vacant'

@@ -1,0 +1,801 @@
+/**
+ * The interface between `database/` (keys, values, options, iteration) and a peer, in bytes.
+ * A peer has a `Core`: in the same realm (`kv/peer/local-core.ts`), or behind a port
+ * (`rpc/`). A guest has only a `Backend`.
+ *
+ * Arguments and results can be structured-cloned, except cursors and an app's own Signaling. Errors
+ * are HarmonyErrors. Neither side changes bytes after passing them.
+ */
+
+import type {
+  ClusterStatus,
+  Consistency,
+  DatabaseEvent,
+  IceConfiguration,
+  Member,
+  Signaling,
+  Status,
+  UntypedCalls,
+  Who,
+} from '../../api/types.ts'
+import type { ByteRange } from '../../base/bytes.ts'
+import type { Diagnosis } from '../../base/diagnosis.ts'
+import type { Servers } from '../../base/readiness.ts'
+import type { WriteName } from '../../engine/cluster/clients/writes.ts'
+import type { LockParameters } from '../../engine/locks/locks.ts'
+import type { Addition, Integer } from '../../engine/raft-group/additions/addition.ts'
+import type { RangeCheck, WriteCheck } from '../../engine/raft-group/state-machine/command.ts'
+import type { Row } from '../../engine/storage/engine.ts'
+import type { Clock } from '../../platform.ts'
+import type { MergeBatch, PlacedBatch, RejectedItem } from '../merge/batch.ts'
+import type { PastMerge } from '../merge/verdicts.ts'
+import type { PackedEntries } from './entries.ts'
+import type { Holding } from './holding.ts'
+
+export interface CoreReadOptions {
+  /**
+   * True for reads of live results. They wait for the limits of a host. A peer without a whole
+   * state refuses them at once.
+   */
+  readonly isLive?: boolean
+  readonly consistency: Exclude<Consistency, 'session'>
+  readonly maxStalenessMs: number
+  readonly timeoutMs: number
+  /** Reads this snapshot (`Data.snapshot`) and ignores the options above. */
+  readonly snapshot?: string | undefined
+  /**
+   * For a new snapshot whose owner cannot start again: waits a moment for transactions across
+   * spaces that are not decided.
+   */
+  readonly isWhole?: boolean
+  /**
+   * For internal work: reads the store as it is, also amid an import (WHOLE3), and never the state
+   * from before a merge (STAGE7).
+   */
+  readonly isOfStore?: boolean
+  /**
+   * For the snapshot of an export (WHOLE5). `room`: the caller has asked for a linearizable one,
+   * which may lack the items of a merge. Only peers read this.
+   */
+  readonly exports?: 'device' | 'room' | undefined
+  /**
+   * For a linearizable snapshot of a transaction (PRESUME1). Only peers read this.
+   * - `presume`: a leader may skip the read round. If it does, it sets `CoreSnapshot.leadership`.
+   * - `confirm`: after the round, a leader sets that field, for comparison.
+   */
+  readonly leadership?: 'presume' | 'confirm'
+  /** For `ReadFallback.read`. Cores ignore it. */
+  readonly mayFallBack?: boolean | undefined
+}
+
+/** A retained snapshot. */
+export interface CoreSnapshot {
+  readonly name: string
+  /** Version of the newest commit in it. */
+  readonly version: string
+  /** No commits lead to it, and no write shows in it. A watch from its version ends in `resync`. */
+  readonly isDetached?: boolean | undefined
+  /** Names a leader and its term. See `CoreReadOptions.leadership`. */
+  readonly leadership?: string | undefined
+  /** For a guest's live result: whether a read has treated unknown rows as absent. */
+  readonly isPartial?: (() => boolean) | undefined
+}
+
+/** Asks for a part of a key's changes, the newest first. */
+export interface CoreHistory extends Omit<CoreReadOptions, 'snapshot'> {
+  readonly key: Uint8Array
+  /** Only changes that are older than this version. Undefined: all. */
+  readonly before: string | undefined
+}
+
+export interface CoreVersions {
+  /** One for each change, under the same key. A deletion has no value. */
+  readonly entries: PackedEntries
+  /** False: ask again with the last version. */
+  readonly done: boolean
+}
+
+export interface CoreScan extends CoreReadOptions {
+  readonly from: Uint8Array | undefined
+  readonly to: Uint8Array | undefined
+  readonly reverse: boolean
+  readonly keysOnly: boolean
+  /** ≥ 1. The page has at most this many entries. It may have fewer: `done` marks the last page. */
+  readonly limit: number
+  /** From the previous page. Undefined for the first one. */
+  readonly continuation: { readonly snapshot: string; readonly after: Uint8Array } | undefined
+  /** A new scan continues from a cursor: `continuation` is not from its own previous page. */
+  readonly resumes?: boolean | undefined
+  /**
+   * With `limit` entries, the scan has reached its own limit. Only its cursor may be used later.
+   */
+  readonly last?: boolean | undefined
+  /** The caller may stop within a page, and continue there with the cursor. */
+  readonly stepwise?: boolean | undefined
+  /** The caller reads this page only, also if there are more. */
+  readonly once?: boolean | undefined
+  /** Long byte arrays may be kept apart from the packed entries (`PackedEntries.apart`). */
+  readonly apart?: boolean | undefined
+  /** The page begins with the versions of these keys, in the same state. */
+  readonly with?: readonly Uint8Array[] | undefined
+  /**
+   * The value of each entry is the end of a key that begins with these bytes. The page has the
+   * entries at those keys instead, from the same state.
+   */
+  readonly follow?: Uint8Array | undefined
+  /**
+   * The page has no entries, only their number, or that of their different values. Where that is
+   * cheap, it covers more than `limit` entries.
+   */
+  readonly count?: 'entries' | 'values' | undefined
+}
+
+/** The part of a scan request that reading a page from the tree needs. */
+export type PeekedRange = Pick<
+  CoreScan,
+  'from' | 'to' | 'reverse' | 'keysOnly' | 'limit' | 'continuation' | 'apart' | 'with' | 'follow' | 'count'
+>
+
+export interface CorePage {
+  /** Contains no absent entries. Values are empty for `keysOnly`. */
+  readonly entries: PackedEntries
+  /**
+   * Names the snapshot for the next page, until it expires (SNAPSHOT_TOO_OLD). Unused if `done`,
+   * and for `once`.
+   */
+  readonly snapshot: string
+  readonly done: boolean
+  /** Only from a host: pages with the same number are of one state. */
+  readonly version?: number
+  /** For `count`. */
+  readonly count?: number | undefined
+  /** For `follow` and `count`, unless `done`: the last key of the range that the page covers. */
+  readonly last?: Uint8Array | undefined
+}
+
+export type CoreOp =
+  | { readonly type: 'put'; readonly key: Uint8Array; readonly value: Uint8Array }
+  | { readonly type: 'delete'; readonly key: Uint8Array }
+
+export interface CoreWrite {
+  /** The values of these operations may change once the write has an answer. */
+  readonly ops: readonly CoreOp[]
+  /** Undefined, or at least one. They happen before `ops`. Refusals: BOUND, INVALID_VALUE. */
+  readonly additions?: readonly Addition[] | undefined
+  readonly checks: readonly WriteCheck[]
+  /** Default: none. */
+  readonly ranges?: readonly RangeCheck[] | undefined
+  /** See `CorePart`. */
+  readonly state?: string | undefined
+  /** The write fails with CONFLICT if the data has another timeline (`Data.timeline`). */
+  readonly lineage?: string | undefined
+  /** It takes effect after the earlier writes that have this, too (WRITE6). */
+  readonly isOrdered?: boolean | undefined
+  readonly idempotencyKey: string | undefined
+  readonly timeoutMs: number
+}
+
+export interface CoreWritten {
+  readonly version: string
+  /** For a write with one addition: its sum, unless the write was executed before this call. */
+  readonly value?: Integer
+}
+
+/**
+ * The answer to `writeNamed`. `unexecuted` says why the write needs another name: a new serial
+ * after `busy`, and a new session after `noSession`.
+ */
+export type NamedAnswer = CoreWritten | { readonly id: string } | { readonly unexecuted: 'busy' | 'noSession' }
+
+export interface CorePrepare {
+  /** 1 to 256 characters. Undefined: a random id. */
+  readonly id: string | undefined
+  /** An integer, ≥ 1. */
+  readonly holdMs: number
+  /** The parts in other spaces. Then the space of the call decides. */
+  readonly others?: readonly CorePart[] | undefined
+}
+
+export interface CoreDecide {
+  readonly id: string
+  readonly commit: boolean
+  readonly timeoutMs: number
+}
+
+/** A prepared transaction that is still undecided. */
+export interface CorePrepared {
+  readonly id: string
+  /** How many keys it writes. */
+  readonly keys: number
+  /** Milliseconds since 1970 by the clock of the leader at that time. */
+  readonly preparedAtMs: number
+  readonly holdMs: number
+}
+
+export interface CoreLock extends LockParameters {
+  readonly timeoutMs: number
+}
+
+interface Watched {
+  readonly ranges: readonly { readonly from: Uint8Array | undefined; readonly to: Uint8Array | undefined }[]
+  /** Undefined: from now on. */
+  readonly since: string | undefined
+}
+
+export interface CoreWatch extends Watched {
+  /**
+   * True for the watch of live results. They wait for the limits of a host, and get `resync` where
+   * the state stops being whole.
+   */
+  readonly isLive?: boolean
+  /** If another peer replaces this one, the watch goes on with a `resync` instead of failing. */
+  readonly isLasting?: boolean
+  readonly timeoutMs: number
+  /** For the database itself: watches all of these instead. */
+  readonly spaces?: readonly WatchedSpace[] | undefined
+  /** Delivers the parts of a transaction across these spaces together. */
+  readonly whole?: boolean | undefined
+}
+
+export interface WatchedSpace extends Watched {
+  /** The encoded name; undefined for the database itself. */
+  readonly space: Uint8Array | undefined
+}
+
+/** An open watch. The caller pulls its commits, so a slow caller holds none in memory. */
+export interface Cursor {
+  /** The watch reports commits after this version. */
+  readonly version: string
+  /** For several spaces: the version of each. */
+  readonly versions?: readonly string[] | undefined
+  /**
+   * Resolves with the next commits, packed (`watch-batches.ts`): at least one, unless `flush` ends
+   * the call. Allows one call at a time.
+   */
+  next(): Promise<Uint8Array>
+  /**
+   * Ends a pending `next` with the commits that there are by now, perhaps none. An answer without
+   * commits means that the caller has everything that could be read here before `flush`.
+   */
+  flush(): void
+  /** Idempotent. Pending and later calls of `next` reject with CLOSED. */
+  close(): void
+}
+
+export type CoreOrder = 'promote' | 'remove' | 'everyone' | 'servers'
+
+export interface CoreJoin {
+  readonly room: string
+  readonly secret: string
+  /**
+   * `ws://` and `wss://` addresses, in addition to the platform's own way (BroadcastChannel in
+   * browsers).
+   */
+  readonly signaling: readonly string[] | undefined
+  /**
+   * The application's own signaling, which replaces the above. It cannot be cloned, so `rpc/`
+   * bridges it. A core turns it into a Rendezvous with `own-signaling.ts`.
+   */
+  readonly ownSignaling: Signaling | undefined
+  readonly rtc: IceConfiguration | undefined
+  /** Default true. */
+  readonly tcp?: boolean | undefined
+  readonly compress?: boolean | undefined
+  readonly role: 'auto' | 'server' | 'voter' | 'learner'
+  readonly voters?: 'servers' | 'everyone' | undefined
+  readonly levelMax?: number | undefined
+  readonly bootstrap: 'auto' | boolean
+  /** See `PeerJoin.servers`. */
+  readonly servers?: { readonly count: number; readonly mayFound: boolean } | undefined
+  readonly onConflict: 'fail' | 'discard-local' | 'merge'
+  /** The room, the secret and the addresses are those of this link, which the store remembers. */
+  readonly link?: string | undefined
+  /** The caller gives up after this time. */
+  readonly timeoutMs?: number | undefined
+  /** See `PeerJoin.background`. */
+  readonly background?: boolean | undefined
+  /** See `PeerJoin.keepsSeeking`. */
+  readonly keepsSeeking?: boolean | undefined
+}
+
+export type CoreShare = Pick<CoreJoin, 'signaling' | 'rtc' | 'tcp' | 'compress' | 'role'>
+
+export type CoreMove = Pick<CoreJoin, 'signaling'> & { readonly force: boolean }
+
+/** A merge that is not complete. */
+export interface CoreMerge {
+  /** The id of the data to merge. Undefined while the peer is not ready to add it. */
+  readonly id: string | undefined
+}
+
+/** A batch whose items are conflicts, in the data with this `id`. */
+export type CoreConflicts = PlacedBatch & { readonly id: string }
+
+/** Without transactions, which run above the core. */
+export type CoreStatus = Omit<Status, 'transactions'>
+
+/** Pushed to subscribers after changes, at most once per event-loop turn. */
+export interface StatusSnapshot {
+  readonly cluster: ClusterStatus
+  readonly members: readonly Member[]
+  readonly status: CoreStatus
+  /** As `Data.timeline`. Default: the id of the cluster. */
+  readonly timeline?: string
+  /** Hosts, and peers up to release 0.5, do not say. */
+  readonly draftRooms?: DraftRooms
+  /** Hosts, and peers up to release 0.6, do not say. */
+  readonly holding?: Holding
+  /** Likewise. */
+  readonly draftData?: DraftData
+  /** For commands. Undefined without declared servers or a vacant vote. */
+  readonly servers?: Servers | undefined
+}
+
+/** D40, D41. Data are given by the id of their cluster. */
+export interface DraftData {
+  /** What local snapshots show. */
+  readonly shown: string
+  /** A join with `discard-local` is under way. */
+  readonly isDiscarding: boolean
+  /** What such joins have dropped, unless the present data have a common past with it. */
+  readonly dropped: readonly string[]
+  /** The last merges of unrelated data. Peers up to release 0.8 do not say. */
+  readonly merges?: readonly PastMerge[]
+}
+
+/** D33. A room is given by the hash of its name. */
+export interface DraftRooms {
+  /** The room that a new draft is for. Undefined for a lone database. */
+  readonly current: number | undefined
+  /** `standsIn` of the `Holding`, in the form that tabs of release 0.6 send and read. */
+  readonly isSought?: boolean
+  /** The rooms that this device has left, and whose drafts may not all run on its present data. */
+  readonly left: readonly { readonly room: number; readonly takes: 'inserts' | 'none' }[]
+}
+
+/** What a transaction reads and writes in one space. */
+export interface CorePart {
+  /** The encoded name; undefined for the database itself. */
+  readonly space: Uint8Array | undefined
+  readonly ops: readonly CoreOp[]
+  readonly additions?: CoreWrite['additions']
+  readonly checks: readonly WriteCheck[]
+  readonly ranges: readonly RangeCheck[]
+  /**
+   * Name of the snapshot that was read. The conditions hold only in the history that it belongs to:
+   * in another one, the same versions name other data.
+   */
+  readonly state?: string | undefined
+}
+
+/** The commit of a transaction that has touched several spaces. */
+export interface CoreAcross {
+  readonly home: CorePart
+  /** At least one. */
+  readonly others: readonly CorePart[]
+  readonly idempotencyKey: string | undefined
+  readonly timeoutMs: number
+}
+
+/** What one space had at a moment. */
+export interface SpaceState {
+  /** The encoded name; undefined for the database itself. */
+  readonly space: Uint8Array | undefined
+  /** To be released in that space. */
+  readonly state: CoreSnapshot
+}
+
+/**
+ * What the layers above remember about one core. Each core begins with an empty one and never reads
+ * it. It is here because several handles may share a core, and hosts have only the core.
+ */
+export interface CoreContext {
+  /** For a space: the core of its database. */
+  database?: Backend
+  /** Resolves once the last write that waits for a Blob is sent, or has failed (BLOB3). */
+  lastDelayedWrite?: Promise<unknown> | undefined
+  /** The writes that had to wait, until they have an answer (BLOB4). */
+  delayedWrites?: Set<Promise<unknown>>
+  /** The results of the latest additions with an idempotency key, by that key and their own. */
+  sums?: Map<string, CoreWritten>
+  /** Tells the developer of an argument that has no effect. Only the database of an app has it. */
+  warnOnce?: (message: string) => void
+  screen?: Screen
+  /** What invitations are signed with. The peers of a cell have `joinedAs` the room's id. */
+  room?: Pick<CoreJoin, 'room' | 'secret'> & { readonly joinedAs?: string }
+  /** Lists the guests that this peer serves, once for each connection. */
+  guests?: () => readonly Who[]
+}
+
+/** The live results of a core. */
+export interface Screen {
+  /**
+   * Resolves when all results show this commit, but at `untilMs` at the latest. Undefined if they
+   * do, or do not depend on it.
+   * @param written Undefined: it may have changed anything.
+   */
+  shows(
+    written: Pick<CoreWrite, 'ops' | 'idempotencyKey'> | undefined,
+    version: string,
+    untilMs: number,
+  ): Promise<void> | undefined
+  /** Likewise for the history of this snapshot. Versions of two histories do not compare. */
+  showsHistoryOf?(snapshot: string, untilMs: number): Promise<void>
+}
+
+/** Where reads and watches go: a peer, a host or a replica. */
+export interface Source {
+  /**
+   * Returns the entries in the order of the keys. Returns or throws synchronously if there is
+   * nothing to wait for.
+   */
+  getMany(keys: readonly Uint8Array[], options: CoreReadOptions): PackedEntries | Promise<PackedEntries>
+  /** Synchronous when possible, like `getMany`. */
+  scan(request: CoreScan): CorePage | Promise<CorePage>
+  /**
+   * Retains the newest state that satisfies the options until `release`, or until it expires
+   * (SNAPSHOT_TOO_OLD). Synchronous when possible, like `getMany`.
+   */
+  snapshot(options: CoreReadOptions): CoreSnapshot | Promise<CoreSnapshot>
+  release(snapshot: string): void
+  watch(request: CoreWatch): Promise<Cursor>
+}
+
+/** Reads that never wait. */
+interface Peeks {
+  /**
+   * Finds one key without a wait and without a copy: the row is valid until the next call, `null`
+   * means absent, and undefined means that `getMany` has to answer. Only cores in the realm of the
+   * pages have this method.
+   * @throws As `getMany`.
+   */
+  find?(key: Uint8Array, options: CoreReadOptions): Row | null | undefined
+  /**
+   * Reads synchronously from local memory, with `local` consistency. Returns undefined if the
+   * answer would take a wait.
+   * @throws HarmonyError CLOSED, or an error from reading a cached page.
+   */
+  peek(key: Uint8Array): PackedEntries | undefined
+  /** Like `peek`, for the first page of a scan. Without it, no page can be read in this way. */
+  peekPage?(range: PeekedRange): Omit<CorePage, 'snapshot'> | undefined
+  /** Resolves in a later task, and never rejects. Only where the core runs in another thread. */
+  nextTurn?(): Promise<void>
+}
+
+/** What live results have to know about their source. */
+interface LiveHints {
+  /** How many ranges live results may watch. More are joined. Default: 100. */
+  readonly liveRangesMax?: number | undefined
+  /** Whether a watch may leave out a change of this key. Default: it reports all in its ranges. */
+  mayHide?(key: Uint8Array): boolean
+  /** For live results: whether a draft has written this value. */
+  readonly isDrafted?: (value: object) => boolean
+  /** Whether a guest's screen can read all of a range offline. Undefined for others. */
+  readonly hasLoaded?: ((range: ByteRange) => boolean | undefined) | undefined
+  readonly overlay?: LiveOverlay
+}
+
+/** Reads, writes and watches in one space. A guest has these calls, too. */
+export interface Data extends Source, Peeks, LiveHints {
+  readonly context: CoreContext
+  /** True if this also has the calls of `SpaceCore`, or for a database those of `Core`. */
+  readonly isPeer?: true
+  /** The clock of the realm that this object is in. */
+  readonly clock: Pick<Clock, 'now' | 'wall' | 'after' | 'soon'> & {
+    /** Stands still during a transfer to or from a host. Use it through `timeoutClock`. */
+    readonly timeouts?: Pick<Clock, 'now' | 'after'>
+  }
+  write(request: CoreWrite): Promise<CoreWritten>
+  /** The last pushed state. Synchronous in every implementation. */
+  statusSnapshot(): StatusSnapshot
+  /**
+   * Names the history of the data. It changes when the peer gives up its data to join a cluster,
+   * also its own after a fork: from then on, the same versions name other data. Cores without this
+   * method have one history.
+   */
+  timeline?(): string
+  /**
+   * The newest epochs of the state, the oldest first, with the timestamps of their first versions.
+   * Two histories that have the same epoch at a version are equal up to it. Only the core of a peer
+   * has this method.
+   */
+  epochs?(): readonly { readonly id: string; readonly first: number }[]
+}
+
+/** The earlier states of a space. */
+export interface PastVersions {
+  /**
+   * Names the state at an earlier version for `getMany` and `scan`. Nothing is retained for it, and
+   * the name stays valid until the state is too old (SNAPSHOT_TOO_OLD).
+   */
+  at(version: string, timeoutMs: number): Promise<CoreSnapshot>
+  /** Rejects with VALIDATION if no past versions are kept. */
+  history(request: CoreHistory): Promise<CoreVersions>
+}
+
+/** Transactions that are prepared first, and decided later. */
+export interface Preparing {
+  /**
+   * Like `write`, but takes effect only when `decide` commits it. `write` has no idempotency key.
+   * Also rejects with EXISTS and TOO_LARGE.
+   */
+  prepare(write: CoreWrite, as: CorePrepare): Promise<{ readonly id: string }>
+  /**
+   * Decides a transaction that any peer prepared. Returns the version of the first decision.
+   * Rejects with CONFLICT if the first decision was the opposite, and with VALIDATION if there is
+   * no such transaction.
+   */
+  decide(request: CoreDecide): Promise<{ readonly version: string }>
+  /**
+   * Lists undecided transactions in the order of their preparation, with a linearizable read.
+   * @param withParts Also those that another space decides, if a part of them is here.
+   */
+  prepared(timeoutMs: number, withParts?: boolean): Promise<readonly CorePrepared[]>
+}
+
+/** Writes that a client may repeat at another core. */
+interface Sessions {
+  /**
+   * Opens a session for a client that outlives this core, and returns its id. Only the core of a
+   * peer has this method and the next.
+   */
+  openSession?(timeoutMs: number): Promise<string>
+  /**
+   * Like `write`, or with `as` like `prepare` in this space alone. All cores of the cluster
+   * together execute a name once, and give the same answer to each repetition.
+   */
+  writeNamed?(write: CoreWrite, name: WriteName, as?: CorePrepare): Promise<NamedAnswer>
+}
+
+/** The locks of a space. The caller numbers its transactions across all spaces. */
+export interface Locking {
+  /**
+   * Resolves when all spans are locked. Rejects with DEADLOCK (the transaction has lost all its
+   * locks), TIMEOUT, TOO_LARGE, and the errors of `write`.
+   */
+  lock(request: CoreLock): Promise<{ readonly startOrder: number }>
+  /** Ends the transaction and releases its locks. Pending `lock` calls reject. */
+  unlock(transaction: number): void
+}
+
+/** One space, as a peer has it. */
+export interface SpaceCore extends Data, PastVersions, Preparing, Sessions, Locking {
+  readonly isPeer: true
+}
+
+/** The named spaces of a peer. */
+export interface Spaces {
+  /** The data of the space with this encoded name, which need not exist yet. */
+  space(name: Uint8Array): SpaceCore
+  /** The encoded names of all spaces, in order, with a linearizable read. */
+  spaces(timeoutMs: number): Promise<readonly Uint8Array[]>
+  /**
+   * Removes a space and everything in it, if it exists.
+   * @param timeline As in `CoreWrite`.
+   * @param id From `spaceId`. A later space with this name stays.
+   */
+  dropSpace(name: Uint8Array, timeoutMs: number, timeline?: string, id?: number): Promise<void>
+  /**
+   * Tells the present space with this name from former and later ones, with a linearizable read.
+   * 0: there is none. Only the core of a peer has this method.
+   */
+  spaceId?(name: Uint8Array, timeoutMs: number): Promise<number>
+}
+
+/** Commits and reads that span several spaces. */
+export interface CrossSpace {
+  /**
+   * Commits all parts of a transaction or nothing. The home decides, also if it has nothing to
+   * write. Resolves with the version there, and rejects as `write`.
+   */
+  commitAcross(request: CoreAcross): Promise<{ readonly version: string }>
+  /** Whether these reads are current, all at one moment after the call. */
+  areCurrent(parts: readonly CorePart[], timeoutMs: number): Promise<boolean>
+  /**
+   * Takes snapshots of the database itself and of these spaces, or of all spaces, at one moment.
+   * Writes wait for it.
+   * @param isOfStore As in `CoreReadOptions`.
+   */
+  moment(
+    spaces: readonly Uint8Array[] | undefined,
+    timeoutMs: number,
+    isOfStore?: boolean,
+  ): Promise<readonly SpaceState[]>
+}
+
+/** How a peer enters and leaves a room. */
+export interface Joining {
+  join(options: CoreJoin): Promise<void>
+  /** Returns the link of the room, which it founds if the peer is in none. */
+  share(options: CoreShare): Promise<string>
+  /** Returns the new link. */
+  move(options: CoreMove): Promise<string>
+  /**
+   * @param cancelled The room of a join whose caller has given up. The peer then takes back only
+   *   that join. Releases up to 0.5 leave in any case.
+   */
+  leave(cancelled?: string): Promise<void>
+  /**
+   * `connection` is the platform's own kind of object. Across a worker boundary it is what the
+   * page's host has lent.
+   */
+  adopt(remote: string, connection: unknown): Promise<void>
+}
+
+/** Changes of the leader and the voters. */
+export interface Membership {
+  transferLeadership(to: string | undefined): Promise<void>
+  /** `id` is the id of a member. */
+  order(order: CoreOrder, id: string): Promise<void>
+  /**
+   * Requires that the caller has confirmed the loss of data. Returns the encoded names of spaces
+   * that this peer had no data of.
+   */
+  recover(): Promise<readonly Uint8Array[]>
+}
+
+/** The witness of a room. */
+export interface Witnessing {
+  /**
+   * @param waits If false, the call resolves once the room has recorded the request.
+   * @param packs Compresses the witness's log, unless `levelMax` forbids that.
+   */
+  setWitness(isWanted: boolean, waits: boolean, packs?: boolean): Promise<void>
+  /** What the witness lets the data grow by. Undefined if that is not known. */
+  witnessFreeBytes?(): Promise<number | undefined>
+}
+
+/** Large writes, whose parts go ahead of them. */
+export interface Uploading {
+  /**
+   * Fails the uploads that write this key with TIMEOUT, unless their final write is submitted. Only
+   * the answer to a write tells whether it may have been committed.
+   * @param discardsParts The write will not be repeated.
+   */
+  stopUpload?(key: Uint8Array, discardsParts: boolean): void
+}
+
+/** The format level of a room. */
+export interface Levels {
+  /**
+   * Resolves once the room is at this level of `formatLevels`, and raises it if necessary. Call it
+   * before a write in that format. The level belongs to the history (`timeline`), so that write
+   * must have a condition, or be bound to the history in another way.
+   * @throws VERSION_MISMATCH (it names the peers that are in the way), TIMEOUT, NO_QUORUM
+   */
+  requireLevel(level: number, timeoutMs: number): Promise<void>
+}
+
+/** What an operator does to the links and the store of one peer. */
+export interface Maintenance {
+  partition(cut: boolean): void
+  diagnose(): Promise<Diagnosis>
+  compact(): Promise<{ readonly bytesBefore: number; readonly bytesAfter: number }>
+}
+
+/** The data that a peer has staged for a merge (`merge/staging.ts`). */
+export interface Merging {
+  merge(): Promise<CoreMerge | undefined>
+  /** The next batch from this offset on. Undefined: the merge with this id has ended. */
+  mergePiece(id: string, from: number): Promise<PlacedBatch | undefined>
+  /** Stores that these items of the batch at this offset were refused, or are deferred. */
+  mergeSetBack(id: string, at: number, rejectedItems: readonly RejectedItem[]): Promise<void>
+  /** Returns the keys that the peer lacked. @param collection Its name; empty for entries. */
+  mergeLacking(
+    id: string,
+    space: Uint8Array,
+    collection: string,
+    keys: readonly Uint8Array[],
+  ): Promise<readonly Uint8Array[]>
+  /** Stores a deletion that the room has refused. */
+  mergeConflict(id: string, conflict: MergeBatch): Promise<void>
+}
+
+/** What merges could not add. */
+export interface MergeConflicts {
+  /** The next conflicts that are not dismissed. Undefined: there are no more. */
+  conflicts(after: Pick<CoreConflicts, 'id' | 'next'> | undefined): Promise<CoreConflicts | undefined>
+  dismissConflict(name: string): Promise<void>
+}
+
+/** The way to the hub of presence (`presence/hub.ts`). */
+export interface Presences {
+  /**
+   * Passes a `TabRequest` of this tab to the hub. A `listen` waits until there are news. No bytes
+   * mean that the tab's link has ended.
+   * @param who For the host of a guest: the user as others see it, encoded.
+   */
+  presence?(tab: string, request: Uint8Array, who?: Uint8Array): Promise<Uint8Array>
+}
+
+/** A guest in presence. */
+export interface GuestTab {
+  readonly id: string
+  readonly user: string
+  /** Why the guest's host does not allow presence. */
+  readonly refusal: Error | undefined
+  /** The host's limit for a request. */
+  readonly messageBytes: number | undefined
+}
+
+/** The functions that a host runs for its users. */
+export interface HostCalls {
+  /** `Database.call` */
+  readonly functions: UntypedCalls
+  /** Takes `CollectionLayer.fields`, for the host. */
+  declare(fields: (() => Uint8Array) | undefined): void
+  /**
+   * Sends an encoded `Intent` of collections. Undefined: this call has had no effect, and the
+   * caller has to compute the write. @throws As `Data.write`.
+   */
+  intend(intent: Uint8Array, idempotencyKey: string | undefined, timeoutMs: number): Promise<Intended | undefined>
+}
+
+export interface Intended {
+  readonly version: string
+  readonly result: unknown
+}
+
+/** The merge of a peer, whose device keeps the data and sends them to its host. */
+export interface HostedMerging<Work = unknown> extends Pick<Merging, 'merge'>, MergeConflicts {
+  /** Adds all that is left, and ends the merge. @throws The errors of a transaction. */
+  addOwn(work: Work): Promise<void>
+}
+
+/**
+ * What every database runs on. It declares what else it can do: `isPeer`, `calls`, `merging`,
+ * `presence`. The database refuses a call whose capability is missing.
+ */
+export interface Backend extends Data, Presences {
+  readonly calls?: HostCalls
+  readonly merging?: HostedMerging
+  asGuest?(): GuestTab
+  /**
+   * Calls the listener now, then after each change.
+   * @param isPatient The listener may be told some 50 ms later, which costs less.
+   */
+  subscribe(listener: (statusSnapshot: StatusSnapshot) => void, isPatient?: boolean): () => void
+  events(listener: (event: DatabaseEvent) => void): () => void
+  /** Idempotent. Pending and later calls reject with CLOSED. */
+  close(): Promise<void>
+}
+
+/**
+ * Edits that components render before live results have them (`drafts/screen/optimistic-edits.ts`).
+ */
+export interface LiveOverlay {
+  /** The components that render results. The page of the results sets it. */
+  views: { exist(): boolean; tell(): void } | undefined
+  /**
+   * Returns the same object until the value or the edits change.
+   * @param wanted As `LiveResult.wanted`.
+   */
+  apply(value: unknown, wanted?: object): unknown
+  /** Drops edits, by default those that the feed has passed on. False if there were none. */
+  retire(upTo?: number): boolean
+}
+
+/** The store in which a member of a host keeps its replica, and its own data before a merge. */
+export interface ReplicaStore extends Backend, Spaces, CrossSpace {}
+
+/**
+ * All ports of a peer. Its `SpaceCore` is that of the database itself. Only code that implements,
+ * opens or serves a whole core names this type. Other code names the ports that it uses.
+ */
+export interface Core
+  extends Backend,
+    SpaceCore,
+    Spaces,
+    CrossSpace,
+    Joining,
+    Membership,
+    Witnessing,
+    Uploading,
+    Levels,
+    Maintenance,
+    Merging,
+    MergeConflicts {
+  readonly isPeer: true
+  /** The same data, for calls that must not keep the process running. Only in Node. */
+  readonly background?: Backend
+}

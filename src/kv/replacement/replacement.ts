@@ -1,0 +1,185 @@
+/**
+ * Replaces data by a file that is staged in the database (`rows.ts`). Any peer can make each step.
+ *
+ *   phase       a step                                     next
+ *   staging     stores a part (`backup/replace.ts`)        dropping, discarding
+ *   discarding  deletes parts                              the end
+ *   dropping    drops the spaces that the file lacks       clearing
+ *   clearing    deletes former rows of one space           writing
+ *   writing     turns one part into rows, and deletes it   the end
+ *
+ * IMPORT1  No data change before the whole file is staged. The step to `dropping` commits it.
+ * IMPORT2  Each step changes the head, on condition of its version. So it happens once.
+ * IMPORT3  A space has `replacingMark` for as long as it has only a part of its data.
+ */
+import { type ByteRange, concatBytes, equalBytes } from '../../base/bytes.ts'
+import { isHarmonyError } from '../../base/errors.ts'
+import { type Timestamp, timestamp } from '../../base/ids.ts'
+import { parseVersion } from '../../engine/raft-group/versioned.ts'
+import { pause } from '../clocks/pause.ts'
+import { readDefaults, storeReads, transferMs } from '../options/options.ts'
+import { EntryReader } from '../ports/entries.ts'
+import type { CoreOp, CrossSpace, Data, Spaces } from '../ports/ports.ts'
+import { spaceNames } from '../ports/space-snapshots.ts'
+import { catalogRow, replacedRanges, replacingMark } from '../rows/backup-rows.ts'
+import { onlyOf } from '../rows/own-row.ts'
+import { withoutOlderBlocks } from './blocks.ts'
+import { decodeHead, decodePart, encodeHead, type Head, headRow, type Part, partRows, rowsOfPart } from './rows.ts'
+
+export const writeTimeoutMs = 10_000
+const stallMsMax = 8_000
+
+export const deletionOf = ({ key }: { readonly key: Uint8Array }): CoreOp => ({ type: 'delete', key })
+
+/** Without a catalog, no app writes a document or builds an index. */
+export const closingOps: readonly CoreOp[] = [replacingMark, deletionOf({ key: catalogRow })]
+
+export class Replacement {
+  /** The head as this peer last read or wrote it. */
+  head: Head | undefined
+  at: Timestamp = timestamp(0)
+  private readonly core: Data & Spaces & CrossSpace
+  private readonly timeline: string | undefined
+  private deletedAtOnce = 5_000
+
+  constructor(core: Data & Spaces & CrossSpace, timeline: string | undefined) {
+    this.core = core
+    this.timeline = timeline
+  }
+
+  /** Returns whether the head has changed. */
+  async read(): Promise<boolean> {
+    const before = this.at
+    const row = onlyOf(await this.core.getMany([headRow], readDefaults))
+    this.head = row && decodeHead(row.bytes.subarray(row.valueFrom, row.valueTo))
+    this.at = row?.timestamp() ?? timestamp(0)
+    return this.at !== before
+  }
+
+  /** IMPORT2. @param staged Changes of the parts. @throws CONFLICT if the head has changed. */
+  async write(head: Head | undefined, staged: readonly CoreOp[] = [], data?: Part): Promise<void> {
+    const { core } = this
+    const headOp: CoreOp = head ? { type: 'put', key: headRow, value: encodeHead(head) } : deletionOf({ key: headRow })
+    const home = { ops: [...staged, headOp], checks: [{ key: headRow, at: this.at }] }
+    const ops = [...(data?.ops ?? []), ...home.ops]
+    const how = { idempotencyKey: undefined, timeoutMs: writeTimeoutMs + transferMs(ops) }
+    const { version } = await (data === undefined || data.space.length === 0
+      ? core.write({ ...home, ...how, ops, lineage: this.timeline })
+      : core.commitAcross({
+          ...how,
+          home: { ...home, space: undefined, ranges: [] },
+          others: [{ ...data, checks: [], ranges: [] }],
+        }))
+    this.head = head
+    this.at = head === undefined ? timestamp(0) : parseVersion(version)!
+  }
+
+  /** Makes all steps that are left, or waits while another peer makes them. */
+  async finish(): Promise<void> {
+    for (let stallMs = 100; this.head !== undefined && this.head.phase !== 'staging'; ) {
+      try {
+        await this.step(this.head)
+      } catch (error) {
+        // The last step across spaces has been applied during this one's read.
+        if (isHarmonyError(error, 'SNAPSHOT_TOO_OLD')) continue
+        if (this.core.timeline?.() !== this.timeline || !(await this.read())) throw error
+        // Two peers on slow lines must not take the work from each other for ever.
+        stallMs = Math.min(stallMsMax, 2 * stallMs)
+        await this.takeOver(stallMs)
+      }
+    }
+  }
+
+  /**
+   * Waits until the head stands still, and rewrites it. If a large step is on a slow line, only
+   * this small write is lost.
+   */
+  async takeOver(stallMs: number): Promise<void> {
+    while (this.head !== undefined && this.head.phase !== 'staging') {
+      await pause(this.core.clock, stallMs)
+      if (await this.read()) continue
+      try {
+        return await this.write(this.head)
+      } catch (error) {
+        if (!(await this.read())) throw error
+      }
+    }
+  }
+
+  /** Gives up a file that is not committed. */
+  async discard(): Promise<void> {
+    if (this.head?.phase === 'staging') await this.write({ ...this.head, phase: 'discarding' })
+    await this.finish()
+  }
+
+  private async step(head: Head): Promise<void> {
+    if (head.phase === 'dropping') return this.drop(head)
+    if (head.phase === 'writing') return this.writePart(head)
+    try {
+      await (head.phase === 'clearing' ? this.clear(head) : this.deleteParts(head))
+    } catch (error) {
+      // A full witness takes only short deletions.
+      if (!isHarmonyError(error, 'QUOTA') || this.deletedAtOnce < 16) throw error
+      this.deletedAtOnce >>= 2
+    }
+  }
+
+  private async deleteParts(head: Head): Promise<void> {
+    const rows = await rowsIn(this.core, [partRows], this.deletedAtOnce)
+    await this.write(rows.length < this.deletedAtOnce ? undefined : head, rows.map(deletionOf))
+  }
+
+  private async drop(head: Head): Promise<void> {
+    const { core } = this
+    for (const name of head.isWhole ? await spaceNames(core, storeReads) : []) {
+      if (head.spaces.some(kept => equalBytes(kept, name))) continue
+      const id = await core.spaceId?.(name, writeTimeoutMs)
+      // A drop has no condition. This proves that the space is not from after the import.
+      await this.write(head)
+      await core.dropSpace(name, writeTimeoutMs, this.timeline, id)
+    }
+    await this.write({ ...head, phase: 'clearing', next: 0 })
+  }
+
+  private async clear(head: Head): Promise<void> {
+    const space = head.spaces[head.next]!
+    if (head.next > 0) await this.write(head, [], { space, ops: closingOps })
+    const rows = await rowsIn(this.spaceOf(space), replacedRanges, this.deletedAtOnce)
+    const next = rows.length < this.deletedAtOnce ? head.next + 1 : head.next
+    const following: Head = next < head.spaces.length ? { ...head, next } : { ...head, phase: 'writing', next: 0 }
+    await this.write(following, [], rows.length === 0 ? undefined : { space, ops: rows.map(deletionOf) })
+  }
+
+  private async writePart(head: Head): Promise<void> {
+    const chunks = await rowsIn(this.core, [rowsOfPart(head.next)], 256, false)
+    const { space, ops } = decodePart(concatBytes(...chunks.map(({ value }) => value)))
+    const next = head.next + 1
+    const data = { space, ops: await withoutOlderBlocks(this.spaceOf(space), ops) }
+    await this.write(next < head.parts ? { ...head, next } : undefined, chunks.map(deletionOf), data)
+  }
+
+  private spaceOf(name: Uint8Array): Data {
+    return name.length === 0 ? this.core : this.core.space(name)
+  }
+}
+
+/** The first rows of the newest state. Fewer than `limit` rows means that there are no more. */
+export async function rowsIn(core: Data, ranges: readonly ByteRange[], limit: number, keysOnly = true) {
+  const rows: { readonly key: Uint8Array; readonly value: Uint8Array }[] = []
+  const { name: snapshot } = await core.snapshot({ ...storeReads, isWhole: true })
+  try {
+    for (const range of ranges) {
+      const scan = { ...readDefaults, ...range, snapshot, reverse: false, keysOnly }
+      for (let after: Uint8Array | undefined; rows.length < limit; after = rows.at(-1)?.key) {
+        const continuation = after && { snapshot, after }
+        const { entries, done } = await core.scan({ ...scan, limit: limit - rows.length, continuation })
+        for (const row = new EntryReader(entries); row.next(); )
+          rows.push({ key: row.key(), value: row.bytes.subarray(row.valueFrom, row.valueTo) })
+        if (done) break
+      }
+    }
+    return rows
+  } finally {
+    core.release(snapshot)
+  }
+}

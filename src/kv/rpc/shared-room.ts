@@ -1,0 +1,145 @@
+/**
+ * The room of a database that tabs share, in the holder. No secret is stored, so each tab learns
+ * the room from the holder, and tells it to the next one. A link is the exception: the store
+ * remembers it (`kv/peer/room/`).
+ *
+ * RPC6  A `join` of the same room with the same secret gets the answer of the first one. Any other
+ *       is refused with VALIDATION.
+ * RPC7  A repeated join is ignored if any tab has left a room since. For that the holders count the
+ *       leaves on disk: a frozen tab may miss a leave, and the holder that saw it.
+ */
+import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import type { Core, CoreJoin } from '../ports/ports.ts'
+import type { KnownRoom } from './protocol.ts'
+
+export interface LeaveCount {
+  /** The count of leaves that earlier holders have saved; 0 at first. */
+  readonly leaves: number
+  saveLeaves(leaves: number): Promise<void>
+}
+
+interface DesiredRoom {
+  readonly join: CoreJoin
+  readonly joined: Promise<void>
+}
+
+export class SharedRoom {
+  /** What the tabs repeat. Undefined until a join has succeeded, or is repeated. */
+  known: KnownRoom | undefined
+  private readonly core: Core
+  private readonly count: LeaveCount
+  private leaves: number
+  private desired: DesiredRoom | undefined
+  private readonly listeners = new Set<(error?: HarmonyError) => void>()
+
+  constructor(core: Core, count: LeaveCount) {
+    this.core = core
+    this.count = count
+    this.leaves = count.leaves
+    core.subscribe(({ cluster: { health, room } }) => {
+      // Another peer has removed this peer, which counts as a leave.
+      if (this.known !== undefined && health === 'left' && room === undefined) this.forget().catch(() => {})
+    }, true)
+  }
+
+  /** Calls the listener when `known` has changed; with the error if a repeated join has failed. */
+  subscribe(listener: (error?: HarmonyError) => void): () => void {
+    this.listeners.add(listener)
+    return () => this.listeners.delete(listener)
+  }
+
+  async join(join: CoreJoin): Promise<void> {
+    if (join.link !== undefined) return this.core.join(join)
+    if (
+      this.known !== undefined &&
+      this.core.statusSnapshot().cluster.room === undefined &&
+      (await this.joinAnew(join))
+    )
+      return
+    const desired = this.desired ?? this.enter(join)
+    if (!isSame(desired.join.room, join.room))
+      throw refusal(`is in the room ${JSON.stringify(desired.join.room)} already`)
+    if (!isSame(desired.join.secret, join.secret)) throw refusal('is in this room with another secret')
+    await desired.joined
+    // This join may end a conflict in the room. Without a conflict, the core refuses a second join.
+    if (this.desired === desired && desired.join !== join && join.onConflict !== 'fail') {
+      await this.core.join(join).catch(error => {
+        // A tab has to open on a full disk, and `open` does not promise that a conflict has ended.
+        if (join.background === true && isHarmonyError(error, 'QUOTA')) return
+        if (!isHarmonyError(error, 'VALIDATION')) throw error
+      })
+    }
+    if (this.desired === desired && this.known === undefined)
+      this.tell({ join: repeated(desired.join), leaves: this.leaves })
+  }
+
+  /**
+   * For a peer that is outside its known room. A conflict may have ended its join in the
+   * background. False if the peer is only paused or restarting, and returns by itself.
+   */
+  private async joinAnew(join: CoreJoin): Promise<boolean> {
+    const { leaves } = this
+    const joined = this.core.join(join)
+    try {
+      await joined
+    } catch (error) {
+      const isRefused = isHarmonyError(error, 'VALIDATION') || isHarmonyError(error, 'QUOTA')
+      if (isRefused && leaves === this.leaves) return false
+      throw error
+    }
+    if (leaves !== this.leaves) return true
+    this.desired = { join, joined }
+    this.tell({ join: repeated(join), leaves })
+    return true
+  }
+
+  /** A tab has connected that knew this room from an earlier holder. */
+  repeat(known: KnownRoom): void {
+    if (this.desired !== undefined || known.leaves !== this.leaves) return
+    this.enter(known.join)
+    this.tell(known)
+  }
+
+  /** As `Joining.leave`. */
+  async leave(cancelled?: string): Promise<void> {
+    const isOther = cancelled !== undefined && !isSame(cancelled, this.desired?.join.room ?? '')
+    await Promise.all([isOther || this.forget(), this.core.leave(cancelled)])
+  }
+
+  private enter(join: CoreJoin): DesiredRoom {
+    const desired = { join, joined: this.core.join(join) }
+    this.desired = desired
+    desired.joined.catch(error => {
+      if (this.desired !== desired) return
+      this.desired = undefined
+      // A repeated join has no caller that would see the error.
+      if (this.known !== undefined) this.tell(undefined, isHarmonyError(error) ? error : undefined)
+    })
+    return desired
+  }
+
+  private forget(): Promise<void> {
+    this.desired = undefined
+    this.tell(undefined)
+    return this.count.saveLeaves(++this.leaves)
+  }
+
+  private tell(known: KnownRoom | undefined, error?: HarmonyError): void {
+    this.known = known
+    for (const listener of [...this.listeners]) listener(error)
+  }
+}
+
+/** A join without its one-time effects: discarding data, founding the room, setting its voters. */
+const repeated = (join: CoreJoin): CoreJoin => ({
+  ...join,
+  voters: undefined,
+  onConflict: join.onConflict === 'merge' ? 'merge' : 'fail',
+  bootstrap: join.bootstrap === false ? false : 'auto',
+  background: true,
+})
+
+const isSame = (a: string, b: string): boolean => a.normalize() === b.normalize()
+
+const refusal = (problem: string): HarmonyError =>
+  new HarmonyError('VALIDATION', `this database, which all its tabs share, ${problem}; call cluster.leave() first`)

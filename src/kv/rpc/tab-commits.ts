@@ -1,0 +1,37 @@
+/** The calls of a shared tab that may commit, and have no name in a session. */
+
+import { HarmonyError } from '../../base/errors.ts'
+import { timestamp } from '../../base/ids.ts'
+import { hasChanges, roughOps } from '../../engine/raft-group/additions/addition.ts'
+import type { Args } from '../ports/methods.ts'
+import type { Connection, SpaceName } from './client.ts'
+import type { TabCall } from './tab-call.ts'
+
+/** Whether an idempotency key or an id keeps the call from taking effect twice. */
+export function hasKey({ method, args }: TabCall): boolean {
+  if (method === 'commitAcross') return (args as Args<'commitAcross'>)[0].idempotencyKey !== undefined
+  return method === 'prepare' && (args as Args<'prepare'>)[1].id !== undefined
+}
+
+/** The spaces whose data the call changes, as far as the tab knows. */
+export function changedBy({ method, args, space }: TabCall): readonly SpaceName[] {
+  if (method === 'dropSpace') return [args[0] as Uint8Array]
+  if (method !== 'commitAcross') return method === 'decide' ? [space] : []
+  const [{ home, others }] = args as Args<'commitAcross'>
+  return [home, ...others].filter(hasChanges).map(part => part.space)
+}
+
+/** Finds the result of a call by its key or id. Rejects if the call has not taken effect so far. */
+export async function findCommit({ method, args, space, leftMs }: TabCall, connection: Connection): Promise<unknown> {
+  if (method === 'prepare') {
+    const [, { id, holdMs }] = args as Args<'prepare'>
+    const prepared = await connection.ask(space, 'prepared', leftMs)
+    if (prepared.some(one => one.id === id && one.holdMs === holdMs)) return { id }
+    throw new HarmonyError('ABSENT', 'the transaction is not prepared')
+  }
+  const [{ home, others, idempotencyKey }] = args as Args<'commitAcross'>
+  // The home answers a known key before it looks at conditions. These two cannot both hold.
+  const [op] = [home, ...others].flatMap(roughOps)
+  const checks = [0, 1].map(at => ({ key: op!.key, at: timestamp(at) }))
+  return connection.ask(home.space, 'write', { ops: [], checks, idempotencyKey, timeoutMs: leftMs })
+}

@@ -1,0 +1,256 @@
+/**
+ * What a shared tab keeps of one space from holder to holder: the session in which it names its
+ * writes (WRITE5), and the versions that its next local read must include.
+ *
+ * RPC8  A write keeps its name until a holder proves that it was not executed under that name.
+ * RPC9  A session is open before its first write leaves. So an unknown session has ended, and a
+ *       repeated write never opens it again.
+ * RPC10  A local read sees the tab's own writes, also if the new holder has not applied them yet.
+ * RPC15  A write that a holder has refused is not sent again behind a later one, which it would
+ *       overwrite.
+ */
+import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import { SerialWindow } from '../../base/serial-window.ts'
+import { hasFound } from '../../engine/raft-group/versioned.ts'
+import { timeoutMsDefault } from '../options/options.ts'
+import type { CorePrepare, CoreReadOptions, CoreWrite, NamedAnswer } from '../ports/ports.ts'
+import type { Connection, SpaceName } from './client.ts'
+import { insertInOrder, type TabCall, unanswered } from './tab-call.ts'
+
+/** Half of the answers that a session remembers (`outcomesPerSessionMax`). */
+const windowMax = 2048
+
+type Level = CoreReadOptions['consistency']
+
+interface Session {
+  readonly id: string
+  readonly cluster: string
+  nextSerial: number
+  /** The lowest serial here is the floor. */
+  readonly unanswered: SerialWindow<NamedWrite>
+}
+
+export interface NamedWrite {
+  readonly call: TabCall
+  /** The cluster that the caller knew. The versions in its conditions mean nothing in another. */
+  readonly cluster: string
+  name: { readonly session: Session; readonly serial: number } | undefined
+}
+
+/** A write that waits for a session, or for room in its window. */
+interface Waiting {
+  readonly call: TabCall
+  readonly connection: Connection
+  readonly go: () => void
+  readonly reject: (error: unknown) => void
+}
+
+export class TabSpace {
+  private readonly name: SpaceName
+  private readonly cluster: () => string
+  private session: Session | undefined
+  private waiting: Waiting[] = []
+  /** Where a session is being opened. */
+  private openingOn: Connection | undefined
+  /** The order of the latest write that was committed. */
+  private lastCommitted = 0
+  /** The newest version that this tab has written, and the newest that it knows of otherwise. */
+  private marks = { cluster: '', written: '', seen: '' }
+  /** Changes that no holder is known to have applied, and whose versions the tab was not told. */
+  private readonly unconfirmed = new Set<object>()
+  /** The holder that is known to have applied all of these. */
+  private caughtUpOn: Connection | undefined
+
+  /** @param cluster The id of the cluster, as the holder has pushed it last. */
+  constructor(name: SpaceName, cluster: () => string, connection: Connection) {
+    this.name = name
+    this.cluster = cluster
+    this.caughtUpOn = connection
+  }
+
+  /** Sends the write until it has an outcome, or the connection fails. */
+  async write(write: NamedWrite, connection: Connection): Promise<NamedAnswer> {
+    if (write.call.refusal !== undefined && this.mayBeOvertaken(write.call)) throw write.call.refusal
+    for (;;) {
+      const isReady = write.name !== undefined || (this.waiting.length === 0 && this.hasRoom())
+      const answer = await (isReady ? this.send(write, connection) : this.sendLater(write, connection))
+      if (!('unexecuted' in answer)) {
+        this.lastCommitted = Math.max(this.lastCommitted, write.call.order)
+        return answer
+      }
+      if (answer.unexecuted === 'noSession' && write.name?.session === this.session) this.session = undefined
+      this.ended(write)
+      write.call.isUnderWay = false
+      write.call.maybeCommitted = false
+      if (write.call.isOver || (answer.unexecuted === 'busy' && write.call.leftMs === 1)) throw stillBusy()
+    }
+  }
+
+  /** Whether a later write was committed before this one, whose refusal is then final (RPC15). */
+  hasOvertaken({ method, order }: TabCall): boolean {
+    return method === 'write' && order < this.lastCommitted
+  }
+
+  private mayBeOvertaken(call: TabCall): boolean {
+    if (this.hasOvertaken(call)) return true
+    // A later write is with the holder, or was with one that has ended.
+    for (const { call: later } of this.session?.unanswered ?? [])
+      if (later.order > call.order && later.refusal === undefined && (later.isUnderWay || later.maybeCommitted))
+        return true
+    return false
+  }
+
+  /** The tab waits no longer for an answer under the name of this write. */
+  ended(write: NamedWrite): void {
+    write.name?.session.unanswered.delete(write.name.serial)
+    write.name = undefined
+    this.admit()
+  }
+
+  /** The holder has ended, so the writes that wait here have to wait for the next one. */
+  interrupt(error: unknown): void {
+    for (const { reject } of this.waiting.splice(0)) reject(error)
+  }
+
+  private hasRoom(): boolean {
+    if (this.session?.cluster !== this.cluster()) return false
+    const { nextSerial, unanswered } = this.session
+    return nextSerial - (unanswered.firstSerial ?? nextSerial) < windowMax
+  }
+
+  private send(write: NamedWrite, connection: Connection): Promise<NamedAnswer> {
+    const { call, cluster } = write
+    if (write.name === undefined) {
+      const session = this.session as Session
+      write.name = { session, serial: session.nextSerial++ }
+      session.unanswered.add(write.name.serial, write)
+    }
+    const { session, serial } = write.name
+    const isRepeated = call.maybeCommitted
+    if (isRepeated && session.cluster !== this.cluster()) return Promise.reject(unanswered('its cluster is gone'))
+    const [request, as] = call.argsNow() as [CoreWrite, CorePrepare?]
+    const { checks, ranges = [], lineage: timeline } = request
+    const bound = timeline === undefined && hasFound({ checks, ranges }) ? { ...request, lineage: cluster } : request
+    const name = { session: session.id, serial, floor: session.unanswered.firstSerial, isRepeated }
+    return call.send(connection, 'writeNamed', [bound, name, as]) as Promise<NamedAnswer>
+  }
+
+  private sendLater(write: NamedWrite, connection: Connection): Promise<NamedAnswer> {
+    const { call } = write
+    call.waitsHere = true
+    return new Promise<NamedAnswer>((resolve, reject) => {
+      connection.assertOpen()
+      const go = (): void => resolve(this.send(write, connection))
+      insertInOrder(this.waiting, { call, connection, go, reject })
+      this.admit()
+    })
+  }
+
+  /** Sends the waiting writes that fit, and opens a session for them if there is none. */
+  private admit(): void {
+    let taken = 0
+    for (; taken < this.waiting.length && this.hasRoom(); taken++) {
+      const { call, go, reject } = this.waiting[taken] as Waiting
+      if (call.isOver) reject(undefined)
+      else go()
+    }
+    if (taken > 0) this.waiting.splice(0, taken)
+    const connection = this.waiting[0]?.connection
+    if (connection !== undefined && this.session?.cluster !== this.cluster() && this.openingOn !== connection)
+      void this.open(connection)
+  }
+
+  /** Opens sessions for as long as a write waits for one. */
+  private async open(connection: Connection): Promise<void> {
+    this.openingOn = connection
+    while (!connection.hasEnded && this.session?.cluster !== this.cluster()) {
+      const first = this.waiting.find(({ call }) => !call.isOver)
+      if (first === undefined) break
+      try {
+        const id = await connection.ask(this.name, 'openSession', first.call.leftMs)
+        this.session = { id, cluster: this.cluster(), nextSerial: 1, unanswered: new SerialWindow() }
+        this.admit()
+      } catch (error) {
+        if (connection.hasEnded) break
+        // Only the time of the first write has run out.
+        const failed = isHarmonyError(error, 'TIMEOUT') ? this.waiting.indexOf(first) + 1 : this.waiting.length
+        for (const { reject } of this.waiting.splice(0, failed)) reject(error)
+      }
+    }
+    if (this.openingOn === connection) this.openingOn = undefined
+  }
+
+  mark(kind: 'written' | 'seen', version: string): void {
+    const cluster = this.cluster()
+    if (this.marks.cluster !== cluster) this.marks = { cluster, written: '', seen: '' }
+    if (version > this.marks[kind]) this.marks[kind] = version
+  }
+
+  /**
+   * For a change whose version in this space the tab is not told. It asks for one, because without
+   * it each later holder would need a leader before its first local read.
+   */
+  changed(connection: Connection): void {
+    const change = {}
+    this.unconfirmed.add(change)
+    this.confirm([change], connection, 'local', timeoutMsDefault).catch(() => {})
+  }
+
+  /** A whole snapshot waits for the parts of commits across spaces. */
+  private async confirm(changes: readonly object[], connection: Connection, consistency: Level, timeoutMs: number) {
+    this.mark('seen', await this.versionAt(connection, { consistency, timeoutMs, isWhole: true }))
+    for (const change of changes) this.unconfirmed.delete(change)
+  }
+
+  private async versionAt(connection: Connection, options: Omit<CoreReadOptions, 'maxStalenessMs'>): Promise<string> {
+    const { name, version } = await connection.ask(this.name, 'snapshot', {
+      ...options,
+      maxStalenessMs: 0,
+      isOfStore: true,
+    })
+    connection.send(this.name, 'release', [name])
+    return version
+  }
+
+  /** The space was dropped, and its versions and sessions with it. */
+  dropped(): void {
+    this.session = undefined
+    this.marks = { cluster: this.cluster(), written: '', seen: '' }
+  }
+
+  isCaughtUp(connection: Connection): boolean {
+    return this.caughtUpOn === connection
+  }
+
+  /**
+   * Resolves once the holder has applied what this tab knows. It finds that in its log (SHOWN1),
+   * unless the holder before it ran 0.3. Then it needs its leader. Without one, only the tab's own
+   * writes are a reason to refuse local reads.
+   * @param expectsLeader The holder has just started, so NO_QUORUM is a reason to try again.
+   * @returns False if local reads go ahead though the holder may be behind.
+   */
+  async catchUp(connection: Connection, timeoutMs: number, expectsLeader: boolean): Promise<boolean> {
+    const applied = await this.versionAt(connection, { consistency: 'local', timeoutMs, isWhole: false })
+    const { written = '', seen = '' } = this.marks.cluster === this.cluster() ? this.marks : {}
+    let isCurrent = true
+    if (applied < written || applied < seen || this.unconfirmed.size > 0) {
+      try {
+        await this.confirm([...this.unconfirmed], connection, 'linearizable', timeoutMs)
+      } catch (error) {
+        if (applied < written || expectsLeader || !isHarmonyError(error, 'NO_QUORUM')) throw error
+        isCurrent = false
+      }
+    }
+    this.caughtUpOn = connection
+    return isCurrent
+  }
+}
+
+const stillBusy = (): HarmonyError =>
+  new HarmonyError(
+    'CONFLICT',
+    'transactions across spaces kept a key of this write locked; nothing was written. Try again',
+    {
+      retryable: true,
+    },
+  )
