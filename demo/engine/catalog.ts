@@ -37,7 +37,7 @@ export const catalog = {
   'two-phase-commit': {
     name: 'Two-phase commit',
     question: 'What if the coordinator dies?',
-    source: 'src/engine/two-phase-commit/settler.ts',
+    source: 'src/engine/two-phase-commit/resolver.ts',
   },
 } as const
 

@@ -48,7 +48,7 @@ export function listen(
 ): void {
   const core = insideOf(peer)
   if (core === undefined) return
-  for (const { host } of [core.group, ...core.spaces.groups]) Object.assign(host, { trace, traceReceived })
+  for (const { deps } of [core.group, ...core.spaces.groups]) Object.assign(deps, { trace, traceReceived })
 }
 
 /** By replica and offset in its log file. Without it, views take longer than the run. */

@@ -1,7 +1,7 @@
 /** `useField` for all libraries: connects `field-machine.ts` to an input and to `save`. */
 import type { Draft, Key } from '../../src/api/types.ts'
 import { editText } from '../../src/app/collections/operators.ts'
-import type { FieldDraft } from '../../src/app/drafts/life/field-draft.ts'
+import type { FieldDraft } from '../../src/app/drafts/lifecycle/field-draft.ts'
 import { hasFocus, replaceText, type TextElement } from './caret.ts'
 import {
   type Edit,

@@ -8,7 +8,7 @@
  * A description may have further fields, which hosts that do not know them ignore. Node adds
  * `tcp: 1` if it understands the texts of `node/tcp/lane.ts`.
  *
- * Decoding is total: anything else gives undefined and ends the attempt (TRANS3). Introductions
+ * Decoding never throws: anything else gives undefined and ends the attempt (TRANS3). Introductions
  * come from unauthenticated peers, so their size is limited before a host's SDP parser sees them.
  */
 import type { Introduction } from '../../src/platform.ts'

@@ -33,11 +33,11 @@ interface DerInput {
   readonly type: 'pkcs8'
 }
 
-interface Host {
+interface Runtime {
   readonly process?: { getBuiltinModule?(name: string): unknown }
 }
 
-const openSsl = (globalThis as Host).process?.getBuiltinModule?.('node:crypto') as OpenSsl | undefined
+const openSsl = (globalThis as Runtime).process?.getBuiltinModule?.('node:crypto') as OpenSsl | undefined
 
 const jwk = (publicKey: Uint8Array, seed?: Uint8Array): JwkInput => ({
   key: {

@@ -22,8 +22,8 @@ export interface Cipher {
    */
   encrypt(bytes: Uint8Array, from: number, to: number, about: Uint8Array): void
   /**
-   * Total. Returns the content of bytes[from, to), which stay as they are. It is valid until the
-   * next call. Undefined: these bytes or `about` were changed, or belong to another place.
+   * Never throws. Returns the content of bytes[from, to), which stay as they are. It is valid until
+   * the next call. Undefined: these bytes or `about` were changed, or belong to another place.
    */
   decrypt(bytes: Uint8Array, from: number, to: number, about: Uint8Array): Uint8Array | undefined
 }
@@ -54,7 +54,7 @@ export type OpenedBlock =
 export interface Encryption {
   /** @param salt Default: a new one, for a new store. */
   keys(salt?: Uint8Array): StoreKeys
-  /** Total. Undefined: the block is damaged, although its checksum is right. */
+  /** Never throws. Undefined: the block is damaged, although its checksum is right. */
   openBlock(block: Uint8Array): OpenedBlock | undefined
   /** The refusal of a store that is not encrypted. */
   notEncrypted(): HarmonyError

@@ -4,9 +4,9 @@
  * bytes, and bytes sort as code points do. A strict UTF-8 decoder accepts exactly the encodings
  * without lone surrogates.
  *
- * The decoder is total and accepts one encoding per string. It refuses overlong forms, codes beyond
- * U+10FFFF, stray or missing continuation bytes, and a surrogate *pair* written as two three-byte
- * sequences.
+ * The decoder never throws and accepts one encoding per string. It refuses overlong forms, codes
+ * beyond U+10FFFF, stray or missing continuation bytes, and a surrogate *pair* written as two
+ * three-byte sequences.
  *
  * Written by hand because the platform's `TextEncoder` replaces lone surrogates, and is slower than
  * the loop for short strings. It writes long ASCII texts, and the strict decoder reads long texts.

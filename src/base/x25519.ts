@@ -36,11 +36,11 @@ interface OpenSsl {
   diffieHellman(keys: { readonly privateKey: object; readonly publicKey: object }): Uint8Array
 }
 
-interface Host {
+interface Runtime {
   readonly process?: { getBuiltinModule?(name: string): unknown }
 }
 
-const openSsl = (globalThis as Host).process?.getBuiltinModule?.('node:crypto') as OpenSsl | undefined
+const openSsl = (globalThis as Runtime).process?.getBuiltinModule?.('node:crypto') as OpenSsl | undefined
 
 export const x25519PublicKey = (secret: Uint8Array): Uint8Array => x25519(secret, basePoint)!
 
@@ -62,11 +62,13 @@ export function x25519InScript(secret: Uint8Array, point: Uint8Array): Uint8Arra
  * Undefined if the platform refuses. Node makes a private key from `d` alone; others check `x`,
  * too.
  */
-function byOpenSsl(host: OpenSsl, secret: Uint8Array, point: Uint8Array): Uint8Array | undefined {
+function byOpenSsl(runtime: OpenSsl, secret: Uint8Array, point: Uint8Array): Uint8Array | undefined {
   const key = { kty: 'OKP', crv: 'X25519', x: base64UrlEncode(point) }
   try {
-    const privateKey = host.createPrivateKey({ key: { ...key, d: base64UrlEncode(secret) }, format: 'jwk' })
-    return new Uint8Array(host.diffieHellman({ privateKey, publicKey: host.createPublicKey({ key, format: 'jwk' }) }))
+    const privateKey = runtime.createPrivateKey({ key: { ...key, d: base64UrlEncode(secret) }, format: 'jwk' })
+    return new Uint8Array(
+      runtime.diffieHellman({ privateKey, publicKey: runtime.createPublicKey({ key, format: 'jwk' }) }),
+    )
   } catch {
     return undefined
   }

@@ -13,7 +13,7 @@ import { PackedLink } from '../../src/engine/cluster/traffic/packed-link.ts'
 import { unpackPiece } from '../../src/engine/cluster/traffic/packed-piece.ts'
 import { RecentValues } from '../../src/engine/cluster/traffic/recent-values.ts'
 import { packedMark } from '../../src/engine/cluster/witness/appends.ts'
-import { Intake, type IntakeHost } from '../../src/engine/cluster/witness/intake.ts'
+import { Intake, type IntakeDeps } from '../../src/engine/cluster/witness/intake.ts'
 import { partRowOf } from '../../src/engine/raft-group/part-rows.ts'
 import { MemoryEngine } from '../../src/engine/storage/memory-engine.ts'
 import { samples } from '../golden/levels/samples.ts'
@@ -70,7 +70,7 @@ it('PACK1: after a wrong base, no write passes until the sender has begun again'
 
 it.each([packed, packed.subarray(0, -1)])('an entry without its base, or a damaged one, reaches no log', async data => {
   const given: unknown[] = []
-  const replica: Partial<IntakeHost['replica']> = {
+  const replica: Partial<IntakeDeps['replica']> = {
     has: () => false,
     status: () => ({ commit: 0 }) as never,
     whenApplied: (_, run) => run(),
@@ -80,7 +80,7 @@ it.each([packed, packed.subarray(0, -1)])('an entry without its base, or a damag
   const entry = { ...last, kind: 'command', commit: index(0), data: Uint8Array.of(packedMark, ...data) } as const
   const result = await new Promise(done => {
     const clock = { after: (_: number, run: () => void) => run() }
-    const host = { clock, replica, engine: new MemoryEngine(), resume: queueMicrotask, done } as unknown as IntakeHost
+    const host = { clock, replica, engine: new MemoryEngine(), resume: queueMicrotask, done } as unknown as IntakeDeps
     new Intake(host, { last, term: last.term, prev: { ...last, index: index(0) } }, [entry]).step()
   })
   expect([result, given]).toMatchObject([{ code: 'CORRUPT' }, []])

@@ -97,7 +97,7 @@ const message: fc.Arbitrary<PeerMessage> = fc.oneof(
       base,
       after: optional,
       last: fc.boolean(),
-      note: optional,
+      metadata: optional,
       rows: bytes,
       crc: fc.nat(0xffff_ffff),
     }),

@@ -21,7 +21,7 @@ export const basic = {
     cells/mux-connection
     cli/app-errors cli/serve-end
     cluster/autopilot cluster/bulk-backlog cluster/clients cluster/directory cluster/guarded-reads
-    cluster/life/full-disk cluster/life/joining cluster/merged-watch cluster/reach cluster/reads cluster/reconciler
+    cluster/lifecycle/full-disk cluster/lifecycle/joining cluster/merged-watch cluster/reach cluster/reads cluster/reconciler
     cluster/refusals cluster/watchers cluster/writes
     collections/call-defaults collections/collections collections/drafted collections/failed-requests
     collections/limits collections/messages collections/misfits collections/pages collections/queries
@@ -29,12 +29,12 @@ export const basic = {
     collections/top-k collections/transactions collections/validators
     demo/situation demo/start
     drafts/before-query drafts/closing drafts/defaults drafts/drafts drafts/file-outbox drafts/former-drafts
-    drafts/life/predictions
+    drafts/lifecycle/predictions
     drafts/operators drafts/optimistic-edits drafts/outputs drafts/pipeline drafts/renumbering
     drafts/screen drafts/shared-outbox
     encryption/encrypted-spool
     fuzz/csv fuzz/keys fuzz/peer-messages
-    golden/copy golden/guest-protocol golden/levels/levels golden/life/verdicts golden/raft/raft golden/rpc
+    golden/copy golden/guest-protocol golden/levels/levels golden/lifecycle/verdicts golden/raft/raft golden/rpc
     golden/two-phase-commit/commit golden/witness golden/witness/witness
     guests/cursors guests/error-details guests/guest-drafts guests/guest-queue guests/host-documents
     guests/late-answers guests/own-turns guests/quotas
@@ -48,7 +48,7 @@ export const basic = {
     raft/configuration raft/hostile raft/leases raft/log raft/network raft/pitfalls raft/pitfalls-elections
     raft/raft-group/additions raft/raft-group/apply raft/raft-group/apply-in-order raft/raft-group/apply-pages
     raft/raft-group/checkpoints raft/raft-group/commit-index raft/raft-group/epochs raft/raft-group/history
-    raft/raft-group/oracle raft/raft-group/settlements raft/raft-group/snapshot-pieces raft/slow-lines
+    raft/raft-group/oracle raft/raft-group/decision-records raft/raft-group/snapshot-pieces raft/slow-lines
     releases/raise
     rooms/join rooms/join-ends rooms/link
     rules/document-rights rules/read-rights rules/rights-watch rules/rules-guard
@@ -163,13 +163,13 @@ export const gated = {
   },
   unit: {
     without: `
-      *mutations backups/backup bench/storage cluster/life/exploration collections/many
+      *mutations backups/backup bench/storage cluster/lifecycle/exploration collections/many
       *collections/query-phases
-      collections/sorted-model collections/words-spellings demo/city-records drafts/life/exploration
+      collections/sorted-model collections/words-spellings demo/city-records drafts/lifecycle/exploration
       drafts/schema-changes guests/machine network/nostr rooms/exploration simulator/checkers/list-append
       simulator/diagram storage/page-store-damage storage/store-place threads/shared-writer
       transactions/contended-keys drafts/backlog integrations/field-exploration collections/by-query
-      collections/skim collections/restored raft/raft-group/apply-note storage/recovery/verify`,
+      collections/skim collections/restored raft/raft-group/apply-metadata storage/recovery/verify`,
   },
   conformance: { without: 'database-local database-space queries/queries ways/local ways/mutations' },
   package: { without: 'bundlers doc-comments git-url image linked rule-types traces' },

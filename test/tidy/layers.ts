@@ -261,7 +261,7 @@ interface Exception {
 const exceptions: readonly Exception[] = [
   {
     from: 'integrations/bindings/field.ts',
-    to: /^src\/app\/(collections\/operators|drafts\/life\/field-draft)\.ts$/,
+    to: /^src\/app\/(collections\/operators|drafts\/lifecycle\/field-draft)\.ts$/,
     why: 'a field makes `editText`, and follows its drafts; neither file imports any code',
   },
   {
@@ -493,7 +493,7 @@ export function legacyImports(tree: Tree): Violation[] {
 }
 
 /** The folders of `src/app/drafts`, the lowest first. Two in one layer do not import each other. */
-const draftLayers = [['outbox'], ['format'], ['life'], ['send'], ['preview'], ['record', 'screen'], ['.']]
+const draftLayers = [['outbox'], ['format'], ['lifecycle'], ['send'], ['preview'], ['record', 'screen'], ['.']]
 
 export function draftFolders(tree: Tree): Violation[] {
   const folderOf = (path: string): string => /^src\/app\/drafts\/([^/]+)\//.exec(path)?.[1] ?? '.'

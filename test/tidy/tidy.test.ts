@@ -91,11 +91,11 @@ const rules: readonly Rule[] = [
     samples: [
       {
         files: {
-          'src/app/drafts/record/a.ts': `import '../life/c.ts'\nimport type { B } from '../screen/b.ts'`,
+          'src/app/drafts/record/a.ts': `import '../lifecycle/c.ts'\nimport type { B } from '../screen/b.ts'`,
           'src/app/drafts/screen/b.ts': '',
-          'src/app/drafts/life/c.ts': `import '../screen/b.ts'`,
+          'src/app/drafts/lifecycle/c.ts': `import '../screen/b.ts'`,
         },
-        breaks: ['src/app/drafts/record/a.ts:2', 'src/app/drafts/life/c.ts:1'],
+        breaks: ['src/app/drafts/record/a.ts:2', 'src/app/drafts/lifecycle/c.ts:1'],
       },
       { files: { 'src/app/drafts/other/a.ts': '' }, breaks: ['src/app/drafts/other/a.ts:1'] },
     ],

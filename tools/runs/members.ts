@@ -11,7 +11,7 @@ import { World } from '../../platform/simulation/world.ts'
 import type { HarmonyError } from '../../src/base/errors.ts'
 import { type SeededRandom, seededRandom } from '../../src/base/random.ts'
 import { encodeText } from '../../src/base/text.ts'
-import { Life } from '../../src/engine/cluster/life/driver.ts'
+import { Lifecycle } from '../../src/engine/cluster/lifecycle/driver.ts'
 import type { Peer } from '../../src/engine/cluster/peer.ts'
 import type { PeerEvent, PeerJoin } from '../../src/engine/cluster/peer-types.ts'
 import { openStore, type Store, type StoreOptions } from '../../src/engine/recovery/store.ts'
@@ -68,7 +68,7 @@ export class Member implements Struck {
   private readonly run: Run
   readonly isServer: boolean
   readonly client: Client
-  private driver: Life | undefined
+  private driver: Lifecycle | undefined
   /** The seat of the running or last peer, as of its start or end. */
   private known: Seat | undefined
   /** Counts the starts and the crashes. */
@@ -113,7 +113,7 @@ export class Member implements Struck {
     const storeOptions = { directory, platform, cacheBytes }
     openStore(storeOptions, store => {
       if (!store.ok) return stopped(store.error)
-      const driver: Life = new Life(
+      const driver: Lifecycle = new Lifecycle(
         {
           platform,
           storeOptions,
@@ -150,7 +150,7 @@ export class Member implements Struck {
   private live(life: number, storeOptions: StoreOptions, store: Store): void {
     const { platform } = this.process
     const { invariants, observer } = this.run
-    this.driver = new Life(
+    this.driver = new Lifecycle(
       {
         platform,
         storeOptions,

@@ -6,7 +6,7 @@
  * are requested through an empty frame, which is removed when the page freezes. The promises of its
  * requests may never settle then.
  */
-import { followPage, type PageChange } from './page-life.ts'
+import { followPage, type PageChange } from './page-lifecycle.ts'
 import { addEmptyFrame, pageLocks } from './page-locks.ts'
 
 /** @param beside When the page gets another set of locks, it needs another frame too. */

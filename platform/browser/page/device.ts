@@ -24,7 +24,7 @@ export function pageDevice(options: ReplicaStoreOptions, onConflict: GuestOption
         .catch(cause => Promise.reject(lookupError(cause)))
       return stored.some(one => one.name === replicaNoteName(name))
     },
-    open: async host => (await load()).openReplicaStore(options, host),
+    open: async deps => (await load()).openReplicaStore(options, deps),
     noteReplica: async () => (storage === 'memory' ? undefined : (await load()).noteReplica(name)),
     onProgress: () => options.opening.progress(forHost),
   }

@@ -1,7 +1,7 @@
 /** Drafts in browsers. `open` loads this module only if there are mutators. */
 
 import type { EncryptionKey } from '../../../src/api/types.ts'
-import { type DraftsHost, openDrafts } from '../../../src/app/drafts/open-drafts.ts'
+import { type DraftsDeps, openDrafts } from '../../../src/app/drafts/open-drafts.ts'
 import type { Outbox } from '../../../src/app/drafts/outbox/outbox.ts'
 import { loadPart } from '../../../src/kv/database/layers/load-part.ts'
 import type { Opening } from './opening.ts'
@@ -9,7 +9,7 @@ import { pageRandom as random } from './random.ts'
 import { openSharedOutbox } from './shared-outbox.ts'
 import { forOutbox } from './waits.ts'
 
-export interface PageDraftsHost extends Omit<DraftsHost, 'outbox' | 'random'> {
+export interface PageDraftsDeps extends Omit<DraftsDeps, 'outbox' | 'random'> {
   /** Learns when the scripts are there, and the outbox is waited for. */
   readonly opening?: Opening
   /** The database is a shared tab's, which goes on after its page was frozen. */
@@ -19,7 +19,7 @@ export interface PageDraftsHost extends Omit<DraftsHost, 'outbox' | 'random'> {
 /** @param name Of the outbox. Undefined: it is in memory. */
 export async function openPageDrafts(
   db: object,
-  { opening, isShared = false, ...host }: PageDraftsHost,
+  { opening, isShared = false, ...host }: PageDraftsDeps,
   name: string | undefined,
   key: EncryptionKey | undefined,
 ): Promise<void> {

@@ -4,7 +4,7 @@ import type { GuestCore } from '../../../src/hosting/sync/client/guest-core.ts'
 import { draftsOf, formerDraftsOf } from '../../../src/hosting/sync/client/guest-drafts.ts'
 import { prefixOf } from '../tabs/names.ts'
 import { openNote } from './device-note.ts'
-import { loadOutbox, openPageDrafts, type PageDraftsHost } from './drafts.ts'
+import { loadOutbox, openPageDrafts, type PageDraftsDeps } from './drafts.ts'
 import { forOutbox } from './waits.ts'
 
 /**
@@ -17,7 +17,7 @@ export async function openGuestDrafts(
   db: object,
   core: GuestCore,
   name: string,
-  given: Pick<PageDraftsHost, 'mutators' | 'offline' | 'onEvent' | 'opening'>,
+  given: Pick<PageDraftsDeps, 'mutators' | 'offline' | 'onEvent' | 'opening'>,
   key: EncryptionKey | undefined,
 ): Promise<void> {
   const { locks } = navigator as { readonly locks?: unknown }

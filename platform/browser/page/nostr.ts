@@ -1,8 +1,8 @@
 /** Runs a session at a Nostr relay for the core (`network/nostr/wire.ts`). Loaded on demand. */
-import { type RelayHost, RelaySession } from '../../network/nostr/relay-session.ts'
+import { type RelayDeps, RelaySession } from '../../network/nostr/relay-session.ts'
 import type { NostrRequest, RelayEvents } from '../../network/nostr/wire.ts'
 
-const host: RelayHost = {
+const deps: RelayDeps = {
   clock: {
     wall: () => Date.now(),
     now: () => performance.now(),
@@ -16,7 +16,7 @@ const host: RelayHost = {
 }
 
 export function runRelaySession({ relay, self }: NostrRequest, core: RelayEvents, ended: AbortSignal): RelaySession {
-  const session = new RelaySession(host, relay, self, {
+  const session = new RelaySession(deps, relay, self, {
     onMessage: (from, signal) => core.signal({ from, signal }),
     onState: (state, reason, server) => core.state({ state, reason, server }),
   })

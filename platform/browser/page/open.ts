@@ -49,7 +49,7 @@ import { assertNoServer, assertStorage, assertWorker, typed } from './host-check
 import type { EarlyWorker } from './launch.ts'
 import { forScripts, Opening } from './opening.ts'
 import { slotTurn } from './own-slots.ts'
-import { shown } from './page-life.ts'
+import { shown } from './page-lifecycle.ts'
 import { profileId } from './profile.ts'
 import { pageRandom } from './random.ts'
 import { SharedTab } from './shared-tab.ts'
@@ -374,7 +374,7 @@ const pageClock: Backend['clock'] = {
 const loadLive = () => loadPart(() => import('../../../src/app/live/live-page.ts'), 'createLivePage')
 
 /** An app without collections and drafts loads this part with its first live result. */
-const startLive: StartLive = async host => (await loadLive()).createLivePage(host)
+const startLive: StartLive = async deps => (await loadLive()).createLivePage(deps)
 
 const spool = async () => (await loadPart(() => import('./spool.ts'), 'openBlobSpool')).openBlobSpool()
 

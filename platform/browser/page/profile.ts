@@ -7,7 +7,7 @@
  */
 import { holdLock } from '../tabs/presence.ts'
 import type { Opening } from './opening.ts'
-import { followPage } from './page-life.ts'
+import { followPage } from './page-lifecycle.ts'
 import { pageLocks } from './page-locks.ts'
 import { generateSecret } from './secret.ts'
 import { ofCore } from './waits.ts'

@@ -2,13 +2,13 @@
 import { openDB } from 'idb'
 import type { DatabaseEvent } from '../../../src/api/types.ts'
 import { databaseClosed, type HarmonyError } from '../../../src/base/errors.ts'
-import { isForApp, Replica, type ReplicaHost } from '../../../src/hosting/sync/replica/replica.ts'
+import { isForApp, Replica, type ReplicaDeps } from '../../../src/hosting/sync/replica/replica.ts'
 import type { ReplicaStore } from '../../../src/kv/ports/ports.ts'
 import { connectCore } from '../../../src/kv/rpc/client.ts'
 import { replicaNoteName } from '../tabs/names.ts'
 import { typed } from './host-checks.ts'
 import { forScripts, Opening } from './opening.ts'
-import { shown } from './page-life.ts'
+import { shown } from './page-lifecycle.ts'
 import { SharedTab, type SharedTabOptions } from './shared-tab.ts'
 import { loadOnPage, startInWorker } from './start-core.ts'
 import { forOthers } from './waits.ts'
@@ -21,13 +21,13 @@ export interface ReplicaStoreOptions extends SharedTabOptions {
 }
 
 /** A guest may become a member at any time. If its store does not open, it goes on without. */
-export async function openReplicaStore(options: ReplicaStoreOptions, host: ReplicaHost): Promise<Replica> {
+export async function openReplicaStore(options: ReplicaStoreOptions, deps: ReplicaDeps): Promise<Replica> {
   const tell = options.tell && ((event: DatabaseEvent) => void (isForApp(event) && options.tell?.(event)))
   const opening = new Opening(wait => options.opening.progress(wait))
   options.opening.onEnd(() => opening.fail(databaseClosed()))
   const openCore = options.request.storage === 'memory' ? inMemory : shared
   return opening
-    .run(async () => Replica.open(await openCore({ ...options, opening, tell }), host))
+    .run(async () => Replica.open(await openCore({ ...options, opening, tell }), deps))
     .catch(error => Promise.reject(typed(error)))
 }
 

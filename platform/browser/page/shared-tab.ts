@@ -19,7 +19,7 @@ import { awakeLocks, followAwake } from './awake-locks.ts'
 import { typed } from './host-checks.ts'
 import type { EarlyWorker } from './launch.ts'
 import { forScripts, Opening } from './opening.ts'
-import { announcesFreeze, isVisible } from './page-life.ts'
+import { announcesFreeze, isVisible } from './page-lifecycle.ts'
 import {
   type Connect,
   type CoreRequest,

@@ -6,7 +6,7 @@
 import { openBridge } from '../../../src/kv/rpc/bridge.ts'
 import type { RpcPort } from '../../../src/kv/rpc/protocol.ts'
 import type { Terminable } from '../../network/opening-wire.ts'
-import { followPage } from './page-life.ts'
+import { followPage } from './page-lifecycle.ts'
 
 /** A worker that is stuck does not answer. */
 const answerMsMax = 3000

@@ -71,7 +71,7 @@ export class RoomEvents {
     return { id: hexEncode(id), pubkey, created_at: createdAt, kind, tags, content, sig }
   }
 
-  /** Total. Undefined for an event that no member has made, or that was opened before. */
+  /** Never throws. Undefined for an event that no member has made, or that was opened before. */
   open(event: unknown): Opened | undefined {
     const { content } = Object(event) as { readonly content?: unknown }
     const bytes = typeof content === 'string' ? base64Decode(content) : undefined

@@ -25,7 +25,7 @@ import type { Cancel, Clock, NostrRelay, Random, RendezvousEvents, RendezvousSes
 import type { SocketLike } from '../socket-rendezvous.ts'
 import { type Addressed, RoomEvents } from './events.ts'
 
-export interface RelayHost {
+export interface RelayDeps {
   readonly clock: Pick<Clock, 'now' | 'wall' | 'after'>
   readonly random: Random
   /** May throw. */
@@ -61,7 +61,7 @@ type State =
     }
 
 export class RelaySession implements RendezvousSession {
-  private readonly host: RelayHost
+  private readonly deps: RelayDeps
   private readonly url: string
   private readonly self: PeerId
   private readonly events: RendezvousEvents
@@ -79,13 +79,13 @@ export class RelaySession implements RendezvousSession {
   /** Defined for a moment after each event (NOSTR3). */
   private batch: { readonly signals: Addressed[]; bytes: number; readonly cancel: Cancel } | undefined
 
-  constructor(host: RelayHost, { url, secret }: NostrRelay, self: PeerId, events: RendezvousEvents) {
-    this.host = host
+  constructor(deps: RelayDeps, { url, secret }: NostrRelay, self: PeerId, events: RendezvousEvents) {
+    this.deps = deps
     this.url = url
     this.self = self
     this.events = events
-    this.room = new RoomEvents(secret, host.random)
-    this.cancelTimer = host.clock.after(0, () => this.connect())
+    this.room = new RoomEvents(secret, deps.random)
+    this.cancelTimer = deps.clock.after(0, () => this.connect())
   }
 
   send(to: string, signal: unknown): void {
@@ -117,7 +117,7 @@ export class RelaySession implements RendezvousSession {
   private connect(): void {
     let socket: SocketLike
     try {
-      socket = this.host.openSocket(this.url)
+      socket = this.deps.openSocket(this.url)
     } catch (error) {
       return this.fail(messageOf(error))
     }
@@ -143,7 +143,7 @@ export class RelaySession implements RendezvousSession {
     const { state } = this
     if (!('socket' in state)) return
     if (state.name === 'testing') this.write(['CLOSE', nameOf(this.subscriptions - 1)])
-    const sinceMs = 'sinceMs' in state ? state.sinceMs : this.host.clock.now()
+    const sinceMs = 'sinceMs' in state ? state.sinceMs : this.deps.clock.now()
     this.go({ name: 'open', socket: state.socket, sinceMs, isTestable }, testEveryMs, this.probe)
     this.report('open', 'connected')
   }
@@ -182,7 +182,7 @@ export class RelaySession implements RendezvousSession {
   }
 
   private publish(signals: readonly Addressed[]): void {
-    const { clock } = this.host
+    const { clock } = this.deps
     const offsetMs = offsetsMinutes[this.offset.tried % offsetsMinutes.length]! * 60_000
     const event = this.room.seal({ from: this.self, signals }, clock.wall() + offsetMs)
     this.unanswered.set(event.id, signals)
@@ -207,12 +207,12 @@ export class RelaySession implements RendezvousSession {
   }
 
   private fail(reason: string): void {
-    const { state, host } = this
-    if ('sinceMs' in state && host.clock.now() - state.sinceMs >= stableMs) this.failures = 0
+    const { state, deps } = this
+    if ('sinceMs' in state && deps.clock.now() - state.sinceMs >= stableMs) this.failures = 0
     this.leave()
     const delayMs = backoffMs(retryPolicy, this.failures++)
     // The clients of a relay that restarts do not all return at once.
-    const jitter = 0.5 + randomBytes(host.random, 1)[0]! / 512
+    const jitter = 0.5 + randomBytes(deps.random, 1)[0]! / 512
     this.go({ name: 'waiting' }, delayMs * jitter, () => this.connect())
     this.report('down', reason)
   }
@@ -234,7 +234,7 @@ export class RelaySession implements RendezvousSession {
   private go(state: State, limitMs: number, then: () => void): void {
     this.cancelTimer()
     this.state = state
-    this.cancelTimer = this.host.clock.after(limitMs, then)
+    this.cancelTimer = this.deps.clock.after(limitMs, then)
   }
 
   private report(state: 'open' | 'down', reason: string): void {

@@ -5,7 +5,7 @@
 
 import { type HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
 import type { Device } from '../../../src/hosting/sync/client/guest-core.ts'
-import type { Replica, ReplicaHost } from '../../../src/hosting/sync/replica/replica.ts'
+import type { Replica, ReplicaDeps } from '../../../src/hosting/sync/replica/replica.ts'
 import type { DatabaseEvent, ReplicaStore } from '../../../src/index.ts'
 import type { Directory } from '../../../src/platform.ts'
 import type { DirectoryUse } from '../directory-use.ts'
@@ -59,13 +59,13 @@ export class NodeDevice implements Device {
     return this.found === 'copy'
   }
 
-  async open(host: ReplicaHost): Promise<Replica> {
+  async open(deps: ReplicaDeps): Promise<Replica> {
     const { dir, use, openCore, onEvent } = this.options
     // A new visitor would take the replica from the stored one.
     if (isHarmonyError(this.found)) throw this.found
     if (dir !== undefined) await use.begin(dir)
     const { Replica, isForApp } = await import('../../../src/hosting/sync/replica/replica.ts')
-    return Replica.open(await openCore(event => void (isForApp(event) && onEvent?.(event))), host)
+    return Replica.open(await openCore(event => void (isForApp(event) && onEvent?.(event))), deps)
   }
 
   async noteReplica(): Promise<void> {

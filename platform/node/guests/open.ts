@@ -1,6 +1,6 @@
 /** Opens a database as a guest or a member, in Node. `device.ts` says what it stores. */
 
-import { type DraftsHost, openDrafts } from '../../../src/app/drafts/open-drafts.ts'
+import { type DraftsDeps, openDrafts } from '../../../src/app/drafts/open-drafts.ts'
 import { openFileOutbox } from '../../../src/app/drafts/outbox/file-outbox.ts'
 import { type GuestCore, type GuestCoreOptions, openGuestCore } from '../../../src/hosting/sync/client/guest-core.ts'
 import { draftsOf, formerDraftsOf } from '../../../src/hosting/sync/client/guest-drafts.ts'
@@ -31,7 +31,7 @@ export function openNodeGuest(cluster: GuestOptions | HostedOptions, device?: No
 export async function openGuestDrafts(
   db: object,
   core: GuestCore,
-  given: Pick<DraftsHost, 'mutators' | 'offline' | 'onEvent'>,
+  given: Pick<DraftsDeps, 'mutators' | 'offline' | 'onEvent'>,
   store: GuestStore | undefined,
 ): Promise<void> {
   const user = core.who().id

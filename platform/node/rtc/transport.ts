@@ -32,7 +32,7 @@ import { claimForAdoption } from '../../network/own-connection.ts'
 import type { RtcOptions, RtcTransport } from '../../network/rtc-transport.ts'
 import { isEarlyBun } from '../runtime.ts'
 import { Breaks } from '../tcp/breaks.ts'
-import { type LaneHost, MovableLane } from '../tcp/lane.ts'
+import { type LaneDeps, MovableLane } from '../tcp/lane.ts'
 import { setImmediate } from '../timers.ts'
 import { asAdoptable } from './adoptable.ts'
 import { nativeIceServers } from './ice-servers.ts'
@@ -91,7 +91,7 @@ export function createNodeTransport(options: NodeTransportOptions): RtcTransport
     events: ConnectionEvents,
     adopted: PeerConnection | undefined,
     makeOwn: () => PeerConnection,
-    tcp?: Pick<LaneHost, 'onBreak'>,
+    tcp?: Pick<LaneDeps, 'onBreak'>,
   ): Connection {
     const native = createNativeLink(adopted, tcp && { ...tcp, clock, initiator }, options.publicAddress)
     const attempt = createAttempt({
@@ -162,7 +162,7 @@ interface NativeLink {
 /** @param tcp Undefined: the link stays on WebRTC. */
 function createNativeLink(
   adopted: PeerConnection | undefined,
-  tcp: Pick<LaneHost, 'initiator' | 'clock' | 'onBreak'> | undefined,
+  tcp: Pick<LaneDeps, 'initiator' | 'clock' | 'onBreak'> | undefined,
   publicAddress: string | undefined,
 ): NativeLink {
   const slots = new Map<number, Record<Lane, NativeChannel>>()

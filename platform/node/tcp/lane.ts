@@ -36,7 +36,7 @@ const silentMs = 3_000
 
 const noChannel: HostChannel = { send: () => 'gone', bufferedBytes: () => 0, close() {} }
 
-export interface LaneHost {
+export interface LaneDeps {
   readonly initiator: boolean
   readonly clock: Clock
   /** The lane's channel of WebRTC. */
@@ -63,7 +63,7 @@ interface Offer {
 }
 
 export class MovableLane implements HostChannel {
-  private readonly host: LaneHost
+  private readonly deps: LaneDeps
   private isTrusted = false
   private onShortcut: ((shortcut: Endpoint) => void) | undefined
   private offer: Offer | undefined
@@ -80,8 +80,8 @@ export class MovableLane implements HostChannel {
   private readonly lastWordsWaits = new Set<() => void>()
   private closed = false
 
-  constructor(host: LaneHost) {
-    this.host = host
+  constructor(deps: LaneDeps) {
+    this.deps = deps
   }
 
   get medium(): 'webrtc' | 'tcp' {
@@ -93,16 +93,16 @@ export class MovableLane implements HostChannel {
     if (this.closed || this.isTrusted) return
     this.onShortcut = onShortcut
     this.isTrusted = true
-    if (this.host.initiator) this.connect()
-    else this.accept(this.host.clock.now() + openMs)
+    if (this.deps.initiator) this.connect()
+    else this.accept(this.deps.clock.now() + openMs)
   }
 
   /** Returns false for a text that makes no sense. */
   heard(text: string): boolean {
     if (this.closed) return true
     if (text === moved) return this.onMoved()
-    const offer = decodeOffer(text, this.host.clock.now())
-    if (offer === undefined || this.otherMoved || !this.host.initiator) return false
+    const offer = decodeOffer(text, this.deps.clock.now())
+    if (offer === undefined || this.otherMoved || !this.deps.initiator) return false
     // A later offer replaces the one before it.
     this.stop()
     this.tcp?.close()
@@ -113,12 +113,12 @@ export class MovableLane implements HostChannel {
   }
 
   send(bytes: Uint8Array): 'taken' | 'full' | 'gone' {
-    return this.hasMoved ? this.tcp!.send(bytes) : this.host.channel.send(bytes)
+    return this.hasMoved ? this.tcp!.send(bytes) : this.deps.channel.send(bytes)
   }
 
   bufferedBytes(): number {
-    if (!this.hasMoved) return this.host.channel.bufferedBytes()
-    const rest = this.hasRest ? this.host.channel.bufferedBytes() : 0
+    if (!this.hasMoved) return this.deps.channel.bufferedBytes()
+    const rest = this.hasRest ? this.deps.channel.bufferedBytes() : 0
     this.hasRest = rest > 0
     return rest + this.tcp!.bufferedBytes()
   }
@@ -128,10 +128,10 @@ export class MovableLane implements HostChannel {
     this.closed = true
     this.stop()
     for (const end of this.lastWordsWaits) end()
-    const now = this.host.clock.now()
-    if (this.medium === 'tcp' && now - this.heardMs >= silentMs) this.host.onBreak(now - this.attachedMs)
+    const now = this.deps.clock.now()
+    if (this.medium === 'tcp' && now - this.heardMs >= silentMs) this.deps.onBreak(now - this.attachedMs)
     this.tcp?.close()
-    this.host.channel.close()
+    this.deps.channel.close()
   }
 
   /**
@@ -146,7 +146,7 @@ export class MovableLane implements HostChannel {
       this.lastWordsWaits.delete(end)
       setImmediate(report)
     }
-    const cancel = this.host.clock.after(lastWordsMs, end)
+    const cancel = this.deps.clock.after(lastWordsMs, end)
     this.lastWordsWaits.add(end)
   }
 
@@ -156,12 +156,12 @@ export class MovableLane implements HostChannel {
 
   /** ICE may still move to another path, so the address is offered again if it changes. */
   private accept(untilMs: number): void {
-    const { clock } = this.host
-    const address = this.host.addresses()?.local
+    const { clock } = this.deps
+    const address = this.deps.addresses()?.local
     const stopPort = address === undefined ? () => {} : this.openPort(address)
     const look = (): void => {
       if (this.tcp !== undefined || clock.now() > untilMs) return
-      if (this.host.addresses()?.local === address) {
+      if (this.deps.addresses()?.local === address) {
         stopLooking = clock.after(lookEveryMs, look)
         return
       }
@@ -178,7 +178,7 @@ export class MovableLane implements HostChannel {
   private openPort(address: string): Stop {
     const key = new Uint8Array(randomBytes(keyBytes))
     return acceptOne(address, key, {
-      onPort: port => this.host.sendText(JSON.stringify({ address, port, key: hexEncode(key) })),
+      onPort: port => this.deps.sendText(JSON.stringify({ address, port, key: hexEncode(key) })),
       onOpen: socket => {
         this.attach(socket)
         if (this.onShortcut === undefined) this.move()
@@ -187,39 +187,39 @@ export class MovableLane implements HostChannel {
   }
 
   private connect(): void {
-    const { offer, host } = this
+    const { offer, deps } = this
     if (offer === undefined || !this.isTrusted) return
-    if (host.addresses()?.remote === offer.address) {
+    if (deps.addresses()?.remote === offer.address) {
       this.stop = dial(offer.address, offer.port, offer.key, socket => this.attach(socket))
       return
     }
     // The address is translated on its way, or ICE still moves to the path that it has chosen.
-    if (host.clock.now() - offer.atMs < openMs) this.stop = host.clock.after(lookEveryMs, () => this.connect())
+    if (deps.clock.now() - offer.atMs < openMs) this.stop = deps.clock.after(lookEveryMs, () => this.connect())
   }
 
   private attach(socket: TLSSocket): void {
     if (this.onShortcut !== undefined) return this.handOver(socket, this.onShortcut)
-    const startedMs = this.host.clock.now()
+    const startedMs = this.deps.clock.now()
     this.attachedMs = startedMs
     this.heardMs = startedMs
     const tcp = createTcpChannel(socket, {
       onMessage: bytes => {
-        this.heardMs = this.host.clock.now()
-        this.host.onMessage(bytes)
+        this.heardMs = this.deps.clock.now()
+        this.deps.onMessage(bytes)
       },
-      onDrain: () => this.host.onDrain(),
+      onDrain: () => this.deps.onDrain(),
       onClose: isBreak => {
         if (this.tcp !== tcp) return
-        if (isBreak) this.host.onBreak(this.host.clock.now() - startedMs)
+        if (isBreak) this.deps.onBreak(this.deps.clock.now() - startedMs)
         if (!this.hasMoved && !this.otherMoved) this.tcp = undefined
-        else if (!this.closed) this.host.onClose()
+        else if (!this.closed) this.deps.onClose()
       },
     })
     this.tcp = tcp
   }
 
   private handOver(socket: TLSSocket, onShortcut: (shortcut: Endpoint) => void): void {
-    const { clock, onBreak } = this.host
+    const { clock, onBreak } = this.deps
     const startedMs = clock.now()
     const tcp = createTcpChannel(socket, {
       onMessage: bytes => shortcut.received('consensus', bytes),
@@ -242,7 +242,7 @@ export class MovableLane implements HostChannel {
   }
 
   private move(): void {
-    this.host.sendText(moved)
+    this.deps.sendText(moved)
     this.hasMoved = true
   }
 

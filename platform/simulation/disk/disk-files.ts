@@ -15,7 +15,7 @@ import type { Incarnation } from '../incarnation.ts'
 import type { StoredFile } from './stored-file.ts'
 
 /** What the files need from their disk. */
-export interface FileHost {
+export interface FileDeps {
   readonly synchronousReads: boolean
   /** Counts an operation (`SimulatedDisk.operations`). False if the power has failed. */
   step(): boolean
@@ -38,7 +38,7 @@ export interface FileHost {
 abstract class OpenFile {
   protected readonly stored: StoredFile
   onClosed: () => void = () => {}
-  private readonly host: FileHost
+  private readonly deps: FileDeps
   private readonly incarnation: Incarnation
   protected readonly name: string
   private readonly syncs = new OrderedCompletions()
@@ -49,8 +49,8 @@ abstract class OpenFile {
   private revoked = false
   private death: HarmonyError | undefined
 
-  constructor(host: FileHost, incarnation: Incarnation, name: string, stored: StoredFile) {
-    this.host = host
+  constructor(deps: FileDeps, incarnation: Incarnation, name: string, stored: StoredFile) {
+    this.deps = deps
     this.incarnation = incarnation
     this.name = name
     this.stored = stored
@@ -65,8 +65,8 @@ abstract class OpenFile {
    * Whether the process can still change the file. After a write that found no space, it cannot.
    */
   protected writable(growing: boolean): boolean {
-    if (!this.owned || this.death !== undefined || !this.host.step()) return false
-    if (growing && this.host.refusesGrowth()) {
+    if (!this.owned || this.death !== undefined || !this.deps.step()) return false
+    if (growing && this.deps.refusesGrowth()) {
       this.death = new HarmonyError(
         'QUOTA',
         `no space is left for ${this.name}: free some; a database that is open then continues by itself`,
@@ -76,32 +76,32 @@ abstract class OpenFile {
   }
 
   protected placeOfWrite(offset: number, length: number, sectorBytes: number): number {
-    return this.host.placeOfWrite(offset, length, this.stored.current.end, sectorBytes)
+    return this.deps.placeOfWrite(offset, length, this.stored.current.end, sectorBytes)
   }
 
   protected grain(): number {
-    return this.host.droppedFrontGrainBytes()
+    return this.deps.droppedFrontGrainBytes()
   }
 
   protected noteBytes(bytes: Uint8Array): void {
-    this.host.note(crc32c(bytes))
+    this.deps.note(crc32c(bytes))
   }
 
   sync(done: Done): void {
     const refusal = this.refusal()
     if (refusal !== undefined) return this.later(this.syncs, 'refused sync', 0, () => done(refusal))
     const { position } = this.stored
-    this.later(this.syncs, 'sync', this.host.syncLatencyMs(), () => {
+    this.later(this.syncs, 'sync', this.deps.syncLatencyMs(), () => {
       if (this.revoked) return done(this.closedError())
-      if (!this.host.step()) return
-      const failure = this.death === undefined ? this.host.takeSyncFailure() : undefined
+      if (!this.deps.step()) return
+      const failure = this.death === undefined ? this.deps.takeSyncFailure() : undefined
       if (failure !== undefined) {
         this.stored.syncFailed(position, failure)
         this.death = new HarmonyError('STORAGE_LOST', `a sync of ${this.name} failed: open the database again`)
       }
       if (this.death !== undefined) return done(this.death)
       this.stored.settle(position)
-      if (this.host.step()) done(undefined)
+      if (this.deps.step()) done(undefined)
     })
   }
 
@@ -116,14 +116,14 @@ abstract class OpenFile {
       if (error !== undefined) done({ ok: false, error })
       else done({ ok: true, value: this.stored.current.read(offset, length) })
     }
-    if (this.host.synchronousReads) return answer()
+    if (this.deps.synchronousReads) return answer()
     const refusal = this.refusal() ?? outside() ?? this.failure()
     if (refusal !== undefined) {
       return this.later(this.reads, 'refused read', 0, () => done({ ok: false, error: refusal }))
     }
     // The content at the time of the call, without later writes.
     const value = this.stored.current.read(offset, length)
-    this.later(this.reads, 'read', this.host.readLatencyMs(), () => done({ ok: true, value }))
+    this.later(this.reads, 'read', this.deps.readLatencyMs(), () => done({ ok: true, value }))
   }
 
   /** Another process has the file now. */
@@ -148,7 +148,7 @@ abstract class OpenFile {
 
   /** A read error of the device, if one was requested. */
   private failure(): HarmonyError | undefined {
-    if (!this.host.takeReadFailure()) return undefined
+    if (!this.deps.takeReadFailure()) return undefined
     return new HarmonyError('STORAGE_LOST', `a read of ${this.name} failed: open the database again`)
   }
 
@@ -165,7 +165,7 @@ abstract class OpenFile {
       if (this.inFlight === 0) for (const next of this.idle.splice(0)) next()
     })
     const start = (): void => void this.incarnation.after(delayMs, `${this.name} ${what}`, ready)
-    if (what !== 'sync' || !this.host.holdsSync(this.name, start)) start()
+    if (what !== 'sync' || !this.deps.holdsSync(this.name, start)) start()
   }
 }
 

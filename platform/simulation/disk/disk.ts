@@ -13,7 +13,7 @@ import { alreadyOpen, assertFileName, openWhenRemoved, wrongKind } from '../../.
 import type { Completion, Directory, Done, LogFile, PageFile, SlotEvents } from '../../../src/platform.ts'
 import type { Incarnation } from '../incarnation.ts'
 import type { Scheduler } from '../scheduler.ts'
-import { type FileHost, SimulatedLogFile, SimulatedPageFile } from './disk-files.ts'
+import { type FileDeps, SimulatedLogFile, SimulatedPageFile } from './disk-files.ts'
 import { type FileKind, StoredFile } from './stored-file.ts'
 
 export interface DiskOptions {
@@ -44,7 +44,7 @@ export interface DiskHarm {
   wipes: number
 }
 
-export class SimulatedDisk implements FileHost {
+export class SimulatedDisk implements FileDeps {
   readonly name: string
   readonly options: DiskOptions
   readonly synchronousReads: boolean

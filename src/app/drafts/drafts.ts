@@ -16,7 +16,7 @@ import type { Cancel } from '../../platform.ts'
 import { DraftDriver, type DraftsOptions } from './driver.ts'
 import { draftCollections } from './format/built-in.ts'
 import { byName } from './format/by-name.ts'
-import { isCutOff } from './life/machine.ts'
+import { isCutOff } from './lifecycle/machine.ts'
 import { OfflineReads } from './offline-reads.ts'
 import { OtherTabs } from './other-tabs.ts'
 import type { OutboxChange, StoredDraft } from './outbox/outbox.ts'
@@ -153,7 +153,7 @@ export class Drafts extends Handle implements Live<readonly Draft[]> {
     return {
       ...layers,
       hasDrafts,
-      live: host => live(host.core === core ? { ...host, core: screen, frames: screen } : host),
+      live: deps => live(deps.core === core ? { ...deps, core: screen, frames: screen } : deps),
     }
   }
 

@@ -1,6 +1,6 @@
 /** What folds, withdrawals and the drafts of fields use of `driver.ts`. */
-import type { Call } from './life/call.ts'
-import type { Decision, Machine, Refusal } from './life/state.ts'
+import type { Call } from './lifecycle/call.ts'
+import type { Decision, Machine, Refusal } from './lifecycle/state.ts'
 import type { StoredDraft } from './outbox/outbox.ts'
 import type { Bases } from './record/bases.ts'
 import type { Continuations } from './record/continuations.ts'

@@ -1,5 +1,6 @@
 /**
- * Performs the effects of `life/machine.ts`, on the outbox, the records, the sender and the screen.
+ * Performs the effects of `lifecycle/machine.ts`, on the outbox, the records, the sender and the
+ * screen.
  */
 
 import type { Database, DatabaseEvent, Draft } from '../../api/types.ts'
@@ -26,16 +27,24 @@ import { builtInMutators, parseBuiltIn } from './format/built-in.ts'
 import { draftId, idBytes } from './format/draft-id.ts'
 import { codeOf } from './format/refusal.ts'
 import type { FormerDrafts } from './former-drafts.ts'
-import { Call, type CallHost } from './life/call.ts'
-import { byDocument, dependentsOf, mayHaveDependents, step, unknownCreators } from './life/machine.ts'
-import { serialOf } from './life/ordered.ts'
-import { Revisions } from './life/revisions.ts'
-import { type Decision, type Effect, type Input, type Refusal, State, type Target, type Trace } from './life/state.ts'
+import { Call, type CallDeps } from './lifecycle/call.ts'
+import { byDocument, dependentsOf, mayHaveDependents, step, unknownCreators } from './lifecycle/machine.ts'
+import { serialOf } from './lifecycle/ordered.ts'
+import { Revisions } from './lifecycle/revisions.ts'
+import {
+  type Decision,
+  type Effect,
+  type Input,
+  type Refusal,
+  State,
+  type Target,
+  type Trace,
+} from './lifecycle/state.ts'
 import { encodeAuthor } from './outbox/author.ts'
 import { NewSerials } from './outbox/new-serials.ts'
 import { hiddenName, type NewDraft, type OpeningLock, type Outbox, type StoredDraft } from './outbox/outbox.ts'
 import { holdsUpDeletion } from './preview/freed-space.ts'
-import type { PreviewHost } from './preview/preview.ts'
+import type { PreviewDeps } from './preview/preview.ts'
 import { Bases, needsBase } from './record/bases.ts'
 import { Continuations } from './record/continuations.ts'
 import { Creators } from './record/creators.ts'
@@ -99,8 +108,8 @@ export class DraftDriver implements SentDrafts {
   private readonly typed: TypedDrafts
   readonly bases: Bases
   readonly seenData: SeenData
-  private readonly callHost: CallHost
-  private readonly previewHost: PreviewHost
+  private readonly callDeps: CallDeps
+  private readonly previewDeps: PreviewDeps
   private readonly timers = new Set<Cancel>()
   /** `Author.handle`, from the first signed draft on. */
   private handle: string | undefined
@@ -135,9 +144,9 @@ export class DraftDriver implements SentDrafts {
     this.ids = new ShownIds(this, documents, elsewhere)
     this.continuations = new Continuations(this, outbox, saveDefaults)
     this.typed = new TypedDrafts(this, options)
-    this.sender = new Sender({ db, core, outbox, newSerials, mutators, life: this, holdups, elsewhere, room })
+    this.sender = new Sender({ db, core, outbox, newSerials, mutators, lifecycle: this, holdups, elsewhere, room })
     const revisions = new Revisions()
-    this.callHost = {
+    this.callDeps = {
       revisions,
       dismiss: call => dismiss(this, call),
       withdraw: call => withdraw(this, outbox, call),
@@ -155,7 +164,7 @@ export class DraftDriver implements SentDrafts {
       ...collections,
       in: (space: SpaceAccess) => collections.in({ ...space, isPreview: true }),
     }
-    this.previewHost = {
+    this.previewDeps = {
       watermark: this.sender.watermark,
       newSerials,
       revisions,
@@ -182,8 +191,8 @@ export class DraftDriver implements SentDrafts {
       over: state =>
         createDatabase(state as Backend & typeof state, undefined, { collections: previewed, isPreview: true }),
     }
-    this.bases = new Bases(this, core, this.previewHost, () => this.screen?.shown)
-    this.seenData = new SeenData(options, documents, this.previewHost, collections?.layoutOf)
+    this.bases = new Bases(this, core, this.previewDeps, () => this.screen?.shown)
+    this.seenData = new SeenData(options, documents, this.previewDeps, collections?.layoutOf)
     this.seenData.onStatus(this.sender.status)
     this.sender.onStatus = status => this.seenData.onStatus(status)
     const shownCreator = (document: string) => this.screen?.creatorOf(document)
@@ -272,14 +281,14 @@ export class DraftDriver implements SentDrafts {
 
   openScreen(): Screen {
     const { core, collections, elsewhere } = this.options
-    this.screen = new Screen(core, this.previewHost, collections?.layoutOf, elsewhere?.screen)
+    this.screen = new Screen(core, this.previewDeps, collections?.layoutOf, elsewhere?.screen)
     for (const call of this.state.undecided.all) this.showAgain(call)
     return this.screen
   }
 
   /** A draft of `db.draft`. @throws As `make`. */
   makeBuiltIn(mutator: string, argument: StoredArgument, decoded: DecodedDraft): Draft {
-    const target = this.callHost.targetIn!(mutator, decoded)
+    const target = this.callDeps.targetIn!(mutator, decoded)
     const continuing = this.continuations.withPredecessors(target, argument, decoded)
     return this.make(mutator, this.creators.withLikely(target, continuing), target)
   }
@@ -293,12 +302,12 @@ export class DraftDriver implements SentDrafts {
     const madeFor = room === undefined || isOutboxShared ? this.sender.currentRoom : undefined
     const seen = this.seenData.of(target, this.screen?.displayedState)
     const id = draftId(hexEncode(randomBytes(random, idBytes)), seen, madeFor)
-    const call = new Call(this.callHost, this.signed({ id, mutator, args }), true)
+    const call = new Call(this.callDeps, this.signed({ id, mutator, args }), true)
     call.inner = innerCall(core)?.report()
     this.creators.describe(call, true)
     this.sender.writes.holdBack(call)
     this.dispatch({ type: 'made', draft: call })
-    const run = this.previewHost.mutators.get(mutator)
+    const run = this.previewDeps.mutators.get(mutator)
     if (run && collections)
       this.screen?.overlay.add(call, () => firstEdits(run, call.argument(), collections.declared, elsewhere?.who()))
     return call
@@ -342,7 +351,7 @@ export class DraftDriver implements SentDrafts {
   }
 
   private callOf(stored: StoredDraft, isNew: boolean): Call {
-    const call = new Call(this.callHost, stored, false)
+    const call = new Call(this.callDeps, stored, false)
     call.defaults.read(stored.defaults)
     // The author of a draft from before this opening is most likely the page that was reloaded.
     if (isNew && call.author !== undefined && this.options.elsewhere === undefined) call.runner = 'author'
@@ -436,7 +445,7 @@ export class DraftDriver implements SentDrafts {
 
   async holdsUpDeletion(draft?: StoredDraft): Promise<boolean> {
     await this.untilSettled()
-    return holdsUpDeletion(draft?.id, this.options.core, this.previewHost)
+    return holdsUpDeletion(draft?.id, this.options.core, this.previewDeps)
   }
 
   async untilSettled(): Promise<void> {

@@ -17,10 +17,10 @@
 
 import { partitionPoint } from '../../base/search.ts'
 import type { DriverParts } from './driver-parts.ts'
-import type { Call } from './life/call.ts'
-import { isCutOff } from './life/machine.ts'
-import { serialOf } from './life/ordered.ts'
-import { overwrites } from './life/overwrite.ts'
+import type { Call } from './lifecycle/call.ts'
+import { isCutOff } from './lifecycle/machine.ts'
+import { serialOf } from './lifecycle/ordered.ts'
+import { overwrites } from './lifecycle/overwrite.ts'
 import type { Outbox } from './outbox/outbox.ts'
 
 interface Fold {

@@ -6,7 +6,7 @@
 
 import type { Draft } from '../../api/types.ts'
 import { HarmonyError } from '../../base/errors.ts'
-import { Call } from './life/call.ts'
+import { Call } from './lifecycle/call.ts'
 import { hiddenName, type Outbox } from './outbox/outbox.ts'
 
 const deleted = 'the room for which this was made has been deleted'

@@ -6,13 +6,13 @@ import { Drafts } from './drafts.ts'
 import type { DraftsOptions } from './driver.ts'
 import type { AnyMutator } from './send/sender.ts'
 
-export interface DraftsHost extends Omit<DraftsOptions, 'db' | 'mutators' | 'collections'> {
+export interface DraftsDeps extends Omit<DraftsOptions, 'db' | 'mutators' | 'collections'> {
   /** `OpenOptions.mutators`, validated. Only the application knows their types. */
   readonly mutators: object
 }
 
 /** @throws The errors of the outbox. */
-export async function openDrafts(db: object, host: DraftsHost): Promise<void> {
-  const mutators = host.mutators as Readonly<Record<string, AnyMutator>>
-  addDrafts(db, await Drafts.open({ ...host, mutators, collections: collectionLayerOf(db), db: db as Database }))
+export async function openDrafts(db: object, deps: DraftsDeps): Promise<void> {
+  const mutators = deps.mutators as Readonly<Record<string, AnyMutator>>
+  addDrafts(db, await Drafts.open({ ...deps, mutators, collections: collectionLayerOf(db), db: db as Database }))
 }

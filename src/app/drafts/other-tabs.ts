@@ -1,6 +1,6 @@
 /** Turns the changes that other tabs make to the outbox into inputs of the machine. */
 import type { DraftDriver } from './driver.ts'
-import type { Commit } from './life/state.ts'
+import type { Commit } from './lifecycle/state.ts'
 import type { Outbox, OutboxChange } from './outbox/outbox.ts'
 
 export class OtherTabs {

@@ -1,9 +1,9 @@
 /** `Draft.withdraw` and `Draft.dismiss`: the app takes a draft out of the outbox. */
 import { HarmonyError } from '../../base/errors.ts'
 import type { DriverParts } from './driver-parts.ts'
-import type { Call } from './life/call.ts'
-import { withdrawal } from './life/machine.ts'
-import { serialOf } from './life/ordered.ts'
+import type { Call } from './lifecycle/call.ts'
+import { withdrawal } from './lifecycle/machine.ts'
+import { serialOf } from './lifecycle/ordered.ts'
 import type { Outbox } from './outbox/outbox.ts'
 
 /** @throws CONFLICT, and the errors of the outbox. */

@@ -9,7 +9,7 @@ import { timeoutClock } from '../../kv/clocks/timeout-clock.ts'
 import type { AwaitedRuns } from '../../kv/database/live/awaited-runs.ts'
 import { type Originals, originalsOf, sharedWith } from '../../kv/database/live/equal-results.ts'
 import type { LiveFunctions } from '../../kv/database/live/live-functions.ts'
-import type { LiveHost } from '../../kv/database/live/live-query-registry.ts'
+import type { LiveDeps } from '../../kv/database/live/live-query-registry.ts'
 import type { LiveEffect, LiveQuery, LiveResult, RangesGroup } from '../../kv/database/live/live-result.ts'
 import { RangeSet } from '../../kv/encoding/range-set.ts'
 import { timeoutMsDefault } from '../../kv/options/options.ts'
@@ -25,14 +25,14 @@ export class FunctionQuery implements LiveQuery {
   readonly result: LiveResult
   readonly group: RangesGroup
   ranges = new RangeSet([])
-  private readonly host: LiveHost
+  private readonly deps: LiveDeps
   private readonly runs: AwaitedRuns
   private readonly functions: LiveFunctions
   private outcome: Outcome | undefined
   private originals: Originals | undefined
 
-  constructor(host: LiveHost, runs: AwaitedRuns, group: RangesGroup, result: LiveResult, functions: LiveFunctions) {
-    this.host = host
+  constructor(deps: LiveDeps, runs: AwaitedRuns, group: RangesGroup, result: LiveResult, functions: LiveFunctions) {
+    this.deps = deps
     this.runs = runs
     this.result = result
     this.functions = functions
@@ -46,7 +46,7 @@ export class FunctionQuery implements LiveQuery {
 
   async read(snapshot: CoreSnapshot, runsLeft = runsMax): Promise<boolean> {
     const run = this.functions.current
-    const state = new RecordedState(this.host, snapshot, this.result.lackScript)
+    const state = new RecordedState(this.deps, snapshot, this.result.lackScript)
     const awaited = this.runs.begin(this.functions, state)
     const outcome = await this.outcomeOf(state, () => awaited.call(() => run(state)))
     awaited.end()
@@ -64,7 +64,7 @@ export class FunctionQuery implements LiveQuery {
     if (outcome === undefined) return false
     this.outcome = undefined
     if ('error' in outcome) return result.fail(outcome.error)
-    const value = sharedWith(result.value, outcome.value, this.host.core.isDrafted, this.originals)
+    const value = sharedWith(result.value, outcome.value, this.deps.core.isDrafted, this.originals)
     this.originals = originalsOf(value)
     const isSame = result.error === undefined && Object.is(result.value, value)
     result.show(value)
@@ -78,10 +78,10 @@ export class FunctionQuery implements LiveQuery {
   /** Times out a function that does not return, because the whole page waits for it. */
   private outcomeOf(state: RecordedState, run: () => unknown): Promise<Outcome> {
     return new Promise(resolve => {
-      const clock = timeoutClock(this.host.core.clock)
+      const clock = timeoutClock(this.deps.core.clock)
       const expire = (): void => {
         // The reads of a guest wait for its limits, and have their own timeouts.
-        if (state.unanswered > 0 && this.host.core.statusSnapshot().cluster.guest !== undefined) {
+        if (state.unanswered > 0 && this.deps.core.statusSnapshot().cluster.guest !== undefined) {
           cancel = clock.after(timeoutMsDefault, expire, 'outlasts')
           return
         }

@@ -13,7 +13,7 @@ import { parseVersion } from '../../engine/raft-group/versioned.ts'
 import { pause } from '../../kv/clocks/pause.ts'
 import { timeoutClock } from '../../kv/clocks/timeout-clock.ts'
 import { AwaitedRuns } from '../../kv/database/live/awaited-runs.ts'
-import type { FramedPage, LiveHost, LivePage } from '../../kv/database/live/live-query-registry.ts'
+import type { FramedPage, LiveDeps, LivePage } from '../../kv/database/live/live-query-registry.ts'
 import {
   isDenial,
   type LiveGroup,
@@ -44,10 +44,10 @@ const patienceMs = 1000
 const local = { ...readOptions({ consistency: 'local' }), isLive: true }
 const numberOf = ({ version }: CoreSnapshot): number => parseVersion(version) ?? 0
 
-export const createLivePage = (host: LiveHost): LivePage => new Page(host)
+export const createLivePage = (deps: LiveDeps): LivePage => new Page(deps)
 
 class Page implements LivePage, FramedPage {
-  private readonly host: LiveHost
+  private readonly deps: LiveDeps
   private readonly feed: Feed
   private readonly queries = new Map<LiveResult, LiveQuery>()
   private readonly functions = new RangesGroup()
@@ -86,22 +86,22 @@ class Page implements LivePage, FramedPage {
   /** The results that had no value yet at the last check. */
   private readonly pending = new WeakSet<LiveResult>()
 
-  constructor(host: LiveHost) {
-    this.host = host
-    this.feed = new Feed(host.core)
-    this.writes = new AwaitedWrites(timeoutClock(host.core.clock))
-    this.joins = new AwaitedWrites(timeoutClock(host.core.clock))
-    this.unshown = new Unshown(this.writes, host.frames?.draftChanges)
-    this.runs = host.frames?.runs ?? new AwaitedRuns(host.core.clock)
-    this.retries = new Retries(host.core.clock, queries => this.readSoon(queries))
-    this.scripts = new ScriptWaits(timeoutClock(host.core.clock), this.runs, result => {
+  constructor(deps: LiveDeps) {
+    this.deps = deps
+    this.feed = new Feed(deps.core)
+    this.writes = new AwaitedWrites(timeoutClock(deps.core.clock))
+    this.joins = new AwaitedWrites(timeoutClock(deps.core.clock))
+    this.unshown = new Unshown(this.writes, deps.frames?.draftChanges)
+    this.runs = deps.frames?.runs ?? new AwaitedRuns(deps.core.clock)
+    this.retries = new Retries(deps.core.clock, queries => this.readSoon(queries))
+    this.scripts = new ScriptWaits(timeoutClock(deps.core.clock), this.runs, result => {
       const query = this.queries.get(result)
       if (query === undefined) this.scripts.forget(result)
       else this.readSoon([query])
     })
-    if (host.frames !== undefined) host.frames.page = this
-    if (host.core.overlay === undefined) return
-    host.core.overlay.views = {
+    if (deps.frames !== undefined) deps.frames.page = this
+    if (deps.core.overlay === undefined) return
+    deps.core.overlay.views = {
       exist: () => [...this.queries.keys()].some(({ views }) => views.size > 0),
       tell: () => this.tellViews(),
     }
@@ -110,11 +110,11 @@ class Page implements LivePage, FramedPage {
   use(result: LiveResult): void {
     this.idle.delete(result)
     if (result.listeners.size === 0) {
-      this.idle.set(result, this.host.core.clock.now())
+      this.idle.set(result, this.deps.core.clock.now())
       this.sweepLater(keptMs)
     }
     if (this.queries.has(result)) return
-    result.overlay = this.host.core.overlay
+    result.overlay = this.deps.core.overlay
     result.scripts = this.scripts
     const query = this.queryOf(result)
     this.queries.set(result, query)
@@ -123,7 +123,7 @@ class Page implements LivePage, FramedPage {
   }
 
   untilCurrent(): Promise<unknown> | undefined {
-    return this.queries.size === 0 || this.host.ended() !== undefined ? undefined : this.unshown.wait()
+    return this.queries.size === 0 || this.deps.ended() !== undefined ? undefined : this.unshown.wait()
   }
 
   untilStalled(): Promise<void> | 'now' | undefined {
@@ -150,8 +150,8 @@ class Page implements LivePage, FramedPage {
   private queryOf(result: LiveResult): LiveQuery {
     const { source } = result
     return 'functions' in source
-      ? new FunctionQuery(this.host, this.runs, this.functions, result, source.functions)
-      : source.open(result, this.host.core)
+      ? new FunctionQuery(this.deps, this.runs, this.functions, result, source.functions)
+      : source.open(result, this.deps.core)
   }
 
   readSoon(queries: readonly LiveQuery[]): void {
@@ -170,7 +170,7 @@ class Page implements LivePage, FramedPage {
   }
 
   async showsHistoryOf(snapshot: string, untilMs: number): Promise<void> {
-    const clock = timeoutClock(this.host.core.clock)
+    const clock = timeoutClock(this.deps.core.clock)
     while (this.queries.size > 0 && this.history !== historyShownBy(snapshot) && clock.now() < untilMs)
       await this.joins.add(0, false, untilMs)
   }
@@ -179,7 +179,7 @@ class Page implements LivePage, FramedPage {
     const at = parseVersion(version) ?? 0
     if (this.queries.size === 0 || at <= this.shown) return undefined
     // While results are being read, it is not known yet what they depend on.
-    const { frames } = this.host
+    const { frames } = this.deps
     const isKnown = written !== undefined && !this.isReading && this.due.size === 0 && this.areWhole
     if (isKnown && !written.ops.some(({ key }) => this.feed.ranges.has(key))) return undefined
     if (frames !== undefined) {
@@ -195,12 +195,12 @@ class Page implements LivePage, FramedPage {
   }
 
   private get areWhole(): boolean {
-    const results = this.host.frames?.results
+    const results = this.deps.frames?.results
     return results === undefined || [...this.queries.values()].every(query => results.isWhole(query))
   }
 
   private isReported(key: Uint8Array): boolean {
-    return !this.isDetached && this.feed.ranges.has(key) && this.host.core.mayHide?.(key) !== true
+    return !this.isDetached && this.feed.ranges.has(key) && this.deps.core.mayHide?.(key) !== true
   }
 
   private async work(): Promise<void> {
@@ -218,7 +218,7 @@ class Page implements LivePage, FramedPage {
         this.explain(error)
         // A lost snapshot, as when the holder changes, only delays the results that writes await.
         if (!isHarmonyError(error, 'SNAPSHOT_TOO_OLD') || this.isReplaced) this.writes.shown(Number.POSITIVE_INFINITY)
-        const ended = this.host.ended()
+        const ended = this.deps.ended()
         if (ended !== undefined) this.end(ended)
         else if (!isHarmonyError(error)) this.end(error)
         else await this.pause()
@@ -228,31 +228,31 @@ class Page implements LivePage, FramedPage {
     this.writes.shown(Number.POSITIVE_INFINITY)
     this.joins.shown(0)
     this.unshown.release()
-    this.host.core.overlay?.retire(Number.POSITIVE_INFINITY)
-    this.host.frames?.onIdle()
+    this.deps.core.overlay?.retire(Number.POSITIVE_INFINITY)
+    this.deps.frames?.onIdle()
     this.isWorking = false
   }
 
   /** A watch that opens just after the history was replaced reports no `resync`. */
   private followTimeline(): void {
     if (!this.isReplaced) return
-    this.timeline = this.host.core.timeline?.()
+    this.timeline = this.deps.core.timeline?.()
     this.feed.close()
     this.renew()
   }
 
   private get isReplaced(): boolean {
-    return this.timeline !== this.host.core.timeline?.()
+    return this.timeline !== this.deps.core.timeline?.()
   }
 
   /** Without a quorum no data arrives, so pending results get the error. Others keep values. */
   private explain(error: unknown): void {
-    if (detailsOf(error).awaitsData && this.host.core.statusSnapshot().cluster.health === 'no-quorum')
+    if (detailsOf(error).awaitsData && this.deps.core.statusSnapshot().cluster.health === 'no-quorum')
       this.tell([...this.queries.keys()].filter(result => result.isPending && result.fail(error)))
   }
 
   private pause(): Promise<void> {
-    return pause(this.host.core.clock, pauseMs)
+    return pause(this.deps.core.clock, pauseMs)
   }
 
   /**
@@ -260,7 +260,7 @@ class Page implements LivePage, FramedPage {
    * are read again, which would use them up once more.
    */
   private async patiently<T>(ask: () => T | Promise<T>): Promise<T> {
-    const { clock } = this.host.core
+    const { clock } = this.deps.core
     const endMs = clock.now() + patienceMs
     for (;;) {
       try {
@@ -274,7 +274,7 @@ class Page implements LivePage, FramedPage {
 
   /** Waits for commits, and takes them in. */
   private async advance(): Promise<void> {
-    const { frames } = this.host
+    const { frames } = this.deps
     const newest = frames === undefined ? this.writes.newest : this.isHeld ? 0 : frames.passed
     const isUrgent = frames === undefined ? !this.writes.areReported : this.writes.hasUpTo(newest)
     const commits = this.queue.length > 0 ? this.queue : await this.feed.next(isUrgent)
@@ -287,7 +287,7 @@ class Page implements LivePage, FramedPage {
   }
 
   private async readDue(): Promise<void> {
-    const { core } = this.host
+    const { core } = this.deps
     let state: CoreSnapshot
     try {
       state = await this.patiently(() => core.snapshot(local))
@@ -306,14 +306,14 @@ class Page implements LivePage, FramedPage {
     try {
       const reading = new Set<LiveQuery>()
       // A guest's result that cannot be read goes on with its rows, so it needs the commits, too.
-      const first = this.host.frames === undefined ? this.read(state, reading) : true
+      const first = this.deps.frames === undefined ? this.read(state, reading) : true
       // Reads that are under way must not overtake those of the next round.
       const isSameHistory = await this.catchUp(state, reading).finally(() => first)
       if (!isSameHistory || this.isReplaced) return this.renew()
       if (!(await first) || !(await this.read(state, reading))) {
         // The snapshot has expired. The feed has kept the other results up to date.
         for (const query of reading) if (this.queries.get(query.result) === query) this.due.add(query)
-        if (this.host.ended() !== undefined) throw this.host.ended()
+        if (this.deps.ended() !== undefined) throw this.deps.ended()
         return await this.pause()
       }
       this.version = numberOf(state)
@@ -334,7 +334,7 @@ class Page implements LivePage, FramedPage {
     this.due.clear()
     for (const query of queries) reading.add(query)
     for (const { result } of queries) this.scripts.onRead(result)
-    const reads = queries.map(query => this.host.frames?.read(query, state) ?? query.read(state))
+    const reads = queries.map(query => this.deps.frames?.read(query, state) ?? query.read(state))
     for (const [i, read] of reads.entries()) tracing.tracer?.reading(queries[i]!.result, read)
     const outcomes = await Promise.all(reads)
     return !outcomes.includes(false)
@@ -363,7 +363,7 @@ class Page implements LivePage, FramedPage {
 
   private applyAll(commits: readonly CoreBatch[], except: ReadonlySet<LiveQuery>): void {
     for (const commit of commits) this.apply(commit, except)
-    if (commits.length > 0) for (const query of this.host.frames?.results?.due ?? []) this.due.add(query)
+    if (commits.length > 0) for (const query of this.deps.frames?.results?.due ?? []) this.due.add(query)
   }
 
   private apply({ version, ops }: CoreBatch, except: ReadonlySet<LiveQuery>): void {
@@ -371,7 +371,7 @@ class Page implements LivePage, FramedPage {
     for (const op of ops) {
       for (const group of this.groups) {
         for (const query of group.concerned(op)) {
-          if (except.has(query) || (this.due.has(query) && this.host.frames?.results === undefined)) continue
+          if (except.has(query) || (this.due.has(query) && this.deps.frames?.results === undefined)) continue
           const effect = query.apply(op)
           tracing.tracer?.woken(query.result, op, effect)
           if (effect === 'changed') this.changed.add(query)
@@ -384,7 +384,7 @@ class Page implements LivePage, FramedPage {
   /** Changes may be missing: everything has to be read again. */
   private renew(): void {
     this.queue = []
-    if (this.host.frames !== undefined) {
+    if (this.deps.frames !== undefined) {
       // The screen has forgotten the ranges, and the version may be one of another history.
       this.isWide = true
       this.shown = -1
@@ -395,7 +395,7 @@ class Page implements LivePage, FramedPage {
   }
 
   private rangesOf(queries: Iterable<LiveQuery>): RangeSet {
-    const whole = [...queries].filter(query => this.host.frames?.results?.isWhole(query) ?? true)
+    const whole = [...queries].filter(query => this.deps.frames?.results?.isWhole(query) ?? true)
     return new RangeSet(whole.flatMap(query => query.ranges.ranges))
   }
 
@@ -409,21 +409,21 @@ class Page implements LivePage, FramedPage {
 
   /** L4 for a guest: a commit is shown once all results on the screen have their rows for it. */
   private get isHeld(): boolean {
-    return this.version !== this.shown && this.host.frames?.results?.isAnyShownLoading === true
+    return this.version !== this.shown && this.deps.frames?.results?.isAnyShownLoading === true
   }
 
   private show(): void {
     if (this.isHeld) return
-    const results = this.host.frames?.results
+    const results = this.deps.frames?.results
     const changed = [...this.changed].filter(one => this.queries.get(one.result) === one && !results?.isLoading(one))
     const shown = changed.filter(query => query.show())
     this.retries.shown(changed)
     for (const { result } of changed) this.scripts.onShown(result)
     this.changed.clear()
     this.shown = this.version
-    this.host.frames?.onShow()
+    this.deps.frames?.onShow()
     if (!results?.isAnyShownLoading) this.unshown.onShown()
-    const hasRetired = !results?.isAnyShownLoading && this.host.core.overlay?.retire()
+    const hasRetired = !results?.isAnyShownLoading && this.deps.core.overlay?.retire()
     this.tell(shown.map(({ result }) => result))
     if (hasRetired) this.tellViews()
     this.writes.shown(this.version)
@@ -432,19 +432,19 @@ class Page implements LivePage, FramedPage {
   private tellViews(): void {
     tellListeners(
       [...this.queries.keys()].map(({ views }) => ({ listeners: views })),
-      this.host.core.clock,
+      this.deps.core.clock,
     )
   }
 
   private tell(results: readonly LiveResult[]): void {
-    tellListeners(results, this.host.core.clock)
+    tellListeners(results, this.deps.core.clock)
   }
 
   /**
    * Results that are there stay on the screen if the application itself has closed the database.
    */
   end(error: unknown): void {
-    const areKept = this.host.ended() !== undefined && !isDenial(error)
+    const areKept = this.deps.ended() !== undefined && !isDenial(error)
     const results = [...this.queries.keys()].filter(result => !(areKept && result.isReady) && result.fail(error))
     for (const query of this.queries.values()) this.endQuery(query)
     for (const set of [this.queries, this.changed, this.idle]) set.clear()
@@ -455,7 +455,7 @@ class Page implements LivePage, FramedPage {
     this.due.delete(query)
     this.retries.forget(query)
     this.scripts.forget(query.result)
-    this.host.frames?.results?.forget(query)
+    this.deps.frames?.results?.forget(query)
     query.end()
   }
 
@@ -463,14 +463,14 @@ class Page implements LivePage, FramedPage {
   private sweepLater(delayMs: number): void {
     if (this.isSweeping) return
     this.isSweeping = true
-    this.host.core.clock.after(delayMs, () => {
+    this.deps.core.clock.after(delayMs, () => {
       this.isSweeping = false
       this.sweep()
     })
   }
 
   private sweep(): void {
-    const now = this.host.core.clock.now()
+    const now = this.deps.core.clock.now()
     for (const [result, lastUse] of this.idle) {
       const leftMs = lastUse + keptMs - now
       if (leftMs > 0) return this.sweepLater(leftMs)
@@ -489,7 +489,7 @@ class Page implements LivePage, FramedPage {
     this.idle.delete(result)
     this.queries.delete(result)
     if (query !== undefined) this.endQuery(query)
-    this.host.drop(result)
+    this.deps.drop(result)
     result.reset()
     this.isWide = true
     this.feed.requestProgress()

@@ -4,7 +4,7 @@ import type { CollectionReaders, NoNames } from '../../api/collection-types.ts'
 import type { LiveState } from '../../api/types.ts'
 import { type ByteRange, keySuccessor } from '../../base/bytes.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
-import type { LiveHost } from '../../kv/database/live/live-query-registry.ts'
+import type { LiveDeps } from '../../kv/database/live/live-query-registry.ts'
 import { ReadableSource, type ReadSource } from '../../kv/database/reads/reader.ts'
 import { coveredBy } from '../../kv/database/transaction/merged-page.ts'
 import { inState } from '../../kv/options/options.ts'
@@ -28,7 +28,7 @@ export class RecordedState extends ReadableSource implements LiveState {
   /** Reads that have no answer yet. */
   unanswered = 0
   private readonly core: Data
-  private readonly documents: LiveHost['documents']
+  private readonly documents: LiveDeps['documents']
   private readonly snapshot: string
   /** Called when the run is given up for a script. */
   onGivenUp = (): void => {}
@@ -37,7 +37,7 @@ export class RecordedState extends ReadableSource implements LiveState {
   private readers: CollectionReaders<NoNames> | undefined
 
   constructor(
-    { core, documents }: Pick<LiveHost, 'core' | 'documents'>,
+    { core, documents }: Pick<LiveDeps, 'core' | 'documents'>,
     snapshot: Omit<CoreSnapshot, 'version'>,
     lackScript?: ReadSource['lackScript'],
   ) {

@@ -36,7 +36,7 @@ export interface Aborter {
   abort(reason: unknown): void
 }
 
-export interface ActionHost {
+export interface ActionDeps {
   readonly db: Database
   readonly core: Data
   readonly stops: readonly Stop[]
@@ -49,7 +49,7 @@ type Change = Parameters<typeof changeTimer>[2]
 type Result = { readonly isDone: true } | { readonly isDone: false; readonly cause: unknown }
 
 export class ActionTry {
-  private readonly host: ActionHost
+  private readonly deps: ActionDeps
   private readonly timer: Listed
   private readonly turns: TimerTurns | undefined
   private readonly aborter: Aborter
@@ -59,13 +59,13 @@ export class ActionTry {
   /** Ends the present wait: for the action, or between two writes. */
   private giveUp: Cancel = () => {}
 
-  constructor(host: ActionHost, timer: Listed, turns?: TimerTurns) {
+  constructor(deps: ActionDeps, timer: Listed, turns?: TimerTurns) {
     this.turns = turns
-    this.host = host
+    this.deps = deps
     this.timer = timer
-    this.aborter = host.newAborter()
+    this.aborter = deps.newAborter()
     this.tries = timer.tries + 1
-    this.lease = { key: timer.key, tries: this.tries, by: host.core.statusSnapshot().cluster.self, beats: 0 }
+    this.lease = { key: timer.key, tries: this.tries, by: deps.core.statusSnapshot().cluster.self, beats: 0 }
   }
 
   /** The database is about to close. An action that then throws has not failed. */
@@ -85,7 +85,7 @@ export class ActionTry {
    */
   async run(action: AnyAction, expired: Lease | undefined): Promise<Outcome> {
     const { timer, tries } = this
-    const { core } = this.host
+    const { core } = this.deps
     if (timer.tries >= triesMax) return this.failAbandoned()
     // Before the claim, because a try counts from there.
     if (this.turns !== undefined) await this.turns.take()
@@ -99,7 +99,7 @@ export class ActionTry {
       // The try counts from here, so an action that ends its process is given up, too.
       return { ...row, tries, claim: { by: this.lease.by, beats: 0 } }
     }
-    const stops = [...this.host.stops, leasedToOther(timer.id, timer.key, expired)]
+    const stops = [...this.deps.stops, leasedToOther(timer.id, timer.key, expired)]
     if (!(await changeTimer(core, timer.id, claimed, stops, [leaseOp(timer.id, this.lease)]))) return unclaimed
     const result = this.isStopped ? { isDone: false, cause: undefined } : await this.resultOf(action, args)
     // The action may still run, so its claim stays.
@@ -119,7 +119,7 @@ export class ActionTry {
   /** The peer that had the last try never recorded its end. */
   private async failAbandoned(): Promise<Outcome> {
     const { timer } = this
-    const { core } = this.host
+    const { core } = this.deps
     const cause = new HarmonyError('TIMEOUT', 'the peer that ran this action has stopped')
     const failed: Change = row =>
       isListed(row, timer) ? afterFailure(row, timer.tries, cause, core.clock.wall()) : undefined
@@ -129,7 +129,7 @@ export class ActionTry {
 
   /** Undefined: it was abandoned. */
   private async resultOf(action: AnyAction, args: unknown): Promise<Result | undefined> {
-    const { db, core, room = core.statusSnapshot().cluster.room } = this.host
+    const { db, core, room = core.statusSnapshot().cluster.room } = this.deps
     const { clock } = core
     const context = { id: this.timer.key, signal: this.aborter.signal, tries: this.tries, db, room }
     const endMs = clock.now() + runMsMax
@@ -160,7 +160,7 @@ export class ActionTry {
   }
 
   private async renew(): Promise<void> {
-    const { core } = this.host
+    const { core } = this.deps
     const { id } = this.timer
     const lease = { ...this.lease, beats: this.lease.beats + 1 }
     this.lease = lease
@@ -170,7 +170,7 @@ export class ActionTry {
 
   /** Changes the row, and releases the lease. A try that still has the claim needs one commit. */
   private async release(change: Change, also: readonly CoreOp[]): Promise<boolean> {
-    const { core } = this.host
+    const { core } = this.deps
     const { id } = this.timer
     if (await changeTimer(core, id, this.ifOwn(change), [], [...also, leaseOp(id, null)])) return true
     await changeLease(core, id, this.lease, null)
@@ -179,7 +179,7 @@ export class ActionTry {
 
   /** Repeats until it works. Otherwise each outage would make a finished action run again. */
   private async record(change: Change, also: readonly CoreOp[] = []): Promise<boolean> {
-    const { core } = this.host
+    const { core } = this.deps
     for (let retries = 0; ; retries++) {
       try {
         return await this.release(change, also)

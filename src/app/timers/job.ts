@@ -25,7 +25,7 @@ import type { TimerTurns } from './turns.ts'
 /** Only the application knows the type of the arguments. */
 export type AnyJob = (tx: Transaction, args: unknown) => unknown
 
-export interface JobHost {
+export interface JobDeps {
   readonly db: Pick<Database, 'transaction'>
   readonly core: Data
   readonly stops: readonly Stop[]
@@ -39,10 +39,10 @@ export interface JobHost {
 const ofDatabase: readonly ErrorCode[] = ['NO_QUORUM', 'TIMEOUT', 'COMMIT_UNKNOWN', 'CLOSED', 'CONFLICT']
 
 /** @throws What keeps a failure from being recorded. */
-export async function tryJob(host: JobHost, timer: Listed, job: AnyJob, turns?: TimerTurns): Promise<Outcome> {
+export async function tryJob(deps: JobDeps, timer: Listed, job: AnyJob, turns?: TimerTurns): Promise<Outcome> {
   if (turns !== undefined) await turns.take()
-  if (host.isStopped()) return 'postponed'
-  const { db, core, stops, who, isStopped } = host
+  if (deps.isStopped()) return 'postponed'
+  const { db, core, stops, who, isStopped } = deps
   const stopRows = rowsOf(stops)
   const key = timerRow(timer.id)
   // The stage of the latest attempt. Earlier ones may still run.

@@ -13,9 +13,9 @@ import { Shares } from '../../base/shares.ts'
 import type { Backend } from '../../kv/ports/ports.ts'
 import type { Stop } from '../../kv/rows/timer-rows.ts'
 import type { Cancel } from '../../platform.ts'
-import { type Aborter, type ActionHost, ActionTry, type AnyAction, claimMs } from './action.ts'
+import { type Aborter, type ActionDeps, ActionTry, type AnyAction, claimMs } from './action.ts'
 import { Agenda, type Listed, ownStops } from './agenda.ts'
-import { type AnyJob, type JobHost, tryJob } from './job.ts'
+import { type AnyJob, type JobDeps, tryJob } from './job.ts'
 import type { Outcome } from './tries.ts'
 import type { TimerTurns } from './turns.ts'
 
@@ -134,7 +134,7 @@ export class TimerRunner {
   /** Present while a timer is due or running. */
   private held: Held | undefined
   private readonly options: RunnerOptions
-  private readonly host: JobHost & ActionHost
+  private readonly deps: JobDeps & ActionDeps
   private readonly shared: SharedRuns
   private readonly codes = new Map<string, Code>()
   private readonly agenda: Agenda
@@ -156,7 +156,7 @@ export class TimerRunner {
     })
     const who: Who | undefined = room === undefined ? undefined : { id: 'member', claims: {}, room }
     const stops = options.stop === undefined ? ownStops : [...ownStops, options.stop]
-    this.host = { db, core, stops, room, who, newAborter, isStopped: () => this.isStopped }
+    this.deps = { db, core, stops, room, who, newAborter, isStopped: () => this.isStopped }
     this.shared = options.shared ?? new SharedRuns()
     const never = Number.NEGATIVE_INFINITY
     for (const kind of ['jobs', 'actions'] as const)
@@ -323,10 +323,10 @@ export class TimerRunner {
     this.agenda.take(timer)
     const demand = share === undefined ? undefined : shares.add([kind, `${share}`], undefined)
     if (this.busy[kind]++ > 0) spare[kind]--
-    const action = kind === 'actions' ? new ActionTry(this.host, timer, turns) : undefined
+    const action = kind === 'actions' ? new ActionTry(this.deps, timer, turns) : undefined
     const trying =
       action?.run(code.run as AnyAction, this.agenda.leases.get(timer.id)) ??
-      tryJob(this.host, timer, code.run as AnyJob, turns)
+      tryJob(this.deps, timer, code.run as AnyJob, turns)
     const ended = trying
       .catch((): Outcome => 'postponed')
       .then(outcome => {

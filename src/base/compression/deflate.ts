@@ -28,7 +28,7 @@ export function compress(bytes: Uint8Array, zlib?: Zlib): Uint8Array {
   return writer.finish()
 }
 
-/** Total. Undefined if the input is malformed, or stands for more than `bytesMax`. */
+/** Never throws. Undefined if the input is malformed, or stands for more than `bytesMax`. */
 export function expand(compressed: Uint8Array, bytesMax: number, zlib?: Zlib): Uint8Array | undefined {
   const reader = new ByteReader(compressed)
   const length = reader.varint()

@@ -27,7 +27,9 @@ export function encodeDelta(base: Uint8Array, target: Uint8Array, copies = match
   return writer.bytes(target.subarray(done)).finish()
 }
 
-/** Total. Undefined if the delta is malformed, is for another base, or exceeds `bytesMax`. */
+/**
+ * Never throws. Undefined if the delta is malformed, is for another base, or exceeds `bytesMax`.
+ */
 export function applyDelta(base: Uint8Array, delta: Uint8Array, bytesMax: number): Uint8Array | undefined {
   const reader = new ByteReader(delta)
   const length = reader.varint()

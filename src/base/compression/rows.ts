@@ -61,8 +61,8 @@ export class RowDecoder {
   private readonly remembered: Uint8Array[] = []
 
   /**
-   * Total. Undefined if the bytes are malformed, or past a limit. Values are views, and rows may
-   * share one.
+   * Never throws. Undefined if the bytes are malformed, or past a limit. Values are views, and rows
+   * may share one.
    * @param bytesMax Of all keys and values.
    */
   decode(bytes: Uint8Array, bytesMax: number, rowsMax: number): Row[] | undefined {

@@ -27,12 +27,12 @@ import type { Applied, AppliedWrite } from '../raft-group/state-machine/apply.ts
 import type { Command, SessionId } from '../raft-group/state-machine/command.ts'
 import { randomUint32, type Store } from '../recovery/store.ts'
 import type { EngineStatus, GroupEngine } from '../storage/engine.ts'
-import { Clients, type ClientsHost } from './clients/clients.ts'
+import { Clients, type ClientsDeps } from './clients/clients.ts'
 import { Forwarding } from './clients/forwarding.ts'
 import type { PostResult } from './clients/writes.ts'
 import { Ancestry, type Checked } from './divergence/ancestry.ts'
 import { Comparison } from './divergence/comparison.ts'
-import type { Repair } from './life/view.ts'
+import type { Repair } from './lifecycle/view.ts'
 import type { Links } from './network/links.ts'
 import { marginMs, stretchedMs } from './network/margin.ts'
 import type { GroupMessage } from './network/wire.ts'
@@ -50,7 +50,7 @@ import type { WitnessClient } from './witness/client.ts'
 import { silenceMsMax } from './witness/connection.ts'
 
 /** What a group needs from its peer, and what it reports to it. */
-export interface GroupHost {
+export interface GroupDeps {
   readonly platform: Platform
   /** For the time limits of clients. */
   readonly clientClock: Clock
@@ -59,7 +59,7 @@ export interface GroupHost {
   /** Only space 0 has one. */
   readonly witness?: Pick<
     WitnessClient,
-    'send' | 'admits' | 'arrivalsFrom' | 'refusalOf' | 'deliveredFragments' | 'packs' | 'freeBytes' | 'standing'
+    'send' | 'admits' | 'arrivalsFrom' | 'refusalOf' | 'deliveredFragments' | 'packs' | 'freeBytes' | 'report'
   >
   readonly store: Pick<Store, 'directory' | 'wal' | 'generation' | 'superblock'>
   readonly limits: RaftLimits
@@ -82,11 +82,11 @@ export interface GroupHost {
   lacksVotes(group: Group): boolean
   /** The app has left the room, so nothing more will arrive. */
   hasLeft(): boolean
-  readonly isSealed: ClientsHost['isSealed']
+  readonly isSealed: ClientsDeps['isSealed']
   /** Writes in any group, for a transaction across spaces. */
-  readonly writeIn: ClientsHost['writeIn']
-  readonly obstacleIn: ClientsHost['obstacleIn']
-  readonly heldIn: ClientsHost['heldIn']
+  readonly writeIn: ClientsDeps['writeIn']
+  readonly obstacleIn: ClientsDeps['obstacleIn']
+  readonly heldIn: ClientsDeps['heldIn']
   /** The replica's role, term, configuration or log has changed. */
   onProgress(status: RaftStatus): void
   /** Another leader is known, or none, or the term has changed. */
@@ -104,7 +104,7 @@ export interface GroupHost {
   damaged(error: HarmonyError): void
   /** The state differs from that of the leader. */
   diverged(error: HarmonyError, repair: Repair): void
-  /** The history contradicts that of the room. See `AncestryHost`. */
+  /** The history contradicts that of the room. See `AncestryDeps`. */
   forked(isRedundant: boolean): void
   onFatal(error: unknown): void
   /** Something in the group's status has changed. */
@@ -114,8 +114,8 @@ export interface GroupHost {
 }
 
 /** The part that all groups of a peer share. */
-export type SharedHost = Omit<
-  GroupHost,
+export type SharedDeps = Omit<
+  GroupDeps,
   'refusal' | 'onProgress' | 'onLeader' | 'onWrites' | 'onFirstData' | 'onDissolved' | 'onInstalled'
 >
 
@@ -124,7 +124,7 @@ export class Group {
   readonly clients: Clients
   /** Undefined while the group starts a new history. */
   replica: Replica | undefined
-  readonly host: GroupHost
+  readonly deps: GroupDeps
   readonly engine: GroupEngine
   private readonly download = new Download()
   readonly forwarding: Forwarding
@@ -151,19 +151,19 @@ export class Group {
   /** When this peer last knew a leader. */
   leaderSeenMs: number
 
-  constructor(id: GroupId, engine: GroupEngine, host: GroupHost, floor?: Timestamp) {
+  constructor(id: GroupId, engine: GroupEngine, deps: GroupDeps, floor?: Timestamp) {
     this.id = id
     this.floor = floor
-    this.host = host
+    this.deps = deps
     this.engine = engine
-    this.hadOtherData = host.store.generation > 1 && !host.store.superblock.countsAsNew
-    const { platform, clientClock, self, links } = host
+    this.hadOtherData = deps.store.generation > 1 && !deps.store.superblock.countsAsNew
+    const { platform, clientClock, self, links } = deps
     const { clock, random } = platform
     this.leaderSeenMs = clock.now()
     this.clients = new Clients({
       clock: clientClock,
       hostClock: clock,
-      commitBudget: host.commitBudget,
+      commitBudget: deps.commitBudget,
       random,
       engine,
       self,
@@ -171,30 +171,30 @@ export class Group {
       send: (to, message) => void links.send(to, message),
       replica: () => this.replica,
       localFrom: () => this.localFrom ?? (this.servesAsNewcomer ? index(0) : this.admittedFrom),
-      unusable: () => host.unusable(),
-      refusal: () => host.refusal(),
-      seeks: () => host.seeks(),
-      isSealed: () => host.isSealed(),
+      unusable: () => deps.unusable(),
+      refusal: () => deps.refusal(),
+      seeks: () => deps.seeks(),
+      isSealed: () => deps.isSealed(),
       isCut: () => links.isCut(),
       // The leader may be a peer that declares no servers.
-      post: (...sent) => (host.lacksVotes(this) ? 'later' : this.post(...sent)),
+      post: (...sent) => (deps.lacksVotes(this) ? 'later' : this.post(...sent)),
       leaderKeepsOrder: () => this.forwarding.leaderKeepsOrder,
       progressMs: () => this.forwarding.progressMs(),
       resendAfterMs: bytes => this.forwarding.resendAfterMs(bytes),
       graceMs: () => stretchedMs(links, links.adverts.keys(), 0),
-      writeIn: (...write) => host.writeIn(...write),
-      obstacleIn: home => host.obstacleIn(home),
-      heldIn: (...asked) => host.heldIn(...asked),
-      damaged: error => host.damaged(error),
+      writeIn: (...write) => deps.writeIn(...write),
+      obstacleIn: home => deps.obstacleIn(home),
+      heldIn: (...asked) => deps.heldIn(...asked),
+      damaged: error => deps.damaged(error),
       uploads: {
         isUseful: () => this.uploadsInParts,
-        freeBytes: () => host.witness?.freeBytes,
-        isFull: () => host.witness?.standing?.status === 'full',
-        sweeps: () => links.mayPack && this.leader === self && host.refusal() === undefined,
-        onProgress: () => host.onChange(),
+        freeBytes: () => deps.witness?.freeBytes,
+        isFull: () => deps.witness?.report?.status === 'full',
+        sweeps: () => links.mayPack && this.leader === self && deps.refusal() === undefined,
+        onProgress: () => deps.onChange(),
       },
-      onWatch: () => host.onChange(),
-      onLock: () => host.onLock(),
+      onWatch: () => deps.onChange(),
+      onLock: () => deps.onLock(),
     })
     this.forwarding = new Forwarding({
       self,
@@ -202,11 +202,11 @@ export class Group {
       clock: clientClock,
       links,
       replica: () => this.replica,
-      witnessProgress: () => host.witness?.deliveredFragments ?? 0,
-      refusalOf: command => host.witness?.refusalOf(command) ?? (this.admits(command) ? undefined : 'not-leader'),
+      witnessProgress: () => deps.witness?.deliveredFragments ?? 0,
+      refusalOf: command => deps.witness?.refusalOf(command) ?? (this.admits(command) ? undefined : 'not-leader'),
       returned: (session, serial, reason) => this.clients.writes.of(session).returned(session, serial, reason),
     })
-    this.comparison = new Comparison(error => host.diverged(error, 'none'))
+    this.comparison = new Comparison(error => deps.diverged(error, 'none'))
   }
 
   /** The store holds a user key of this group, or once did. */
@@ -239,7 +239,7 @@ export class Group {
 
   /** Why operations that need a quorum are refused. */
   refusal(): HarmonyError | undefined {
-    return this.host.refusal()
+    return this.deps.refusal()
   }
 
   /** The leader that this peer follows, or this peer. */
@@ -257,7 +257,7 @@ export class Group {
    * @param fixedMs The time on fast connections.
    */
   stretchedMs(fixedMs: number): number {
-    const { links } = this.host
+    const { links } = this.deps
     const configuration = this.replica?.status().configuration
     const voters = configuration === undefined ? [] : votersOf(configuration)
     // A newcomer does not know the voters yet.
@@ -270,16 +270,16 @@ export class Group {
    */
   get isElecting(): boolean {
     // A sole voter waits only for its disk, unless it waits for its room.
-    if (membershipOf(this.host.self, this.replica?.status()).isSoleVoter && !this.host.seeks()) return true
-    const nowMs = this.host.platform.clock.now()
-    const patienceMs = this.stretchedMs(this.host.timing.noQuorumAfterMs)
+    if (membershipOf(this.deps.self, this.replica?.status()).isSoleVoter && !this.deps.seeks()) return true
+    const nowMs = this.deps.platform.clock.now()
+    const patienceMs = this.stretchedMs(this.deps.timing.noQuorumAfterMs)
     const isVoting = this.termSeenMs >= this.leaderSeenMs && nowMs - this.termSeenMs < 2 * patienceMs
     return nowMs - this.leaderSeenMs < (isVoting ? 5 : 1) * patienceMs
   }
 
   /** Only a line that carries deltas gains by parts. Any other carries the write twice. */
   private get uploadsInParts(): boolean {
-    const { links, witness, self } = this.host
+    const { links, witness, self } = this.deps
     const configuration = this.replica?.status().configuration
     if (!links.mayPack || configuration === undefined) return false
     if (configuration.witness !== undefined) return witness?.packs === true
@@ -306,8 +306,8 @@ export class Group {
    */
   private get servesAsNewcomer(): boolean {
     if (this.id !== 0) return false
-    if (this.hadOtherData) return this.host.hasLeft()
-    return this.host.seeks() || (this.leader === undefined && !this.isElecting)
+    if (this.hadOtherData) return this.deps.hasLeft()
+    return this.deps.seeks() || (this.leader === undefined && !this.isElecting)
   }
 
   /**
@@ -317,7 +317,7 @@ export class Group {
   private get admittedFrom(): Index | undefined {
     if (this.id !== 0 || this.leader !== undefined) return undefined
     const status = this.replica?.status()
-    return membershipOf(this.host.self, status).inConfiguration ? status?.commit : undefined
+    return membershipOf(this.deps.self, status).inConfiguration ? status?.commit : undefined
   }
 
   /** Continues from what the store has of this group. */
@@ -325,11 +325,11 @@ export class Group {
     this.replica = this.makeReplica(restored)
     this.ancestry = this.makeAncestry(this.replica)
     this.clients.started()
-    this.clients.undecided.remember(this.host.acknowledged?.get(this.id) ?? [])
+    this.clients.undecided.remember(this.deps.acknowledged?.get(this.id) ?? [])
     this.replica.linksChanged(this.raftLinks(), undefined)
     const { hardState, lastIndex } = restored.log
     const { term } = hardState
-    const commit = isSole(restored, this.host.self) ? lastIndex : hardState.commit
+    const commit = isSole(restored, this.deps.self) ? lastIndex : hardState.commit
     // A peer must not serve local reads until it has caught up once: if it is not a member yet, or
     // if the others have written to this space before it started here.
     const isBehind = hasNoMembers(restored) || (this.floor !== undefined && term === 0)
@@ -366,7 +366,7 @@ export class Group {
   }
 
   private admits(command: Command): boolean {
-    return (command.type === 'dissolve' || !this.host.lacksVotes(this)) && this.host.admits(command, this)
+    return (command.type === 'dissolve' || !this.deps.lacksVotes(this)) && this.deps.admits(command, this)
   }
 
   /** Brings a command to the leader. */
@@ -384,9 +384,9 @@ export class Group {
     switch (message.type) {
       case 'raft':
         // The link authenticates the sender; the message must not claim another one.
-        if (message.message.from !== from || message.message.to !== this.host.self) return
-        if (this.host.witness?.admits(message.message) === false) return
-        this.host.traceReceived?.(message.message, this.id)
+        if (message.message.from !== from || message.message.to !== this.deps.self) return
+        if (this.deps.witness?.admits(message.message) === false) return
+        this.deps.traceReceived?.(message.message, this.id)
         if (message.message.type === 'appendReply' && !message.message.ok) this.tellSize(replica, from)
         return this.lost(replica.step(message.message), from)
       case 'snapshotAsk':
@@ -394,7 +394,7 @@ export class Group {
         if (message.ask.snapshot === 0) this.tellSize(replica, from)
         return replica.snapshotAsked(from, message.ask)
       case 'snapshotPiece':
-        this.host.onChange()
+        this.deps.onChange()
         return replica.snapshotArrived(message.piece)
       case 'forward':
         return this.forwarding.received(from, message)
@@ -412,9 +412,9 @@ export class Group {
 
   /** Ahead of the data, so that a follower that is far behind can show its progress. */
   private tellSize(replica: Replica, to: PeerId): void {
-    const mark = replica.leader === this.host.self ? replica.mark() : undefined
+    const mark = replica.leader === this.deps.self ? replica.mark() : undefined
     if (mark !== undefined && mark.bytes > stagedBytesMin)
-      this.host.links.send(to, { type: 'state', group: this.id, mark })
+      this.deps.links.send(to, { type: 'state', group: this.id, mark })
   }
 
   /** A link opened or closed. `linked` is the peer with a new link. */
@@ -422,7 +422,7 @@ export class Group {
     this.ancestry?.linksChanged(linked)
     if (this.id === 0) this.ancestry?.tellAll()
     // A released peer has no other way to notice a fork.
-    if (linked !== undefined && !this.host.links.checksAncestry(linked)) this.comparison.repeat()
+    if (linked !== undefined && !this.deps.links.checksAncestry(linked)) this.comparison.repeat()
     // The leader of space 0 decides about voters by who is there.
     if (this.id === 0) this.replica?.wake()
     this.replica?.linksChanged(this.raftLinks(), linked)
@@ -430,7 +430,7 @@ export class Group {
   }
 
   private raftLinks(): RaftLinks {
-    const { links } = this.host
+    const { links } = this.deps
     // In space 0, earlier builds wait for every member. Release 0.1 knows no other way.
     const waitsForAll = this.id === 0 && [...links.adverts.keys()].some(id => !links.isWatched(id))
     return {
@@ -441,29 +441,29 @@ export class Group {
 
   /** It is also within reach. */
   private isWitness(id: PeerId): boolean {
-    return this.host.witness?.arrivalsFrom(id) !== undefined
+    return this.deps.witness?.arrivalsFrom(id) !== undefined
   }
 
   /** The leader sends a summary of its state now and then. */
   compare(): void {
     const { replica, id: group } = this
-    const { links } = this.host
+    const { links } = this.deps
     if (replica === undefined) return
-    if (this.download.expire(this.host.platform.clock.now())) this.host.onChange()
+    if (this.download.expire(this.deps.platform.clock.now())) this.deps.onChange()
     this.comparison.tick(replica, mark => {
       for (const to of links.adverts.keys()) links.send(to, { type: 'state', group, mark })
     })
   }
 
   private makeReplica(restored: RestoredGroup): Replica {
-    const { id: group, host, floor } = this
-    const { platform, links, store, limits, self, checkpoints, leaseMs } = host
+    const { id: group, deps, floor } = this
+    const { platform, links, store, limits, self, checkpoints, leaseMs } = deps
     const { clock, random } = platform
     const replica: Replica = new Replica(self, limits, () => randomUint32(random), restored, {
       clock,
       directory: store.directory,
       wal: store.wal,
-      commitBudget: host.commitBudget,
+      commitBudget: deps.commitBudget,
       engine: this.engine,
       checkpoints,
       leaseMs,
@@ -472,18 +472,18 @@ export class Group {
       send: message => this.send(message),
       sendAsk: (to, ask) => links.send(to, { type: 'snapshotAsk', group, ask }),
       sendPiece: (to, piece) => links.send(to, { type: 'snapshotPiece', group, piece }),
-      bulkBytesFrom: peer => host.witness?.arrivalsFrom(peer) ?? links.bulkBytesFrom(peer),
+      bulkBytesFrom: peer => deps.witness?.arrivalsFrom(peer) ?? links.bulkBytesFrom(peer),
       marginMs: peer => (this.isWitness(peer) ? 2 * silenceMsMax : marginMs(links, peer)),
       shortestMs: peer => links.qualityOf(peer)?.shortestMs,
-      tickMs: host.timing.tickMs,
+      tickMs: deps.timing.tickMs,
       onReplaced: () => this.clients.started(),
       onInstalled: () => this.onInstalled(replica),
-      onRefused: problem => host.onSnapshotRefused(problem),
+      onRefused: problem => deps.onSnapshotRefused(problem),
       onPhases: phases => this.clients.undecided.applied(phases, replica.prepared.undecided),
       onApplied: (applied, at) => this.onApplied(replica, applied, at),
       onReadIndex: (context, index) => this.clients.reads.onReadIndex(context, index),
       onProgress: () => this.onProgress(),
-      onFatal: error => host.onFatal(error),
+      onFatal: error => deps.onFatal(error),
     })
     // A checkpoint may contain all the data, and then no entry is left to replay.
     this.hadData = replica.hasData
@@ -491,30 +491,30 @@ export class Group {
   }
 
   private makeAncestry(replica: Replica): Ancestry {
-    const { id: group, host } = this
+    const { id: group, deps } = this
     return new Ancestry({
-      ...{ group, replica, clock: host.platform.clock, links: host.links },
+      ...{ group, replica, clock: deps.platform.clock, links: deps.links },
       deliver: (from, message) => this.deliver(from, message),
-      forked: isRedundant => host.forked(isRedundant),
+      forked: isRedundant => deps.forked(isRedundant),
     })
   }
 
   private lost(loser: Loser | undefined, leader: PeerId): void {
     if (loser === undefined) return
-    if (loser === 'leader') return this.host.forked(false)
+    if (loser === 'leader') return this.deps.forked(false)
     const message =
       'this peer lacks log entries that it had confirmed: its files are an old copy, or its disk has lost what was written.'
     // Only FORK3 shows that the remaining entries are those of the leader.
-    const repair = this.host.links.checksAncestry(leader) ? 'new-id' : 'new-store'
-    this.host.diverged(new HarmonyError('CORRUPT', message), repair)
+    const repair = this.deps.links.checksAncestry(leader) ? 'new-id' : 'new-store'
+    this.deps.diverged(new HarmonyError('CORRUPT', message), repair)
   }
 
   private send(message: Message): void {
     this.ancestry?.sending(message)
     // Raft tolerates lost messages: a peer without a link catches up later.
-    this.host.trace?.(message, this.id)
-    if (this.isWitness(message.to)) this.host.witness?.send(message)
-    else this.host.links.send(message.to, { type: 'raft', group: this.id, message })
+    this.deps.trace?.(message, this.id)
+    if (this.isWitness(message.to)) this.deps.witness?.send(message)
+    else this.deps.links.send(message.to, { type: 'raft', group: this.id, message })
   }
 
   private onApplied(replica: Replica, applied: Applied, at: Index): void {
@@ -523,46 +523,46 @@ export class Group {
         return this.clients.writes.of(applied.session).sessionOpened(applied.session)
       case 'writes':
         this.lookForData(replica)
-        this.host.onWrites?.(applied.writes)
+        this.deps.onWrites?.(applied.writes)
         if (!this.clients.writes.own.isOf(applied.session))
-          this.download.applied(applied.writes, this.host.platform.clock)
+          this.download.applied(applied.writes, this.deps.platform.clock)
         return this.clients.applied(applied, at)
       case 'dissolved':
-        return this.host.onDissolved(applied.into)
+        return this.deps.onDissolved(applied.into)
     }
   }
 
   private onInstalled(replica: Replica): void {
     this.lookForData(replica)
     for (const writes of this.clients.writes.all) writes.installed(session => replica.answersOf(session))
-    this.host.onInstalled(replica.applied)
+    this.deps.onInstalled(replica.applied)
     this.clients.installed()
-    this.host.onChange()
+    this.deps.onChange()
   }
 
   private lookForData(replica: Replica): void {
     if (this.hadData || !replica.hasData) return
     this.hadData = true
-    this.host.onFirstData()
+    this.deps.onFirstData()
   }
 
   private onProgress(): void {
     const status = this.replica?.status()
     if (status === undefined) return
-    this.host.onProgress(status)
+    this.deps.onProgress(status)
     this.forwarding.resume()
     const leader = leaderOf(status)
     if (leader !== this.lastLeader.id || status.term !== this.lastLeader.term) {
       if (this.lastLeader.term !== -1 && status.term > this.lastLeader.term)
-        this.termSeenMs = this.host.platform.clock.now()
+        this.termSeenMs = this.deps.platform.clock.now()
       this.lastLeader = { id: leader, term: status.term }
       // A leader may pass on its leadership before the next tick has seen it.
-      if (leader !== undefined) this.leaderSeenMs = this.host.platform.clock.now()
-      this.host.onLeader(leader)
+      if (leader !== undefined) this.leaderSeenMs = this.deps.platform.clock.now()
+      this.deps.onLeader(leader)
       if (this.id === 0) this.ancestry?.tellAll()
       if (leader !== undefined) this.follow(leader, status.term)
     } else this.clients.writes.kick(false)
-    this.host.onChange()
+    this.deps.onChange()
   }
 
   private follow(id: PeerId, term: Term): void {

@@ -5,7 +5,7 @@
 import type { ClusterId, PeerId } from '../../base/ids.ts'
 import type { Configuration, RaftStatus } from '../raft/types.ts'
 import type { Group } from './group.ts'
-import { roomPhaseIn, type State } from './life/machine.ts'
+import { roomPhaseIn, type State } from './lifecycle/machine.ts'
 import type { Links } from './network/links.ts'
 import type { PeerStatus, PeerSummary } from './peer-types.ts'
 import type { Directory } from './spaces/space-list.ts'

@@ -25,7 +25,7 @@ export { votersOf }
 export interface PeerTiming {
   readonly tickMs: number
   readonly noQuorumAfterMs: number
-  /** See `TickerHost`. */
+  /** See `TickerDeps`. */
   readonly settleMs?: number
 }
 

@@ -1,11 +1,11 @@
 /** What the life machine sees of a peer, on every tick. */
 import type { Store } from '../recovery/store.ts'
 import type { Group } from './group.ts'
-import type { Vitals } from './life/health.ts'
-import { decodeHome } from './life/home.ts'
-import type { View, WitnessView } from './life/view.ts'
+import type { Vitals } from './lifecycle/health.ts'
+import { decodeHome } from './lifecycle/home.ts'
+import type { View, WitnessView } from './lifecycle/view.ts'
 import type { Links } from './network/links.ts'
-import type { PeerHost } from './peer-host.ts'
+import type { PeerDeps } from './peer-deps.ts'
 import { membershipOf } from './peer-types.ts'
 import type { MembershipController } from './voters/membership-controller.ts'
 import type { WitnessClient } from './witness/client.ts'
@@ -35,22 +35,22 @@ interface Seen
 }
 
 export function peerVitals(
-  host: PeerHost,
+  deps: PeerDeps,
   group: Group,
   own: Pick<Vitals, 'isRestored' | 'isForked' | 'servers'>,
 ): Vitals {
-  const { identity, superblock } = host.store
+  const { identity, superblock } = deps.store
   const membership = () => membershipOf(identity.id, group.replica?.status())
   return {
     ...own,
     membership,
-    hasData: () => group.hasData || (host.hasStagedData() && membership().isSoleVoter),
+    hasData: () => group.hasData || (deps.hasStagedData() && membership().isSoleVoter),
     hasLeader: () => group.leader !== undefined,
-    hasLeftHome: () => decodeHome(superblock.home).standing === 'left',
-    awaitsData: () => !group.hasData && host.awaitsRoom(),
-    hasNothing: () => host.hasNothing(),
+    hasLeftHome: () => decodeHome(superblock.home).status === 'left',
+    awaitsData: () => !group.hasData && deps.awaitsRoom(),
+    hasNothing: () => deps.hasNothing(),
     isElecting: () => group.isElecting,
-    now: () => host.clientClock.now(),
+    now: () => deps.clientClock.now(),
   }
 }
 
@@ -60,7 +60,7 @@ function advertsWith({ adverts }: Links, log: WitnessView['log']): View['linked'
   return new Map(adverts).set(log.id, {
     kind: 'node',
     cluster: log.cluster,
-    standing: 'member',
+    status: 'member',
     hasData: true,
     server: log.votes,
   })

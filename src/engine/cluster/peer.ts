@@ -1,7 +1,7 @@
 /**
  * One peer: its storage, its groups (`group.ts`), its links to other peers, and its clients. When
- * it joins, leaves, restarts or closes is decided by its life (`life/machine.ts`). Everything runs
- * in one event loop, ports call back into it, and nothing here returns a promise.
+ * it joins, leaves, restarts or closes is decided by its life (`lifecycle/machine.ts`). Everything
+ * runs in one event loop, ports call back into it, and nothing here returns a promise.
  */
 
 import * as advice from '../../base/advice.ts'
@@ -18,21 +18,19 @@ import { Checkpoints } from '../raft-group/checkpoints.ts'
 import { newGroup } from '../raft-group/group-log.ts'
 import type { Replica } from '../raft-group/replica.ts'
 import { group0, noMembers } from '../recovery/group-replay.ts'
-import { writeBirth } from '../recovery/groups.ts'
+import { writeBootstrapRecord } from '../recovery/groups.ts'
 import { closeStore, randomId, type Store, sole } from '../recovery/store.ts'
 import type { Clients } from './clients/clients.ts'
-import { ClusterNote } from './cluster-note.ts'
+import { ClusterMetadata } from './cluster-metadata.ts'
 import { VoteCheck } from './divergence/lost-vote.ts'
-import { Group, type SharedHost } from './group.ts'
-import { absence, buildIn, healthOf, holdsRequests, isArriving, isAtRest, type Vitals } from './life/health.ts'
-import { decodeHome } from './life/home.ts'
-import { fullDiskIn, isUnattended, roomOf } from './life/machine.ts'
-import type { Failure, Repair, View } from './life/view.ts'
-import { Lockout, movedError } from './lockout.ts'
-import { isInOwnRoom, LockoutEffects } from './lockout-effects.ts'
+import { Group, type SharedDeps } from './group.ts'
+import { absence, buildIn, healthOf, holdsRequests, isArriving, isAtRest, type Vitals } from './lifecycle/health.ts'
+import { decodeHome } from './lifecycle/home.ts'
+import { fullDiskIn, isUnattended, roomOf } from './lifecycle/machine.ts'
+import type { Failure, Repair, View } from './lifecycle/view.ts'
 import { Links } from './network/links.ts'
 import type { Order, PeerMessage } from './network/wire.ts'
-import type { PeerHost } from './peer-host.ts'
+import type { PeerDeps } from './peer-deps.ts'
 import { counts, isInConflict } from './peer-status.ts'
 import {
   type AcknowledgedCommits,
@@ -63,6 +61,8 @@ import {
   oldCopyError,
   wouldRestoreQuorum,
 } from './refusals.ts'
+import { isInOwnRoom, RevocationEffects } from './revocation/effects.ts'
+import { movedError, Revocation } from './revocation/revocation.ts'
 import { changesSpaces, Directory } from './spaces/space-list.ts'
 import { Spaces } from './spaces/spaces.ts'
 import { Ticker } from './ticker.ts'
@@ -79,12 +79,12 @@ export class Peer {
   readonly links: Links
   readonly voteCheck: VoteCheck
   readonly witness: WitnessClient
-  readonly lockout: Lockout
+  readonly revocation: Revocation
   readonly servers: DeclaredServers
   /** The cluster whose history the peer has; a join may change it, and so does a fork. */
   cluster: ClusterId
   private readonly options: PeerOptions
-  private readonly host: PeerHost
+  private readonly deps: PeerDeps
   private readonly platform: Platform
   readonly store: Store
   private readonly timing: PeerTiming
@@ -92,9 +92,9 @@ export class Peer {
   readonly group: Group
   private readonly directory: Directory
   private readonly administration: Administration
-  private readonly clusterNote: ClusterNote
+  private readonly clusterMetadata: ClusterMetadata
   readonly checkpoints: Checkpoints
-  private readonly lockoutEffects: LockoutEffects
+  private readonly revocationEffects: RevocationEffects
   private readonly vitals: Vitals
   private readonly quorumWait: QuorumWait
   /** Set once the peer has stopped or closed. Every request gets this error from then on. */
@@ -106,30 +106,30 @@ export class Peer {
   private changeAnnounced = false
   private lastStatus: RaftStatus | undefined
 
-  constructor(options: PeerOptions, host: PeerHost) {
+  constructor(options: PeerOptions, deps: PeerDeps) {
     const { platform } = options
-    const { store } = host
+    const { store } = deps
     this.options = options
-    this.host = host
+    this.deps = deps
     this.platform = platform
     this.store = store
     this.id = store.identity.id
     this.timing = { ...defaultTiming, ...options.timing }
     this.cluster = store.superblock.current?.isForked ? clusterId(this.id) : store.restored.cluster
     const { clock } = platform
-    this.clusterNote = new ClusterNote({
+    this.clusterMetadata = new ClusterMetadata({
       store,
       configuration: () => this.replica?.status().configuration,
       spaces: () => this.spaces.groups,
       failed: error => this.fail(error),
     })
-    this.lockout = new Lockout({
+    this.revocation = new Revocation({
       engine: store.engine,
       cluster: () => this.cluster,
-      onChange: () => clock.soon(() => this.end === undefined && this.guarded(() => this.lockoutEffects.onChange())),
+      onChange: () => clock.soon(() => this.end === undefined && this.guarded(() => this.revocationEffects.onChange())),
     })
     this.links = new Links({
-      isSealed: () => this.lockout.isSealed,
+      isSealed: () => this.revocation.isSealed,
       platform,
       identity: store.identity,
       cluster: () => this.cluster,
@@ -148,13 +148,13 @@ export class Peer {
       onRefused: (error, isStranger) => this.onRefused(error, isStranger),
       onEvent: options.onEvent,
     })
-    this.lockoutEffects = new LockoutEffects({
-      ...{ host, lockout: this.lockout, links: this.links },
+    this.revocationEffects = new RevocationEffects({
+      ...{ deps, revocation: this.revocation, links: this.links },
       groups: () => this.groups,
       report: error => options.onEvent({ type: 'error', error }),
       changed: () => this.changed(),
     })
-    this.servers = new DeclaredServers(host, {
+    this.servers = new DeclaredServers(deps, {
       links: this.links,
       home: () => this.group,
       spaces: () => this.spaces,
@@ -181,11 +181,11 @@ export class Peer {
     this.administration = new Administration({
       ...{ self: this.id, clock, policy: options.policy, links: this.links, spaces: this.spaces },
       ...{ engine: store.engine, refusal: () => this.refusal(), seeks: () => this.holdsRequests },
-      awakeClock: host.clientClock,
+      awakeClock: deps.clientClock,
       replica: () => this.replica,
-      build: () => buildIn(host.state(), options.levelMax),
+      build: () => buildIn(deps.state(), options.levelMax),
       votersMin: () => this.servers.count,
-      dismissed: () => host.onDismissed(),
+      dismissed: () => deps.onDismissed(),
       witnessFacts: () => ({
         finding: this.witness.finding.type,
         address: this.witness.server?.url,
@@ -193,13 +193,13 @@ export class Peer {
         newId: () => peerId(randomId(platform.random)),
       }),
     })
-    this.vitals = peerVitals(host, this.group, {
+    this.vitals = peerVitals(deps, this.group, {
       isRestored: () => this.isRestored,
       isForked: () => this.isForked,
       servers: () => this.servers.count,
     })
     this.quorumWait = new QuorumWait({
-      clock: { now: () => host.clientClock.now(), wall: () => clock.wall() },
+      clock: { now: () => deps.clientClock.now(), wall: () => clock.wall() },
       links: this.links,
       missing: () => this.missingVoters(),
       heardMs: id => (id === this.replica?.witness?.id ? this.witness.server?.heardMs : undefined),
@@ -208,7 +208,7 @@ export class Peer {
         options.onEvent({ type: 'quorumMissing', waitingFor, message: this.noQuorum(this.group, false).message }),
     })
     this.ticker = new Ticker({
-      ...{ clock, clientClock: host.clientClock, ...this.timing },
+      ...{ clock, clientClock: deps.clientClock, ...this.timing },
       tick: () => {
         this.guarded(() => this.onTick())
         return this.isDone ? 'done' : this.links.pace === 'busy' || this.awaitsVoters ? 'busy' : 'quiet'
@@ -232,13 +232,13 @@ export class Peer {
     this.ticker.start()
     this.replica?.whenApplied(isAlone ? restored.log.lastIndex : restored.log.hardState.commit, () => {
       this.isRestored = true
-      this.host.onView()
+      this.deps.onView()
     })
     if (this.isForked) this.platform.clock.soon(() => this.reportFork())
     if (this.paused !== undefined || this.isForked) this.replica?.applyCommitted()
     else if (isAlone) this.replica?.campaign()
     // The links open once the log is applied, and a caller waits for each wake of a hosted room.
-    else if (this.options.limits?.isHasty === true) this.replica?.applyCommitted()
+    else if (this.options.limits?.hasFastElections === true) this.replica?.applyCommitted()
   }
 
   /** Undefined while the peer starts a new history. */
@@ -248,7 +248,7 @@ export class Peer {
 
   /** Why the storage accepts no writes. Only local reads work then. */
   private get paused(): HarmonyError | undefined {
-    return fullDiskIn(this.host.state().phase)?.why
+    return fullDiskIn(this.deps.state().phase)?.why
   }
 
   /** FORK5. A forked peer uses its own id as cluster id, so it sees the room as another cluster. */
@@ -259,19 +259,19 @@ export class Peer {
   // Status
 
   health(): PeerHealth {
-    const health = healthOf(this.host.state(), this.vitals)
-    if (this.lockout.isSealed && health !== 'left') return 'no-quorum'
+    const health = healthOf(this.deps.state(), this.vitals)
+    if (this.revocation.isSealed && health !== 'left') return 'no-quorum'
     // FORK7. No election will come, and `recover` must work as soon as it is advised.
     if (health === 'electing' && this.voteCheck.verdict !== undefined) return 'no-quorum'
     if ((health !== 'electing' && health !== 'no-quorum') || this.paused !== undefined) return health
-    const { outlook, status } = this.witness.standing ?? {}
+    const { outlook, status } = this.witness.report ?? {}
     if (outlook !== undefined && status === 'unreachable' && !this.group.isElecting) return 'no-quorum'
     return outlook === 'never' ? 'no-quorum' : outlook === 'soon' ? 'electing' : health
   }
 
   private missingVoters(): readonly PeerId[] | undefined {
     if (this.health() !== 'no-quorum') return undefined
-    if (this.paused !== undefined || this.holdsRequests || this.lockout.isSealed) return []
+    if (this.paused !== undefined || this.holdsRequests || this.revocation.isSealed) return []
     const { configuration = noMembers } = this.replica?.status() ?? {}
     // This peer has slept through the move, and any of the devices may vote now.
     const isRemoved = isWitnessed(configuration) && this.witness.finding.type === 'removed'
@@ -290,12 +290,12 @@ export class Peer {
   summary(): PeerSummary {
     const { id, cluster, raft, fingerprint, receivedBytes } = this.progress()
     const runs = this.end === undefined
-    const room = runs && (this.links.open || !this.isForked) ? roomOf(this.host.state()) : undefined
+    const room = runs && (this.links.open || !this.isForked) ? roomOf(this.deps.state()) : undefined
     const paused = runs ? this.paused : undefined
     const { hasData } = this.group
     const health = this.health()
     const waitingFor = health === 'no-quorum' ? this.quorumWait.waitingFor : undefined
-    const witness = health === 'left' ? undefined : this.witness.standing?.status
+    const witness = health === 'left' ? undefined : this.witness.report?.status
     const transfers = this.links.open ? this.transfers : undefined
     return {
       id,
@@ -311,7 +311,7 @@ export class Peer {
       witness,
       transfers,
       isSignallingDown: this.links.isSignallingDown(),
-      isInConflict: isInConflict(this.host.state(), this),
+      isInConflict: isInConflict(this.deps.state(), this),
     }
   }
 
@@ -366,7 +366,7 @@ export class Peer {
       controller,
       isHeldNearby,
       isSeated: () => this.servers.isSeated,
-      hasStagedData: this.host.hasStagedData(),
+      hasStagedData: this.deps.hasStagedData(),
     }
     const facts = {
       cluster,
@@ -375,7 +375,7 @@ export class Peer {
       isForked,
       dissolvedInto,
       hasFoundingLock,
-      isSealed: this.lockout.isSealed,
+      isSealed: this.revocation.isSealed,
       received: this.received,
     }
     return peerView({ health: this.health(), ...facts, ...parts })
@@ -391,7 +391,9 @@ export class Peer {
   /** Why requests that need a quorum are refused in all spaces. */
   private inactive(): HarmonyError | undefined {
     return (
-      this.unusable() ?? this.paused ?? (this.lockout.isSealed ? movedError() : absence(this.host.state(), this.vitals))
+      this.unusable() ??
+      this.paused ??
+      (this.revocation.isSealed ? movedError() : absence(this.deps.state(), this.vitals))
     )
   }
 
@@ -407,7 +409,7 @@ export class Peer {
   private awaitsAdoption({ replica }: Group): boolean {
     const expected = this.options.expectedPeers?.() ?? []
     if (expected.length === 0 || replica === undefined) return false
-    if (this.holdsRequests || this.lockout.isSealed || this.servers.isPaused || this.links.isCut()) return false
+    if (this.holdsRequests || this.revocation.isSealed || this.servers.isPaused || this.links.isCut()) return false
     return wouldRestoreQuorum(expected, this.id, this.links, replica.status().configuration)
   }
 
@@ -418,13 +420,13 @@ export class Peer {
   }
 
   private noQuorum({ replica }: Group, maybeCommitted: boolean): HarmonyError {
-    if (this.lockout.isSealed) return movedError(maybeCommitted)
+    if (this.revocation.isSealed) return movedError(maybeCommitted)
     if (this.servers.areMissing || this.servers.conflict) return this.servers.missingError(maybeCommitted)
     if (this.isDownloading) return downloadingError(maybeCommitted)
     const configuration = (this.holdsRequests ? undefined : replica?.status().configuration) ?? noMembers
-    const standing = hasWitnessVote(configuration) ? this.witness.standing : undefined
-    if (standing !== undefined && (standing.outlook !== undefined || isWitnessed(configuration)))
-      return new HarmonyError('NO_QUORUM', `${standing.explanation}. Reads with ${advice.localReads} still answer`, {
+    const report = hasWitnessVote(configuration) ? this.witness.report : undefined
+    if (report !== undefined && (report.outlook !== undefined || isWitnessed(configuration)))
+      return new HarmonyError('NO_QUORUM', `${report.explanation}. Reads with ${advice.localReads} still answer`, {
         maybeCommitted,
       })
     const seen = { id: this.id, links: this.links, configuration, isLasting: this.quorumWait.isReported }
@@ -432,13 +434,13 @@ export class Peer {
   }
 
   get holdsRequests(): boolean {
-    return holdsRequests(this.host.state(), this.vitals)
+    return holdsRequests(this.deps.state(), this.vitals)
   }
 
   /** The room has a leader, and this peer holds requests only until it has the data from there. */
   get isDownloading(): boolean {
     const { leader } = this.group
-    if (leader === undefined || this.isForked || this.lockout.isSealed) return false
+    if (leader === undefined || this.isForked || this.revocation.isSealed) return false
     return this.links.adverts.has(leader) && this.holdsRequests
   }
 
@@ -464,7 +466,7 @@ export class Peer {
 
   /** For demonstrations and tests. */
   partition(cut: boolean): void {
-    this.links.partition(cut || this.lockoutEffects.isInAbandonedRoom)
+    this.links.partition(cut || this.revocationEffects.isInAbandonedRoom)
     this.witness.partition(cut)
     for (const { replica } of this.groups) replica?.wake()
     this.changed()
@@ -472,20 +474,20 @@ export class Peer {
 
   // Effects of the life machine
 
-  openLinks(join: PeerJoin, standing: Advert['standing']): void {
+  openLinks(join: PeerJoin, status: Advert['status']): void {
     const { kind, domain, clock } = this.platform
     this.group.leaderSeenMs = clock.now()
     this.links.start(
       { ...join, rendezvous: this.witness.open(join) },
       {
-        ...{ kind, cluster: this.cluster, standing, hasData: this.group.isKept, server: join.server === true },
+        ...{ kind, cluster: this.cluster, status, hasData: this.group.isKept, server: join.server === true },
         domain: domain === undefined ? undefined : hashDomain(join.room, domain),
-        requestedRole: this.host.state().role === 'own' ? join.requestedRole : undefined,
-        ...buildIn(this.host.state(), this.options.levelMax),
+        requestedRole: this.deps.state().role === 'own' ? join.requestedRole : undefined,
+        ...buildIn(this.deps.state(), this.options.levelMax),
       },
     )
-    if (this.lockoutEffects.isInAbandonedRoom) this.links.partition(true)
-    if (join.mesh === undefined) this.lockout.reload()
+    if (this.revocationEffects.isInAbandonedRoom) this.links.partition(true)
+    if (join.mesh === undefined) this.revocation.reload()
   }
 
   closeLinks(): void {
@@ -498,8 +500,8 @@ export class Peer {
     return this.links.hasRival || this.witness.finding.type === 'other'
   }
 
-  advertise(standing: Advert['standing']): void {
-    this.links.advertise({ cluster: this.cluster, standing, hasData: this.group.isKept })
+  advertise(status: Advert['status']): void {
+    this.links.advertise({ cluster: this.cluster, status, hasData: this.group.isKept })
   }
 
   proposeDissolution(into: ClusterId): void {
@@ -520,7 +522,7 @@ export class Peer {
   /** Hands over this peer's duties, as far as that is possible within a few seconds. */
   depart(kind: DepartureKind | undefined, done: () => void): void {
     // A vote that is handed over would let the old room go on.
-    if (this.lockout.isSealed) return done()
+    if (this.revocation.isSealed) return done()
     const { id, cluster, links, platform } = this
     const own = { id, cluster, ...this.vitals.membership() }
     const isServer = links.about(id)?.server === true
@@ -551,9 +553,9 @@ export class Peer {
   replaceHistory(into: ClusterId | undefined, done: Done): void {
     const { group, store, platform } = this
     const cluster = into ?? clusterId(randomId(platform.random))
-    const birth = into === undefined ? sole(this.id) : noMembers
+    const initialConfiguration = into === undefined ? sole(this.id) : noMembers
     // Waiting requests would run on the empty store, before the peer has its data back.
-    if (into === undefined && (this.host.hasStagedData() || this.host.awaitsRoom())) this.failRequests()
+    if (into === undefined && (this.deps.hasStagedData() || this.deps.awaitsRoom())) this.failRequests()
     this.lastStatus = initialStatus(this.id)
     this.cluster = cluster
     this.dissolvedInto = undefined
@@ -564,11 +566,11 @@ export class Peer {
     store.engine.reset()
     this.directory.reload()
     group.restartClients()
-    const { lsn: from } = writeBirth(store.wal, group0, cluster, birth)
+    const { lsn: from } = writeBootstrapRecord(store.wal, group0, cluster, initialConfiguration)
     store.groups.forget()
     store.wal.flush(error => {
       if (error !== undefined) this.fail(error)
-      if (this.end === undefined) group.start({ ...newGroup(group0, cluster, birth), from })
+      if (this.end === undefined) group.start({ ...newGroup(group0, cluster, initialConfiguration), from })
       done(error)
     })
   }
@@ -615,10 +617,10 @@ export class Peer {
   // Failures
 
   /** The storage or the state cannot be trusted. To the other members this looks like a crash. */
-  fail(error: unknown, repair: Repair = !this.isForked && this.clusterNote.isSpare() ? 'new-store' : 'none'): void {
+  fail(error: unknown, repair: Repair = !this.isForked && this.clusterMetadata.isSpare() ? 'new-store' : 'none'): void {
     if (this.end !== undefined) return
     this.stop(fatalError(error), repair)
-    this.host.onView()
+    this.deps.onView()
   }
 
   /**
@@ -627,8 +629,8 @@ export class Peer {
    */
   private diverged(error: HarmonyError, repair: Repair): void {
     if (repair === 'none' || this.end !== undefined) return this.fail(error, repair)
-    this.stop(error, this.clusterNote.isSpare() ? repair : 'new-store', oldCopyError())
-    this.host.onView()
+    this.stop(error, this.clusterMetadata.isSpare() ? repair : 'new-store', oldCopyError())
+    this.deps.onView()
   }
 
   /** FORK5 */
@@ -636,12 +638,12 @@ export class Peer {
     if (this.end !== undefined || this.isForked) return
     // The verdict of one group says nothing about the writes in other spaces.
     if (isRedundant && this.store.groups.opened.length === 0) return this.fail(forkFailure(true), 'new-store')
-    if (isUnattended(this.host.state())) return this.fail(forkFailure(false), 'none')
+    if (isUnattended(this.deps.state())) return this.fail(forkFailure(false), 'none')
     this.closeLinks()
     this.cluster = clusterId(this.id)
     for (const { clients } of this.groups) clients.failAll(sent => forkError('NO_QUORUM', sent))
     this.store.superblock.markForked(error => (error === undefined ? this.reportFork() : this.fail(error)))
-    this.host.onView()
+    this.deps.onView()
   }
 
   private reportFork(): void {
@@ -662,7 +664,7 @@ export class Peer {
    * be the last one that has the data, and no leader could admit a new member.
    */
   private damaged(error: HarmonyError): void {
-    if (this.clusterNote.isSpare(id => this.links.adverts.has(id) || this.witness.arrivalsFrom(id) !== undefined))
+    if (this.clusterMetadata.isSpare(id => this.links.adverts.has(id) || this.witness.arrivalsFrom(id) !== undefined))
       return this.fail(error)
     markPermanent(error)
     this.options.onDamaged?.(error)
@@ -674,7 +676,7 @@ export class Peer {
     const { platform, id: self, store, options } = this
     const soon = (run: () => void): void => platform.clock.soon(() => this.end === undefined && this.guarded(run))
     // A server that only introduces the peers has no say in their room.
-    const isTrusted = (): boolean => isInOwnRoom(this.host) && this.replica?.witness !== undefined
+    const isTrusted = (): boolean => isInOwnRoom(this.deps) && this.replica?.witness !== undefined
     return new WitnessClient({
       ...{ platform, self, directory: store.directory, startTransfer: options.startTransfer },
       engine: store.engine,
@@ -682,9 +684,9 @@ export class Peer {
       cluster: () => this.cluster,
       replica: () => this.replica,
       isLinked: peer => this.links.adverts.has(peer),
-      isWorking: () => this.host.state().phase.type === 'member' && this.group.leader !== undefined,
-      isArriving: () => isArriving(this.host.state(), this.host.clientClock.now()),
-      isStranger: () => !isInOwnRoom(this.host) && decodeHome(store.superblock.home).standing !== 'none',
+      isWorking: () => this.deps.state().phase.type === 'member' && this.group.leader !== undefined,
+      isArriving: () => isArriving(this.deps.state(), this.deps.clientClock.now()),
+      isStranger: () => !isInOwnRoom(this.deps) && decodeHome(store.superblock.home).status !== 'none',
       guarded: run => this.guarded(run),
       forked: isRedundant => soon(() => this.forked(isRedundant())),
       onSameId: () => soon(() => this.isForked || this.takeNewId()),
@@ -693,37 +695,38 @@ export class Peer {
         this.ticker.rouse()
         this.changed()
       },
-      report: error => soon(() => this.lockout.isSealed || options.onEvent({ type: 'error', error })),
-      isReturning: () => this.lockout.returning.has(self),
-      onRemoved: () => soon(() => isTrusted() && this.host.onDismissed()),
-      onSealed: () => (isTrusted() ? this.lockout.setAbandoned(true) : soon(() => this.lockoutEffects.refuseOldLink())),
+      report: error => soon(() => this.revocation.isSealed || options.onEvent({ type: 'error', error })),
+      isReturning: () => this.revocation.returning.has(self),
+      onRemoved: () => soon(() => isTrusted() && this.deps.onDismissed()),
+      onSealed: () =>
+        isTrusted() ? this.revocation.setAbandoned(true) : soon(() => this.revocationEffects.refuseOldLink()),
     })
   }
 
   private makeGroup(): Group {
-    const { options, host } = this
+    const { options, deps } = this
     return new Group(group0, this.store.engine, {
-      ...this.groupHost(),
+      ...this.groupDeps(),
       witness: this.witness,
       refusal: () => this.refusal(),
       onProgress: status => {
-        if (this.paused === undefined && !this.isForked) this.clusterNote.note(this.cluster, status)
+        if (this.paused === undefined && !this.isForked) this.clusterMetadata.note(this.cluster, status)
       },
       onLeader: leader => {
         if (leader === this.id) this.administration.controller.onElected()
       },
       onWrites: writes => {
         if (changesSpaces(writes)) this.directory.reload()
-        this.lockout.onWrites(writes)
+        this.revocation.onWrites(writes)
       },
       // The machine may drop the history, which must not happen in the middle of an entry.
-      onFirstData: () => this.platform.clock.soon(() => host.onView()),
+      onFirstData: () => this.platform.clock.soon(() => deps.onView()),
       onDissolved: into => {
         this.dissolvedInto = into
-        host.onView()
+        deps.onView()
       },
       onInstalled: index => {
-        this.lockout.reload()
+        this.revocation.reload()
         this.directory.reload()
         options.onEvent({ type: 'snapshot', index })
       },
@@ -731,9 +734,9 @@ export class Peer {
   }
 
   /** What all groups of this peer share. */
-  private groupHost(): SharedHost {
+  private groupDeps(): SharedDeps {
     const { platform, options, store, id: self, links, checkpoints } = this
-    const { clientClock, acknowledged } = this.host
+    const { clientClock, acknowledged } = this.deps
     const limits = { ...defaultLimits, ...options.limits }
     return {
       ...{ platform, clientClock, self, links, store, limits, checkpoints, acknowledged },
@@ -744,11 +747,11 @@ export class Peer {
       traceReceived: options.traceReceived,
       unusable: () => this.unusable(),
       admits: (command, of) =>
-        !this.lockout.isSealed && (of !== this.group || this.lockout.admits(command, of.replica!)),
+        !this.revocation.isSealed && (of !== this.group || this.revocation.admits(command, of.replica!)),
       seeks: () => this.holdsRequests,
       lacksVotes: of => this.servers.lacksVotes(of),
       hasLeft: () => this.health() === 'left',
-      isSealed: () => this.lockout.isSealed,
+      isSealed: () => this.revocation.isSealed,
       writeIn: (...write) => this.spaces.writeIn(...write),
       obstacleIn: home => this.spaces.obstacleIn(home),
       heldIn: (...asked) => this.spaces.heldIn(...asked),
@@ -763,13 +766,13 @@ export class Peer {
   }
 
   private makeSpaces(): Spaces {
-    const { platform, id: self, store, group: home, links, directory, host } = this
+    const { platform, id: self, store, group: home, links, directory, deps } = this
     return new Spaces({
-      ...{ clock: platform.clock, clientClock: host.clientClock, self, store, directory, home, links },
+      ...{ clock: platform.clock, clientClock: deps.clientClock, self, store, directory, home, links },
       shown: name => this.options.shownSpace?.(name) ?? 'a space',
-      shared: this.groupHost(),
+      shared: this.groupDeps(),
       cluster: () => this.cluster,
-      isArriving: () => isArriving(host.state(), host.clientClock.now()),
+      isArriving: () => isArriving(deps.state(), deps.clientClock.now()),
       isPaused: () => this.servers.isPaused,
       departure: () => this.administration.departure,
       inactive: () => this.inactive(),
@@ -784,7 +787,7 @@ export class Peer {
     this.ticker.rouse()
     this.voteCheck.linksChanged(linked)
     if (linked !== undefined) this.administration.controller.onLinked(linked)
-    this.host.onView()
+    this.deps.onView()
     this.group.linksChanged(linked)
     this.spaces.linksChanged(linked)
     this.changed()
@@ -804,12 +807,12 @@ export class Peer {
     }
     this.options.onEvent({ type: 'error', error })
     // If members are reachable the secret is right, so a stranger's refusal must not end the join.
-    if (!isStranger) this.host.onRefused(error)
+    if (!isStranger) this.deps.onRefused(error)
   }
 
   private onMessage(from: PeerId, message: PeerMessage): void {
     const { group, administration } = this
-    if (this.replica === undefined || this.lockoutEffects.handles(from, message)) return
+    if (this.replica === undefined || this.revocationEffects.handles(from, message)) return
     this.ticker.rouse()
     administration.heard(from)
     if (message.type === 'committed' || message.type === 'forgotten') return this.voteCheck.received(from, message)
@@ -827,18 +830,18 @@ export class Peer {
     if (wasHealth !== 'left' && isWritable) this.replica?.tick()
     if (this.replica?.leader !== undefined && !this.holdsRequests) this.group.leaderSeenMs = this.platform.clock.now()
     this.advanceWitness()
-    if (this.lockout.isSealed) this.administration.stop(movedError())
+    if (this.revocation.isSealed) this.administration.stop(movedError())
     else this.administration.tick()
     // For a witness of 0.4. Before its catch-up, a device may see a removal that has been undone.
-    if (this.host.state().phase.type === 'member' && this.lockout.keepsOut(this.id)) this.host.onDismissed()
+    if (this.deps.state().phase.type === 'member' && this.revocation.keepsOut(this.id)) this.deps.onDismissed()
     if (this.end !== undefined) return
     if (this.links.open) this.group.compare()
     this.voteCheck.tick()
     this.quorumWait.tick()
     this.clients.tick()
     this.spaces.tick()
-    if (isWritable) this.clusterNote.tick()
-    this.host.onView()
+    if (isWritable) this.clusterMetadata.tick()
+    this.deps.onView()
     const health = this.health()
     if (health === 'no-quorum' && isWritable) this.failCalls(this.group)
     if (this.servers.isPaused)
@@ -850,29 +853,29 @@ export class Peer {
   private advanceWitness(): void {
     this.witness.advance()
     this.group.forwarding.resume()
-    this.hastenOwnJoin()
+    this.expediteOwnJoin()
   }
 
   /**
    * A newcomer that a witness has elected waits for no tick. Its admission, its session and the
    * read that completes its join share one round trip.
    */
-  private hastenOwnJoin(): void {
-    const { replica, id, host } = this
+  private expediteOwnJoin(): void {
+    const { replica, id, deps } = this
     if (replica?.leader !== id || !replica.isWitnessed) return
     const { configuration, applied, lastIndex } = replica.status()
-    const { type } = host.state().phase
+    const { type } = deps.state().phase
     if (applied < lastIndex || (type !== 'asking' && type !== 'catchingUp')) return
     if (!configuration.learners.includes(id)) {
       this.clients.writes.own.openSession()
       this.administration.tick()
     }
-    host.onView()
+    deps.onView()
   }
 
   private setPace(): void {
     const { group, links, administration } = this
-    const mayRest = group.isQuiet && this.witness.isIdle && isAtRest(this.host.state()) && administration.levels.isIdle
+    const mayRest = group.isQuiet && this.witness.isIdle && isAtRest(this.deps.state()) && administration.levels.isIdle
     // SERVERS4. A resting link would hide for twenty seconds that a server is gone.
     const isQuiet = mayRest && this.servers.count === 0 && this.groups.every(({ isQuiet }) => isQuiet)
     if (isQuiet) return links.setPace(this.groups.some(of => of.clients.watchers.size > 0) ? 'watching' : 'resting')
@@ -890,7 +893,7 @@ export class Peer {
   private get isDone(): boolean {
     const { links, replica, clients, directory } = this
     if (links.open || replica?.isDone !== true || !clients.isIdle || directory.spaces.byName.size > 0) return false
-    return isAtRest(this.host.state()) && this.administration.levels.isIdle && this.groups.length === 1
+    return isAtRest(this.deps.state()) && this.administration.levels.isIdle && this.groups.length === 1
   }
 
   /** Announces that something in `status()` has changed. */

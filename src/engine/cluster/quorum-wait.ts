@@ -12,7 +12,7 @@ import { isReachable } from './refusals.ts'
 const reportAfterMs = 30_000
 const rememberedMax = 1024
 
-export interface QuorumWaitHost {
+export interface QuorumWaitDeps {
   /** `now` stands still while the device is suspended. */
   readonly clock: Pick<Clock, 'now' | 'wall'>
   readonly links: Pick<Links, 'adverts' | 'qualityOf'>
@@ -26,25 +26,25 @@ export interface QuorumWaitHost {
 }
 
 export class QuorumWait {
-  private readonly host: QuorumWaitHost
+  private readonly deps: QuorumWaitDeps
   private readonly startMs: number
   private readonly reachable = new Set<PeerId>()
   /** When each peer last went out of reach, by the wall clock. */
   private readonly lostMs = new Map<PeerId, number>()
   private outage: { readonly sinceMs: number } | 'reported' | undefined
 
-  constructor(host: QuorumWaitHost) {
-    this.host = host
-    this.startMs = host.clock.wall()
+  constructor(deps: QuorumWaitDeps) {
+    this.deps = deps
+    this.startMs = deps.clock.wall()
   }
 
   get waitingFor(): readonly MissingVoter[] | undefined {
-    const missing = this.host.missing()
+    const missing = this.deps.missing()
     if (missing === undefined) return undefined
     this.noteReach()
     return [...missing]
       .sort()
-      .map(id => ({ id, lastSeenMs: Math.floor(this.lostMs.get(id) ?? this.host.heardMs(id) ?? this.startMs) }))
+      .map(id => ({ id, lastSeenMs: Math.floor(this.lostMs.get(id) ?? this.deps.heardMs(id) ?? this.startMs) }))
   }
 
   /** The present outage has been reported as `quorumMissing`. */
@@ -53,28 +53,28 @@ export class QuorumWait {
   }
 
   tick(): void {
-    const { host } = this
+    const { deps } = this
     this.noteReach()
     const { waitingFor = [] } = this
     // A full disk, a fork and a search for the room have their own events.
     if (waitingFor.length === 0) this.outage = undefined
-    else if (this.outage === undefined) this.outage = { sinceMs: host.clock.now() }
-    else if (this.outage !== 'reported' && host.clock.now() - this.outage.sinceMs >= reportAfterMs) {
+    else if (this.outage === undefined) this.outage = { sinceMs: deps.clock.now() }
+    else if (this.outage !== 'reported' && deps.clock.now() - this.outage.sinceMs >= reportAfterMs) {
       this.outage = 'reported'
-      host.report(waitingFor)
+      deps.report(waitingFor)
     }
   }
 
   private noteReach(): void {
-    const { host, reachable, lostMs } = this
-    for (const id of [...reachable, ...host.links.adverts.keys()]) {
-      if (isReachable(host.links, id) === reachable.has(id)) continue
+    const { deps, reachable, lostMs } = this
+    for (const id of [...reachable, ...deps.links.adverts.keys()]) {
+      if (isReachable(deps.links, id) === reachable.has(id)) continue
       lostMs.delete(id)
-      if (reachable.delete(id)) lostMs.set(id, host.clock.wall())
+      if (reachable.delete(id)) lostMs.set(id, deps.clock.wall())
       else reachable.add(id)
       if (lostMs.size > rememberedMax) lostMs.delete(lostMs.keys().next().value!)
       // A link that falls silent causes no other change of the status.
-      if (this.outage !== undefined) host.changed()
+      if (this.outage !== undefined) deps.changed()
     }
   }
 }

@@ -9,7 +9,7 @@ import type { AwakeClock } from './awake-clock.ts'
 /** A sleeping peer still has slow work, such as the removal of members that are gone. */
 const lookEveryMs = 20_000
 
-export interface TickerHost {
+export interface TickerDeps {
   readonly clock: Clock
   readonly clientClock: Pick<AwakeClock, 'restFor'>
   readonly tickMs: number
@@ -22,13 +22,13 @@ export interface TickerHost {
 }
 
 export class Ticker {
-  private readonly host: TickerHost
+  private readonly deps: TickerDeps
   private state: 'ticking' | 'asleep' | 'stopped' = 'ticking'
   private quietMs = 0
   private cancel: Cancel = () => {}
 
-  constructor(host: TickerHost) {
-    this.host = host
+  constructor(deps: TickerDeps) {
+    this.deps = deps
   }
 
   get isAsleep(): boolean {
@@ -36,7 +36,7 @@ export class Ticker {
   }
 
   start(): void {
-    this.cancel = this.host.clock.after(this.host.tickMs, () => this.tick())
+    this.cancel = this.deps.clock.after(this.deps.tickMs, () => this.tick())
   }
 
   /** Something has happened that may need ticks. */
@@ -44,8 +44,8 @@ export class Ticker {
     this.quietMs = 0
     if (this.state !== 'asleep') return
     this.state = 'ticking'
-    this.host.clientClock.restFor(0)
-    this.host.onSlept()
+    this.deps.clientClock.restFor(0)
+    this.deps.onSlept()
     this.cancel()
     this.start()
   }
@@ -56,17 +56,17 @@ export class Ticker {
   }
 
   private tick(): void {
-    const { host } = this
-    if (this.state === 'asleep') host.onSlept()
+    const { deps } = this
+    if (this.state === 'asleep') deps.onSlept()
     this.state = 'ticking'
     // First, so that the work of this tick does not delay the next.
     this.start()
-    const found = host.tick()
-    this.quietMs = found === 'busy' ? 0 : this.quietMs + host.tickMs
-    if ((found !== 'done' && this.quietMs < (host.settleMs ?? 10_000)) || this.state !== 'ticking') return
+    const found = deps.tick()
+    this.quietMs = found === 'busy' ? 0 : this.quietMs + deps.tickMs
+    if ((found !== 'done' && this.quietMs < (deps.settleMs ?? 10_000)) || this.state !== 'ticking') return
     this.state = 'asleep'
     this.cancel()
-    host.clientClock.restFor(lookEveryMs)
-    this.cancel = host.clock.after(lookEveryMs, () => this.tick())
+    deps.clientClock.restFor(lookEveryMs)
+    this.cancel = deps.clock.after(lookEveryMs, () => this.tick())
   }
 }

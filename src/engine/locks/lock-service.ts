@@ -25,7 +25,7 @@ const silentMsMax = 3000
 const tableMax = 200_000
 const waitingMax = 4096
 
-export interface LockServiceHost {
+export interface LockServiceDeps {
   readonly clock: Pick<Clock, 'now'>
   readonly self: PeerId
   /** Undefined if this peer does not lead. */
@@ -50,7 +50,7 @@ export interface LockStatus extends LockCounters {
 }
 
 export class LockService {
-  private readonly host: LockServiceHost
+  private readonly deps: LockServiceDeps
   private table: LockTable
   private term: Term | undefined
   private owners = new Map<string, Owner>()
@@ -58,8 +58,8 @@ export class LockService {
   /** The greatest start order that was given or seen in this term. */
   private newest = 0
 
-  constructor(host: LockServiceHost) {
-    this.host = host
+  constructor(deps: LockServiceDeps) {
+    this.deps = deps
     this.table = this.makeTable()
   }
 
@@ -71,7 +71,7 @@ export class LockService {
   take(from: PeerId, message: Extract<LockMessage, { type: 'lock' }>): void {
     if (!this.isLeading()) return
     const { transaction, request, mode, policy, isAcross, startOrder, spans } = message
-    this.heardMs.set(from, this.host.clock.now())
+    this.heardMs.set(from, this.deps.clock.now())
     const name = nameOf(from, transaction)
     const owner = this.owners.get(name) ?? this.ownerOf(name, from, transaction, startOrder)
     if (owner.gone !== undefined) return this.answer(owner, request, 'aborted', owner.gone)
@@ -95,7 +95,7 @@ export class LockService {
   /** HOLD1: releases the locks of transactions that the peer no longer lists. */
   stillRunning(from: PeerId, transactions: readonly number[]): void {
     if (!this.isLeading()) return
-    this.heardMs.set(from, this.host.clock.now())
+    this.heardMs.set(from, this.deps.clock.now())
     const going = new Set(transactions)
     for (const [name, { peer, transaction }] of [...this.owners])
       if (peer === from && !going.has(transaction)) this.forget(name)
@@ -103,9 +103,9 @@ export class LockService {
 
   tick(): void {
     if (!this.isLeading() || this.owners.size === 0) return
-    const now = this.host.clock.now()
+    const now = this.deps.clock.now()
     for (const [name, { peer }] of [...this.owners]) {
-      if (peer !== this.host.self && now - (this.heardMs.get(peer) ?? 0) > silentMsMax) this.forget(name)
+      if (peer !== this.deps.self && now - (this.heardMs.get(peer) ?? 0) > silentMsMax) this.forget(name)
     }
     for (const [peer, atMs] of this.heardMs) if (now - atMs > silentMsMax) this.heardMs.delete(peer)
   }
@@ -116,7 +116,7 @@ export class LockService {
 
   /** HOLD3: also empties the table when the term has changed. */
   private isLeading(): boolean {
-    const term = this.host.leads()
+    const term = this.deps.leads()
     if (term !== this.term) {
       this.term = term
       this.table = this.makeTable()
@@ -163,7 +163,7 @@ export class LockService {
   }
 
   private answer({ peer, transaction, startOrder }: Owner, request: number, outcome: LockOutcome, why = ''): void {
-    this.host.answer(peer, { type: 'locked', transaction, request, startOrder, outcome, why })
+    this.deps.answer(peer, { type: 'locked', transaction, request, startOrder, outcome, why })
   }
 }
 

@@ -18,7 +18,7 @@ import type { Span } from './spans.ts'
 const repeatAfterMs = 500
 const reportEveryMs = 1000
 
-export interface LocksHost {
+export interface LocksDeps {
   readonly clock: Pick<Clock, 'now'>
   readonly random: Random
   readonly self: PeerId
@@ -63,7 +63,7 @@ interface Held {
 }
 
 export class Locks {
-  private readonly host: LocksHost
+  private readonly deps: LocksDeps
   /** Undefined before the first lock. */
   private service: LockService | undefined
   /** Random high bits, so that numbers from before a restart are not used again. */
@@ -73,9 +73,9 @@ export class Locks {
   /** The leader was asked for a lock since it last heard which transactions are running. */
   private isReportDue = false
 
-  constructor(host: LocksHost) {
-    this.host = host
-    const { random } = host
+  constructor(deps: LocksDeps) {
+    this.deps = deps
+    const { random } = deps
     const drawn = randomBytes(random, 2)
     this.run = (drawn[0]! * 256 + drawn[1]!) * 2 ** 32
   }
@@ -99,7 +99,7 @@ export class Locks {
     held.isAcross ||= isAcross
     const request = held.nextRequest++
     const message = { type: 'lock', transaction, request, mode, policy, isAcross, startOrder, spans } as const
-    const deadlineMs = this.host.clock.now() + timeoutMs
+    const deadlineMs = this.deps.clock.now() + timeoutMs
     const pending: Pending = { message, deadlineMs, timeoutMs, askedMs: Number.NEGATIVE_INFINITY, done }
     held.pending.set(request, pending)
     this.ask(pending)
@@ -111,11 +111,11 @@ export class Locks {
     const held = this.transactions.get(transaction)
     if (held === undefined) return
     this.transactions.delete(transaction)
-    const { self } = this.host
-    const leader = this.host.leader()
+    const { self } = this.deps
+    const leader = this.deps.leader()
     // Also if this peer does not count as the leader for a moment: it sends itself no list later.
     this.service?.unlock(self, transaction)
-    if (leader !== undefined && leader !== self) this.host.send(leader, { type: 'unlock', transaction })
+    if (leader !== undefined && leader !== self) this.deps.send(leader, { type: 'unlock', transaction })
     for (const { done } of held.pending.values()) done(transactionEnded())
   }
 
@@ -135,7 +135,7 @@ export class Locks {
 
   tick(): void {
     this.service?.tick()
-    const now = this.host.clock.now()
+    const now = this.deps.clock.now()
     for (const { pending } of this.transactions.values()) {
       for (const one of [...pending.values()]) {
         if (now >= one.deadlineMs) this.end(one, late(one))
@@ -159,22 +159,22 @@ export class Locks {
   }
 
   private startedService(): LockService {
-    const { clock, self } = this.host
+    const { clock, self } = this.deps
     this.service ??= new LockService({
       clock,
       self,
-      leads: () => this.host.leads(),
+      leads: () => this.deps.leads(),
       answer: (to, message) => {
         if (to === self) this.answered(message)
-        else this.host.send(to, message)
+        else this.deps.send(to, message)
       },
     })
     return this.service
   }
 
   private ask(pending: Pending): void {
-    const { self, clock } = this.host
-    const leader = this.host.leader()
+    const { self, clock } = this.deps
+    const leader = this.deps.leader()
     if (leader === undefined) return
     pending.askedMs = clock.now()
     // A new leader has to know it from the first request on.
@@ -183,7 +183,7 @@ export class Locks {
     if (leader === self) this.startedService().take(self, message)
     else {
       this.isReportDue = true
-      this.host.send(leader, message)
+      this.deps.send(leader, message)
     }
   }
 
@@ -192,13 +192,13 @@ export class Locks {
    * keeps asking for others, but has none when it could tell.
    */
   private tell(now: number): void {
-    const { self } = this.host
-    const leader = this.host.leader()
+    const { self } = this.deps
+    const leader = this.deps.leader()
     const isDue = this.transactions.size > 0 || this.isReportDue
     if (!isDue || leader === undefined || leader === self) return
     this.reportedMs = now
     this.isReportDue = false
-    this.host.send(leader, { type: 'locking', transactions: [...this.transactions.keys()] })
+    this.deps.send(leader, { type: 'locking', transactions: [...this.transactions.keys()] })
   }
 
   private answered({ transaction, request, startOrder, outcome, why }: Extract<LockMessage, { type: 'locked' }>): void {

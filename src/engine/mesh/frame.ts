@@ -40,8 +40,8 @@
  * not taken for another version, which would keep two peers apart for a minute. (Format 1, before
  * release 0.1, left the header out of its CRC.)
  *
- * Decoding is total: it accepts any bytes. The CRC detects accidental damage by a bridge or a bug,
- * and always finds up to three flipped bits. DTLS and the handshake protect against deliberate
+ * Decoding never throws: it accepts any bytes. The CRC detects accidental damage by a bridge or a
+ * bug, and always finds up to three flipped bits. DTLS and the handshake protect against deliberate
  * changes.
  */
 import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
@@ -252,19 +252,19 @@ function readHello(reader: ByteReader): Hello | undefined {
 }
 
 const kinds = ['tab', 'node'] as const
-const standings = ['newcomer', 'member'] as const
+const statuses = ['newcomer', 'member'] as const
 const noDomain = '0'.repeat(32)
 
 function readAdvert(reader: ByteReader): Advert | undefined {
   const kind = kinds[reader.u8()]
   const cluster: ClusterId = clusterId(reader.id128())
-  const standing = standings[reader.u8()]
+  const status = statuses[reader.u8()]
   const hasData = reader.bool()
-  if (kind === undefined || standing === undefined) return undefined
-  if (reader.remaining === 0) return { kind, cluster, standing, hasData }
+  if (kind === undefined || status === undefined) return undefined
+  if (reader.remaining === 0) return { kind, cluster, status, hasData }
   const server = reader.bool()
   const domain = reader.id128()
-  return { kind, cluster, standing, hasData, server, domain: domain === noDomain ? undefined : domain }
+  return { kind, cluster, status, hasData, server, domain: domain === noDomain ? undefined : domain }
 }
 
 // Payloads
@@ -296,7 +296,7 @@ export function encodeAdvert(advert: Advert, version: number): Uint8Array {
   const writer = new ByteWriter(36)
     .u8(kinds.indexOf(advert.kind))
     .id128(advert.cluster)
-    .u8(standings.indexOf(advert.standing))
+    .u8(statuses.indexOf(advert.status))
     .bool(advert.hasData)
   if (version > 1) writer.bool(advert.server === true).id128(advert.domain ?? noDomain)
   return writer.finish()

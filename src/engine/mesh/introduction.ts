@@ -16,7 +16,7 @@
  *   f   the receiver's `i` as the sender knows it, or ''; a signal for a former one is dropped
  *   s   1, 2…, assigned by the initiator (the lower id); signals of older sessions are dropped
  *
- * Answers are not answered. Decoding is total, and drops unknown signals. Rendezvous and frames
+ * Answers are not answered. Decoding never throws, and drops unknown signals. Rendezvous and frames
  * limit the size.
  */
 import { decodeText, encodeText } from '../../base/text.ts'

@@ -57,7 +57,7 @@ const repeatMs = 1000
 /** How long a rejection may take to leave before the connection closes. */
 const lingerMs = 300
 
-export interface LinkHost {
+export interface LinkDeps {
   readonly clock: Clock
   readonly timing: MeshTiming
   readonly traffic: Traffic
@@ -84,7 +84,7 @@ export interface LinkOptions {
   readonly endpoint: Endpoint
   readonly handshake: Handshake
   readonly advert: () => Advert
-  readonly host: LinkHost
+  readonly deps: LinkDeps
 }
 
 export class Link {
@@ -92,7 +92,7 @@ export class Link {
   private readonly endpoint: Endpoint
   private readonly handshake: Handshake
   private readonly ownAdvert: () => Advert
-  private readonly host: LinkHost
+  private readonly deps: LinkDeps
   private readonly outbox: Outbox
   private readonly smallChunks: Budget
   private readonly inbox = new Inbox()
@@ -127,16 +127,16 @@ export class Link {
   kind: Advert['kind'] | 'unknown' = 'unknown'
 
   constructor(options: LinkOptions) {
-    const { peer, endpoint, handshake, advert, host } = options
+    const { peer, endpoint, handshake, advert, deps } = options
     this.peer = peer
     this.endpoint = endpoint
     this.handshake = handshake
     this.ownAdvert = advert
-    this.host = host
-    this.outbox = new Outbox(endpoint, host.traffic, () => this.takeSmallChunk())
-    this.startedMs = host.clock.now()
+    this.deps = deps
+    this.outbox = new Outbox(endpoint, deps.traffic, () => this.takeSmallChunk())
+    this.startedMs = deps.clock.now()
     this.smallChunks = new Budget(smallChunksBurstMax, smallChunksPerSecondMax, this.startedMs)
-    this.pulse = new Pulse(host.timing, handshake.initiator, this.startedMs)
+    this.pulse = new Pulse(deps.timing, handshake.initiator, this.startedMs)
     this.relays = new Budget(relaysBurstMax, relaysPerSecondMax, this.startedMs)
   }
 
@@ -166,7 +166,7 @@ export class Link {
   }
   get quality(): LinkQuality {
     const { roundTripMs, varianceMs, shortestMs } = this.pulse
-    const isOverdue = this.pulse.isOverdue(this.host.clock.now())
+    const isOverdue = this.pulse.isOverdue(this.deps.clock.now())
     return { roundTripMs, varianceMs, isOverdue, shortestMs, medium: this.medium }
   }
   get rttMs(): number {
@@ -191,9 +191,9 @@ export class Link {
 
   send(lane: Lane, bytes: Uint8Array): SendResult {
     if (!this.isLinked) return 'unlinked'
-    if (this.host.isCut()) return 'sent'
+    if (this.deps.isCut()) return 'sent'
     const result = this.outbox.message(lane, bytes)
-    this.host.onDirty(this)
+    this.deps.onDirty(this)
     if (result !== 'overflow') return result
     this.doomed = 'overflow'
     return 'unlinked'
@@ -225,14 +225,14 @@ export class Link {
     if (this.isClosed) return
     if (this.doomed !== undefined) return this.end(this.doomed)
     this.queueDue()
-    if (this.host.isCut()) this.outbox.clear()
+    if (this.deps.isCut()) this.outbox.clear()
     else this.outbox.flush()
-    if (!this.isClosed && this.state === 'linked' && this.outbox.takeDrain()) this.host.onDrain(this)
+    if (!this.isClosed && this.state === 'linked' && this.outbox.takeDrain()) this.deps.onDrain(this)
   }
 
   private takeSmallChunk(): boolean {
     const isUseful = (this.features & linkFeatures.smallChunks) !== 0 && this.rttMs >= nearRoundTripMs
-    return isUseful && this.smallChunks.take(this.host.clock.now())
+    return isUseful && this.smallChunks.take(this.deps.clock.now())
   }
 
   /** Adverts and pongs are sent once per turn, however often they were requested. */
@@ -249,24 +249,24 @@ export class Link {
   /** Called several times a second. */
   tick(): void {
     if (this.isClosed) return
-    const now = this.host.clock.now()
+    const now = this.deps.clock.now()
     if (this.state !== 'linked') {
-      if (now - this.startedMs >= this.host.timing.handshakeMsMax) return this.end('handshake timed out')
+      if (now - this.startedMs >= this.deps.timing.handshakeMsMax) return this.end('handshake timed out')
       if (now - this.repeatedMs >= repeatMs) this.repeatHandshake()
       return
     }
-    if (this.host.isCut()) return
+    if (this.deps.isCut()) return
     const silentMs = this.pulse.deadForMs(now)
     if (silentMs !== undefined) return this.end(`silent for ${Math.round(silentMs)} ms`, 'silent')
     this.keepPace()
   }
 
   get pingDueMs(): number {
-    return this.pulse.dueMs(this.host.pace)
+    return this.pulse.dueMs(this.deps.pace)
   }
 
   keepPace(): void {
-    const { pace, clock } = this.host
+    const { pace, clock } = this.deps
     if (!this.isLinked) return
     if (pace !== 'watching') this.endpoint.rest?.(pace === 'resting')
     if (clock.now() >= this.pingDueMs) this.ping()
@@ -278,7 +278,7 @@ export class Link {
   }
 
   private ping(): number {
-    const number = this.pulse.ping(this.host.clock.now())
+    const number = this.pulse.ping(this.deps.clock.now())
     // The flush after this also feeds the bulk lane if the host failed to report a drain.
     this.control('ping', encodeNumber(number))
     return number
@@ -290,7 +290,7 @@ export class Link {
   onCut(): void {
     this.outbox.clear()
     this.inbox.skip()
-    this.pulse.heard(this.host.clock.now())
+    this.pulse.heard(this.deps.clock.now())
   }
 
   /** Tests whether the other side is alive: only an answer to a ping from now on counts. */
@@ -309,7 +309,7 @@ export class Link {
    * @param farewell Tells the other side that this peer leaves the room.
    */
   close(reason: string, farewell = false): void {
-    if (farewell && this.isLinked && !this.host.isCut()) {
+    if (farewell && this.isLinked && !this.deps.isCut()) {
       // The other side remembers the last advert after the link has ended.
       if (this.advertDue) this.queueDue()
       this.outbox.control('bye', encodeBye(reason))
@@ -319,9 +319,9 @@ export class Link {
   }
 
   private receive(lane: Lane, bytes: Uint8Array): void {
-    if (this.isClosed || this.host.isCut()) return
-    this.host.traffic.received++
-    this.host.traffic.bytesReceived += bytes.length
+    if (this.isClosed || this.deps.isCut()) return
+    this.deps.traffic.received++
+    this.deps.traffic.bytesReceived += bytes.length
     if (lane === 'bulk' && this.state === 'proven') this.keepEarly(bytes)
     else this.take(lane, bytes)
   }
@@ -333,7 +333,7 @@ export class Link {
       const error = new OutdatedError(decoded.isNewer ? 'self' : 'other', `the other peer sent ${decoded.detail}`)
       return this.refuse({ kind: 'refused', error, tell: 'version' })
     }
-    this.pulse.heard(this.host.clock.now())
+    this.pulse.heard(this.deps.clock.now())
     for (const frame of decoded.frames) {
       this.onFrame(lane, frame, bytes.length)
       if (this.isClosed) return
@@ -350,7 +350,7 @@ export class Link {
           this.onBulkBytes(frame.bytes.length)
         const message = this.inbox.accept(lane, frame, channelBytes)
         if (message === 'malformed') return this.end(`malformed: fragments of the ${lane} lane`)
-        if (message !== undefined) this.host.onMessage(this, lane, message)
+        if (message !== undefined) this.deps.onMessage(this, lane, message)
         return
       }
       default:
@@ -362,7 +362,7 @@ export class Link {
   /** The sender's pings may wait behind these bytes, so it must hear from this side unasked. */
   private onBulkBytes(bytes: number): void {
     this.bulkBytesReceived += bytes
-    if (this.host.clock.now() >= this.pulse.dueMs('busy')) this.ping()
+    if (this.deps.clock.now() >= this.pulse.dueMs('busy')) this.ping()
   }
 
   private onControl(frame: Exclude<Frame, MessageFrame>): void {
@@ -378,7 +378,7 @@ export class Link {
         if (this.state === 'proving') return
         this.kind = frame.advert.kind
         if (this.state === 'proven') return this.onOwnProofAccepted({ ...frame.advert, ...this.fromHello })
-        return this.host.onAdvert(this, { ...frame.advert, ...this.fromHello })
+        return this.deps.onAdvert(this, { ...frame.advert, ...this.fromHello })
       case 'bye':
         return this.end(frame.reason === '' ? 'left' : `left: ${frame.reason}`, 'left')
       default:
@@ -387,13 +387,13 @@ export class Link {
     switch (frame.type) {
       case 'ping':
         this.pongDue = frame.number
-        return this.host.onDirty(this)
+        return this.deps.onDirty(this)
       case 'pong':
         return this.onPong(frame.number)
       case 'introduction':
-        return this.host.onIntroduction(this, frame.from, frame.to, frame.json)
+        return this.deps.onIntroduction(this, frame.from, frame.to, frame.json)
       case 'neighbours':
-        return this.host.onNeighbours(this, frame.peers)
+        return this.deps.onNeighbours(this, frame.peers)
     }
   }
 
@@ -412,7 +412,7 @@ export class Link {
         if (this.state !== 'proving') this.queueAdvert()
         return
       case 'wait':
-        this.proof = { payload: step.proof, sentMs: this.host.clock.now() }
+        this.proof = { payload: step.proof, sentMs: this.deps.clock.now() }
         return this.control('proof', step.proof)
       case 'proven': {
         const { abilities } = step.hello
@@ -435,7 +435,7 @@ export class Link {
 
   /** Repeats all handshake frames that this side has sent so far. */
   private repeatHandshake(): void {
-    this.repeatedMs = this.host.clock.now()
+    this.repeatedMs = this.deps.clock.now()
     this.control('hello', this.handshake.hello)
     if (this.proof !== undefined) this.control('proof', this.proof.payload)
     if (this.state === 'proven') this.queueAdvert()
@@ -455,7 +455,7 @@ export class Link {
   private onOwnProofAccepted(advert: Advert): void {
     this.state = 'linked'
     // The advert is the answer to this side's proof.
-    this.pulse.guess(this.host.clock.now() - (this.proof?.sentMs ?? this.startedMs))
+    this.pulse.guess(this.deps.clock.now() - (this.proof?.sentMs ?? this.startedMs))
     // The other side must receive the advert before any message, and again if it has changed since.
     this.advertise()
     this.queueDue()
@@ -463,7 +463,7 @@ export class Link {
     const early = this.earlyBulk
     this.earlyBulk = []
     this.earlyBulkBytes = 0
-    this.host.onLinked(this, advert)
+    this.deps.onLinked(this, advert)
     if (!this.isClosed) this.endpoint.trust?.()
     for (const bytes of early) if (!this.isClosed) this.take('bulk', bytes)
   }
@@ -476,41 +476,41 @@ export class Link {
 
   private queueAdvert(): void {
     this.advertDue = true
-    this.host.onDirty(this)
+    this.deps.onDirty(this)
   }
 
   private onPong(number: number): void {
-    this.pulse.pong(number, this.host.clock.now())
+    this.pulse.pong(number, this.deps.clock.now())
     if (this.challenged === undefined || number < this.challenged) return
     this.challenged = undefined
-    this.host.onAnswered(this)
+    this.deps.onAnswered(this)
   }
 
   private control(type: Parameters<Outbox['control']>[0], payload: Uint8Array): void {
     if (this.isClosed) return
     if (this.outbox.control(type, payload) === 'overflow') this.doomed = 'overflow'
-    this.host.onDirty(this)
+    this.deps.onDirty(this)
   }
 
   private refuse(step: Extract<HandshakeStep, { kind: 'refused' }>): void {
     if (this.isClosed) return
     const { error, tell } = step
-    if (tell !== undefined && !this.host.isCut()) {
+    if (tell !== undefined && !this.deps.isCut()) {
       this.outbox.control('reject', encodeReject(tell, error.message))
       this.outbox.flush()
     }
     this.conclude()
     const close = (): void => this.endpoint.close('refused')
-    this.host.clock.after(lingerMs, close, close)
-    this.host.onRefused(this, error)
-    this.host.onClosed(this, `refused: ${error.message}`, 'lost')
+    this.deps.clock.after(lingerMs, close, close)
+    this.deps.onRefused(this, error)
+    this.deps.onClosed(this, `refused: ${error.message}`, 'lost')
   }
 
   private end(reason: string, cause: LinkEnd = 'lost'): void {
     if (this.isClosed) return
     this.conclude()
     this.endpoint.close(reason)
-    this.host.onClosed(this, reason, cause)
+    this.deps.onClosed(this, reason, cause)
   }
 
   private conclude(): void {

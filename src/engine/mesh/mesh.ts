@@ -34,7 +34,7 @@ import { challengeMs, Dialer, type PreparedLink } from './dialer.ts'
 import { FrameWriter, instanceBytes, nonceBytes } from './frame.ts'
 import { Handshake, protocolVersion, protocolVersionMin } from './handshake.ts'
 import { signalFromBytes } from './introduction.ts'
-import { Link, type LinkHost } from './link.ts'
+import { Link, type LinkDeps } from './link.ts'
 import type { Traffic } from './outbox.ts'
 import { Pipes } from './paths/pipes.ts'
 import { type Remote, Remotes } from './remotes.ts'
@@ -78,7 +78,7 @@ export function startMesh(options: MeshOptions, events: MeshEvents): Mesh {
   return new RunningMesh(options, events)
 }
 
-class RunningMesh implements Mesh, LinkHost {
+class RunningMesh implements Mesh, LinkDeps {
   readonly clock
   readonly timing: MeshTiming
   readonly traffic: Traffic = { sent: 0, received: 0, bytesSent: 0, bytesReceived: 0 }
@@ -122,7 +122,7 @@ class RunningMesh implements Mesh, LinkHost {
       instance: this.instance,
       everyMs: this.timing.presenceEveryMs,
       isCut: () => this.cut,
-      isNewcomer: () => this.advert.standing === 'newcomer',
+      isNewcomer: () => this.advert.status === 'newcomer',
       isResting: () => this.pace !== 'busy',
       onNews: () => this.rouse(),
       onSignal: (way, from, signal) => this.dialer.onSignal(way, from, signal),
@@ -237,7 +237,7 @@ class RunningMesh implements Mesh, LinkHost {
       .filter(({ isPresent, link, refused, isAbove }) => isPresent && link === undefined && (!refused || isAbove))
       .map(({ id, isNewcomer, firstHeardMs, failure }) => ({
         id,
-        standing: isNewcomer ? 'newcomer' : 'member',
+        status: isNewcomer ? 'newcomer' : 'member',
         ageMs: this.clock.now() - firstHeardMs,
         failure,
       }))
@@ -268,11 +268,11 @@ class RunningMesh implements Mesh, LinkHost {
   }
 
   advertise(advert: Advert): void {
-    const isNews = advert.standing !== this.advert.standing
+    const isNews = advert.status !== this.advert.status
     this.advert = advert
     for (const { link } of this.remotes.linked()) link!.advertise()
     // A newcomer without a link to this peer may be about to found the room.
-    if (isNews && this.heard().some(({ standing }) => standing === 'newcomer')) this.announcer.announce()
+    if (isNews && this.heard().some(({ status }) => status === 'newcomer')) this.announcer.announce()
   }
 
   require(version: number): void {
@@ -558,7 +558,7 @@ class RunningMesh implements Mesh, LinkHost {
       },
       make: endpoint => {
         binding = endpoint.binding
-        return new Link({ peer: remote.id, endpoint, handshake, advert: () => this.advert, host: this })
+        return new Link({ peer: remote.id, endpoint, handshake, advert: () => this.advert, deps: this })
       },
     }
   }

@@ -24,7 +24,7 @@ export interface Advert {
    * `newcomer`: may still give up its own, empty cluster for another one. `member`: founded a room
    * or joined it.
    */
-  readonly standing: 'newcomer' | 'member'
+  readonly status: 'newcomer' | 'member'
   /** The store holds a user key, or once did. */
   readonly hasData: boolean
   /** The peer was started to stay (`role: 'server'`). Undefined: its version does not tell. */
@@ -137,7 +137,7 @@ export type Lookout = 'clear' | 'no-server' | 'room-full'
 /** A peer that announces itself where members meet, and to which there is no link. */
 export interface HeardPeer {
   readonly id: PeerId
-  readonly standing: Advert['standing']
+  readonly status: Advert['status']
   /** Since its first signal. */
   readonly ageMs: number
   /** Why the latest attempt to connect failed. Undefined if none has ended yet. */

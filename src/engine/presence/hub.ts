@@ -33,7 +33,7 @@ import {
   type Say,
 } from './wire.ts'
 
-export interface HubHost {
+export interface HubDeps {
   readonly clock: Pick<Clock, 'now' | 'after' | 'soon'>
   /** Frames arrive in order. Any of them may be lost. */
   send(peer: string, frame: Uint8Array): void
@@ -77,7 +77,7 @@ const greetingTicks = 2
 const entriesMax = 4 * sessionsMax
 
 export class Hub {
-  private readonly host: HubHost
+  private readonly deps: HubDeps
   private readonly sessions = new Map<string, Session>()
   private readonly neighbours = new Map<string, Neighbour>()
   private flushedMs = Number.NEGATIVE_INFINITY
@@ -85,8 +85,8 @@ export class Hub {
   private cancelTick: Cancel | undefined
   private isClosed = false
 
-  constructor(host: HubHost) {
-    this.host = host
+  constructor(deps: HubDeps) {
+    this.deps = deps
   }
 
   /**
@@ -167,7 +167,7 @@ export class Hub {
   flush(): void {
     this.cancelFlush?.()
     this.cancelFlush = undefined
-    this.flushedMs = this.host.clock.now()
+    this.flushedMs = this.deps.clock.now()
     const neighbours = [...this.neighbours.values()]
     const links = this.sessions.size === 0 ? undefined : neighbours.filter(isHeard).map(({ id }) => id)
     for (const to of neighbours) {
@@ -182,12 +182,12 @@ export class Hub {
       if (news !== undefined || quietTicks >= askTicks) this.answer(session, news ?? noNews)
     }
     if (this.sessions.size > 0 || neighbours.some(isAwaited))
-      this.cancelTick ??= this.host.clock.after(tickMs, this.tick)
+      this.cancelTick ??= this.deps.clock.after(tickMs, this.tick)
   }
 
   private flushSoon(): void {
     if (this.cancelFlush !== undefined || this.isClosed) return
-    const { clock } = this.host
+    const { clock } = this.deps
     const waitMs = this.flushedMs + flushEveryMs - clock.now()
     if (waitMs > 0) this.cancelFlush = clock.after(waitMs, () => this.flush())
     else {
@@ -299,7 +299,7 @@ export class Hub {
     to.owed = 'nothing'
     const { sent, heard, state } = to
     const isBroken = state !== 'following'
-    this.host.send(to.id, encodeFrame({ sent, heard, isBroken, asks: owed === 'question', interest, news }))
+    this.deps.send(to.id, encodeFrame({ sent, heard, isBroken, asks: owed === 'question', interest, news }))
   }
 
   // Entries and messages

@@ -22,7 +22,7 @@
  *              | bool has news | [news]
  *   interest = bool wants | bool has tabs | [varint count | id128 peer…]
  *
- * Decoding is total, and copies what a hub keeps.
+ * Decoding never throws, and copies what a hub keeps.
  */
 import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
 import { copyBytes } from '../../base/bytes.ts'

@@ -7,18 +7,18 @@ import type { Raft } from '../raft/raft.ts'
 import type { Change } from '../storage/engine.ts'
 import { type CheckpointMember, chooseBase, type Description } from './checkpoints.ts'
 import type { GroupLog } from './group-log.ts'
-import type { ReplicaHost } from './replica-host.ts'
+import type { ReplicaDeps } from './replica-deps.ts'
 import type { SnapshotExchange } from './snapshot/exchange.ts'
 import type { ApplyMachine } from './state-machine/apply.ts'
-import { encodeCheckpointNote, type LogBegin } from './state-machine/checkpoint-note.ts'
+import { encodeCheckpointMetadata, type LogBegin } from './state-machine/checkpoint-metadata.ts'
 
-export interface CheckpointedGroupHost {
+export interface CheckpointedGroupDeps {
   readonly group: GroupId
   readonly cluster: ClusterId
   readonly raft: Raft
   readonly log: GroupLog
   readonly machine: ApplyMachine
-  readonly storage: Pick<ReplicaHost, 'engine' | 'wal' | 'checkpoints' | 'watched'>
+  readonly storage: Pick<ReplicaDeps, 'engine' | 'wal' | 'checkpoints' | 'watched'>
   /** Undefined if this replica has never given or needed a snapshot. */
   exchange(): SnapshotExchange | undefined
   /** See `History.keptAfter`. */
@@ -33,25 +33,25 @@ export interface CheckpointedGroupHost {
 
 export class CheckpointedGroup implements CheckpointMember {
   readonly group: GroupId
-  private readonly host: CheckpointedGroupHost
+  private readonly deps: CheckpointedGroupDeps
   private closedWhole = false
 
-  constructor(host: CheckpointedGroupHost) {
-    this.host = host
-    this.group = host.group
+  constructor(deps: CheckpointedGroupDeps) {
+    this.deps = deps
+    this.group = deps.group
   }
 
   get from(): Lsn {
-    return this.host.log.from
+    return this.deps.log.from
   }
 
   get stopped(): boolean {
-    return this.host.stopped()
+    return this.deps.stopped()
   }
 
   get isWhole(): boolean {
-    const { applying, storage } = this.host
-    const installer = this.host.exchange()?.installer
+    const { applying, storage } = this.deps
+    const installer = this.deps.exchange()?.installer
     if (this.stopped) return this.closedWhole
     if (applying()) return false
     if (installer?.active !== true || installer.freezesCore) return true
@@ -59,20 +59,20 @@ export class CheckpointedGroup implements CheckpointMember {
   }
 
   get isApplying(): boolean {
-    return this.host.applying()
+    return this.deps.applying()
   }
 
-  get needsNote(): boolean {
-    const { log } = this.host
+  get needsMetadata(): boolean {
+    const { log } = this.deps
     return log.isChanged || log.keepsEntries || this.isReplaced
   }
 
-  noteRow(note: Uint8Array): Change {
-    return this.host.storage.engine.noteRow(note)
+  metadataRow(metadata: Uint8Array): Change {
+    return this.deps.storage.engine.metadataRow(metadata)
   }
 
   copyLog(): void {
-    const { log, storage } = this.host
+    const { log, storage } = this.deps
     log.copy(storage.checkpoints.bytesBetween)
   }
 
@@ -82,37 +82,37 @@ export class CheckpointedGroup implements CheckpointMember {
   }
 
   describe(): Description {
-    const replacement = this.host.exchange()?.installer.describe()
+    const replacement = this.deps.exchange()?.installer.describe()
     if (replacement !== undefined) return replacement
-    const { log, machine, raft, storage } = this.host
+    const { log, machine, raft, storage } = this.deps
     log.described()
     const begin = log.beginBehind(this.chooseBase(), raft, storage.checkpoints.areShared)
-    return { begin, note: encodeCheckpointNote(begin, machine.note(this.host.cluster)) }
+    return { begin, metadata: encodeCheckpointMetadata(begin, machine.metadata(this.deps.cluster)) }
   }
 
   inForce(begin: LogBegin): void {
-    const { log, machine, raft } = this.host
-    const installer = this.host.exchange()?.installer
+    const { log, machine, raft } = this.deps
+    const installer = this.deps.exchange()?.installer
     // A checkpoint that began before the snapshot was loaded has the old state.
     if (installer?.describes(begin)) return installer.inForce()
     log.begin(begin)
     if (this.stopped) return
     raft.compact(begin.base.index)
     machine.idle.forget(begin.base.index)
-    this.host.shortened()
+    this.deps.shortened()
   }
 
   failed(error: unknown): void {
-    this.host.failed(error)
+    this.deps.failed(error)
   }
 
   /** A snapshot has replaced the state, and its checkpoint is not in force yet. */
   private get isReplaced(): boolean {
-    return this.host.exchange()?.installer.freezesCore === true
+    return this.deps.exchange()?.installer.freezesCore === true
   }
 
   private chooseBase(): Index {
-    const { raft, log, machine, storage } = this.host
+    const { raft, log, machine, storage } = this.deps
     const status = raft.status()
     // A cluster without data may still be given up for another one, which every member has to see
     // in the log of group 0.
@@ -124,9 +124,9 @@ export class CheckpointedGroup implements CheckpointMember {
       tailBytes: storage.checkpoints.bytesBetween,
       loneTailBytes: storage.checkpoints.loneTailBytes,
       isShrinking: storage.checkpoints.isShrinking,
-      held: this.host.exchange()?.source.holds?.index,
+      held: this.deps.exchange()?.source.holds?.index,
       watched: storage.watched(),
-      kept: this.host.keptAfter(),
+      kept: this.deps.keptAfter(),
     })
   }
 }

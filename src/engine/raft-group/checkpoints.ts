@@ -1,8 +1,8 @@
 /**
  * Decides when a peer makes a checkpoint, and how much of the log each checkpoint lets go. A
  * checkpoint records where the log continues after it
- * (`raft-group/state-machine/checkpoint-note.ts`). Once it is durable, the log before that point is
- * dropped.
+ * (`raft-group/state-machine/checkpoint-metadata.ts`). Once it is durable, the log before that
+ * point is dropped.
  */
 import { HarmonyError } from '../../base/errors.ts'
 import { type GroupId, groupId, type Index, type Lsn, lsn } from '../../base/ids.ts'
@@ -16,7 +16,7 @@ import { logStartRow } from '../storage/parts.ts'
 import type { Wal } from '../storage/wal/wal.ts'
 import type { RestoredGroup } from './group-log.ts'
 import { PageUse } from './page-use.ts'
-import type { LogBegin } from './state-machine/checkpoint-note.ts'
+import type { LogBegin } from './state-machine/checkpoint-metadata.ts'
 
 /** Bytes of log that a restart may have to replay before a checkpoint is made. */
 const checkpointBytesDefault = 32 * 1024 * 1024
@@ -90,8 +90,8 @@ export const heldLogBytesMax = (checkpointBytes: number, stateBytes: number): nu
 export interface Description {
   /** Where the group's log may start after the checkpoint. */
   readonly begin: LogBegin
-  /** Encoded by `raft-group/state-machine/checkpoint-note.ts`. */
-  readonly note: Uint8Array
+  /** Encoded by `raft-group/state-machine/checkpoint-metadata.ts`. */
+  readonly metadata: Uint8Array
 }
 
 /** A replica, as the checkpoints see it. */
@@ -108,10 +108,10 @@ export interface CheckpointMember {
   /** The replica is in the middle of an entry, and will soon be whole again. */
   readonly isApplying: boolean
   /** The replica's newest note is out of date, or retains a part of the log. */
-  readonly needsNote: boolean
+  readonly needsMetadata: boolean
   describe(): Description
   /** The row in which the checkpoint keeps the note. */
-  noteRow(note: Uint8Array): Change
+  metadataRow(metadata: Uint8Array): Change
   /** The checkpoint that has this description is durable. */
   inForce(begin: LogBegin): void
   /** Appends what the group needs of the log again, so that the log before can be dropped. */
@@ -119,7 +119,7 @@ export interface CheckpointMember {
   failed(error: unknown): void
 }
 
-export interface CheckpointsHost {
+export interface CheckpointsDeps {
   readonly engine: PagedEngine
   readonly wal: Wal
   readonly clock: Pick<Clock, 'now'>
@@ -145,7 +145,7 @@ export class Checkpoints {
   /** Log between two checkpoints. About as much is kept for followers. */
   readonly bytesBetween: number
   readonly keepsLog: boolean
-  private readonly host: CheckpointsHost
+  private readonly deps: CheckpointsDeps
   private readonly isTab: boolean
   private readonly members = new Map<GroupId, CheckpointMember>()
   /** Replicas that wait between two entries until a checkpoint has begun. */
@@ -164,20 +164,20 @@ export class Checkpoints {
   private shrinking = 0
   private readonly use: PageUse
 
-  constructor(host: CheckpointsHost) {
-    this.host = host
-    this.isTab = host.platform?.kind === 'tab'
-    this.use = new PageUse(host.clock.now())
-    this.bytesBetween = host.checkpointBytes ?? checkpointBytesDefault
-    this.keepsLog = host.keepsLog === true
+  constructor(deps: CheckpointsDeps) {
+    this.deps = deps
+    this.isTab = deps.platform?.kind === 'tab'
+    this.use = new PageUse(deps.clock.now())
+    this.bytesBetween = deps.checkpointBytes ?? checkpointBytesDefault
+    this.keepsLog = deps.keepsLog === true
   }
 
   /** See `LogView.loneTailBytes`. */
   get loneTailBytes(): number {
-    const { bytesBetween, host } = this
-    if (!host.feedsReplicas) return this.isTab ? Math.floor(loneTabShare * bytesBetween) : 0
+    const { bytesBetween, deps } = this
+    if (!deps.feedsReplicas) return this.isTab ? Math.floor(loneTabShare * bytesBetween) : 0
     const least = Math.floor(memberTail.shareMin * bytesBetween)
-    return Math.min(bytesBetween, Math.max(least, memberTail.timesData * host.engine.status().bytes))
+    return Math.min(bytesBetween, Math.max(least, memberTail.timesData * deps.engine.status().bytes))
   }
 
   /**
@@ -186,7 +186,7 @@ export class Checkpoints {
    */
   add(member: CheckpointMember): void {
     if (member.group === 0) this.members.clear()
-    const known = this.members.size > 0 ? [this.front] : this.host.groups.opened.map(({ restored }) => restored.from)
+    const known = this.members.size > 0 ? [this.front] : this.deps.groups.opened.map(({ restored }) => restored.from)
     this.front = lsn(Math.min(member.from, ...known))
     this.members.set(member.group, member)
   }
@@ -199,13 +199,13 @@ export class Checkpoints {
 
   /** Whether the checkpoints also cover groups other than group 0. */
   get areShared(): boolean {
-    return this.host.engine.isShared
+    return this.deps.engine.isShared
   }
 
   /** A checkpoint may start. */
   private get ready(): boolean {
-    const { members, held, host } = this
-    if (members.size === 0 || this.telling || !host.mayWrite()) return false
+    const { members, held, deps } = this
+    if (members.size === 0 || this.telling || !deps.mayWrite()) return false
     for (const member of members.values()) {
       if (member.stopped || !(member.isWhole || held.has(member))) return false
     }
@@ -214,7 +214,7 @@ export class Checkpoints {
 
   private get isDue(): boolean {
     const { bytesBetween, wanted } = this
-    const { uncheckpointedBytes: bytes, dirtyBytes } = this.host.engine
+    const { uncheckpointedBytes: bytes, dirtyBytes } = this.deps.engine
     if (wanted.length > 0 || bytes >= bytesBetween) return true
     return bytes >= bytesBetween / soonerShare && dirtyBytes <= cheapPages * bytes
   }
@@ -225,7 +225,7 @@ export class Checkpoints {
    * due has begun; `resume` is called then.
    */
   mayApply(member: CheckpointMember, resume: () => void): boolean {
-    if (this.members.size < 2 || !this.isDue || this.host.engine.checkpointing || !this.host.mayWrite()) return true
+    if (this.members.size < 2 || !this.isDue || this.deps.engine.checkpointing || !this.deps.mayWrite()) return true
     this.held.set(member, resume)
     this.step()
     return !this.held.has(member)
@@ -252,7 +252,7 @@ export class Checkpoints {
    * the next start some work.
    */
   makeAtOnce(): void {
-    const { engine } = this.host
+    const { engine } = this.deps
     if (engine.refusal !== undefined || engine.checkpointMs > atOnceMsMax) return
     engine.whenIdle(() => {
       if (this.ready && this.isDueWhenIdle) this.make(() => {})
@@ -263,15 +263,15 @@ export class Checkpoints {
 
   /** Calls back once no checkpoint is running: at once if there is none. */
   whenIdle(run: () => void): void {
-    this.host.engine.whenIdle(run)
+    this.deps.engine.whenIdle(run)
   }
 
   /** Called at intervals. */
   tick(): void {
-    const { engine, clock } = this.host
+    const { engine, clock } = this.deps
     this.use.count(engine.pagesUsed, clock.now())
     const { uncheckpointedBytes: bytes, refusal } = engine
-    if (refusal !== undefined) this.host.damaged(refusal)
+    if (refusal !== undefined) this.deps.damaged(refusal)
     if (this.held.size > 0) this.step()
     const nowMs = clock.now()
     if (bytes !== this.unsaved.bytes) {
@@ -288,7 +288,7 @@ export class Checkpoints {
 
   /** Without further writes, no tick would do anything. */
   get isDone(): boolean {
-    const isAtWork = this.host.engine.checkpointing || this.compactedTo === undefined
+    const isAtWork = this.deps.engine.checkpointing || this.compactedTo === undefined
     return !isAtWork && !this.isDueWhenIdle && !this.isWasteful
   }
 
@@ -298,7 +298,7 @@ export class Checkpoints {
 
   /** Deletes of large values are a short log, but only a checkpoint frees their space. */
   private isWorthIt(logBytesMin: number): boolean {
-    const { uncheckpointedBytes, removedBytes } = this.host.engine
+    const { uncheckpointedBytes, removedBytes } = this.deps.engine
     return uncheckpointedBytes >= logBytesMin || removedBytes > wastedBytesMin
   }
 
@@ -307,17 +307,17 @@ export class Checkpoints {
   }
 
   private isDueInTab(nowMs: number): boolean {
-    const { host, unsaved } = this
+    const { deps, unsaved } = this
     if (!this.isTab || unsaved.bytes < inTabs.bytesMin) return false
     const hasWaited = (sinceMs: number, times: number): boolean =>
-      nowMs - sinceMs >= Math.max(inTabs.waitMsMin, times * host.engine.checkpointMs)
+      nowMs - sinceMs >= Math.max(inTabs.waitMsMin, times * deps.engine.checkpointMs)
     return hasWaited(unsaved.sinceMs, inTabs.pauses) || hasWaited(unsaved.worthMs, inTabs.ages)
   }
 
-  private readonly isBusy = (): boolean => this.host.clock.now() - this.use.busyMs < idleMs
+  private readonly isBusy = (): boolean => this.deps.clock.now() - this.use.busyMs < idleMs
 
   private get isWasteful(): boolean {
-    const { fileBytes, usedBytes } = this.host.engine.fileSize
+    const { fileBytes, usedBytes } = this.deps.engine.fileSize
     const wasted = fileBytes - usedBytes
     if (this.compactedTo === undefined || this.compactedTo === fileBytes) return false
     return wasted > Math.max(wastedBytesMin, wastefulShare * fileBytes)
@@ -341,11 +341,11 @@ export class Checkpoints {
    * Returns free space of the page file to the file system. Errors: CLOSED, those of the page file.
    */
   compact(done: Completion<Compacted>, options?: Pick<CompactOptions, 'freeShare' | 'yields'>): void {
-    const { refusal } = this.host.engine
+    const { refusal } = this.deps.engine
     if (refusal !== undefined) return done({ ok: false, error: refusal })
     const member = this.members.get(groupId(0))
     this.compactedTo = undefined
-    this.host.engine.compact(
+    this.deps.engine.compact(
       next => {
         if (member === undefined || member.stopped)
           next(new HarmonyError('CLOSED', 'the database was closed, or rejoined as a new member, meanwhile'))
@@ -353,8 +353,8 @@ export class Checkpoints {
       },
       compacted => {
         // A compaction that has yielded to callers continues in their next pause.
-        this.compactedTo = compacted.ok && options?.yields?.() ? 0 : this.host.engine.fileSize.fileBytes
-        if (!compacted.ok && compacted.error.code === 'CORRUPT') this.host.damaged(compacted.error)
+        this.compactedTo = compacted.ok && options?.yields?.() ? 0 : this.deps.engine.fileSize.fileBytes
+        if (!compacted.ok && compacted.error.code === 'CORRUPT') this.deps.damaged(compacted.error)
         done(compacted)
       },
       options,
@@ -363,7 +363,7 @@ export class Checkpoints {
 
   /** Starts a checkpoint if one is due. */
   step(): void {
-    const { engine } = this.host
+    const { engine } = this.deps
     if (!this.ready) {
       // Nothing is gained by waiting for a group whose state is being replaced.
       const isNear = [...this.members.values()].every(one => one.isWhole || one.isApplying)
@@ -391,9 +391,9 @@ export class Checkpoints {
   }
 
   private write(done: Done): void {
-    const { engine, wal, groups } = this.host
+    const { engine, wal, groups } = this.deps
     const described = [...this.members.values()]
-      .filter(member => member.needsNote || member.group === 0)
+      .filter(member => member.needsMetadata || member.group === 0)
       .map(member => ({ member, ...member.describe() }))
     const [own, ...others] = described
     if (own === undefined) return done(undefined)
@@ -405,9 +405,9 @@ export class Checkpoints {
     this.unsaved = { ...this.unsaved, bytes: 0 }
     // Another compaction is worth a try, even if the file keeps its size.
     if (engine.removedBytes > wastedBytesMin && this.compactedTo !== undefined) this.compactedTo = 0
-    const rows = others.map(({ member, note }) => member.noteRow(note))
+    const rows = others.map(({ member, metadata }) => member.metadataRow(metadata))
     engine.checkpoint(
-      own.note,
+      own.metadata,
       // Entries may be applied before they are durable in the log. The checkpoint must not become
       // valid before they are.
       durable => wal.flush(durable),
@@ -434,7 +434,7 @@ export class Checkpoints {
     this.telling = false
     if (front <= this.front) return
     this.front = front
-    this.host.wal.dropFront(front)
+    this.deps.wal.dropFront(front)
   }
 
   /** A replica has stopped. Once all have, fails the waiting requests. */
@@ -450,7 +450,7 @@ export class Checkpoints {
    * because everything is in the log. Close the replicas first.
    */
   close(done: () => void): void {
-    const { engine } = this.host
+    const { engine } = this.deps
     const areWhole = [...this.members.values()].every(({ isWhole }) => isWhole)
     engine.whenIdle(() => {
       const compact = (): void => {

@@ -8,7 +8,7 @@ import type { RaftCore } from '../raft/types.ts'
 
 const waitMs = 2
 
-export interface CommitNoticesHost {
+export interface CommitNoticesDeps {
   readonly clock: Clock
   readonly raft: Pick<RaftCore, 'hasUnsentCommit' | 'sendCommit'>
   /** A Ready is available. */
@@ -16,16 +16,16 @@ export interface CommitNoticesHost {
 }
 
 export class CommitNotices {
-  private readonly host: CommitNoticesHost
+  private readonly deps: CommitNoticesDeps
   private waiting = false
 
-  constructor(host: CommitNoticesHost) {
-    this.host = host
+  constructor(deps: CommitNoticesDeps) {
+    this.deps = deps
   }
 
   /** Call it after every change of the core. */
   look(): void {
-    const { clock, raft, onSent } = this.host
+    const { clock, raft, onSent } = this.deps
     if (this.waiting || !raft.hasUnsentCommit) return
     this.waiting = true
     clock.after(waitMs, () => {

@@ -17,7 +17,7 @@ import type {
 import type { Position } from '../storage/wal/record.ts'
 import type { Wal } from '../storage/wal/wal.ts'
 import { EntryOffsets } from './entry-offsets.ts'
-import type { LogBegin } from './state-machine/checkpoint-note.ts'
+import type { LogBegin } from './state-machine/checkpoint-metadata.ts'
 
 const kinds: readonly EntryKind[] = ['noop', 'command', 'configuration']
 /** Decodes the kind as stored in the write-ahead log. */
@@ -57,21 +57,21 @@ export function assertMeet({ base, lastIndex }: RestoredLog, applied: Index): vo
 /** The hard state of a peer that has not heard from its group yet. */
 export const initialHardState: HardState = { term: term(0), vote: undefined, commit: index(0) }
 
-/** A new group: an empty log with the configuration `birth`. */
-export function newGroup(group: GroupId, cluster: ClusterId, birth: Configuration): RestoredGroup {
-  const base: LogBase = { index: index(0), term: term(0), configuration: birth }
+/** A new group: an empty log with the configuration `initialConfiguration`. */
+export function newGroup(group: GroupId, cluster: ClusterId, initialConfiguration: Configuration): RestoredGroup {
+  const base: LogBase = { index: index(0), term: term(0), configuration: initialConfiguration }
   const log: RestoredLog = { hardState: initialHardState, base, lastIndex: index(0), termRuns: [], configurations: [] }
   return { group, cluster, log, positions: new EntryOffsets(), from: lsn(0) }
 }
 
-export interface GroupLogHost {
+export interface GroupLogDeps {
   readonly wal: Wal
   stopped(): boolean
   failed(error: HarmonyError): void
 }
 
 export class GroupLog {
-  private readonly host: GroupLogHost
+  private readonly deps: GroupLogDeps
   private readonly group: GroupId
   private positions: EntryOffsets
   /** Where the newest checkpoint says that this group's part of the write-ahead log starts. */
@@ -89,8 +89,8 @@ export class GroupLog {
   /** Counts the appended entries, and the snapshots that replace the log. */
   private appends = 0
 
-  constructor(host: GroupLogHost, { group, positions, from, log }: RestoredGroup) {
-    this.host = host
+  constructor(deps: GroupLogDeps, { group, positions, from, log }: RestoredGroup) {
+    this.deps = deps
     this.group = group
     this.positions = positions
     this.start = from
@@ -107,7 +107,7 @@ export class GroupLog {
   }
 
   /** Keeps the hard state to be written later. */
-  note(hardState: HardState): void {
+  metadata(hardState: HardState): void {
     this.lazyHardState = hardState
   }
 
@@ -126,7 +126,7 @@ export class GroupLog {
 
   /** A power failure could take the commit index back. */
   get hasUnsyncedCommit(): boolean {
-    return this.lazyHardState !== undefined || this.stored.end > this.host.wal.durableLsn
+    return this.lazyHardState !== undefined || this.stored.end > this.deps.wal.durableLsn
   }
 
   /**
@@ -136,8 +136,8 @@ export class GroupLog {
   storeCommit(commit: Index, done: Done): void {
     if (commit <= this.stored.commit) return done(undefined)
     this.writeHardState()
-    this.stored = { commit, end: this.host.wal.endLsn }
-    this.host.wal.write(done)
+    this.stored = { commit, end: this.deps.wal.endLsn }
+    this.deps.wal.write(done)
   }
 
   /**
@@ -151,7 +151,7 @@ export class GroupLog {
     const from = next?.[0]?.index
     const commit = from !== undefined && from <= this.positions.lastIndex ? index(Math.min(known, from - 1)) : known
     this.changed = true
-    this.host.wal.append({ type: 'hardState', group: this.group, term, vote, commit }, isOptional)
+    this.deps.wal.append({ type: 'hardState', group: this.group, term, vote, commit }, isOptional)
     if (commit === known) this.lazyHardState = undefined
   }
 
@@ -162,7 +162,7 @@ export class GroupLog {
     this.appends += entries.length
     for (const { index: at, term: of, kind, data } of entries) {
       const record = { type: 'entry', group, index: at, term: of, kind: kinds.indexOf(kind), data } as const
-      this.positions.set(at, this.host.wal.append(record, isOptional))
+      this.positions.set(at, this.deps.wal.append(record, isOptional))
     }
   }
 
@@ -193,9 +193,9 @@ export class GroupLog {
 
   /** Bytes of write-ahead log after the entry `at`. */
   bytesBehind(at: Index): number {
-    const { positions, host } = this
+    const { positions, deps } = this
     if (at < positions.firstIndex - 1 || at >= positions.lastIndex) return 0
-    return host.wal.endLsn - positions.get(index(at + 1)).lsn
+    return deps.wal.endLsn - positions.get(index(at + 1)).lsn
   }
 
   /**
@@ -205,10 +205,10 @@ export class GroupLog {
    */
   beginBehind(at: Index, raft: RaftCore, shared: boolean): LogBegin {
     const { term: of, vote } = raft.status()
-    const { positions, host } = this
+    const { positions, deps } = this
     let { start: from } = this
     if (shared || at >= positions.firstIndex) {
-      from = at < positions.lastIndex ? positions.get(index(at + 1)).lsn : host.wal.endLsn
+      from = at < positions.lastIndex ? positions.get(index(at + 1)).lsn : deps.wal.endLsn
     }
     return { from, base: raft.baseAt(at), term: of, vote }
   }
@@ -218,7 +218,7 @@ export class GroupLog {
     const { term: known, vote } = raft.status()
     // Copies of the old entries must not follow.
     this.appends++
-    const { endLsn: from } = this.host.wal
+    const { endLsn: from } = this.deps.wal
     // The term and vote that `restore` will set.
     return base.term > known ? { from, base, term: base.term, vote: undefined } : { from, base, term: known, vote }
   }
@@ -245,8 +245,8 @@ export class GroupLog {
     let bytes = 0
     let next = request.from as number
     repeat(again => {
-      const { host, positions } = this
-      if (host.stopped()) return
+      const { deps, positions } = this
+      if (deps.stopped()) return
       // The log may have been cut at either end since the core asked. Missing entries are not
       // delivered, and the core asks again.
       const gone = next > positions.lastIndex || next < positions.firstIndex
@@ -265,9 +265,9 @@ export class GroupLog {
 
   /** Returns at least one entry, or none if they were dropped. */
   private readEntries(from: Index, through: Index, bytesMax: number, done: (entries: readonly Entry[]) => void): void {
-    const { host } = this
-    host.wal.readMany(this.positionsFrom(from, through, Math.min(bytesMax, readBytes)), result => {
-      if (host.stopped()) return
+    const { deps } = this
+    deps.wal.readMany(this.positionsFrom(from, through, Math.min(bytesMax, readBytes)), result => {
+      if (deps.stopped()) return
       const records = result.ok ? result.value : []
       const entries: Entry[] = []
       for (const record of records) {
@@ -279,7 +279,7 @@ export class GroupLog {
       // None were found because the front of the log was dropped during the read.
       if (entries.length > 0 || from < this.positions.firstIndex) return done(entries)
       const message = `log entry ${from} cannot be read back: another record is in its place`
-      host.failed(result.ok ? new HarmonyError('CORRUPT', message) : result.error)
+      deps.failed(result.ok ? new HarmonyError('CORRUPT', message) : result.error)
     })
   }
 

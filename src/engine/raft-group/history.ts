@@ -19,7 +19,7 @@ export interface Commit {
   readonly transaction?: string | undefined
 }
 
-export interface HistoryHost {
+export interface HistoryDeps {
   readonly log: Pick<GroupLog, 'read'>
   readonly idle: Pick<IdleWrites, 'has'>
   applied(): Index
@@ -51,29 +51,29 @@ export class History {
    */
   keptAfter: Index | undefined
   readonly atStart: Index
-  private readonly host: HistoryHost
+  private readonly deps: HistoryDeps
 
-  constructor(host: HistoryHost) {
-    this.host = host
-    this.keptAfter = host.keptAfter
-    this.atStart = host.atStart ?? index(0)
+  constructor(deps: HistoryDeps) {
+    this.deps = deps
+    this.keptAfter = deps.keptAfter
+    this.atStart = deps.atStart ?? index(0)
   }
 
   /**
    * Reads a part of what follows the entry `after`. Does not complete once the replica has stopped.
    */
   read(after: Index, done: (part: Part) => void): void {
-    const applied = this.host.applied()
-    if (after < this.host.base()) return done('gone')
+    const applied = this.deps.applied()
+    if (after < this.deps.base()) return done('gone')
     if (after >= applied) return done({ commits: [], through: applied })
-    this.host.log.read({ from: index(after + 1), through: applied, bytesMax: bytesAtOnce }, entries => {
+    this.deps.log.read({ from: index(after + 1), through: applied, bytesMax: bytesAtOnce }, entries => {
       // The log was cut during the read.
       const first = entries[0]
-      if (first === undefined || first.index !== after + 1 || after < this.host.base()) return done('gone')
+      if (first === undefined || first.index !== after + 1 || after < this.deps.base()) return done('gone')
       const commits: LoggedCommit[] = []
       for (const entry of entries) {
         for (const commit of commitsOf(entry)) {
-          const idle = this.host.idle.has(commit)
+          const idle = this.deps.idle.has(commit)
           if (idle === undefined) return done('gone')
           if (!idle) commits.push(commit)
         }
@@ -87,15 +87,15 @@ export class History {
    * between. Scans the log from its start: some tens of megabytes at most.
    */
   find(at: Timestamp, done: (found: Index | 'gone') => void): void {
-    const base = this.host.base()
+    const base = this.deps.base()
     let found: Index | undefined = base === 0 ? base : undefined
     let from = base
     repeat(again => {
-      const applied = this.host.applied()
+      const applied = this.deps.applied()
       if (from >= applied) return done(found ?? 'gone')
-      this.host.log.read({ from: index(from + 1), through: applied, bytesMax: bytesAtOnce }, entries => {
+      this.deps.log.read({ from: index(from + 1), through: applied, bytesMax: bytesAtOnce }, entries => {
         // A checkpoint has cut the log during the search. The rest may still reach back to `at`.
-        if (from < this.host.base()) return this.find(at, done)
+        if (from < this.deps.base()) return this.find(at, done)
         if (entries[0]?.index !== from + 1) return done('gone')
         for (const entry of entries) {
           const stamps = stampsIn(entry)

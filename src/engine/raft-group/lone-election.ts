@@ -9,8 +9,8 @@
  *       term that this peer forgets, and in which it then appends another entry at that index.
  */
 import { membersOf } from '../raft/configuration.ts'
-import { termAfter } from '../raft/drawn-terms.ts'
 import type { Raft } from '../raft/raft.ts'
+import { termAfter } from '../raft/random-terms.ts'
 import type { RestoredLog } from '../raft/types.ts'
 import type { Wal } from '../storage/wal/wal.ts'
 

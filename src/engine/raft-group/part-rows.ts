@@ -36,7 +36,7 @@ export function partKey(digest: Uint8Array, length: number, wallMs: number, { do
   return new ByteWriter(48).u8(tag).raw(digest).varint(length).varint(seconds).varint(done).varint(total).finish()
 }
 
-/** Total. A malformed key gives zeros, so its row expires. */
+/** Never throws. A malformed key gives zeros, so its row expires. */
 export function partRowOf(key: Uint8Array): PartRow {
   const reader = new ByteReader(key, 1)
   const digest = keyText(reader.raw(digestBytes))

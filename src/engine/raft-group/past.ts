@@ -75,8 +75,8 @@ export class ViewAt implements View {
     const pagesMax = older.pagesRead + older.pagesAtOnce
     let rows = 0
     let goesOn = true
-    const displaced = older.allAfter(from ?? firstKey, to, reverse, at)
-    let next = displaced.next()
+    const superseded = older.allAfter(from ?? firstKey, to, reverse, at)
+    let next = superseded.next()
     this.stoppedAfter = undefined
     const stopAfter = (key: Uint8Array): void => {
       if (older.pagesRead + rows / rowsOfPage < pagesMax) return
@@ -86,7 +86,7 @@ export class ViewAt implements View {
     const visitNext = ({ key, value }: PastVersion): void => {
       if (timestampOf(value) <= at) goesOn = visit(rowOf(key, value))
       if (goesOn) stopAfter(key)
-      if (goesOn) next = displaced.next()
+      if (goesOn) next = superseded.next()
     }
     this.view.scan(from, to, reverse, row => {
       rows++

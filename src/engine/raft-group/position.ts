@@ -66,7 +66,7 @@ export function writePosition(writer: ByteWriter, position: LeaderPosition): voi
   writeEpochs(writer, position.epochs)
 }
 
-/** Total: any error fails the reader. */
+/** Never throws: any error fails the reader. */
 export const readPosition = (reader: ByteReader): LeaderPosition => ({
   index: index(reader.varint()),
   term: term(reader.varint()),

@@ -54,16 +54,16 @@ import { LoneElection } from './lone-election.ts'
 import { type Loser, loserIn } from './lost-entries.ts'
 import { LocalOracle } from './oracle.ts'
 import type { Position } from './position.ts'
-import type { ReplicaHost, StateFingerprint } from './replica-host.ts'
+import type { ReplicaDeps, StateFingerprint } from './replica-deps.ts'
 import { SnapshotExchange } from './snapshot/exchange.ts'
 import type { ReceivedSnapshot } from './snapshot/sink.ts'
 import type { SnapshotAsk, SnapshotPiece } from './snapshot/wire.ts'
 import { ApplyMachine } from './state-machine/apply.ts'
 import { applyInOrder } from './state-machine/apply-in-order.ts'
 import { encodeOwnBody, type SessionId, stampBody, type WritesCommand } from './state-machine/command.ts'
+import type { DecisionRecords } from './state-machine/decision-records.ts'
 import type { Epoch } from './state-machine/epochs.ts'
 import type { PreparedTransactions } from './state-machine/prepared.ts'
-import type { Settlements } from './state-machine/settlements.ts'
 
 /** How often a commit index is synced on its own if no entry follows it. */
 const commitMarkEveryTicks = 20
@@ -73,7 +73,7 @@ const handOverMsMax = 1000
 export interface TakenSnapshot {
   readonly snapshot: EngineSnapshot
   readonly base: LogBase
-  readonly note: Uint8Array
+  readonly metadata: Uint8Array
   readonly position: Position
   readonly dataBytes: number
 }
@@ -83,10 +83,10 @@ export class Replica {
   readonly cluster: ClusterId
   readonly history: History
   readonly prepared: PreparedTransactions
-  readonly settlements: Settlements
+  readonly decisionRecords: DecisionRecords
   private readonly forecast: Forecast
   private readonly raft: Raft
-  private readonly host: ReplicaHost
+  private readonly deps: ReplicaDeps
   private readonly machine: ApplyMachine
   private readonly random: () => number
   /** Undefined until this replica gives a snapshot, or needs one. */
@@ -110,56 +110,56 @@ export class Replica {
   private readonly notices: CommitNotices
   private readonly waiters = new AppliedWaiters()
 
-  constructor(id: PeerId, limits: RaftLimits, random: () => number, restored: RestoredGroup, host: ReplicaHost) {
+  constructor(id: PeerId, limits: RaftLimits, random: () => number, restored: RestoredGroup, deps: ReplicaDeps) {
     this.group = restored.group
     this.cluster = restored.cluster
-    this.host = host
+    this.deps = deps
     this.random = random
-    this.log = new GroupLog({ wal: host.wal, stopped: () => this.stopped, failed: error => this.fail(error) }, restored)
-    this.machine = new ApplyMachine(host.engine, restored.cluster)
+    this.log = new GroupLog({ wal: deps.wal, stopped: () => this.stopped, failed: error => this.fail(error) }, restored)
+    this.machine = new ApplyMachine(deps.engine, restored.cluster)
     const { applied, idle } = this.machine
     this.prepared = this.machine.prepared
-    this.settlements = this.machine.settlements
-    this.forecast = new Forecast(this.machine, host.engine)
+    this.decisionRecords = this.machine.decisionRecords
+    this.forecast = new Forecast(this.machine, deps.engine)
     assertMeet(restored.log, applied)
-    this.lease = new Lease(host.clock, host.leaseMs)
+    this.lease = new Lease(deps.clock, deps.leaseMs)
     const links: LinkMeasures = {
-      marginTicks: peer => Math.ceil(host.marginMs(peer) / host.tickMs),
-      largeBytesFrom: peer => host.bulkBytesFrom(peer),
+      marginTicks: peer => Math.ceil(deps.marginMs(peer) / deps.tickMs),
+      largeBytesFrom: peer => deps.bulkBytesFrom(peer),
     }
     const leases = this.lease.isOffered
     this.raft = new Raft({ id, limits, random, links, leases, restored: { ...restored.log, applied } })
-    this.election = new LoneElection(this.raft, restored.log, host.wal)
-    if (host.floor !== undefined) this.oracle.given(host.floor)
-    this.notices = new CommitNotices({ clock: host.clock, raft: this.raft, onSent: () => this.schedule() })
+    this.election = new LoneElection(this.raft, restored.log, deps.wal)
+    if (deps.floor !== undefined) this.oracle.given(deps.floor)
+    this.notices = new CommitNotices({ clock: deps.clock, raft: this.raft, onSent: () => this.schedule() })
     idle.forget(restored.log.base.index)
     const base = (): Index => index(this.raft.status().firstIndex - 1)
     const atStart = index(Math.max(applied, restored.log.hardState.commit))
-    const keptAfter = host.checkpoints.keepsLog ? index(0) : undefined
+    const keptAfter = deps.checkpoints.keepsLog ? index(0) : undefined
     this.history = new History({ log: this.log, idle, applied: () => this.applied, base, atStart, keptAfter })
     this.pieceBytesMax = limits.messageBytesMax
     this.checkpointed = this.makeCheckpointed()
-    host.checkpoints.add(this.checkpointed)
+    deps.checkpoints.add(this.checkpointed)
   }
 
   private makeCheckpointed(): CheckpointedGroup {
-    const { group, cluster, raft, log, machine, host: storage } = this
+    const { group, cluster, raft, log, machine, deps: storage } = this
     return new CheckpointedGroup({
       ...{ group, cluster, raft, log, machine, storage },
       exchange: () => this.exchange,
       keptAfter: () => this.history.keptAfter,
       stopped: () => this.stopped,
       applying: () => this.applying,
-      shortened: () => this.host.onProgress(),
+      shortened: () => this.deps.onProgress(),
       failed: error => this.fail(error),
     })
   }
 
   /** Created when a message from another peer first needs it. */
   private get exchanging(): SnapshotExchange {
-    const { group, cluster, raft, log, machine, host, random, pieceBytesMax } = this
+    const { group, cluster, raft, log, machine, deps, random, pieceBytesMax } = this
     this.exchange ??= new SnapshotExchange({
-      ...{ group, cluster, raft, log, machine, host, random, pieceBytesMax },
+      ...{ group, cluster, raft, log, machine, deps, random, pieceBytesMax },
       stopped: () => this.stopped,
       applying: () => this.applying,
       drainCore: () => this.pump(),
@@ -247,7 +247,7 @@ export class Replica {
   mark(): StateFingerprint | undefined {
     const { applied, fingerprint, settled } = this.machine
     if (this.stopped || this.isReplaced || !settled) return undefined
-    const { keys, bytes } = this.host.engine.status()
+    const { keys, bytes } = this.deps.engine.status()
     return { index: applied, fingerprint, keys, bytes }
   }
 
@@ -275,20 +275,20 @@ export class Replica {
     this.raft.tick()
     this.leadersNeedNoState()
     this.exchange?.source.tick()
-    this.host.checkpoints.tick()
+    this.deps.checkpoints.tick()
     this.schedule()
     this.ticks++
     if (!this.owesCommitMark || !this.isMarkDue) return
-    this.markedMs = this.host.clock.now()
+    this.markedMs = this.deps.clock.now()
     this.log.writeHardState()
-    this.host.wal.flush(error => {
+    this.deps.wal.flush(error => {
       if (error !== undefined) this.fail(error)
     })
   }
 
   /** A sole voter syncs its commit index early, but not more often, so that its ticks can end. */
   private get isMarkDue(): boolean {
-    const { clock, tickMs } = this.host
+    const { clock, tickMs } = this.deps
     if (!this.raft.leadsAlone) return this.ticks % commitMarkEveryTicks === 0
     return clock.now() - this.markedMs >= commitMarkEveryTicks * tickMs
   }
@@ -348,7 +348,7 @@ export class Replica {
   get received(): number {
     const { leader } = this
     const isUseful = leader !== undefined && this.exchange?.sink.isInVain !== true
-    return (isUseful ? this.host.bulkBytesFrom(leader) : 0) + this.status().lastIndex
+    return (isUseful ? this.deps.bulkBytesFrom(leader) : 0) + this.status().lastIndex
   }
 
   /**
@@ -366,7 +366,7 @@ export class Replica {
     if (this.stopped || status.role !== 'leader') return { ok: false, reason: 'not-leader' }
     if (!this.oracle.ready(status, this.machine.applied)) return { ok: false, reason: 'pending' }
     const at = this.oracle.next(this.machine.timestamp)
-    const wallMs = Math.max(0, Math.floor(this.host.clock.wall()))
+    const wallMs = Math.max(0, Math.floor(this.deps.clock.wall()))
     const isAdding = 'command' in body
     const plain = isAdding ? encodeOwnBody(this.forecast.plain(status.term, body.command, at, body.numbers)) : body
     const data = stampBody({ at, wallMs }, plain)
@@ -435,7 +435,7 @@ export class Replica {
 
   /** About the size of the rows in a snapshot. */
   get dataBytes(): number {
-    const { bytes, keys } = this.host.engine.status()
+    const { bytes, keys } = this.deps.engine.status()
     return bytes + 3 * keys
   }
 
@@ -460,13 +460,13 @@ export class Replica {
 
   /** Never completes once the replica has stopped. */
   takeSnapshot(done: Completion<TakenSnapshot>): void {
-    this.host.engine.snapshot(taken => {
+    this.deps.engine.snapshot(taken => {
       if (!taken.ok) return done(taken)
       const { applied, settled } = this.machine
       const snapshot = taken.value
       const position = this.stopped || !settled || snapshot.applied !== applied ? undefined : this.position()
       if (position !== undefined) {
-        const described = { base: this.raft.baseAt(applied), note: this.machine.note(this.cluster), position }
+        const described = { base: this.raft.baseAt(applied), metadata: this.machine.metadata(this.cluster), position }
         return done({ ok: true, value: { snapshot, ...described, dataBytes: this.dataBytes } })
       }
       snapshot.release()
@@ -497,14 +497,14 @@ export class Replica {
 
   /** The replica leads alone, and neither it nor the checkpoints have work for a tick. */
   get isDone(): boolean {
-    if (!this.readable || this.owesCommitMark || !this.areAllDecided || !this.host.checkpoints.isDone) return false
+    if (!this.readable || this.owesCommitMark || !this.areAllDecided || !this.deps.checkpoints.isDone) return false
     const { configuration, lastIndex } = this.raft.status()
     return lastIndex === this.applied && membersOf(configuration).length === 1
   }
 
   private get areAllDecided(): boolean {
-    const { prepared, settlements } = this
-    return prepared.size === 0 && prepared.joined === 0 && settlements.open.size === 0
+    const { prepared, decisionRecords } = this
+    return prepared.size === 0 && prepared.joined === 0 && decisionRecords.open.size === 0
   }
 
   /** Ends quiescence. Call it when a client needs the group, or a link has changed. */
@@ -522,9 +522,9 @@ export class Replica {
   /** The replica causes no effects after this. Pending callbacks are dropped. */
   stop(): void {
     this.stopped = true
-    this.host.commitBudget?.release(this.raft)
+    this.deps.commitBudget?.release(this.raft)
     this.waiters.clear()
-    this.host.checkpoints.stopped()
+    this.deps.checkpoints.stopped()
     this.exchange?.source.stop()
     this.exchange?.sink.stop()
   }
@@ -537,7 +537,7 @@ export class Replica {
     if (this.stopped || this.leaving !== undefined) return
     if (!isHarmonyError(error, 'QUOTA') || !this.raft.transferLeadership()) return this.end(error)
     this.leaving = error
-    this.host.clock.after(handOverMsMax, () => this.end(error))
+    this.deps.clock.after(handOverMsMax, () => this.end(error))
     this.schedule()
   }
 
@@ -545,14 +545,14 @@ export class Replica {
     if (this.stopped) return
     this.stop()
     // Reports the cause first, or other groups would only learn that the engine was closed.
-    this.host.onFatal(error)
-    this.host.engine.close()
+    this.deps.onFatal(error)
+    this.deps.engine.close()
   }
 
   private schedule(): void {
     if (this.pumpScheduled || this.stopped) return
     this.pumpScheduled = true
-    this.host.clock.soon(() => {
+    this.deps.clock.soon(() => {
       this.pumpScheduled = false
       this.pump()
     })
@@ -572,7 +572,7 @@ export class Replica {
     if (this.leaving !== undefined && this.raft.status().role !== 'leader') this.end(this.leaving)
     if (this.stopped) return
     this.notices.look()
-    this.host.onProgress()
+    this.deps.onProgress()
   }
 
   private process(ready: Ready): void {
@@ -581,7 +581,7 @@ export class Replica {
       this.send(message)
     }
     this.append(ready)
-    for (const read of ready.reads) this.host.onReadIndex(read.context, read.index)
+    for (const read of ready.reads) this.deps.onReadIndex(read.context, read.index)
     this.apply(ready.committed)
     if (ready.snapshot !== undefined && !this.stopped) this.exchanging.sink.needed()
     const { fetch } = ready
@@ -594,15 +594,15 @@ export class Replica {
 
   /** LONE2 */
   private send(message: Message): void {
-    if (!this.election.isUnwritten) return this.host.send(message)
-    this.host.wal.flush(error => {
+    if (!this.election.isUnwritten) return this.deps.send(message)
+    this.deps.wal.flush(error => {
       if (this.stopped || error !== undefined) this.fail(error)
-      else this.host.send(message)
+      else this.deps.send(message)
     })
   }
 
   private append(ready: Ready): void {
-    if (ready.hardState !== undefined) this.log.note(ready.hardState)
+    if (ready.hardState !== undefined) this.log.metadata(ready.hardState)
     if (ready.append === undefined) return
     const isOptional = this.election.isAllThatHappened
     this.log.writeHardState(isOptional, ready.entries)
@@ -611,10 +611,10 @@ export class Replica {
       this.election.appended()
       return this.afterAppend(undefined, ready)
     }
-    const flush = (): void => this.host.wal.flush(error => this.afterAppend(error, ready))
+    const flush = (): void => this.deps.wal.flush(error => this.afterAppend(error, ready))
     // Some logs sync within the call. Messages that need not wait for that are sent first.
     if (ready.messages.length === 0) flush()
-    else this.host.clock.soon(flush)
+    else this.deps.clock.soon(flush)
   }
 
   private afterAppend(error: HarmonyError | undefined, { append, messagesAfterAppend }: Ready): void {
@@ -644,11 +644,11 @@ export class Replica {
   private applyStored(entries: readonly Entry[]): void {
     applyInOrder(this.machine, entries, {
       stopped: () => this.stopped,
-      mayContinue: resume => this.host.checkpoints.mayApply(this.checkpointed, resume),
-      onPhases: phases => this.host.onPhases(phases),
+      mayContinue: resume => this.deps.checkpoints.mayApply(this.checkpointed, resume),
+      onPhases: phases => this.deps.onPhases(phases),
       onApplied: (applied, at) => {
         this.forecast.applied(applied, at)
-        this.host.onApplied(applied, at)
+        this.deps.onApplied(applied, at)
       },
       onStep: () => this.exchange?.source.retry(),
       onEnd: () => this.allApplied(),
@@ -660,17 +660,17 @@ export class Replica {
     this.applying = false
     this.raft.applied(this.machine.applied)
     this.machine.releaseBuffers()
-    if (!this.stopped) this.host.commitBudget?.charge(this.raft)
+    if (!this.stopped) this.deps.commitBudget?.charge(this.raft)
     this.waiters.wake(this.machine.applied)
     this.exchange?.installer.resume()
-    this.host.checkpoints.step()
+    this.deps.checkpoints.step()
     // A pump that is running goes on with what this has made possible.
     if (!this.pumping) this.schedule()
   }
 
   /** See `Checkpoints.shrink`. */
   compact(done: Completion<Compacted>): void {
-    this.host.checkpoints.shrink(done)
+    this.deps.checkpoints.shrink(done)
   }
 
   /** Stops cleanly: the last checkpoint (`Checkpoints.close`) may include this group's state. */
@@ -681,9 +681,9 @@ export class Replica {
   }
 
   private installed(): void {
-    this.host.onInstalled()
+    this.deps.onInstalled()
     this.waiters.wake(this.machine.applied)
-    this.host.checkpoints.step()
+    this.deps.checkpoints.step()
     this.schedule()
   }
 }

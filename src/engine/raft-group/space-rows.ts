@@ -40,7 +40,7 @@ export interface SpaceRow {
   readonly name: Uint8Array
   readonly group: GroupId
   readonly floor: Timestamp
-  readonly birth: Configuration
+  readonly initialConfiguration: Configuration
   /** The version of the row. */
   readonly at: Timestamp
 }
@@ -69,8 +69,17 @@ export const rowKey = (name: Uint8Array): Uint8Array => concatBytes(counterKey, 
 export const encodeCounter = ({ next, floor }: Pick<SpaceRows, 'next' | 'floor'>): Uint8Array =>
   new ByteWriter(16).u8(format).varint(next).varint(floor).finish()
 
-export function encodeRow({ group, floor, birth }: Pick<SpaceRow, 'group' | 'floor' | 'birth'>): Uint8Array {
-  return new ByteWriter(128).u8(format).varint(group).varint(floor).raw(encodeConfiguration(birth)).finish()
+export function encodeRow({
+  group,
+  floor,
+  initialConfiguration,
+}: Pick<SpaceRow, 'group' | 'floor' | 'initialConfiguration'>): Uint8Array {
+  return new ByteWriter(128)
+    .u8(format)
+    .varint(group)
+    .varint(floor)
+    .raw(encodeConfiguration(initialConfiguration))
+    .finish()
 }
 
 /** @throws HarmonyError CORRUPT, VERSION_MISMATCH */
@@ -93,10 +102,10 @@ export function readSpaces(view: View): SpaceRows {
       counter = { next: group, floor, at }
       return true
     }
-    const birth = decodeConfiguration(reader.rest())
-    if (!birth.ok || reader.failed) throw malformed()
+    const initialConfiguration = decodeConfiguration(reader.rest())
+    if (!initialConfiguration.ok || reader.failed) throw malformed()
     const name = key.slice(1, keyBytes)
-    byName.set(keyText(name), { name, group, floor, birth: birth.value, at })
+    byName.set(keyText(name), { name, group, floor, initialConfiguration: initialConfiguration.value, at })
     return true
   })
   return { ...counter, byName, size: { keys, bytes } }
@@ -131,11 +140,11 @@ export function isReadable(op: WriteOp): boolean {
 }
 
 /** The command with the first configuration of the new space. */
-export function withBirth(command: WritesCommand, { voters, learners }: Configuration): WritesCommand {
+export function withInitialConfiguration(command: WritesCommand, { voters, learners }: Configuration): WritesCommand {
   const [write] = command.writes as readonly [Write]
   const [op, ...ops] = write.ops as readonly [WriteOp & { readonly type: 'put' }, ...WriteOp[]]
   const reader = new ByteReader(op.value, 1)
   const row = { group: groupId(reader.varint()), floor: timestamp(reader.varint()) }
-  const value = encodeRow({ ...row, birth: { voters, learners, outgoing: [], learnersNext: [] } })
+  const value = encodeRow({ ...row, initialConfiguration: { voters, learners, outgoing: [], learnersNext: [] } })
   return { ...command, writes: [{ ...write, ops: [{ ...op, value }, ...ops] }] }
 }

@@ -51,7 +51,7 @@ export const systemRows = {
   clockLeads: rows([9]),
   /** `kv/merge/watermark.ts`. Their keys are longer than those of the next rows. */
   mergeWatermarks: rows([0x0a]),
-  /** This and the next: `cluster/lockout.ts`. */
+  /** This and the next: `cluster/revocation/revocation.ts`. */
   seal: rows([0x0a, 0]),
   removedDevices: rows([0x0a, 1]),
   /** `kv/peer/move/splits.ts`: where `leave` and `share` have split a copy off its room. */

@@ -14,7 +14,7 @@
  *                   | varint count | that many id128 predecessors
  *   ids           = varint count | that many id128, strictly ascending
  *
- * The decoder is total and accepts only well-formed configurations: see `isWellFormed`. It also
+ * The decoder never throws and accepts only well-formed configurations: see `isWellFormed`. It also
  * refuses a level that this build cannot read. So a follower takes neither the entry that raises
  * the level beyond its own, nor any entry after it.
  */

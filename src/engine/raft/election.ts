@@ -10,8 +10,8 @@
  * candidate that crashes could campaign in the same term again with a shorter log, and be elected
  * by the answers to its first request.
  *
- * The promise to a leader protects its lease. A group without leases may be hasty (`isHasty`), and
- * then waits for no timeout where its links tell more:
+ * The promise to a leader protects its lease. A group without leases may be hasty
+ * (`hasFastElections`), and then waits for no timeout where its links tell more:
  *
  * HASTE1  A voter holds no promise at its start, and none to a leader whose link has ended.
  * HASTE2  A voter without a linked leader campaigns as soon as it is linked to a majority, unless
@@ -20,10 +20,10 @@
  */
 import { type PeerId, type Term, term } from '../../base/ids.ts'
 import { hasWitnessVote, isVoter, votersOf, votesAlone } from './configuration.ts'
-import { termAfter } from './drawn-terms.ts'
 import { becomeLeader } from './leader.ts'
 import { callLeader, patienceTicks } from './quiescence.ts'
 import { tallyJoint } from './quorum.ts'
+import { termAfter } from './random-terms.ts'
 import { becomeFollower, keepsVoteBack, resetElectionTimer, type State, setLeader } from './state.ts'
 import { hearLeaderBytes } from './timeouts.ts'
 import type { Message } from './types.ts'
@@ -71,9 +71,9 @@ const isPreVoteStuck = ({ role, electionElapsed, leaderlessTerms, limits, config
   !hasWitnessVote(configurations.current)
 
 /** HASTE1, HASTE2: a link has opened or closed. */
-export function hasten(state: State): void {
+export function shortenElectionTimeout(state: State): void {
   const { id, role, leader, linked, limits } = state
-  if (limits.isHasty !== true || linked === undefined || role === 'leader') return
+  if (limits.hasFastElections !== true || linked === undefined || role === 'leader') return
   if (leader !== undefined && linked.has(leader)) return
   state.promiseElapsed = Math.max(state.promiseElapsed, limits.electionTicks)
   const { voters, outgoing } = state.configurations.current
@@ -143,7 +143,7 @@ export function onVoteRequest(state: State, message: VoteRequest): void {
     const isAhead = message.lastTerm > log.lastTerm || message.lastIndex > log.last || message.from < state.id
     if (granted && isAhead && state.role === 'preCandidate') becomeFollower(state, state.term, undefined)
     // HASTE3
-    if (!upToDate && state.leader === undefined) hasten(state)
+    if (!upToDate && state.leader === undefined) shortenElectionTimeout(state)
     return
   }
   const granted = mayVoteFor(state, message) && upToDate

@@ -9,8 +9,8 @@
 import { assert } from '../../base/assert.ts'
 import { type Index, index, term as termOf } from '../../base/ids.ts'
 import { ConfigurationHistory, decodeConfiguration } from './configuration.ts'
-import { isDrawn } from './drawn-terms.ts'
 import { RaftLog } from './log.ts'
+import { isRandomTerm } from './random-terms.ts'
 import { becomeFollower, commitThrough, type State } from './state.ts'
 import type { Configuration, Entry, LogBase, Message } from './types.ts'
 
@@ -86,7 +86,7 @@ export function onAppend(state: State, message: Append): void {
   // Entries below the commit index are settled, so a late message cannot change them.
   const skipped = Math.min(entries.length, Math.max(0, commit - message.prevIndex))
   // Entries of this very leader that were pulled from a witness need not come again.
-  const known = isDrawn(message.term) && log.lastTerm === message.term ? log.last : commit
+  const known = isRandomTerm(message.term) && log.lastTerm === message.term ? log.last : commit
   if (message.prevIndex < commit && lastNew <= commit) return acknowledge(state, known)
   const prevIndex = index(message.prevIndex + skipped)
   const prevTerm = skipped === 0 ? message.prevTerm : entries[skipped - 1]!.term

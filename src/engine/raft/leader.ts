@@ -31,10 +31,10 @@ import {
   nextConfiguration,
   votesAlone,
 } from './configuration.ts'
-import { isDrawn } from './drawn-terms.ts'
 import { entryBytes } from './log.ts'
 import { type Progress, ProgressTracker } from './progress.ts'
 import { tickQuiescence, wake } from './quiescence.ts'
+import { isRandomTerm } from './random-terms.ts'
 import type { Answer, Question } from './read-index.ts'
 import { becomeFollower, commitThrough, refuseRead, resetElectionTimer, type State, setLeader } from './state.ts'
 import { exchangeTicks, hearFollowerBytes } from './timeouts.ts'
@@ -117,7 +117,7 @@ const accepted = ({ index: at, term }: Entry): ProposeResult => ({ ok: true, ind
 
 /** The leader that has moved the vote to a witness was not elected by it. So it campaigns again. */
 const mayLead = ({ configurations: { current }, id, term }: State): boolean =>
-  isVoter(current, id) || (hasWitnessVote(current) && isDrawn(term))
+  isVoter(current, id) || (hasWitnessVote(current) && isRandomTerm(term))
 
 export function propose(state: State, data: Uint8Array, asker: PeerId | undefined): ProposeResult {
   if (state.role !== 'leader') return { ok: false, reason: 'not-leader' }
@@ -227,8 +227,8 @@ function afterCommit(state: State): void {
     appendConfiguration(state, leaveJoint(current))
     advanceCommit(state)
   } else if (!mayLead(state)) {
-    const heir = isWitnessed(current) ? undefined : mostAdvanced(state)
-    if (heir !== undefined) sendTimeoutNow(state, heir)
+    const successor = isWitnessed(current) ? undefined : mostAdvanced(state)
+    if (successor !== undefined) sendTimeoutNow(state, successor)
     becomeFollower(state, state.term, undefined)
   }
 }

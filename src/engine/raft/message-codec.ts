@@ -21,10 +21,10 @@
  *     15 restWithout     varint commit | varint members, each: id128
  *   entry   = u8 kind (0 noop, 1 command, 2 configuration) | varint term | bytes data
  *
- * Entry i of an append has index prevIndex + 1 + i. The decoder is total. The entries of a message
- * outlive it, as one block: they stay where they arrived if they are most of that memory, and are
- * copied otherwise. Entries of one message are evicted at about the same time, so the shared block
- * wastes little memory.
+ * Entry i of an append has index prevIndex + 1 + i. The decoder never throws. The entries of a
+ * message outlive it, as one block: they stay where they arrived if they are most of that memory,
+ * and are copied otherwise. Entries of one message are evicted at about the same time, so the
+ * shared block wastes little memory.
  */
 import { ByteReader, type ByteWriter } from '../../base/byte-codec.ts'
 import { copyBytes } from '../../base/bytes.ts'

@@ -19,7 +19,6 @@ import { type Index, index, type Term, term as termOf } from '../../base/ids.ts'
 import type { ConfigurationHistory } from './configuration.ts'
 import {
   campaign,
-  hasten,
   ignoresVoteRequest,
   isSoleVoter,
   onTimeoutNow,
@@ -27,6 +26,7 @@ import {
   onVoteRequest,
   ownVoteDurable,
   replyPreVote,
+  shortenElectionTimeout,
   tickElection,
 } from './election.ts'
 import { onAppend, onHeartbeat, onNeedsSnapshot, onReadIndexReply, onRest, onStaleLeader, restore } from './follower.ts'
@@ -304,7 +304,7 @@ export class Raft implements RaftCore {
   linksChanged(links: RaftLinks, linked?: PeerId): void {
     const { state } = this
     state.linked = links
-    hasten(state)
+    shortenElectionTimeout(state)
     if (linked === undefined) return onLostLink(state)
     if (state.role === 'leader') probeLearner(state, linked)
     onNewLink(state, linked)

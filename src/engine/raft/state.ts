@@ -47,7 +47,7 @@ export class State {
   /** Ticks since this peer heard the leader, granted a vote or began a campaign. */
   electionElapsed = 0
   /** From 0 to below 1: where in its range the election timeout lies. */
-  electionDraw = 0
+  electionJitter = 0
   /** Terms that this peer has entered since it last knew a leader. */
   leaderlessTerms = 0
   /** `LinkMeasures.largeBytesFrom` the leader, at the last tick. */
@@ -105,7 +105,7 @@ export class State {
     this.random = random
     this.leases = leases
     this.links = links
-    this.promiseElapsed = restored.hardState.term > 0 && limits.isHasty !== true ? 0 : limits.electionTicks
+    this.promiseElapsed = restored.hardState.term > 0 && limits.hasFastElections !== true ? 0 : limits.electionTicks
     this.term = restored.hardState.term
     this.vote = restored.hardState.vote
     this.log = new RaftLog(restored)
@@ -134,7 +134,7 @@ export class State {
     for (const id of leader === undefined ? votersOf(this.configurations.current) : [leader])
       margin = Math.max(margin, links.marginTicks(id))
     const spread = Math.max(limits.electionTicks, margin / 2)
-    const ticks = Math.max(limits.electionTicks, margin) + Math.max(1, Math.floor(this.electionDraw * spread))
+    const ticks = Math.max(limits.electionTicks, margin) + Math.max(1, Math.floor(this.electionJitter * spread))
     const doublings = role === 'preCandidate' ? 0 : Math.min(doublingsMax, Math.max(0, leaderlessTerms - 1))
     return ticks * 2 ** doublings
   }
@@ -142,7 +142,7 @@ export class State {
 
 export function resetElectionTimer(state: State): void {
   state.electionElapsed = 0
-  state.electionDraw = state.random() / 0x1_0000_0000
+  state.electionJitter = state.random() / 0x1_0000_0000
 }
 
 /**

@@ -267,7 +267,7 @@ export interface RaftLimits {
   /** A leader that has been idle for this long quiesces the group (`quiescence.ts`); 0: never. */
   readonly idleTicks: number
   /** No member of the group uses leases, and links are watched (HASTE rules in `election.ts`). */
-  readonly isHasty?: boolean
+  readonly hasFastElections?: boolean
   /** Interval at which the leader of a quiesced group shows that it is alive. */
   readonly restTicks: number
   /** Data bytes in one append message, which always holds at least one entry. */

@@ -6,8 +6,8 @@
  */
 import { type Index, index, type Term } from '../../base/ids.ts'
 import { isWitnessed } from './configuration.ts'
-import { termAfter } from './drawn-terms.ts'
 import { cut, isWellFormed, takeEntries } from './follower.ts'
+import { termAfter } from './random-terms.ts'
 import { becomeFollower, commitThrough, type State } from './state.ts'
 import type { Entry, LogPoint } from './types.ts'
 

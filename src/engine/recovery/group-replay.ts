@@ -16,7 +16,7 @@ import { decodeConfiguration } from '../raft/configuration.ts'
 import type { Configuration, HardState, LogBase } from '../raft/types.ts'
 import { EntryOffsets } from '../raft-group/entry-offsets.ts'
 import { initialHardState, kindOf, type RestoredGroup } from '../raft-group/group-log.ts'
-import type { CheckpointNote } from '../raft-group/state-machine/checkpoint-note.ts'
+import type { CheckpointMetadata } from '../raft-group/state-machine/checkpoint-metadata.ts'
 import type { Position, WalRecord } from '../storage/wal/record.ts'
 
 /** The group that every store has. Its history is that of the peer. */
@@ -42,7 +42,7 @@ export class GroupReplay {
   /** Entries that were appended again, from this index on, until the last one has been. */
   private copies: { readonly from: Index; readonly positions: Position[] } | undefined
 
-  constructor(checkpoint: CheckpointNote | undefined, group = group0) {
+  constructor(checkpoint: CheckpointMetadata | undefined, group = group0) {
     this.group = group
     const log = checkpoint?.log
     this.from = log?.from ?? lsn(0)
@@ -66,12 +66,12 @@ export class GroupReplay {
     // Other groups may need an earlier part of the log.
     if (position.lsn < this.from) return undefined
     switch (record.type) {
-      case 'birth': {
-        const birth = decodeConfiguration(record.birth)
-        if (!birth.ok) return 'its first configuration is malformed'
+      case 'bootstrap': {
+        const initialConfiguration = decodeConfiguration(record.initialConfiguration)
+        if (!initialConfiguration.ok) return 'its first configuration is malformed'
         this.cluster = record.cluster
         this.hardState = initialHardState
-        this.begin({ index: index(0), term: term(0), configuration: birth.value })
+        this.begin({ index: index(0), term: term(0), configuration: initialConfiguration.value })
         this.begunAt = position.lsn
         return undefined
       }

@@ -23,27 +23,37 @@ export interface OpenedGroup {
 }
 
 /** Starts a group over in the log. Flush before telling any other peer. */
-export function writeBirth(wal: Wal, group: GroupId, cluster: ClusterId, birth: Configuration): Position {
-  return wal.append({ type: 'birth', group, cluster, birth: encodeConfiguration(birth) })
+export function writeBootstrapRecord(
+  wal: Wal,
+  group: GroupId,
+  cluster: ClusterId,
+  initialConfiguration: Configuration,
+): Position {
+  return wal.append({
+    type: 'bootstrap',
+    group,
+    cluster,
+    initialConfiguration: encodeConfiguration(initialConfiguration),
+  })
 }
 
 interface Held extends OpenedGroup {
   readonly engine: PartEngine
 }
 
-export interface GroupsHost {
+export interface GroupsDeps {
   readonly engine: PagedEngine
   readonly superblock: SuperblockStore
   readonly wal: Wal
 }
 
 export class Groups {
-  private readonly host: GroupsHost
+  private readonly deps: GroupsDeps
   /** Replaced when this peer joins another cluster. */
   private held = new Map<GroupId, Held>()
 
-  constructor(host: GroupsHost) {
-    this.host = host
+  constructor(deps: GroupsDeps) {
+    this.deps = deps
   }
 
   /** Every group that was found on disk, or created since, and not removed. */
@@ -56,7 +66,7 @@ export class Groups {
    * others is deleted: they were removed.
    */
   open(restored: readonly RestoredGroup[], parts: readonly StoredPart[], done: Done): void {
-    const { engine } = this.host
+    const { engine } = this.deps
     const sweeper = engine.share()
     const left = new Map(parts.map(part => [part.group, part]))
     for (const one of restored) {
@@ -83,12 +93,12 @@ export class Groups {
   }
 
   /**
-   * Starts a group whose log is empty, and whose first configuration is `birth`. If this peer has
-   * the group, completes with it; if it joins another cluster meanwhile, never. Errors: those of
-   * the storage.
+   * Starts a group whose log is empty, and whose first configuration is `initialConfiguration`. If
+   * this peer has the group, completes with it; if it joins another cluster meanwhile, never.
+   * Errors: those of the storage.
    */
-  create(group: GroupId, cluster: ClusterId, birth: Configuration, done: Completion<OpenedGroup>): void {
-    const { superblock, wal, engine } = this.host
+  create(group: GroupId, cluster: ClusterId, initialConfiguration: Configuration, done: Completion<OpenedGroup>): void {
+    const { superblock, wal, engine } = this.deps
     const { held } = this
     const failed = (error: HarmonyError): void => done({ ok: false, error })
     // Earlier versions must refuse the store before it has a record of the group.
@@ -97,7 +107,10 @@ export class Groups {
       if (held !== this.held) return
       const known = held.get(group)
       const created = known ?? {
-        restored: { ...newGroup(group, cluster, birth), from: writeBirth(wal, group, cluster, birth).lsn },
+        restored: {
+          ...newGroup(group, cluster, initialConfiguration),
+          from: writeBootstrapRecord(wal, group, cluster, initialConfiguration).lsn,
+        },
         engine: new PartEngine(group, engine, engine.share(), undefined),
       }
       held.set(group, created)
@@ -113,7 +126,7 @@ export class Groups {
    * background. Completes when no restart can find the group.
    */
   remove(group: GroupId, done: Done): void {
-    const { wal } = this.host
+    const { wal } = this.deps
     const held = this.held.get(group)
     if (held === undefined) return done(undefined)
     this.held.delete(group)

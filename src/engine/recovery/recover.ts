@@ -42,7 +42,7 @@ import type { Entry } from '../raft/types.ts'
 import { assertMeet, GroupLog, type RestoredGroup } from '../raft-group/group-log.ts'
 import { readSpaces, type SpaceRow, type SpaceRows } from '../raft-group/space-rows.ts'
 import { ApplyMachine } from '../raft-group/state-machine/apply.ts'
-import { encodeCheckpointNote, type LogBegin } from '../raft-group/state-machine/checkpoint-note.ts'
+import { encodeCheckpointMetadata, type LogBegin } from '../raft-group/state-machine/checkpoint-metadata.ts'
 import { encodeBody, type SessionId, stampBody } from '../raft-group/state-machine/command.ts'
 import { logStartRow } from '../storage/parts.ts'
 import type { Wal } from '../storage/wal/wal.ts'
@@ -115,12 +115,12 @@ export function recoverStore(store: Store, options: RecoveryOptions, done: Compl
       const to = { cluster: successorId(plan.from.cluster, randomId(random)), peer: identity.id }
       writeSuperblock({ ...store, identity }, undefined, unwritten => {
         if (unwritten !== undefined) return done({ ok: false, error: unwritten })
-        const noteOf = (one: Recovered): Uint8Array =>
-          encodeCheckpointNote(beginOf(one, wal.endLsn, identity.id, options), one.machine.note(to.cluster))
+        const metadataOf = (one: Recovered): Uint8Array =>
+          encodeCheckpointMetadata(beginOf(one, wal.endLsn, identity.id, options), one.machine.metadata(to.cluster))
         const from = wal.endLsn
-        const rows = others.map(one => one.engine.noteRow(noteOf(one)))
+        const rows = others.map(one => one.engine.metadataRow(metadataOf(one)))
         engine.checkpoint(
-          noteOf(own),
+          metadataOf(own),
           durable => wal.flush(durable),
           error => {
             if (error !== undefined) return done({ ok: false, error })

@@ -4,20 +4,20 @@
  */
 import { type GroupId, type Lsn, lsn } from '../../base/ids.ts'
 import type { RestoredGroup } from '../raft-group/group-log.ts'
-import type { CheckpointNote } from '../raft-group/state-machine/checkpoint-note.ts'
+import type { CheckpointMetadata } from '../raft-group/state-machine/checkpoint-metadata.ts'
 import type { Position, WalRecord } from '../storage/wal/record.ts'
 import { GroupReplay, group0, type RecordProblem } from './group-replay.ts'
 
 /** What the newest checkpoint says of the log. */
-export interface StoredNotes {
+export interface StoredMetadata {
   /** The note of group 0. */
-  readonly own: CheckpointNote | undefined
-  readonly others: ReadonlyMap<GroupId, CheckpointNote>
+  readonly own: CheckpointMetadata | undefined
+  readonly others: ReadonlyMap<GroupId, CheckpointMetadata>
   /** Where the log starts. Undefined: as the note of group 0 says. */
   readonly logStart: Lsn | undefined
 }
 
-export const noNotes: StoredNotes = { own: undefined, others: new Map(), logStart: undefined }
+export const noMetadata: StoredMetadata = { own: undefined, others: new Map(), logStart: undefined }
 
 export class StoreReplay {
   /** The offset from which the log must be read. */
@@ -28,10 +28,10 @@ export class StoreReplay {
   /** Groups with records, but without a beginning: they must be removed later in the log. */
   private readonly unknown = new Set<GroupId>()
 
-  constructor({ own, others, logStart }: StoredNotes) {
+  constructor({ own, others, logStart }: StoredMetadata) {
     this.own = new GroupReplay(own)
     this.from = logStart ?? this.own.from
-    for (const [group, note] of others) this.others.set(group, new GroupReplay(note, group))
+    for (const [group, metadata] of others) this.others.set(group, new GroupReplay(metadata, group))
   }
 
   /** Returns the problem with the record, if any. */
@@ -44,11 +44,11 @@ export class StoreReplay {
       return undefined
     }
     if (group === group0) {
-      if (record.type === 'birth') this.beginAnew(position)
+      if (record.type === 'bootstrap') this.beginAnew(position)
       return this.own.visit(record, position)
     }
     if (this.removed.has(group)) return undefined
-    if (record.type === 'birth' && !this.others.has(group)) {
+    if (record.type === 'bootstrap' && !this.others.has(group)) {
       this.others.set(group, new GroupReplay(undefined, group))
       this.unknown.delete(group)
     }

@@ -31,10 +31,10 @@ import { Wal } from '../storage/wal/wal.ts'
 import { probeFile } from './disk-space-probe.ts'
 import { isPermanentFile, namesOutside, pairOf, pairsIn, type StorePair } from './files.ts'
 import { group0, noMembers } from './group-replay.ts'
-import { Groups, writeBirth } from './groups.ts'
+import { Groups, writeBootstrapRecord } from './groups.ts'
 import { type HistoryLimit, settleHistoryLimit } from './history-limit.ts'
-import { readNotes } from './notes.ts'
 import { StoreReplay } from './store-replay.ts'
+import { readStoredMetadata } from './stored-metadata.ts'
 
 export interface Store {
   readonly directory: Directory
@@ -333,9 +333,9 @@ function replayOn(
 ): void {
   const { superblock, isReplacement } = files
   const hasGroups = superblock.current?.hasGroups === true
-  readNotes(engine, hasGroups, notes => {
-    if (!notes.ok) return done(notes)
-    const replay = new StoreReplay(notes.value)
+  readStoredMetadata(engine, hasGroups, metadataByGroup => {
+    if (!metadataByGroup.ok) return done(metadataByGroup)
+    const replay = new StoreReplay(metadataByGroup.value)
     replayWal(files, replay, self.durableLsn, replayed => {
       if (!replayed.ok) return done(replayed)
       const { identity } = self
@@ -357,7 +357,9 @@ function replayOn(
       if (!hasGroups) {
         return others.length === 0 ? finish() : done(lost('the superblock does not know the spaces in the log'))
       }
-      groups.open(others, notes.value.parts, error => (error === undefined ? finish() : done({ ok: false, error })))
+      groups.open(others, metadataByGroup.value.parts, error =>
+        error === undefined ? finish() : done({ ok: false, error }),
+      )
     })
   })
 }
@@ -417,13 +419,14 @@ function found(
   // A cluster of its own answers reads at once, so its readers see that it is empty.
   if (waitsFor === undefined && opened.generation > 1) opened.superblock.countsAsNew = true
   const cluster = waitsFor ?? clusterId(randomId(random))
-  const birth = waitsFor === undefined ? sole(identity.id) : noMembers
-  const { lsn: from } = writeBirth(wal, group0, cluster, birth)
+  const initialConfiguration = waitsFor === undefined ? sole(identity.id) : noMembers
+  const { lsn: from } = writeBootstrapRecord(wal, group0, cluster, initialConfiguration)
   wal.flush(failed => {
     if (failed !== undefined) return done({ ok: false, error: failed })
     writeSuperblock(opened, undefined, unmarked => {
       if (unmarked !== undefined) done({ ok: false, error: unmarked })
-      else done({ ok: true, value: { ...opened, restored: { ...newGroup(group0, cluster, birth), from } } })
+      else
+        done({ ok: true, value: { ...opened, restored: { ...newGroup(group0, cluster, initialConfiguration), from } } })
     })
   })
 }

@@ -7,7 +7,7 @@ import { HarmonyError, messageOf } from '../../base/errors.ts'
 import type { GroupId, Index } from '../../base/ids.ts'
 import { kindOf, type RestoredGroup } from '../raft-group/group-log.ts'
 import { ApplyMachine } from '../raft-group/state-machine/apply.ts'
-import type { Note } from '../raft-group/state-machine/apply-note.ts'
+import type { ApplyMetadata } from '../raft-group/state-machine/apply-metadata.ts'
 import { decodeCommand } from '../raft-group/state-machine/command.ts'
 import { MemoryEngine } from '../storage/memory-engine.ts'
 import type { Position, WalRecord } from '../storage/wal/record.ts'
@@ -17,7 +17,7 @@ export interface StoredState {
   readonly applied: Index
   readonly keys: number
   readonly bytes: number
-  readonly note: Note | undefined
+  readonly metadata: ApplyMetadata | undefined
 }
 
 export interface GroupState {
@@ -41,7 +41,7 @@ export class GroupCheck {
 
   constructor(restored: RestoredGroup, newest: StoredState | undefined, damaged: Damaged) {
     // The peer may have joined another cluster since the checkpoint, whose state is void then.
-    const isVoid = newest?.note !== undefined && newest.note.cluster !== restored.cluster
+    const isVoid = newest?.metadata !== undefined && newest.metadata.cluster !== restored.cluster
     const stored = isVoid ? undefined : newest
     this.restored = restored
     this.stored = stored
@@ -85,17 +85,17 @@ export class GroupCheck {
 
   /** At the checkpoint's index, the log must produce the same state as the pages. */
   private compare(machine: ApplyMachine): void {
-    const note = this.stored?.note
-    if (note?.applied !== machine.applied || note.fingerprint === machine.fingerprint) return
-    this.damaged('CORRUPT', `at entry ${note.applied}, the pages and the log have different states`)
+    const metadata = this.stored?.metadata
+    if (metadata?.applied !== machine.applied || metadata.fingerprint === machine.fingerprint) return
+    this.damaged('CORRUPT', `at entry ${metadata.applied}, the pages and the log have different states`)
   }
 
   /** After the last committed entry, or in the checkpoint if the log's front was dropped. */
   get state(): GroupState {
     const { machine, stored, engine } = this
     const { keys, bytes } = machine === undefined ? (stored ?? { keys: 0, bytes: 0 }) : engine.status()
-    const fingerprint = machine?.fingerprint ?? stored?.note?.fingerprint ?? 0
-    const prepared = machine?.prepared.size ?? stored?.note?.prepared.kept.length ?? 0
+    const fingerprint = machine?.fingerprint ?? stored?.metadata?.fingerprint ?? 0
+    const prepared = machine?.prepared.size ?? stored?.metadata?.prepared.kept.length ?? 0
     return { group: this.restored.group, keys, bytes, fingerprint, prepared }
   }
 }

@@ -9,7 +9,7 @@ import { timestampOf } from '../raft-group/versioned.ts'
 import type { TreeReport } from '../storage/btree/verify.ts'
 import { BTree } from '../storage/btree.ts'
 import { BufferPool } from '../storage/buffer-pool/buffer-pool.ts'
-import { noteKey } from '../storage/engine.ts'
+import { metadataKey } from '../storage/engine.ts'
 import { decodeMeta, type Meta } from '../storage/meta.ts'
 import { readRuns } from '../storage/mvcc/history-runs.ts'
 import { type HistoryReport, HistoryVerification } from '../storage/mvcc/verify.ts'
@@ -19,8 +19,8 @@ import { PageWaits } from '../storage/page-waits.ts'
 import { countRows, type PartCount, type StoredPart } from '../storage/parts.ts'
 import type { SharedTree } from '../storage/shared-tree.ts'
 import { group0 } from './group-replay.ts'
-import { type ReadNotes, readNotes } from './notes.ts'
-import { noNotes, type StoredNotes } from './store-replay.ts'
+import { noMetadata, type StoredMetadata } from './store-replay.ts'
+import { type ReadMetadata, readStoredMetadata } from './stored-metadata.ts'
 import type { StoredState } from './verify-group.ts'
 
 export interface CheckpointReport {
@@ -38,12 +38,12 @@ export interface CheckpointReport {
 export interface CheckedPages {
   /** Undefined if no checkpoint was ever made, or if it cannot be read. */
   readonly checkpoint: CheckpointReport | undefined
-  readonly notes: StoredNotes
+  readonly metadataByGroup: StoredMetadata
   readonly states: ReadonlyMap<GroupId, StoredState>
 }
 
 const frames = 256
-const nothing: CheckedPages = { checkpoint: undefined, notes: noNotes, states: new Map() }
+const nothing: CheckedPages = { checkpoint: undefined, metadataByGroup: noMetadata, states: new Map() }
 
 /** Calls `damaged` for each problem, and `noted` for what opening repairs. */
 export function checkPages(
@@ -83,29 +83,33 @@ export function checkPages(
             if (!walked.ok) return give(walked.error)
             const isReadable = found.length === 0
             readRows(
-              view => view.get(noteKey),
-              note => {
-                if (isReadable && note.ok && note.value === undefined) damaged('the checkpoint has no note')
-                const stored = { note: note.ok ? note.value : undefined, readRows }
-                readNotes(stored, superblock.hasGroups === true, notes => {
-                  if (!notes.ok) damaged(notes.error.message, notes.error)
+              view => view.get(metadataKey),
+              metadata => {
+                if (isReadable && metadata.ok && metadata.value === undefined) damaged('the checkpoint has no note')
+                const stored = { metadata: metadata.ok ? metadata.value : undefined, readRows }
+                readStoredMetadata(stored, superblock.hasGroups === true, metadataByGroup => {
+                  if (!metadataByGroup.ok) damaged(metadataByGroup.error.message, metadataByGroup.error)
                   const { applied, keys, bytes } = meta.value
                   const { fileBytes } = store.stats
                   const { pages: pageCount } = verified.value
                   const report = { number: checkpoint.number, applied, keys, bytes, pages: pageCount, fileBytes }
                   const end = (): void => {
-                    if (!notes.ok) return done({ ...nothing, checkpoint: report })
-                    done({ checkpoint: report, notes: notes.value, states: statesOf(notes.value, meta.value) })
+                    if (!metadataByGroup.ok) return done({ ...nothing, checkpoint: report })
+                    done({
+                      checkpoint: report,
+                      metadataByGroup: metadataByGroup.value,
+                      states: statesOf(metadataByGroup.value, meta.value),
+                    })
                   }
                   // Unreadable pages were reported above.
-                  if (!isReadable || !notes.ok) return end()
+                  if (!isReadable || !metadataByGroup.ok) return end()
                   const count = superblock.hasGroups === true ? countRows : noRows
                   count({ readRows }, counted => {
                     if (!counted.ok) return give(counted.error)
                     checkHistory(tree, waits, meta.value.history, (error, past) => {
                       if (error !== undefined) damaged(error.message, error)
                       else checkTree(store, meta.value, walked.value, past, counted.value.rows, damaged, noted)
-                      checkParts(notes.value.parts, counted.value.parts, damaged, noted)
+                      checkParts(metadataByGroup.value.parts, counted.value.parts, damaged, noted)
                       end()
                     })
                   })
@@ -121,9 +125,9 @@ export function checkPages(
 
 const noRows: typeof countRows = (_tree, done) => done({ ok: true, value: { rows: 0, parts: [] } })
 
-function statesOf({ own, others, parts }: ReadNotes, meta: Meta): ReadonlyMap<GroupId, StoredState> {
-  const states = new Map<GroupId, StoredState>([[group0, { ...meta, note: own?.machine }]])
-  for (const part of parts) states.set(part.group, { ...part, note: others.get(part.group)?.machine })
+function statesOf({ own, others, parts }: ReadMetadata, meta: Meta): ReadonlyMap<GroupId, StoredState> {
+  const states = new Map<GroupId, StoredState>([[group0, { ...meta, metadata: own?.machine }]])
+  for (const part of parts) states.set(part.group, { ...part, metadata: others.get(part.group)?.machine })
   return states
 }
 

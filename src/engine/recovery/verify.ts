@@ -11,7 +11,7 @@ import type { Position, WalRecord } from '../storage/wal/record.ts'
 import { type Replayed, replayLog } from '../storage/wal/replay.ts'
 import { pairsIn, type StorePair, stagedFileIn } from './files.ts'
 import { group0 } from './group-replay.ts'
-import { noNotes, StoreReplay } from './store-replay.ts'
+import { noMetadata, StoreReplay } from './store-replay.ts'
 import { GroupCheck, type GroupState } from './verify-group.ts'
 import { type CheckedPages, type CheckpointReport, checkPages } from './verify-pages.ts'
 
@@ -75,7 +75,7 @@ class Verification {
   private readonly done: (report: StoreReport) => void
   private readonly findings: Finding[] = []
   private superblock: Superblock | undefined
-  private replay = new StoreReplay(noNotes)
+  private replay = new StoreReplay(noMetadata)
   private pages: CheckedPages | undefined
   private records = 0
   private logBytes = 0
@@ -127,7 +127,7 @@ class Verification {
       const noted = (message: string): void => this.find('note', undefined, message)
       checkPages(pages, this.superblock, damaged, noted, checked => {
         this.pages = checked
-        this.replay = new StoreReplay(checked.notes)
+        this.replay = new StoreReplay(checked.metadataByGroup)
         next()
       })
     })

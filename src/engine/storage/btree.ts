@@ -37,7 +37,7 @@ import { TreeVerification } from './btree/verify.ts'
 import type { BufferPool } from './buffer-pool/buffer-pool.ts'
 import type { PageId, PageSource } from './buffer-pool/page-source.ts'
 import type { Change, Counted, Counting, Row, View } from './engine.ts'
-import type { Displaced } from './mvcc/displaced.ts'
+import type { Superseded } from './mvcc/superseded.ts'
 import type { TogetherWriter } from './threads/parallel-batch.ts'
 import { type SectionOptions, TreeSection } from './threads/tree-section.ts'
 
@@ -91,7 +91,7 @@ export interface BTreeOptions {
   /** The applied index of this tree, for readers in other threads. Default: 0. */
   readonly applied?: number
   /** Receives the versions that commits displace. */
-  readonly displaced?: Displaced | undefined
+  readonly superseded?: Superseded | undefined
 }
 
 export class BTree implements TreeReader {
@@ -100,8 +100,8 @@ export class BTree implements TreeReader {
   private readonly change: TreeChange
   private readonly newKeys: NewKeys
 
-  constructor({ pool, source, root, applied = 0, displaced }: BTreeOptions) {
-    this.core = new TreeCore(pool, source, root ?? (0 as PageId), displaced)
+  constructor({ pool, source, root, applied = 0, superseded }: BTreeOptions) {
+    this.core = new TreeCore(pool, source, root ?? (0 as PageId), superseded)
     this.change = new TreeChange(this.core, new HeldPages(this.core))
     this.newKeys = new NewKeys(this.core)
     pool.signals?.endChange(this.core.root, applied)
@@ -334,10 +334,10 @@ class Batch implements TreeBatch {
   }
 
   private apply({ key, value, at }: Change): void {
-    const { displaced } = this.core
-    if (displaced !== undefined) displaced.begin(key, at)
+    const { superseded } = this.core
+    if (superseded !== undefined) superseded.begin(key, at)
     const previous = this.change.run(key, value)
-    if (displaced !== undefined) displaced.keep()
+    if (superseded !== undefined) superseded.keep()
     this.at++
     this.newInRow = previous < 0 && value !== undefined ? this.newInRow + 1 : 0
     if (previous >= 0) {

@@ -9,7 +9,7 @@ import type { BTreeSnapshot } from './btree.ts'
 import type { EngineSnapshot, View } from './engine.ts'
 import type { PageWaits } from './page-waits.ts'
 
-export interface SnapshotHost {
+export interface SnapshotDeps {
   readonly snapshot: BTreeSnapshot
   readonly view: View
   readonly waits: PageWaits
@@ -21,19 +21,19 @@ export interface SnapshotHost {
   peek<T>(view: View, operation: (view: View) => T): { readonly value: T } | undefined
 }
 
-export function engineSnapshot(host: SnapshotHost): EngineSnapshot {
-  const { snapshot, view, waits } = host
-  const applied = host.applied()
-  const isMidway = (): boolean => host.isMidway()
+export function engineSnapshot(deps: SnapshotDeps): EngineSnapshot {
+  const { snapshot, view, waits } = deps
+  const applied = deps.applied()
+  const isMidway = (): boolean => deps.isMidway()
   let released = false
   return {
     applied,
-    standing: () => (host.isGone() ? 'gone' : applied === host.applied() ? 'present' : 'past'),
-    peek: operation => (host.isGone() || released || isMidway() ? undefined : host.peek(view, operation)),
+    status: () => (deps.isGone() ? 'gone' : applied === deps.applied() ? 'present' : 'past'),
+    peek: operation => (deps.isGone() || released || isMidway() ? undefined : deps.peek(view, operation)),
     read: (operation, done) => {
       assert(!released, 'a released snapshot is read')
       const read = () => {
-        if (!host.isGone() && !released) return operation(view)
+        if (!deps.isGone() && !released) return operation(view)
         const message =
           'this snapshot no longer exists: the peer has discarded its data to join another cluster, or has closed'
         throw new HarmonyError('SNAPSHOT_TOO_OLD', message)
@@ -43,7 +43,7 @@ export function engineSnapshot(host: SnapshotHost): EngineSnapshot {
     release: () => {
       if (released) return
       released = true
-      if (!host.isGone()) snapshot.release()
+      if (!deps.isGone()) snapshot.release()
     },
   }
 }

@@ -19,10 +19,10 @@ import type { Completion, Done } from '../../platform.ts'
  * The key under which an engine stores the note of its state machine. It sorts before every user
  * key, and no operation sees it.
  */
-export const noteKey = Uint8Array.of(0)
+export const metadataKey = Uint8Array.of(0)
 /**
- * Where a scan without a lower bound starts. What lies between `noteKey` and this belongs to other
- * groups (`parts.ts`).
+ * Where a scan without a lower bound starts. What lies between `metadataKey` and this belongs to
+ * other groups (`parts.ts`).
  */
 export const firstKey = Uint8Array.of(3)
 
@@ -150,7 +150,7 @@ export interface EngineSnapshot {
    * `present`: the engine's state is still this one. `gone`: reading it fails with
    * SNAPSHOT_TOO_OLD.
    */
-  standing(): 'present' | 'past' | 'gone'
+  status(): 'present' | 'past' | 'gone'
   /** As `GroupEngine.peek`. */
   peek<T>(operation: (view: View) => T): { readonly value: T } | undefined
   read<T>(operation: (view: View) => T, done: Completion<T>): void
@@ -235,7 +235,7 @@ export interface GroupEngine {
    * The state machine's note from the checkpoint that this engine was opened from; undefined if
    * there was none.
    */
-  readonly note: Uint8Array | undefined
+  readonly metadata: Uint8Array | undefined
   /** Further entries may be applied between the last run of `operation` and `done`. */
   read<T>(operation: (view: View) => T, done: Completion<T>): void
   /**
@@ -261,7 +261,7 @@ export interface GroupEngine {
    */
   reset(toBeFilled?: boolean): void
   /** The row in which a checkpoint keeps the state machine's note. */
-  noteRow(note: Uint8Array): Change
+  metadataRow(metadata: Uint8Array): Change
   /** After `reset(true)` the old state stays until an update completes the new one. */
   readonly loadsBeside: boolean
   /**

@@ -11,7 +11,7 @@ import {
   type EngineSnapshot,
   type EngineStatus,
   type GroupEngine,
-  noteKey,
+  metadataKey,
   type Update,
   type View,
 } from './engine.ts'
@@ -21,7 +21,7 @@ import { SortedRows } from './sorted-rows.ts'
 const noPages = { pageBytes: 0, fileBytes: 0, usedBytes: 0, bytesWritten: 0, checkpoints: 0 }
 
 export class MemoryEngine implements GroupEngine {
-  readonly note = undefined
+  readonly metadata = undefined
   readonly loadsBeside = false
   private rows = new SortedRows()
   /** What snapshots of the present state read. Undefined after each change. */
@@ -48,7 +48,7 @@ export class MemoryEngine implements GroupEngine {
     let released = false
     const snapshot: EngineSnapshot = {
       applied,
-      standing: () => (frozen === this.frozen ? 'present' : 'past'),
+      status: () => (frozen === this.frozen ? 'present' : 'past'),
       peek: operation => (released ? undefined : { value: operation(viewOf(frozen)) }),
       read: (operation, done) => {
         assert(!released, 'a released snapshot is read')
@@ -98,8 +98,8 @@ export class MemoryEngine implements GroupEngine {
     this.bytes = 0
   }
 
-  noteRow(value: Uint8Array): Change {
-    return { key: noteKey, value }
+  metadataRow(value: Uint8Array): Change {
+    return { key: metadataKey, value }
   }
 
   restored(): void {}

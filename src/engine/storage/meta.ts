@@ -11,7 +11,7 @@ import { type Index, index } from '../../base/ids.ts'
 import { damagedStorage } from '../../base/storage-errors.ts'
 import type { Result } from '../../platform.ts'
 import type { PageId } from './buffer-pool/page-source.ts'
-import type { DisplacedChain } from './mvcc/displaced-rows.ts'
+import type { SupersededChain } from './mvcc/superseded-rows.ts'
 
 /** The content of a checkpoint besides its pages. */
 export interface Meta {
@@ -20,7 +20,7 @@ export interface Meta {
   readonly keys: number
   readonly bytes: number
   /** Descriptions of the runs of past versions, the oldest first. */
-  readonly history?: readonly DisplacedChain[] | undefined
+  readonly history?: readonly SupersededChain[] | undefined
 }
 
 /** Without a history, the format is the first one, which earlier versions can read. */
@@ -38,7 +38,7 @@ export function encodeMeta({ root, applied, keys, bytes, history }: Meta): Uint8
 /** Whether a checkpoint with this metadata has past versions. */
 export const storesHistory = (meta: Uint8Array | undefined): boolean => meta?.[0] === metaVersion
 
-/** Total. */
+/** Never throws. */
 export function decodeMeta(from: Uint8Array): Result<Meta> {
   const reader = new ByteReader(from)
   const version = reader.u8()
@@ -55,7 +55,7 @@ export function decodeMeta(from: Uint8Array): Result<Meta> {
   return { ok: false, error: damagedStorage('the metadata of the checkpoint is malformed') }
 }
 
-function decodeRuns(reader: ByteReader): readonly DisplacedChain[] {
+function decodeRuns(reader: ByteReader): readonly SupersededChain[] {
   const runs = Array.from({ length: reader.count(8) }, () => ({ first: reader.u32() as PageId, total: reader.u32() }))
   if (runs.some(({ first, total }) => first === 0 || total === 0)) reader.fail()
   return runs

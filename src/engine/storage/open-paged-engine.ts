@@ -9,11 +9,11 @@ import { BTree } from './btree.ts'
 import { BufferPool, framesMin } from './buffer-pool/buffer-pool.ts'
 import type { CacheBudget } from './buffer-pool/cache-budget.ts'
 import type { SharedPool } from './buffer-pool/pool-memory.ts'
-import { noteKey } from './engine.ts'
+import { metadataKey } from './engine.ts'
 import { decodeMeta, type Meta } from './meta.ts'
-import { Displaced } from './mvcc/displaced.ts'
-import { freeRun, type HistoryHost, HistoryRuns, readRuns } from './mvcc/history-runs.ts'
+import { freeRun, type HistoryDeps, HistoryRuns, readRuns } from './mvcc/history-runs.ts'
 import type { Run } from './mvcc/run.ts'
+import { Superseded } from './mvcc/superseded.ts'
 import type { OpenedPageStore } from './page-file/page-store.ts'
 import { PageWaits } from './page-waits.ts'
 import { PagedEngine } from './paged-engine.ts'
@@ -54,26 +54,30 @@ export function openPagedEngine(options: PagedEngineOptions, done: Completion<Pa
     done({ ok: false, error })
   }
   const stored = meta?.value.history
-  const displaced = bytesMax === 0 ? undefined : new Displaced()
-  const finish = (tree: BTree, runs: readonly Run[], found?: { readonly meta: Meta; readonly note: Uint8Array }) => {
+  const superseded = bytesMax === 0 ? undefined : new Superseded()
+  const finish = (
+    tree: BTree,
+    runs: readonly Run[],
+    found?: { readonly meta: Meta; readonly metadata: Uint8Array },
+  ) => {
     const makeHistory =
-      displaced && ((host: HistoryHost) => new HistoryRuns(tree.core, displaced, runs, bytesMax, host))
+      superseded && ((deps: HistoryDeps) => new HistoryRuns(tree.core, superseded, runs, bytesMax, deps))
     // Other threads hand over nothing that they displace.
-    const mayHelp = pool.shared !== undefined && writeHelpers !== undefined && displaced === undefined
+    const mayHelp = pool.shared !== undefined && writeHelpers !== undefined && superseded === undefined
     const together = mayHelp ? new TogetherWriter(pool.shared, writeHelpers(pool.shared)) : undefined
     done({ ok: true, value: new PagedEngine({ store, clock, pool, tree, ...found, makeHistory, together }) })
   }
-  if (meta === undefined) return finish(new BTree({ pool, source: store, root: undefined, displaced }), [])
+  if (meta === undefined) return finish(new BTree({ pool, source: store, root: undefined, superseded }), [])
   const { root, applied } = meta.value
-  const tree = new BTree({ pool, source: store, root, applied, displaced })
+  const tree = new BTree({ pool, source: store, root, applied, superseded })
   new PageWaits(pool, tree, () => false).read(
-    () => ({ note: tree.get(noteKey), runs: stored === undefined ? [] : readRuns(tree.core, stored) }),
+    () => ({ metadata: tree.get(metadataKey), runs: stored === undefined ? [] : readRuns(tree.core, stored) }),
     read => {
       if (!read.ok) return fail(read.error)
-      const { note, runs } = read.value
-      if (note === undefined) return fail(damagedStorage('the checkpoint has no note of its state machine'))
-      if (displaced === undefined) for (const run of runs) freeRun(tree.core, run)
-      finish(tree, runs, { meta: meta.value, note })
+      const { metadata, runs } = read.value
+      if (metadata === undefined) return fail(damagedStorage('the checkpoint has no note of its state machine'))
+      if (superseded === undefined) for (const run of runs) freeRun(tree.core, run)
+      finish(tree, runs, { meta: meta.value, metadata })
     },
   )
 }

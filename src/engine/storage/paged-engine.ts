@@ -31,14 +31,14 @@ import {
   type EngineStatus,
   firstKey,
   type GroupEngine,
-  noteKey,
+  metadataKey,
   type PastVersions,
   type Update,
   type View,
 } from './engine.ts'
 import { engineSnapshot } from './engine-snapshot.ts'
 import { encodeMeta, type Meta } from './meta.ts'
-import type { HistoryHost, HistoryRuns } from './mvcc/history-runs.ts'
+import type { HistoryDeps, HistoryRuns } from './mvcc/history-runs.ts'
 import { noWriters } from './no-cache.ts'
 import { type CompactOptions, compact } from './page-file/compact.ts'
 import type { PageStore } from './page-file/page-store.ts'
@@ -55,9 +55,9 @@ export interface EngineBeginning {
   readonly tree: BTree
   /** Undefined if there is no checkpoint. */
   readonly meta?: Meta
-  readonly note?: Uint8Array
+  readonly metadata?: Uint8Array
   /** Undefined if past versions are not kept. */
-  readonly makeHistory: ((host: HistoryHost) => HistoryRuns) | undefined
+  readonly makeHistory: ((deps: HistoryDeps) => HistoryRuns) | undefined
   readonly together: TogetherWriter | undefined
 }
 
@@ -65,7 +65,7 @@ export interface EngineBeginning {
 const entryBytes = 64
 
 export class PagedEngine implements GroupEngine, SharedTree {
-  readonly note: Uint8Array | undefined
+  readonly metadata: Uint8Array | undefined
   private readonly store: PageStore
   private readonly pool: BufferPool
   private readonly clock: Pick<Clock, 'now' | 'after'>
@@ -98,12 +98,12 @@ export class PagedEngine implements GroupEngine, SharedTree {
   private heldAtCheckpoint = 0
   private readonly pace = new CheckpointPace()
 
-  constructor({ store, clock, pool, tree, meta, note, makeHistory, together }: EngineBeginning) {
+  constructor({ store, clock, pool, tree, meta, metadata, makeHistory, together }: EngineBeginning) {
     this.store = store
     this.clock = clock
     this.pool = pool
     this.tree = tree
-    this.note = note
+    this.metadata = metadata
     this.appliedIndex = meta?.applied ?? index(0)
     this.keys = meta?.keys ?? 0
     this.bytes = meta?.bytes ?? 0
@@ -345,13 +345,13 @@ export class PagedEngine implements GroupEngine, SharedTree {
   }
 
   /**
-   * Makes the current state durable, together with the state machine's `note`: a later `open`
+   * Makes the current state durable, together with the state machine's `metadata`: a later `open`
    * starts from it. `logDurable` is called once, before the checkpoint takes effect. Updates
    * continue meanwhile. One checkpoint at a time, and never during an update of any group.
    *
    * @param others Rows that belong to the checkpoint, such as the notes of other groups.
    */
-  checkpoint(note: Uint8Array, logDurable: (done: Done) => void, done: Done, others: readonly Change[] = []): void {
+  checkpoint(metadata: Uint8Array, logDurable: (done: Done) => void, done: Done, others: readonly Change[] = []): void {
     if (this.failure !== undefined) return done(this.failure)
     assert(!this.checkpointing, 'a checkpoint during another one')
     this.idle = []
@@ -367,7 +367,7 @@ export class PagedEngine implements GroupEngine, SharedTree {
       if (refused !== undefined) return end(refused)
       const { generation } = this
       this.history?.flush()
-      const batch = this.tree.batch([this.noteRow(note), ...others])
+      const batch = this.tree.batch([this.metadataRow(metadata), ...others])
       this.batch = batch
       this.waits.write(
         () => this.still(generation, () => batch.run()),
@@ -432,7 +432,7 @@ export class PagedEngine implements GroupEngine, SharedTree {
     this.pool.clear()
     this.store.clear()
     const { history } = this
-    this.tree = new BTree({ pool: this.pool, source: this.store, root: undefined, displaced: history?.displaced })
+    this.tree = new BTree({ pool: this.pool, source: this.store, root: undefined, superseded: history?.superseded })
     history?.reset(this.tree.core)
     this.view = viewOf(this.tree, history?.past)
     this.waits.restart(this.tree)
@@ -446,8 +446,8 @@ export class PagedEngine implements GroupEngine, SharedTree {
     return this.filling && this.sweeper?.whenDeleted(ownRange.from, then) === false
   }
 
-  noteRow(value: Uint8Array): Change {
-    return { key: noteKey, value }
+  metadataRow(value: Uint8Array): Change {
+    return { key: metadataKey, value }
   }
 
   get loadsBeside(): boolean {

@@ -45,7 +45,7 @@ const prefixBytes = 6
 /** The length of a note's head. The engine does not read the rest. */
 const headBytes = 25
 
-const noteKeyOf = (group: GroupId): Uint8Array => groupKey(1, group, 0).subarray(0, prefixBytes - 1)
+const metadataKeyOf = (group: GroupId): Uint8Array => groupKey(1, group, 0).subarray(0, prefixBytes - 1)
 
 function groupKey(tag: number, group: number, turn: number): Uint8Array {
   return Uint8Array.of(tag, group >>> 24, (group >>> 16) & 0xff, (group >>> 8) & 0xff, group & 0xff, turn)
@@ -68,8 +68,8 @@ export interface StoredPart {
   readonly applied: Index
   readonly keys: number
   readonly bytes: number
-  /** As `GroupEngine.note`. */
-  readonly note: Uint8Array
+  /** As `GroupEngine.metadata`. */
+  readonly metadata: Uint8Array
 }
 
 export interface StoredParts {
@@ -108,7 +108,7 @@ function decodePart(key: Uint8Array, value: Uint8Array): StoredPart | undefined 
   const keys = reader.u64()
   const bytes = reader.u64()
   if (reader.failed || key.length !== prefixBytes - 1 || turn > 1) return undefined
-  return { group: groupOf(key), turn, applied, keys, bytes, note: value.subarray(headBytes) }
+  return { group: groupOf(key), turn, applied, keys, bytes, metadata: value.subarray(headBytes) }
 }
 
 const groupOf = (key: Uint8Array): GroupId =>
@@ -246,7 +246,7 @@ class OwnRow implements Row {
 }
 
 export class PartEngine implements GroupEngine {
-  readonly note: Uint8Array | undefined
+  readonly metadata: Uint8Array | undefined
   private readonly group: GroupId
   private readonly tree: SharedTree
   private readonly sweeper: Sweeper
@@ -260,7 +260,7 @@ export class PartEngine implements GroupEngine {
     this.group = group
     this.tree = tree
     this.sweeper = sweeper
-    this.note = stored?.note
+    this.metadata = stored?.metadata
     this.appliedIndex = stored?.applied ?? index(0)
     this.rows = new Rows(group, stored?.turn ?? 0)
     this.rows.keys = stored?.keys ?? 0
@@ -288,13 +288,13 @@ export class PartEngine implements GroupEngine {
       if (!taken.ok) return done(taken)
       const { value: whole } = taken
       const { applied, rows } = this
-      const standing = (): ReturnType<EngineSnapshot['standing']> => {
-        if (whole.standing() === 'gone') return 'gone'
+      const status = (): ReturnType<EngineSnapshot['status']> => {
+        if (whole.status() === 'gone') return 'gone'
         return applied === this.applied && rows === this.rows ? 'present' : 'past'
       }
       const value: EngineSnapshot = {
         applied,
-        standing,
+        status,
         peek: operation => whole.peek(view => operation(rows.in(view))),
         read: (operation, end) => whole.read(view => operation(rows.in(view)), end),
         release: () => whole.release(),
@@ -360,10 +360,10 @@ export class PartEngine implements GroupEngine {
   }
 
   /** The row in which a checkpoint keeps the note of the group's state machine. */
-  noteRow(note: Uint8Array): Change {
+  metadataRow(metadata: Uint8Array): Change {
     const { turn, keys, bytes } = this.rows
-    const head = new ByteWriter(headBytes + note.length).u8(turn).u64(this.appliedIndex).u64(keys).u64(bytes)
-    return { key: noteKeyOf(this.group), value: head.raw(note).finish() }
+    const head = new ByteWriter(headBytes + metadata.length).u8(turn).u64(this.appliedIndex).u64(keys).u64(bytes)
+    return { key: metadataKeyOf(this.group), value: head.raw(metadata).finish() }
   }
 
   get loadsBeside(): boolean {
@@ -375,11 +375,11 @@ export class PartEngine implements GroupEngine {
    * the background.
    */
   remove(done: Done): void {
-    const note = { key: noteKeyOf(this.group), value: undefined }
+    const metadata = { key: metadataKeyOf(this.group), value: undefined }
     this.tree.historyBegins(this.group, undefined)
     this.sweeper.delete({ from: groupKey(2, this.group, 0), to: groupKey(2, this.group, 2) })
     this.tree.changeRows(
-      () => ({ changes: [note], result: undefined }),
+      () => ({ changes: [metadata], result: undefined }),
       false,
       removed => done(removed.ok ? undefined : removed.error),
     )

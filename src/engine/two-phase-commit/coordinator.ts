@@ -1,7 +1,7 @@
 /**
  * Drives the commit of one transaction across spaces, as a pure state machine: each event returns
  * the commands that follow from it. It runs on the peer where the transaction was called. If that
- * peer dies, the leaders of the groups finish the transaction (`settler.ts`).
+ * peer dies, the leaders of the groups finish the transaction (`resolver.ts`).
  *
  *   gathering   each participant validates and locks its part
  *   settling    the home decides, and commits its own part in the same entry

@@ -1,5 +1,5 @@
 /**
- * The messages between a device and a witness. Decoding is total.
+ * The messages between a device and a witness. Decoding never throws.
  *
  *   message = u8 its place in `requests` or `answers`, from 1 | its fields, in the order given
  *   there

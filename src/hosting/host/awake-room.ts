@@ -36,7 +36,7 @@ import type { RoomLimits } from './types.ts'
 import { outdatedSchema, type UsedVersions } from './used-versions.ts'
 import { WriteLimits } from './write-limits.ts'
 
-export interface RoomHost {
+export interface RoomDeps {
   readonly platform: HostPlatform
   readonly rules: Rules
   readonly roomLimits: RoomLimits
@@ -111,7 +111,7 @@ export class HostedRoom implements AwakeRoom {
   readonly core: Core
   limits: RoomLimits
   links = 0
-  private readonly host: RoomHost
+  private readonly deps: RoomDeps
   private hasWarned = false
   private readonly database: RoomDatabase
   private readonly writes: WriteLimits
@@ -121,31 +121,31 @@ export class HostedRoom implements AwakeRoom {
   /** A promise while the dirty flag and the versions of the schemas are being written. */
   private marked: boolean | Promise<void>
 
-  constructor(host: RoomHost, place: FollowedPlace, local: LocalCore) {
-    this.host = host
+  constructor(deps: RoomDeps, place: FollowedPlace, local: LocalCore) {
+    this.deps = deps
     this.place = place
     this.local = local
-    this.limits = limitsIn(place.row, host.roomLimits)
-    this.marked = host.list.isMarked(place.id) && host.usedVersions.areSchemasRecorded
+    this.limits = limitsIn(place.row, deps.roomLimits)
+    this.marked = deps.list.isMarked(place.id) && deps.usedVersions.areSchemasRecorded
     this.writes = new WriteLimits(this)
     this.core = new RoomCore(local, this.writes)
-    const { collections } = host.rules
+    const { collections } = deps.rules
     provideTextRules(textRules)
     const onEvent = (event: DatabaseEvent): void => this.onEvent(event)
-    const print = (text: string): void => printOnce({ rules: host.rules, print: one => host.print(one) }, text)
+    const print = (text: string): void => printOnce({ rules: deps.rules, print: one => deps.print(one) }, text)
     this.database = new RoomDatabase(this.core, undefined, {
       collections: collections && collectionLayer(collections, onEvent, true, undefined, print),
       live: createLivePage,
       transfers,
       warn: message => this.warn(message),
-      random: host.platform.random,
-      importSource: host.platform.importSource,
-      ...(host.platform.spool && { spool: host.platform.spool }),
+      random: deps.platform.random,
+      importSource: deps.platform.importSource,
+      ...(deps.platform.spool && { spool: deps.platform.spool }),
     })
     local.onDamaged = error => {
       // Once for each wake, and not for each read.
       local.onDamaged = undefined
-      host.countCorruption()
+      deps.countCorruption()
       this.report(error)
     }
     local.events(onEvent)
@@ -173,15 +173,15 @@ export class HostedRoom implements AwakeRoom {
 
   /** The next wake has the same id, and is none of this object's business. */
   private get isAwake(): boolean {
-    return this.host.hibernation.roomOf(this.id) === this
+    return this.deps.hibernation.roomOf(this.id) === this
   }
 
   hold(): Hold | undefined {
-    return this.isAwake ? this.host.hibernation.holdAwake(this.id) : undefined
+    return this.isAwake ? this.deps.hibernation.holdAwake(this.id) : undefined
   }
 
   sleep(): boolean {
-    return this.isAwake && this.host.hibernation.sleep(this.id)
+    return this.isAwake && this.deps.hibernation.sleep(this.id)
   }
 
   link(): () => void {
@@ -211,16 +211,16 @@ export class HostedRoom implements AwakeRoom {
   }
 
   report(error: unknown): void {
-    this.host.report(error, this.name)
+    this.deps.report(error, this.name)
   }
 
   refused(error: LimitError): LimitError {
-    return this.host.refused(error)
+    return this.deps.refused(error)
   }
 
   markDirty(): Promise<void> | undefined {
     if (this.marked === true) return undefined
-    const { list, usedVersions } = this.host
+    const { list, usedVersions } = this.deps
     // A wake records no versions, because a verification of the backup must cause no upload.
     this.marked ||= Promise.all([list.markDirty(this), usedVersions.record('write')]).then(
       () => {
@@ -237,11 +237,11 @@ export class HostedRoom implements AwakeRoom {
   /** Called once it is awake, and after each change of its row. */
   onRow(): void {
     if (!this.isAwake) return
-    this.limits = limitsIn(this.row, this.host.roomLimits)
+    this.limits = limitsIn(this.row, this.deps.roomLimits)
     for (const service of this.services.values()) this.guarded(() => service.onRow?.())
-    if (this.phase !== 'born' || this.row.state !== 'ready' || !this.host.hasStarted) return
+    if (this.phase !== 'born' || this.row.state !== 'ready' || !this.deps.hasStarted) return
     this.phase = 'serving'
-    for (const make of this.host.services) this.guarded(() => this.service(make))
+    for (const make of this.deps.services) this.guarded(() => this.service(make))
   }
 
   /**
@@ -250,14 +250,14 @@ export class HostedRoom implements AwakeRoom {
    */
   async stop(why: StopReason): Promise<number | undefined> {
     assert(this.phase !== 'stopped', 'a room stops once for each wake')
-    const isKnown = this.host.services.every(make => this.services.has(make))
+    const isKnown = this.deps.services.every(make => this.services.has(make))
     const { row } = this
     this.phase = 'stopped'
     const all = [...this.services].reverse()
     const notes: (SleepNote | undefined)[] = []
     const stopAll = async (isStanding: boolean): Promise<void> => {
       for (const [make, service] of all)
-        if (this.host.services.includes(make) === isStanding) notes.push(await this.stopped(service, why))
+        if (this.deps.services.includes(make) === isStanding) notes.push(await this.stopped(service, why))
     }
     // Connections end first. No write follows them, so the other services see the last state.
     await stopAll(false)
@@ -268,7 +268,7 @@ export class HostedRoom implements AwakeRoom {
     // After a failure or a late change of the row, the services may not have known the truth.
     const isSure = isKnown && isDrained && row === this.row && !this.local.isStopped
     if (!isSure) times.push(this.againAtMs(why))
-    this.host.list.noteUnsent(this.id, !isSure || notes.some(note => note?.isUnsent))
+    this.deps.list.noteUnsent(this.id, !isSure || notes.some(note => note?.isUnsent))
     const atMs = Math.min(...times)
     return atMs < Number.POSITIVE_INFINITY ? atMs : undefined
   }
@@ -301,12 +301,12 @@ export class HostedRoom implements AwakeRoom {
   }
 
   private onPaused(why: HarmonyError): void {
-    const { host } = this
+    const { deps } = this
     this.report(why)
-    if (why.code === 'CORRUPT') return host.countCorruption()
-    host.space.onRefusedWrite()
+    if (why.code === 'CORRUPT') return deps.countCorruption()
+    deps.space.onRefusedWrite()
     // DISK2
-    if (host.cell.hosts.length > 1 && host.space.isFull) void host.hibernation.end(this.id, 'close')
+    if (deps.cell.hosts.length > 1 && deps.space.isFull) void deps.hibernation.end(this.id, 'close')
   }
 
   private onEvent(event: DatabaseEvent): void {
@@ -318,9 +318,9 @@ export class HostedRoom implements AwakeRoom {
     this.report(event.error)
     if (this.local.isStopped && event.error.code === 'CORRUPT') {
       markPermanent(event.error)
-      this.host.countCorruption()
+      this.deps.countCorruption()
     }
     // The next wake reads what the disk really has.
-    if (this.local.isStopped && this.isAwake) void this.host.hibernation.end(this.id, 'close')
+    if (this.local.isStopped && this.isAwake) void this.deps.hibernation.end(this.id, 'close')
   }
 }

@@ -11,10 +11,10 @@ import { noteDeletion, placeKey } from './backup/registry-rows.ts'
 import { hostClosed } from './hibernation.ts'
 import type { Listed } from './local-list.ts'
 import { isUnsure } from './registry.ts'
-import type { ChangesHost, RoomChanges } from './room-changes.ts'
+import type { ChangesDeps, RoomChanges } from './room-changes.ts'
 import { noRoom } from './rooms.ts'
 
-interface DeletionsHost extends ChangesHost {
+interface DeletionsDeps extends ChangesDeps {
   readonly changes: RoomChanges
   readonly backups: { beforeDelete(name: string): Promise<void> } | undefined
 }
@@ -24,12 +24,12 @@ const lookMs = 200
 const resumeMsMax = 35_000
 
 export class Deletions {
-  private readonly host: DeletionsHost
+  private readonly deps: DeletionsDeps
   /** Ids of the rooms whose deletion the registry has yet to record. */
   private readonly unrecorded = new Set<string>()
 
-  constructor(host: DeletionsHost) {
-    this.host = host
+  constructor(deps: DeletionsDeps) {
+    this.deps = deps
   }
 
   /** @throws ABSENT */
@@ -39,7 +39,7 @@ export class Deletions {
 
   /** Returns whether there was a room. @throws QUOTA if it has freed too little. */
   async delete(name: string): Promise<boolean> {
-    const { registry } = this.host
+    const { registry } = this.deps
     try {
       return await this.record(name)
     } catch (error) {
@@ -52,7 +52,7 @@ export class Deletions {
   }
 
   private async record(name: string): Promise<boolean> {
-    const { backups, registry, changes } = this.host
+    const { backups, registry, changes } = this.deps
     if (backups !== undefined) await backups.beforeDelete(name)
     else if ((await registry.db.get(placeKey)) !== undefined) {
       // Another host, or a later start, has the backup.
@@ -63,25 +63,25 @@ export class Deletions {
   }
 
   private async removeFilesFirst(room: Listed): Promise<void> {
-    const { host } = this
+    const { deps } = this
     this.unrecorded.add(room.id)
-    await host.changes.removeFiles(room.id).catch(error => {
+    await deps.changes.removeFiles(room.id).catch(error => {
       this.unrecorded.delete(room.id)
       throw error
     })
     const recorded = this.recordLater(room).finally(() => this.unrecorded.delete(room.id))
-    recorded.catch(error => host.isOpen && host.report(error, room.name))
+    recorded.catch(error => deps.isOpen && deps.report(error, room.name))
     const message = `the files of the room "${room.name}" are removed, but the register has no space to record that yet. Free more, and this host finishes the deletion`
     return new Promise((resolve, reject) => {
-      const waitMs = host.space.lacksBytes() ? 0 : resumeMsMax
-      const cancel = host.platform.clock.after(waitMs, () => reject(new HarmonyError('QUOTA', message)))
+      const waitMs = deps.space.lacksBytes() ? 0 : resumeMsMax
+      const cancel = deps.platform.clock.after(waitMs, () => reject(new HarmonyError('QUOTA', message)))
       void recorded.then(resolve, reject).finally(cancel)
     })
   }
 
   private async recordLater({ id, name }: Listed): Promise<void> {
-    const { registry, platform } = this.host
-    for (; this.host.isOpen; await pause(platform.clock, lookMs)) {
+    const { registry, platform } = this.deps
+    for (; this.deps.isOpen; await pause(platform.clock, lookMs)) {
       try {
         // Another host may have given the name to a new room meanwhile.
         if ((await registry.get(name))?.id === id) await this.record(name)

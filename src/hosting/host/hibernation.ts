@@ -37,7 +37,7 @@ type State<R> =
   | { readonly name: 'awake'; readonly room: R; use: 'held' | Cancel | 'idle' }
   | { readonly name: 'stopping'; readonly done: Promise<void> }
 
-interface Life<R> {
+interface Lifecycle<R> {
   readonly id: string
   state: State<R>
   /** With the callers that wait for its wake. */
@@ -51,9 +51,9 @@ export const hostClosed = (): HarmonyError => new HarmonyError('CLOSED', 'this h
 export class Hibernation<R> {
   readonly counts = { wakes: 0, sleeps: 0, evictions: 0, wakeFailures: 0 }
   private readonly options: HibernationOptions<R>
-  private readonly lives = new Map<string, Life<R>>()
+  private readonly lifecycles = new Map<string, Lifecycle<R>>()
   /** Awake without a hold, the longest unused first. */
-  private readonly unused = new Set<Life<R>>()
+  private readonly unused = new Set<Lifecycle<R>>()
   /** Rooms that are waking or awake. */
   private places = 0
   private isClosed = false
@@ -67,20 +67,20 @@ export class Hibernation<R> {
   }
 
   stateOf(id: string): State<R>['name'] | 'asleep' {
-    return this.lives.get(id)?.state.name ?? 'asleep'
+    return this.lifecycles.get(id)?.state.name ?? 'asleep'
   }
 
   roomOf(id: string): R | undefined {
-    const state = this.lives.get(id)?.state
+    const state = this.lifecycles.get(id)?.state
     return state?.name === 'awake' ? state.room : undefined
   }
 
   holdsOf(id: string): number {
-    return this.lives.get(id)?.holds ?? 0
+    return this.lifecycles.get(id)?.holds ?? 0
   }
 
   *awake(): Generator<R> {
-    for (const { state } of this.lives.values()) if (state.name === 'awake') yield state.room
+    for (const { state } of this.lifecycles.values()) if (state.name === 'awake') yield state.room
   }
 
   /**
@@ -92,80 +92,80 @@ export class Hibernation<R> {
   async hold(id: string, open: () => Promise<R>, isUse = true, vacate?: () => void): Promise<Held<R>> {
     for (;;) {
       if (this.isClosed) throw hostClosed()
-      const life = this.lives.get(id) ?? this.wake(id, open, vacate)
-      const { state } = life
+      const lifecycle = this.lifecycles.get(id) ?? this.wake(id, open, vacate)
+      const { state } = lifecycle
       if (state.name === 'awake') return this.holdAwake(id, isUse)!
       if (state.name === 'stopping') await state.done
       else {
-        life.holds++
-        if (isUse) life.uses++
+        lifecycle.holds++
+        if (isUse) lifecycle.uses++
         await state.done
         // It may have been ended as soon as it was awake.
-        if (life.state.name === 'awake') return this.held(life, life.state.room, isUse)
+        if (lifecycle.state.name === 'awake') return this.held(lifecycle, lifecycle.state.room, isUse)
       }
     }
   }
 
   /** Undefined unless the room is awake. */
   holdAwake(id: string, isUse = true): Held<R> | undefined {
-    const life = this.lives.get(id)
-    if (life?.state.name !== 'awake') return undefined
-    const { room, use } = life.state
-    life.holds++
-    this.unused.delete(life)
-    if (isUse && ++life.uses === 1) {
+    const lifecycle = this.lifecycles.get(id)
+    if (lifecycle?.state.name !== 'awake') return undefined
+    const { room, use } = lifecycle.state
+    lifecycle.holds++
+    this.unused.delete(lifecycle)
+    if (isUse && ++lifecycle.uses === 1) {
       if (typeof use === 'function') use()
-      life.state.use = 'held'
+      lifecycle.state.use = 'held'
       this.options.onUse(room, 'held')
     }
-    return this.held(life, room, isUse)
+    return this.held(lifecycle, room, isUse)
   }
 
   /** Does nothing unless the room is awake and without a hold. */
   sleep(id: string): boolean {
-    const life = this.lives.get(id)
-    if (life === undefined || !this.unused.has(life)) return false
-    assert(life.holds === 0, 'SLEEP2: a held room stays awake')
-    void this.stop(life, 'sleep')
+    const lifecycle = this.lifecycles.get(id)
+    if (lifecycle === undefined || !this.unused.has(lifecycle)) return false
+    assert(lifecycle.holds === 0, 'SLEEP2: a held room stays awake')
+    void this.stop(lifecycle, 'sleep')
     return true
   }
 
   /** Stops the room, also if it is held. Resolves in a moment in which it is asleep. */
   async end(id: string, why: StopReason): Promise<void> {
-    for (let life = this.lives.get(id); life !== undefined; life = this.lives.get(id)) {
-      if (life.state.name === 'awake') await this.stop(life, why)
-      else await life.state.done.catch(() => {})
+    for (let lifecycle = this.lifecycles.get(id); lifecycle !== undefined; lifecycle = this.lifecycles.get(id)) {
+      if (lifecycle.state.name === 'awake') await this.stop(lifecycle, why)
+      else await lifecycle.state.done.catch(() => {})
     }
   }
 
   async close(): Promise<void> {
     this.isClosed = true
-    await Promise.all([...this.lives.keys()].map(id => this.end(id, 'close')))
-    assert(this.lives.size === 0 && this.places === 0, 'all rooms of a closed host are asleep')
+    await Promise.all([...this.lifecycles.keys()].map(id => this.end(id, 'close')))
+    assert(this.lifecycles.size === 0 && this.places === 0, 'all rooms of a closed host are asleep')
   }
 
-  private wake(id: string, open: () => Promise<R>, vacate?: () => void): Life<R> {
+  private wake(id: string, open: () => Promise<R>, vacate?: () => void): Lifecycle<R> {
     const done = this.takePlace(vacate)
       .then(open)
       .then(
         room => {
-          assert(life.state.name === 'waking', 'only a waking room becomes awake')
-          const use = life.uses > 0 ? 'held' : 'idle'
-          life.state = { name: 'awake', room, use }
+          assert(lifecycle.state.name === 'waking', 'only a waking room becomes awake')
+          const use = lifecycle.uses > 0 ? 'held' : 'idle'
+          lifecycle.state = { name: 'awake', room, use }
           this.counts.wakes++
           this.options.onUse(room, use)
           this.options.onAwake(room)
         },
         error => {
-          this.lives.delete(id)
+          this.lifecycles.delete(id)
           this.places--
           this.counts.wakeFailures++
           throw error
         },
       )
-    const life: Life<R> = { id, state: { name: 'waking', done }, holds: 0, uses: 0 }
-    this.lives.set(id, life)
-    return life
+    const lifecycle: Lifecycle<R> = { id, state: { name: 'waking', done }, holds: 0, uses: 0 }
+    this.lifecycles.set(id, lifecycle)
+    return lifecycle
   }
 
   /** The place is the caller's at once. Resolves when the room that had it has closed its files. */
@@ -184,16 +184,16 @@ export class Hibernation<R> {
     return freed
   }
 
-  private held(life: Life<R>, room: R, isUse: boolean): Held<R> {
+  private held(lifecycle: Lifecycle<R>, room: R, isUse: boolean): Held<R> {
     let isHeld = true
     const release = (): void => {
       if (!isHeld) return
       isHeld = false
-      const { state } = life
+      const { state } = lifecycle
       if (state.name !== 'awake') return
-      assert(life.holds > 0 && life.holds >= life.uses, 'each use is a hold, and is released once')
-      if (--life.holds === 0) this.unused.add(life)
-      if (!isUse || --life.uses > 0) return
+      assert(lifecycle.holds > 0 && lifecycle.holds >= lifecycle.uses, 'each use is a hold, and is released once')
+      if (--lifecycle.holds === 0) this.unused.add(lifecycle)
+      if (!isUse || --lifecycle.uses > 0) return
       state.use = this.options.clock.after(this.options.sleepAfterMs, () => {
         state.use = 'idle'
         this.options.onUse(room, 'idle')
@@ -203,21 +203,21 @@ export class Hibernation<R> {
     return { room, release }
   }
 
-  private stop(life: Life<R>, why: StopReason): Promise<void> {
-    const { state } = life
+  private stop(lifecycle: Lifecycle<R>, why: StopReason): Promise<void> {
+    const { state } = lifecycle
     assert(state.name === 'awake', 'only an awake room stops')
     if (typeof state.use === 'function') state.use()
-    this.unused.delete(life)
+    this.unused.delete(lifecycle)
     this.places--
     // Not at once: the services of the room must find it stopping.
     const done = Promise.resolve()
       .then(() => this.options.stop(state.room, why))
       .finally(() => {
-        assert(this.lives.get(life.id) === life, 'SLEEP1: a room wakes again only after it has stopped')
-        this.lives.delete(life.id)
+        assert(this.lifecycles.get(lifecycle.id) === lifecycle, 'SLEEP1: a room wakes again only after it has stopped')
+        this.lifecycles.delete(lifecycle.id)
         this.counts.sleeps++
       })
-    life.state = { name: 'stopping', done }
+    lifecycle.state = { name: 'stopping', done }
     return done
   }
 }

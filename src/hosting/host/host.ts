@@ -14,13 +14,13 @@ import { ForGuest, isTransient, LimitError, withReason } from '../sync/protocol/
 import { inTime } from '../sync/rules/in-time.ts'
 import { limitsOf } from '../sync/rules/limits.ts'
 import { RuleCrash } from '../sync/rules/rule-crash.ts'
-import { hasMembers, type Rules, type RulesHost } from '../sync/rules/rules.ts'
+import { hasMembers, type Rules, type RulesDeps } from '../sync/rules/rules.ts'
 import { assertEntered, identityOf } from '../sync/rules/strict/identity.ts'
 import { FairSemaphore } from '../sync/server/fair/semaphore.ts'
 import { OwnTurns } from '../sync/server/own-turns.ts'
 import { ActionRooms } from './action-rooms.ts'
 import { FollowedPlace, HostedRoom } from './awake-room.ts'
-import type { BackupSettings } from './backup/backup-host.ts'
+import type { BackupSettings } from './backup/backup-deps.ts'
 import { Backups, keepingLogs } from './backup/backups.ts'
 import { admitWithoutBackup } from './backup/whole-restore.ts'
 import { Deletions } from './deletions.ts'
@@ -36,7 +36,7 @@ import { SummaryWriter } from './registry-summary.ts'
 import { type Creation, RoomChanges } from './room-changes.ts'
 import { RoomConnections } from './room-connections.ts'
 import { hostLimitsDefault, roomLimitsDefault, roomNameOf } from './room-options.ts'
-import { noRoom, type RoomsHost, roomsOf } from './rooms.ts'
+import { noRoom, type RoomsDeps, roomsOf } from './rooms.ts'
 import { copyAllRows, copyRow } from './row-copies.ts'
 import type { HostLimits, RoomLimits, Rooms, VerifiedBackup, VerifyBackupOptions } from './types.ts'
 import { UsedVersions } from './used-versions.ts'
@@ -51,7 +51,7 @@ export interface HostCoreOptions {
   readonly sleepAfterMs?: number | undefined
   /** Receives background errors. Must not throw. */
   readonly report: (error: unknown, room: string | undefined) => void
-  readonly print?: RulesHost['print']
+  readonly print?: RulesDeps['print']
   /** Default: this host is alone. The registry is not open yet. */
   readonly cell?: ((host: HostCore) => Cell) | undefined
   readonly backup?: BackupSettings | undefined
@@ -68,7 +68,7 @@ const startMsMax = 30_000
 const openingMax = { wakes: 64, creations: 16 } as const
 const failingMax = 1_000
 
-export class HostCore implements RoomsHost {
+export class HostCore implements RoomsDeps {
   readonly platform: HostPlatform
   readonly rules: Rules
   readonly keys: HostKeys
@@ -96,7 +96,7 @@ export class HostCore implements RoomsHost {
   registry!: Registry
   services: readonly MakeService[] = []
   hasStarted = false
-  private readonly rulesHost: RulesHost
+  private readonly rulesHost: RulesDeps
   private readonly options: HostCoreOptions
   private readonly opening: Readonly<Record<keyof typeof openingMax, FairSemaphore>>
   /** The rooms whose stores are open or opening, by name. */

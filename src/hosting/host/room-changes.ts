@@ -29,7 +29,7 @@ import type { Cancel } from '../../platform.ts'
 import { isTransient } from '../sync/protocol/errors.ts'
 import { policyOf } from '../sync/rules/policy.ts'
 import { assertEntered } from '../sync/rules/strict/identity.ts'
-import type { RoomHost } from './awake-room.ts'
+import type { RoomDeps } from './awake-room.ts'
 import { hostClosed } from './hibernation.ts'
 import type { HostKeys } from './host-keys.ts'
 import { markerOf } from './marker.ts'
@@ -53,7 +53,7 @@ export interface Creation
   readonly onReplaced?: OnReplaced
 }
 
-export interface ChangesHost extends RoomHost {
+export interface ChangesDeps extends RoomDeps {
   readonly registry: Registry
   readonly keys: HostKeys
   readonly limits: HostLimits
@@ -77,7 +77,7 @@ const asideName = (id: string): string => `/${id}`
 
 export class RoomChanges {
   readonly counts = { creations: 0, deletions: 0 }
-  private readonly host: ChangesHost
+  private readonly deps: ChangesDeps
   /** The creations of this process, by name, or by `asideName`. Their promises do not reject. */
   private readonly founding = new Map<string, { readonly id: string; readonly done: Promise<unknown> }>()
   /** By id, the last of the deletions that this process works on. The promises do not reject. */
@@ -87,8 +87,8 @@ export class RoomChanges {
   private readonly waiting: (() => void)[] = []
   private cancelSweep: Cancel | undefined
 
-  constructor(host: ChangesHost) {
-    this.host = host
+  constructor(deps: ChangesDeps) {
+    this.deps = deps
   }
 
   /**
@@ -96,7 +96,7 @@ export class RoomChanges {
    * @throws TIMEOUT
    */
   async readyRow(name: string): Promise<RoomRow | undefined> {
-    const { registry, platform } = this.host
+    const { registry, platform } = this.deps
     const endMs = platform.clock.now() + timeoutMsDefault
     for (;;) {
       const row = await registry.get(name)
@@ -118,7 +118,7 @@ export class RoomChanges {
    * @throws QUOTA, TIMEOUT, CLOSED, and what `setUp` throws.
    */
   async create(name: string, creation: Creation): Promise<Hold | undefined> {
-    const { registry, platform } = this.host
+    const { registry, platform } = this.deps
     if (creation.onReplaced !== undefined) {
       const id = randomId(platform.random)
       const hold = await this.begin(asideName(id), name, id, creation)
@@ -141,7 +141,7 @@ export class RoomChanges {
 
   /** Also ends a creation that is under way. Returns whether there was a room. */
   async delete(name: string): Promise<boolean> {
-    const { registry } = this.host
+    const { registry } = this.deps
     const row = await registry.get(name)
     if (row === undefined) return false
     await registry.surely(() =>
@@ -157,9 +157,9 @@ export class RoomChanges {
 
   /** Looks at the unfinished rows after a while, and again for as long as there are some. */
   sweepLater(delayMs = sweepMs): void {
-    if (!this.host.isOpen || (this.cancelSweep !== undefined && delayMs > 0)) return
+    if (!this.deps.isOpen || (this.cancelSweep !== undefined && delayMs > 0)) return
     this.cancelSweep?.()
-    this.cancelSweep = this.host.platform.clock.after(delayMs, () => {
+    this.cancelSweep = this.deps.platform.clock.after(delayMs, () => {
       this.cancelSweep = undefined
       void this.sweep()
     })
@@ -167,9 +167,9 @@ export class RoomChanges {
 
   /** Does not reject. */
   async sweep(): Promise<void> {
-    const { registry, cell } = this.host
+    const { registry, cell } = this.deps
     const failed = (error: unknown, name?: string): void => {
-      if (this.host.isOpen && !isTransient(error) && !isUnsure(error)) this.host.report(error, name)
+      if (this.deps.isOpen && !isTransient(error) && !isUnsure(error)) this.deps.report(error, name)
       this.sweepLater()
     }
     try {
@@ -187,11 +187,11 @@ export class RoomChanges {
 
   /** Hosts with another list note deletions under an address that this host does not know. */
   private async sweepAfterMove(): Promise<void> {
-    const { registry, cell, platform } = this.host
+    const { registry, cell, platform } = this.deps
     const notes = (await registry.goneExceptFor(cell.hosts)).filter(({ id }) => platform.disk.has(id))
     if (notes.length === 0) return
     // A whole restore uses ids again, and waits only for the notes of listed hosts.
-    if (!this.host.hasStarted) return this.sweepLater()
+    if (!this.deps.hasStarted) return this.sweepLater()
     const deleted = new Set(notes.map(({ id }) => id))
     for await (const { id } of registry.rows()) deleted.delete(id)
     for (const { host, id } of notes) {
@@ -215,14 +215,14 @@ export class RoomChanges {
   }
 
   private async inTurn<T>(run: () => Promise<T>): Promise<T> {
-    if (this.running < Math.min(creationsMax, this.host.limits.awakeMax)) this.running++
+    if (this.running < Math.min(creationsMax, this.deps.limits.awakeMax)) this.running++
     else await new Promise<void>(resolve => this.waiting.push(resolve))
     try {
-      if (!this.host.isOpen) throw hostClosed()
+      if (!this.deps.isOpen) throw hostClosed()
       return await run()
     } finally {
       // After the caller has released its room, whose place the next one may need.
-      this.host.platform.nextTurn(() => {
+      this.deps.platform.nextTurn(() => {
         assert(this.running > 0, 'a creation gives its place back once')
         const next = this.waiting.shift()
         if (next === undefined) this.running--
@@ -234,7 +234,7 @@ export class RoomChanges {
   /** Undefined: another creation was faster. */
   private async make(name: string, id: string, creation: Creation): Promise<Hold | undefined> {
     const { who, fill, origin, secretOf = origin, onReplaced, ...given } = creation
-    const { registry, cell, keys, limits, platform } = this.host
+    const { registry, cell, keys, limits, platform } = this.deps
     const sealed = keys.seal(id, secretOf === undefined ? generateSecret(platform.random) : keys.unseal(secretOf))
     const touchedMs = Math.floor(platform.clock.wall())
     const own = { name, id, founder: cell.self, sealed, createdMs: origin?.createdMs ?? touchedMs, touchedMs }
@@ -259,7 +259,7 @@ export class RoomChanges {
     const stopTouching = this.keepTouching(row)
     let hold: Hold | undefined
     try {
-      hold = await this.host.found(row, creation.tenant)
+      hold = await this.deps.found(row, creation.tenant)
       await this.setUp(hold.room, who, fill).catch(notCreated)
       await cell.spread(hold.room)
       const ready = await registry.surely(() =>
@@ -270,7 +270,7 @@ export class RoomChanges {
           : registry.exchange(row, onReplaced),
       )
       if (ready === undefined) throw new HarmonyError('ABSENT', `the room "${name}" was deleted during its creation`)
-      await this.host.refresh(name)
+      await this.deps.refresh(name)
       this.counts.creations++
       return hold
     } catch (error) {
@@ -284,10 +284,10 @@ export class RoomChanges {
 
   private async setUp(room: AwakeRoom, given: Who | undefined, fill: Creation['fill']): Promise<void> {
     await fill?.(room)
-    if (given !== undefined) assertEntered(this.host.rules, given)
+    if (given !== undefined) assertEntered(this.deps.rules, given)
     const who = given ?? { id: 'member', claims: {}, room: room.name }
     await room.db.transaction(async tx => {
-      const { rules } = this.host
+      const { rules } = this.deps
       if (fill === undefined) await policyOf(rules).runIn(tx, () => rules.setUp?.(calledBy(tx, who), who))
       ;(tx as unknown as CoreTransaction).change(markerOf(room.id))
     })
@@ -295,11 +295,11 @@ export class RoomChanges {
 
   private changeCreating(row: RoomRow, change: (row: RoomRow) => RoomRow): Promise<RoomRow | undefined> {
     const isIt = (now: RoomRow): boolean => isSameCreation(now, row) && now.state === 'creating'
-    return this.host.registry.change(row, now => (isIt(now) ? change(now) : undefined))
+    return this.deps.registry.change(row, now => (isIt(now) ? change(now) : undefined))
   }
 
   private keepTouching(row: RoomRow): Cancel {
-    const { clock } = this.host.platform
+    const { clock } = this.deps.platform
     const touch = (): void => {
       cancel = clock.after(touchMs, touch)
       // At worst, another host gives the row up.
@@ -311,13 +311,13 @@ export class RoomChanges {
 
   /** A wrong answer costs an attempt, and no data: `giveUp` and `ready` exclude each other. */
   private isStalled({ name, id, isAside, founder, createdMs, touchedMs = createdMs }: RoomRow): boolean {
-    if (founder === this.host.cell.self) return this.founding.get(isAside ? asideName(id) : name)?.id !== id
-    return Math.abs(this.host.platform.clock.wall() - touchedMs) > stalledMs
+    if (founder === this.deps.cell.self) return this.founding.get(isAside ? asideName(id) : name)?.id !== id
+    return Math.abs(this.deps.platform.clock.wall() - touchedMs) > stalledMs
   }
 
   /** Does nothing if the room has become `ready`. */
   private async giveUp(row: RoomRow): Promise<void> {
-    await this.host.registry.surely(() => this.changeCreating(row, now => ({ ...now, state: 'deleting' })))
+    await this.deps.registry.surely(() => this.changeCreating(row, now => ({ ...now, state: 'deleting' })))
     await this.finishDeletion(row)
   }
 
@@ -327,7 +327,7 @@ export class RoomChanges {
    * the id is not free before this host has dropped the row, or its own note.
    */
   private finishDeletion({ id, name }: { readonly id: string; readonly name?: string }): Promise<void> {
-    const { registry, cell } = this.host
+    const { registry, cell } = this.deps
     const finish = async (): Promise<void> => {
       const row = name === undefined ? undefined : (await registry.find({ id, name }))?.value
       if (row?.state === 'deleting') {
@@ -349,7 +349,7 @@ export class RoomChanges {
 
   /** The caller has made sure that no wake which begins from now on opens the directory. */
   removeFiles(id: string): Promise<void> {
-    const { hibernation, list, platform, cell } = this.host
+    const { hibernation, list, platform, cell } = this.deps
     const remove = async (): Promise<void> => {
       await hibernation.end(id, 'delete')
       await platform.disk.remove(id)

@@ -22,7 +22,7 @@ import type { ActionRooms } from './action-rooms.ts'
 import type { LocalList } from './local-list.ts'
 import type { AwakeRoom, MakeService, RoomService, SleepNote } from './ports.ts'
 
-export interface TimersHost {
+export interface TimersDeps {
   readonly rules: Rules
   readonly list: Pick<LocalList, 'wakeAtStart'>
   readonly timers: SharedRuns
@@ -39,9 +39,9 @@ const creatorShareOf = ({ row: { creator } }: AwakeRoom): number | undefined =>
   creator === undefined ? undefined : timerShareOf(creator)
 
 /** One for each host. */
-export function roomTimers(host: TimersHost, newAborter: () => Aborter): MakeService {
-  const { actions } = host.rules
-  const jobs = jobsOf(host.rules)
+export function roomTimers(deps: TimersDeps, newAborter: () => Aborter): MakeService {
+  const { actions } = deps.rules
+  const jobs = jobsOf(deps.rules)
   const names = new Set(Object.keys({ ...jobs, ...actions }))
   const reported = new Set<string>()
   const reportUnknown = (room: AwakeRoom, name: string): void => {
@@ -56,31 +56,31 @@ export function roomTimers(host: TimersHost, newAborter: () => Aborter): MakeSer
       core: room.core,
       jobs,
       actions,
-      stop: newerRules(host.rules.version),
+      stop: newerRules(deps.rules.version),
       newAborter,
       onFailure: failure => room.report(errorOf(failure)),
       onUnknown: name => reportUnknown(room, name),
       room: room.name,
-      shared: host.timers,
+      shared: deps.timers,
       share: creatorShareOf(room),
-      turnsOf: share => new TimerTurns(host.turns, `${share}`, room.name),
+      turnsOf: share => new TimerTurns(deps.turns, `${share}`, room.name),
       isPaused: () => room.row.timersPaused === true,
       hold: () => room.hold(),
-      admits: share => host.actionRooms.admits(room.id, share),
-      onActions: shares => host.actionRooms.set(room.id, shares),
+      admits: share => deps.actionRooms.admits(room.id, share),
+      onActions: shares => deps.actionRooms.set(room.id, shares),
     })
     return { started: runner.started, onRow: () => runner.lookSoon(), stop: async () => void (await runner.stop()) }
   }
   return room => {
     // A service of its own stops while the room still takes writes: actions record their end.
-    if (hasTimerCode(host.rules)) room.service(running)
-    return { stop: why => (why === 'delete' ? undefined : noteOf(host, room, names)) }
+    if (hasTimerCode(deps.rules)) room.service(running)
+    return { stop: why => (why === 'delete' ? undefined : noteOf(deps, room, names)) }
   }
 }
 
 /** Reads the rows, because the runner's watch may not have reported the last commit. */
-async function noteOf(host: TimersHost, room: AwakeRoom, names: ReadonlySet<string>): Promise<SleepNote> {
-  const { list, rules, actionRooms } = host
+async function noteOf(deps: TimersDeps, room: AwakeRoom, names: ReadonlySet<string>): Promise<SleepNote> {
+  const { list, rules, actionRooms } = deps
   const { local } = room
   const nowMs = local.clock.wall()
   let wakeAtMs = Number.POSITIVE_INFINITY

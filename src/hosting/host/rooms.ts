@@ -1,14 +1,14 @@
-/** `host.rooms`: checks arguments, and shows rows of the registry without their secrets. */
+/** `deps.rooms`: checks arguments, and shows rows of the registry without their secrets. */
 import { HarmonyError } from '../../base/errors.ts'
 import { optionsOf } from '../../kv/options/option-names.ts'
 import { flag, invalid, limitOf, shown } from '../../kv/options/options.ts'
 import { momentOf } from './backup/options.ts'
 import type { RoomRow } from './ports.ts'
-import type { ChangesHost, Creation } from './room-changes.ts'
+import type { ChangesDeps, Creation } from './room-changes.ts'
 import { changedRow, creationOf, roomNameOf } from './room-options.ts'
 import type { ListRoomsOptions, RoomInfo, RoomList, Rooms } from './types.ts'
 
-export interface RoomsHost extends ChangesHost {
+export interface RoomsDeps extends ChangesDeps {
   readonly backups:
     | {
         restore(name: string, atMs: number, as: string, replaces: boolean): Promise<{ row: RoomRow; momentMs: number }>
@@ -26,49 +26,49 @@ export const noRoom = (name: string): HarmonyError =>
     `there is no room "${name}"; it was never created, or it was deleted. Check the name, or create the room first`,
   )
 
-function roomInfoOf(host: Pick<RoomsHost, 'roomLimits' | 'hibernation'>, row: RoomRow): RoomInfo {
+function roomInfoOf(deps: Pick<RoomsDeps, 'roomLimits' | 'hibernation'>, row: RoomRow): RoomInfo {
   const { name, id, state, labels, createdMs, creator, timersPaused = false } = row
-  const limits = { ...host.roomLimits, ...row.limits }
-  const isAwake = host.hibernation.stateOf(id) === 'awake'
+  const limits = { ...deps.roomLimits, ...row.limits }
+  const isAwake = deps.hibernation.stateOf(id) === 'awake'
   return { name, id, state, limits, labels: { ...labels }, createdMs, creator, timersPaused, isAwake }
 }
 
-export function roomsOf(host: RoomsHost): Rooms {
+export function roomsOf(deps: RoomsDeps): Rooms {
   async function* listed(options: ListRoomsOptions | undefined): AsyncGenerator<RoomInfo> {
-    const given = await host.call(async () => listingOf(options))
-    for await (const row of host.registry.rows(given)) yield roomInfoOf(host, row)
+    const given = await deps.call(async () => listingOf(options))
+    for await (const row of deps.registry.rows(given)) yield roomInfoOf(deps, row)
   }
   return {
-    create: async (name, options) => roomInfoOf(host, await host.create(name, creationOf(options))),
+    create: async (name, options) => roomInfoOf(deps, await deps.create(name, creationOf(options))),
     get: name =>
-      host.call(async () => {
-        const row = await host.registry.get(roomNameOf(name))
-        return row && roomInfoOf(host, row)
+      deps.call(async () => {
+        const row = await deps.registry.get(roomNameOf(name))
+        return row && roomInfoOf(deps, row)
       }),
     list: options => listOf(() => listed(options)),
     update: (name, changes) =>
-      host.call(async () => {
-        const row = await host.registry.change(roomNameOf(name), row => {
+      deps.call(async () => {
+        const row = await deps.registry.change(roomNameOf(name), row => {
           const next = changedRow(row, changes)
           return row.state === 'deleting' ? undefined : next
         })
         if (row === undefined) throw noRoom(name)
-        await host.refresh(name)
+        await deps.refresh(name)
         // A room whose timers are paused sleeps without a time. If the row was resumed already, an
         // earlier call may have failed before this step.
-        if (changes.timersPaused === false) await host.list.notLater(row, 0)
-        return roomInfoOf(host, row)
+        if (changes.timersPaused === false) await deps.list.notLater(row, 0)
+        return roomInfoOf(deps, row)
       }),
-    delete: name => host.delete(name),
+    delete: name => deps.delete(name),
     restore: (name, options) =>
-      host.call(async () => {
+      deps.call(async () => {
         const { at, as = name, replace = false } = optionsOf(options, { at: 1, as: 1, replace: 1 })
         const replaces = flag(replace, 'replace')
-        const atMs = momentOf(at, host.platform.clock.wall())
-        if (host.backups === undefined)
+        const atMs = momentOf(at, deps.platform.clock.wall())
+        if (deps.backups === undefined)
           throw invalid('this host has no backup to restore from; start it with the option backup (--backup)')
-        const { row, momentMs } = await host.backups.restore(roomNameOf(name), atMs, roomNameOf(as), replaces)
-        return { ...roomInfoOf(host, row), restoredToMs: momentMs }
+        const { row, momentMs } = await deps.backups.restore(roomNameOf(name), atMs, roomNameOf(as), replaces)
+        return { ...roomInfoOf(deps, row), restoredToMs: momentMs }
       }),
   }
 }

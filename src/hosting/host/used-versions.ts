@@ -22,7 +22,7 @@ export interface Versions {
   readonly schemas: ReadonlyMap<string, number>
 }
 
-interface VersionsHost {
+interface VersionsDeps {
   readonly rules: Rules
   readonly registry: Registry
   readonly cell: { readonly hosts: readonly string[] }
@@ -54,17 +54,17 @@ export const outdatedSchema = (name: string): HarmonyError =>
   )
 
 export class UsedVersions {
-  private readonly host: VersionsHost
+  private readonly deps: VersionsDeps
   private readonly recorded = new Map<Occasion, Promise<void> | 'done'>()
   /** As last heard from the registry. */
   private used: Versions | undefined
 
-  constructor(host: VersionsHost) {
-    this.host = host
+  constructor(deps: VersionsDeps) {
+    this.deps = deps
   }
 
   private get schemas(): (readonly [name: string, version: number])[] {
-    return Object.entries(this.host.rules.collections ?? {}).map(([name, one]) => [name, versionIn(one)])
+    return Object.entries(this.deps.rules.collections ?? {}).map(([name, one]) => [name, versionIn(one)])
   }
 
   /** A write needs no `record` first. */
@@ -79,7 +79,7 @@ export class UsedVersions {
 
   /** @throws VERSION_MISMATCH */
   async check(): Promise<void> {
-    const { registry, rules, cell } = this.host
+    const { registry, rules, cell } = this.deps
     const used = await registry.db.get<Versions>(usedVersionsKey)
     this.used = registry.count === 0 ? undefined : used
     if (used === undefined) return
@@ -87,7 +87,7 @@ export class UsedVersions {
     const error = this.mismatch()
     if (error === undefined) return
     if (rules.version > used.recordedBy || cell.hosts.length === 1) throw error
-    this.host.report(error)
+    this.deps.report(error)
   }
 
   onChanges(changes: readonly WatchEvent[]): void {
@@ -96,7 +96,7 @@ export class UsedVersions {
 
   /** After a gap in the registry's watch. @throws The errors of the registry. */
   async refresh(): Promise<void> {
-    const read = await this.host.registry.db.get<Versions>(usedVersionsKey)
+    const read = await this.deps.registry.db.get<Versions>(usedVersionsKey)
     // The watch may have overtaken the read.
     this.learn(mergedVersions(this.used, read))
   }
@@ -104,12 +104,12 @@ export class UsedVersions {
   private learn(used: Versions | undefined): void {
     const wasOutdated = this.isOutdated
     this.used = used
-    if (!wasOutdated && this.isOutdated && this.host.hasStarted) this.host.report(this.mismatch())
+    if (!wasOutdated && this.isOutdated && this.deps.hasStarted) this.deps.report(this.mismatch())
   }
 
   private mismatch(): HarmonyError | undefined {
     const { used } = this
-    const { rules } = this.host
+    const { rules } = this.deps
     if (used === undefined) return undefined
     const found: string[] = []
     const steps: string[] = []
@@ -151,7 +151,7 @@ export class UsedVersions {
   }
 
   private async raise(occasion: Occasion): Promise<void> {
-    const { registry, rules } = this.host
+    const { registry, rules } = this.deps
     const entered = occasion === 'entry' ? rules.version : 1
     const raised = (used = none): Versions | undefined => {
       const newer = this.schemas.filter(([name, version]) => version > (used.schemas.get(name) ?? 1))

@@ -1,6 +1,6 @@
 /**
  * The one way of all writes into a hosted room: those of guests, calls, jobs, commands and
- * `host.use`. It keeps their order.
+ * `deps.use`. It keeps their order.
  *
  * HOST6  A write that would add data beyond `bytes` fails with QUOTA, and one that adds none goes
  *       on. Beyond `writesPerSecond`, a write fails with a retryable TIMEOUT.
@@ -24,7 +24,7 @@ import { isKeyResult } from '../sync/server/call-results.ts'
 import { isScheduling, TimerLimit } from './timer-limit.ts'
 import type { RoomLimits } from './types.ts'
 
-export interface WriteLimitsHost {
+export interface WriteLimitsDeps {
   readonly local: Pick<LocalCore, 'clock' | 'dataBytes' | 'getMany' | 'scan' | 'snapshot' | 'release'>
   readonly limits: RoomLimits
   /** SLEEP4. Undefined: the room is marked already. */
@@ -52,7 +52,7 @@ function dataOf(ops: readonly CoreOp[]): readonly CoreOp[] {
 const bytesOf = (op: CoreOp): number => (op.type === 'put' ? op.key.length + op.value.length + headBytes : 0)
 
 export class WriteLimits {
-  private readonly host: WriteLimitsHost
+  private readonly deps: WriteLimitsDeps
   private readonly timers: TimerLimit
   private rate: { readonly perSecond: number; readonly budget: Budget } | undefined
   /** What the writes that have no answer yet may add. */
@@ -63,18 +63,18 @@ export class WriteLimits {
   /** Set by `shut`. From then on, no more writes pass. */
   private onDrained: (() => void) | undefined
 
-  constructor(host: WriteLimitsHost) {
-    this.host = host
-    this.timers = new TimerLimit(host.local)
+  constructor(deps: WriteLimitsDeps) {
+    this.deps = deps
+    this.timers = new TimerLimit(deps.local)
   }
 
   /** Only the size of a staged file counts. No limit may stop a committed import halfway. */
   private passImport<T>(op: CoreOp, write: () => Promise<T>): Promise<T> {
     const head = op.type === 'put' ? decodeHead(op.value) : undefined
-    const { bytes } = this.host.limits
+    const { bytes } = this.deps.limits
     if (head?.phase !== 'staging' || head.bytes <= bytes) return this.pass([], write)
     const meaning = `this room takes at most ${bytes} bytes, and the file has more`
-    return Promise.reject(this.host.refused(new LimitError('QUOTA', 'bytes', meaning)))
+    return Promise.reject(this.deps.refused(new LimitError('QUOTA', 'bytes', meaning)))
   }
 
   pass<T>(ops: readonly CoreOp[], write: () => Promise<T>): Promise<T> {
@@ -87,13 +87,13 @@ export class WriteLimits {
     for (const op of data) bytes += bytesOf(op)
     // The host's own rows are written at any rate.
     if (data.length > 0 && !this.isInRate()) {
-      const meaning = `this room takes at most ${this.host.limits.writesPerSecond} writes a second`
-      return Promise.reject(this.host.refused(new LimitError('TIMEOUT', 'writesPerSecond', meaning)))
+      const meaning = `this room takes at most ${this.deps.limits.writesPerSecond} writes a second`
+      return Promise.reject(this.deps.refused(new LimitError('TIMEOUT', 'writesPerSecond', meaning)))
     }
     this.underWay++
-    const marking = this.host.markDirty()
+    const marking = this.deps.markDirty()
     const scheduled = ops.filter(isScheduling).map(({ key }) => key)
-    const hasPlace = (): boolean => this.timers.fitsSurely(scheduled, this.host.limits.timers)
+    const hasPlace = (): boolean => this.timers.fitsSurely(scheduled, this.deps.limits.timers)
     if (marking === undefined && this.queue === undefined && this.fits(bytes) && hasPlace())
       return this.send(bytes, scheduled, write)
     return new Promise((resolve, reject) => {
@@ -118,7 +118,7 @@ export class WriteLimits {
   shut(timeoutMs: number): Promise<boolean> {
     assert(this.onDrained === undefined, 'one caller waits for the last writes of a room')
     return new Promise(resolve => {
-      const cancel = this.underWay === 0 ? resolve(true) : this.host.local.clock.after(timeoutMs, () => resolve(false))
+      const cancel = this.underWay === 0 ? resolve(true) : this.deps.local.clock.after(timeoutMs, () => resolve(false))
       this.onDrained = () => {
         cancel?.()
         resolve(true)
@@ -127,22 +127,22 @@ export class WriteLimits {
   }
 
   private isInRate(): boolean {
-    const { writesPerSecond: perSecond } = this.host.limits
+    const { writesPerSecond: perSecond } = this.deps.limits
     if (perSecond === Number.POSITIVE_INFINITY) return true
-    const nowMs = this.host.local.clock.now()
+    const nowMs = this.deps.local.clock.now()
     if (this.rate?.perSecond !== perSecond) this.rate = { perSecond, budget: new Budget(perSecond, perSecond, nowMs) }
     return this.rate.budget.take(nowMs)
   }
 
   private fits(bytes: number): boolean {
-    return bytes <= 0 || this.host.local.dataBytes + this.comingBytes + bytes <= this.host.limits.bytes
+    return bytes <= 0 || this.deps.local.dataBytes + this.comingBytes + bytes <= this.deps.limits.bytes
   }
 
   /** Near the limit, the bytes that a write replaces or deletes are subtracted. @throws QUOTA */
   private async growthBy(data: readonly CoreOp[]): Promise<number> {
     const last = [...new Map(data.map(op => [keyText(op.key), op])).values()]
     const keys = last.map(({ key }) => key)
-    const rows = new EntryReader(await this.host.local.getMany(keys, { ...readDefaults, consistency: 'local' }))
+    const rows = new EntryReader(await this.deps.local.getMany(keys, { ...readDefaults, consistency: 'local' }))
     let bytes = 0
     for (const op of last) {
       rows.next()
@@ -150,15 +150,15 @@ export class WriteLimits {
       bytes += bytesOf(op) - (rows.present ? op.key.length + before + headBytes : 0)
     }
     if (this.fits(bytes)) return Math.max(0, bytes)
-    const meaning = `this room is full: it holds at most ${this.host.limits.bytes} bytes`
-    throw this.host.refused(new LimitError('QUOTA', 'bytes', meaning))
+    const meaning = `this room is full: it holds at most ${this.deps.limits.bytes} bytes`
+    throw this.deps.refused(new LimitError('QUOTA', 'bytes', meaning))
   }
 
   /** @throws QUOTA */
   private async assertTimersFit(ops: readonly CoreOp[]): Promise<void> {
-    const { timers } = this.host.limits
+    const { timers } = this.deps.limits
     if (await this.timers.fitsExactly(ops, timers)) return
-    throw this.host.refused(new LimitError('QUOTA', 'timers', `this room has at most ${timers} timers`))
+    throw this.deps.refused(new LimitError('QUOTA', 'timers', `this room has at most ${timers} timers`))
   }
 
   private send<T>(bytes: number, scheduled: readonly Uint8Array[], write: () => Promise<T>): Promise<T> {

@@ -18,7 +18,7 @@ export interface DeviceRoom {
   leave(device: Device): void
 }
 
-export interface DeviceHost {
+export interface DeviceDeps {
   enter(name: string, device: Device): DeviceRoom
   onHeld(bytes: number): void
   onRefused(): void
@@ -49,12 +49,12 @@ export class Device {
   private readonly waiting: { readonly request: Request; readonly bytes: number }[] = []
   private readonly channel: Channel<Request, Answer>
   private readonly visitor: Visitor
-  private readonly host: DeviceHost
+  private readonly deps: DeviceDeps
 
-  constructor(pipe: Pipe, visitor: Visitor, host: DeviceHost) {
+  constructor(pipe: Pipe, visitor: Visitor, deps: DeviceDeps) {
     this.visitor = visitor
     this.address = visitor.address
-    this.host = host
+    this.deps = deps
     this.channel = new Channel(pipe, requestCodec, answerCodec, {
       onMessage: (request, bytes) => this.receive(request, bytes),
       onFragment: () => {
@@ -64,8 +64,8 @@ export class Device {
       onHeld: bytes => this.hold(bytes),
       onClose: () => {
         this.end()
-        host.onHeld(-this.heldBytes)
-        host.onClosed(this)
+        deps.onHeld(-this.heldBytes)
+        deps.onClosed(this)
       },
     })
   }
@@ -88,7 +88,7 @@ export class Device {
   /** The pipe stays open, because closing it could drop the answer. */
   refuse(code: Answer<'refused'>['code'], message: string): void {
     this.send({ type: 'refused', code, message })
-    this.host.onRefused()
+    this.deps.onRefused()
     this.end()
   }
 
@@ -142,14 +142,14 @@ export class Device {
     if (this.state !== 'checking') return
     if (!isAllowed) return this.refuse('FORBIDDEN', 'the server does not allow this device (option witness.allow)')
     this.id = hello.device
-    this.state = this.host.enter(name, this)
+    this.state = this.deps.enter(name, this)
     this.state.serve(this)
   }
 
   private hold(bytes: number): void {
     if (!this.channel.isOpen) return
     this.heldBytes += bytes
-    this.host.onHeld(bytes)
+    this.deps.onHeld(bytes)
     const isStranger = this.state === 'new' || this.state === 'checking'
     if (isStranger && this.heldBytes > strangerBytesMax) this.close('a device waits for its admission')
   }

@@ -7,8 +7,8 @@
 import { assert } from '../../base/assert.ts'
 import { type Index, index, type PeerId, type Term, term } from '../../base/ids.ts'
 import { partitionPoint } from '../../base/search.ts'
-import { electionOf } from '../../engine/raft/drawn-terms.ts'
 import { Raft } from '../../engine/raft/raft.ts'
+import { electionOf } from '../../engine/raft/random-terms.ts'
 import type { Entry, LogPoint, Message, RaftLimits, RestoredLog } from '../../engine/raft/types.ts'
 
 export interface Log {

@@ -31,7 +31,7 @@ import {
 import { objectionTo } from './uploads.ts'
 import type { Workspace } from './workspace.ts'
 
-export interface RoomHost {
+export interface RoomDeps {
   readonly workspace: Workspace
   readonly db: Database
   readonly clock: Clock
@@ -64,7 +64,7 @@ export const needsTidying = (head: Head, nowMs: number, expireAfterMs: number): 
 export class Room implements DeviceRoom {
   readonly name: string
   readonly devices = new Set<Device>()
-  private readonly host: RoomHost
+  private readonly deps: RoomDeps
   private readonly store: RoomStore
   private readonly leadership: Leadership
   /** Undefined before the first task, and after a failed one. */
@@ -78,11 +78,11 @@ export class Room implements DeviceRoom {
   private tasks = 0
   private tail: Promise<unknown> = Promise.resolve()
 
-  constructor(name: string, host: RoomHost) {
+  constructor(name: string, deps: RoomDeps) {
     this.name = name
-    this.host = host
-    this.store = new RoomStore(host.db, name)
-    this.leadership = new Leadership(host.clock, () => this.tellAll())
+    this.deps = deps
+    this.store = new RoomStore(deps.db, name)
+    this.leadership = new Leadership(deps.clock, () => this.tellAll())
   }
 
   enter(device: Device): void {
@@ -110,7 +110,7 @@ export class Room implements DeviceRoom {
       const { count, bytes } = this.turnOf(device)
       if (count === 0) return
       // Until then the requests count as the device's memory, and end with it.
-      await this.host.workspace.run(bytes, () => this.handle(device, device.take(count)))
+      await this.deps.workspace.run(bytes, () => this.handle(device, device.take(count)))
       this.serve(device)
     })
   }
@@ -118,7 +118,7 @@ export class Room implements DeviceRoom {
   /** Another room has shrunk. A leader refuses writes by the limit that it was told last. */
   offerSpace(): void {
     const slack = this.isFull ? 0 : (this.toldBytes - usedBytesOf(this.head.log)) / 8
-    if (this.host.allowedBytes(this.stored?.head) <= this.toldBytes + Math.max(0, slack)) return
+    if (this.deps.allowedBytes(this.stored?.head) <= this.toldBytes + Math.max(0, slack)) return
     this.toldBytes = Number.POSITIVE_INFINITY
     void this.run(async () => this.tellAll())
   }
@@ -138,8 +138,8 @@ export class Room implements DeviceRoom {
     return this.run(async () => {
       if (this.devices.size > 0) await this.touch()
       const { usedMs, upload, hasGarbage } = this.head
-      const nowMs = this.host.clock.wall()
-      if (nowMs - usedMs > this.host.expireAfterMs && (await this.erase('expired'))) return
+      const nowMs = this.deps.clock.wall()
+      if (nowMs - usedMs > this.deps.expireAfterMs && (await this.erase('expired'))) return
       if (upload !== undefined && nowMs - upload.atMs > abandonedAfterMs)
         await this.save({ upload: undefined, hasGarbage: true })
       else if (hasGarbage) this.collectGarbage()
@@ -168,12 +168,12 @@ export class Room implements DeviceRoom {
     this.tasks++
     const result = this.tail.then(() => (this.stored === undefined ? this.load().then(task) : task()))
     const end = (): void => {
-      if (--this.tasks === 0 && this.devices.size === 0) this.host.onIdle(this)
+      if (--this.tasks === 0 && this.devices.size === 0) this.deps.onIdle(this)
     }
     this.tail = result.then(end, error => {
       // A failed write may have taken effect, so the head is read again.
       this.stored = undefined
-      this.host.onError(error)
+      this.deps.onError(error)
       for (const device of this.devices) device.close('the storage of the witness has failed')
       end()
     })
@@ -182,7 +182,7 @@ export class Room implements DeviceRoom {
 
   private async load(): Promise<void> {
     const head = await this.store.load()
-    this.host.onLoaded(this.name, head)
+    this.deps.onLoaded(this.name, head)
     this.stored = { head, manifest: head?.log && (await this.store.chunk(head.log.snapshot, manifestNumber)) }
   }
 
@@ -191,11 +191,11 @@ export class Room implements DeviceRoom {
     const next = { ...this.head, ...change }
     const head = (next.log ?? next.tombstone ?? next.upload ?? next.hasGarbage) ? next : undefined
     // First, so that other rooms cannot take the same space meanwhile.
-    this.host.onSaved(before.head, head)
+    this.deps.onSaved(before.head, head)
     try {
       await this.store.save(before.head, head, rows)
     } catch (error) {
-      this.host.onFailed(this.name, head)
+      this.deps.onFailed(this.name, head)
       throw error
     }
     const isSame = next.log?.snapshot === before.head?.log?.snapshot
@@ -213,8 +213,8 @@ export class Room implements DeviceRoom {
   }
 
   private async touch(): Promise<void> {
-    const usedMs = this.host.clock.wall()
-    const isDue = Math.abs(usedMs - this.head.usedMs) > Math.min(hourMs, this.host.expireAfterMs / 100)
+    const usedMs = this.deps.clock.wall()
+    const isDue = Math.abs(usedMs - this.head.usedMs) > Math.min(hourMs, this.deps.expireAfterMs / 100)
     // Devices that still knock must not keep a sealed log from expiring.
     if (isDue && this.head.log !== undefined && this.head.sealedBy === undefined) await this.save({ usedMs })
   }
@@ -256,7 +256,7 @@ export class Room implements DeviceRoom {
       return device.send({ type: 'refused', code: 'FORBIDDEN', message })
     }
     const { log, tombstone } = this.head
-    const allowedBytes = this.host.allowedBytes(this.stored?.head)
+    const allowedBytes = this.deps.allowedBytes(this.stored?.head)
     const granted = grantedBytesOf(log, allowedBytes)
     this.toldBytes = Math.min(this.toldBytes, allowedBytes)
     device.send({
@@ -310,7 +310,7 @@ export class Room implements DeviceRoom {
         return leadership.holder === device && leadership.giveTo(request.isLeading ? device : undefined)
       case 'full':
         this.isFull = request.isFull
-        if (this.isFull) this.host.onFull(this.stored?.head)
+        if (this.isFull) this.deps.onFull(this.stored?.head)
         return this.tellAll()
       case 'hello':
       case 'seal':
@@ -335,7 +335,7 @@ export class Room implements DeviceRoom {
     const { log, entries, replies } = stepLog(before, messages)
     if (log !== before || votes !== before.votes) {
       if (!(await this.append({ ...before, ...log, votes }, entries))) {
-        this.host.onFull(this.stored?.head)
+        this.deps.onFull(this.stored?.head)
         return device.refuse('QUOTA', 'the witness has no space for more entries of this room')
       }
     }
@@ -353,7 +353,7 @@ export class Room implements DeviceRoom {
     const [first] = entries
     const replaces = first !== undefined && first.index <= before.lastIndex
     const endOffset = replaces ? await this.store.offsetAfter(before, first.index - 1) : before.endOffset
-    const granted = grantedBytesOf(before, this.host.allowedBytes(this.head))
+    const granted = grantedBytesOf(before, this.deps.allowedBytes(this.head))
     const overdraft = Math.max(0, usedBytesOf({ ...before, endOffset }) + bytes - granted)
     const reserves = entries.every(entry => sizeOf(entry) <= smallEntryBytes) ? 2 : 1
     if (bytes > 0 && (overdraft > reserves * reserveOf(granted) || log.termRuns.length > termsMax)) return false
@@ -364,14 +364,14 @@ export class Room implements DeviceRoom {
       while (await this.store.collectGarbage(this.head));
     }
     const rows = this.store.entryRows(entries, endOffset)
-    await this.save({ log: { ...log, overdraft, endOffset: endOffset + bytes }, usedMs: this.host.clock.wall() }, rows)
+    await this.save({ log: { ...log, overdraft, endOffset: endOffset + bytes }, usedMs: this.deps.clock.wall() }, rows)
     return true
   }
 
   private async pull(device: Device, { serial, commit, after, wantsEntries }: Request<'pull'>): Promise<void> {
     const { log, download } = this.head
     const prev = log && [after, commit].find(point => hasEntry(log, point))
-    const bytes = device.nextPullBytes(this.host.clock.now())
+    const bytes = device.nextPullBytes(this.deps.clock.now())
     const found = prev && wantsEntries ? await this.store.entriesAfter(prev.index, log.lastIndex, bytes) : []
     const isComplete = prev !== undefined && prev.index + found.length === log?.lastIndex
     // The device will have the whole log, so this answer is its pre-vote.
@@ -388,7 +388,7 @@ export class Room implements DeviceRoom {
     if (log?.snapshot !== snapshot)
       return device.send({ type: 'declined', snapshot, why: 'outdated', message: 'there is a newer snapshot' })
     device.send({ type: 'chunk', snapshot, number, data: await this.store.chunk(snapshot, number) })
-    const atMs = this.host.clock.wall()
+    const atMs = this.deps.clock.wall()
     if (number > 0 && (download?.device !== device.id || atMs - download.atMs > hourMs))
       await this.save({ download: { device: device.id, atMs } })
   }
@@ -400,10 +400,10 @@ export class Room implements DeviceRoom {
     const upload = {
       ...(isResumed ? former : { ...given, chunks: 0 }),
       device: device.id,
-      atMs: this.host.clock.wall(),
+      atMs: this.deps.clock.wall(),
     }
     if (await this.declines(device, upload)) return
-    const message = (log ?? former) ? undefined : this.host.newRoomRefusal(device.address)
+    const message = (log ?? former) ? undefined : this.deps.newRoomRefusal(device.address)
     if (message !== undefined) return device.send({ type: 'declined', snapshot, why: 'limit', message })
     // Each upload leaves garbage, so that of the last one goes first.
     while (this.head.hasGarbage && (await this.store.collectGarbage(this.head)));
@@ -415,13 +415,13 @@ export class Room implements DeviceRoom {
 
   private async declines(device: Device, upload: Upload): Promise<boolean> {
     const objection = objectionTo(upload, this.head, {
-      allowedBytes: this.host.allowedBytes(this.stored?.head),
-      toleratedBytes: this.host.toleratedBytes(this.stored?.head),
+      allowedBytes: this.deps.allowedBytes(this.stored?.head),
+      toleratedBytes: this.deps.toleratedBytes(this.stored?.head),
       // A device that has restarted may no longer lead, and then never resumes.
       isConnected: id => [...this.devices].findLast(other => other.id === id)?.hasUploaded === true,
     })
     if (objection?.why === 'quota') {
-      this.host.onFull(this.stored?.head)
+      this.deps.onFull(this.stored?.head)
       // Its chunks would keep other rooms out.
       if (this.head.upload?.snapshot === upload.snapshot) await this.save({ upload: undefined, hasGarbage: true })
       this.tell(device)
@@ -437,7 +437,7 @@ export class Room implements DeviceRoom {
     if (number < before.chunks) return
     if (data.length !== Math.min(chunkBytes, before.bytes - number * chunkBytes))
       return device.close('a chunk has a wrong size')
-    const upload = { ...before, chunks: number + 1, atMs: this.host.clock.wall() }
+    const upload = { ...before, chunks: number + 1, atMs: this.deps.clock.wall() }
     if (await this.declines(device, upload)) return
     const rows = [this.store.chunkRow(snapshot, number, data)]
     if (data.length === chunkBytes) await this.save({ upload }, rows)
@@ -456,7 +456,7 @@ export class Room implements DeviceRoom {
     const log = behindSnapshot(former, id, base)
     const endOffset = former?.endOffset ?? 0
     const baseOffset = log.lastIndex > base.index ? await this.store.offsetAfter(former!, base.index) : endOffset
-    const granted = grantedBytesOf(former, this.host.toleratedBytes(this.head))
+    const granted = grantedBytesOf(former, this.deps.toleratedBytes(this.head))
     const overdraft = Math.max(0, bytes + endOffset - baseOffset - granted)
     const votes = former?.id === id && former.votes
     return { ...log, votes, snapshot, snapshotBytes: bytes, baseOffset, endOffset, overdraft }

@@ -3,9 +3,9 @@ import type { Database } from '../../api/types.ts'
 import { Budget } from '../../base/budget.ts'
 import { chunkBytes, type Tombstone } from '../../engine/witness/wire.ts'
 import type { Cancel, Clock, Pipe } from '../../platform.ts'
-import { Device, type DeviceHost, type Visitor } from './device.ts'
+import { Device, type DeviceDeps, type Visitor } from './device.ts'
 import { dayMs, graceOf, roomsMaxOf, type WitnessLimits, witnessLimitsOf } from './limits.ts'
-import { needsTidying, Room, type RoomHost } from './room.ts'
+import { needsTidying, Room, type RoomDeps } from './room.ts'
 import { claimDatabase, type Head, headsIn, usedBytesOf } from './store.ts'
 import { Workspace } from './workspace.ts'
 
@@ -60,7 +60,7 @@ export class WitnessService {
   private readonly devices = new Set<Device>()
   private readonly newRooms = new Map<string | undefined, Budget>()
   private readonly counts = { rooms: 0, bytes: 0, refused: 0, errors: 0 }
-  private readonly host: RoomHost & DeviceHost
+  private readonly deps: RoomDeps & DeviceDeps
   /** The heads that are counted for rooms whose last write has failed. */
   private readonly uncertain = new Map<string, Head | undefined>()
   /** Includes the rooms that are being uploaded. */
@@ -74,7 +74,7 @@ export class WitnessService {
   private constructor(options: WitnessServiceOptions) {
     this.options = options
     this.limits = witnessLimitsOf(options.limits)
-    this.host = {
+    this.deps = {
       db: options.db,
       clock: options.clock,
       expireAfterMs: this.limits.expireAfterDays * dayMs,
@@ -121,7 +121,7 @@ export class WitnessService {
   accept(pipe: Pipe, visitor: Visitor): void {
     if (this.cancelTidying === undefined) return pipe.close('the witness stops')
     if (!this.isAdmitting) return pipe.close(makingSpace)
-    const device = new Device(pipe, visitor, this.host)
+    const device = new Device(pipe, visitor, this.deps)
     this.devices.add(device)
     device.listen()
   }
@@ -171,7 +171,7 @@ export class WitnessService {
   }
 
   private room(name: string): Room {
-    const room = this.awake.get(name) ?? new Room(name, this.host)
+    const room = this.awake.get(name) ?? new Room(name, this.deps)
     this.awake.set(name, room)
     return room
   }
@@ -219,7 +219,7 @@ export class WitnessService {
 
   /** Expires rooms, drops abandoned uploads, and deletes the garbage that a crash has left. */
   private tidy(): void {
-    const { db, clock, expireAfterMs, onError } = this.host
+    const { db, clock, expireAfterMs, onError } = this.deps
     const pass = async (): Promise<void> => {
       for (const name of [...this.uncertain.keys()]) await this.room(name).tidy()
       for await (const [name, head] of headsIn(db)) {

@@ -71,7 +71,7 @@ export function writeMergeBatch(writer: ByteWriter, { space, collection, source,
   return writer
 }
 
-/** Total. */
+/** Never throws. */
 export function readMergeBatch(reader: ByteReader): MergeBatch | undefined {
   const [space, collection, source] = [reader.bytes(), reader.bytes(), reader.varint()]
   const items = Array.from({ length: reader.count(4) }, (): Item => {

@@ -21,7 +21,7 @@ const openWaitMs = 30_000
 const joinWaitMs = 10_000
 const retryPolicy = { minMs: 500, maxMs: 30_000 } as const
 
-export interface AbandonedImportHost {
+export interface AbandonedImportDeps {
   readonly core: Data & Spaces & CrossSpace
   /** Undefined while this peer cannot write, and once it is closed. */
   role(): 'alone' | 'leader' | 'follower' | undefined
@@ -29,12 +29,12 @@ export interface AbandonedImportHost {
 }
 
 export class AbandonedImport {
-  private readonly host: AbandonedImportHost
+  private readonly deps: AbandonedImportDeps
   /** Present from a look until there is no import, or this peer cannot write. */
   private watching: Promise<void> | undefined
 
-  constructor(host: AbandonedImportHost) {
-    this.host = host
+  constructor(deps: AbandonedImportDeps) {
+    this.deps = deps
   }
 
   /** Call it after commits, and when the role may have changed. */
@@ -47,13 +47,13 @@ export class AbandonedImport {
 
   /** For the opening: a database that is alone can have no importer yet. Never rejects. */
   endIfAlone(): Promise<void> | undefined {
-    return this.host.role() === 'alone' && this.mayExist() ? this.end() : undefined
+    return this.deps.role() === 'alone' && this.mayExist() ? this.end() : undefined
   }
 
   private async end(): Promise<void> {
     if ((await this.localHead()) === undefined) return
     const replacement = this.replacement()
-    const { clock } = this.host.core
+    const { clock } = this.deps.core
     // A step across spaces that a crash has interrupted locks the head until it is rolled back.
     for (const endMs = clock.now() + openWaitMs; clock.now() < endMs; await pause(clock, 100)) {
       try {
@@ -67,7 +67,7 @@ export class AbandonedImport {
 
   /** For a join, after which the app expects whole data. Never rejects. */
   async untilFinished(): Promise<void> {
-    const { clock } = this.host.core
+    const { clock } = this.deps.core
     for (const endMs = clock.now() + joinWaitMs; this.mayExist() && clock.now() < endMs; await pause(clock, 50)) {
       const head = await this.localHead()
       if (head === undefined || !isCommitted(head)) return
@@ -75,9 +75,9 @@ export class AbandonedImport {
   }
 
   private mayExist(): boolean {
-    if (this.host.role() === undefined) return false
+    if (this.deps.role() === undefined) return false
     try {
-      const row = this.host.core.peek(headRow)
+      const row = this.deps.core.peek(headRow)
       return row === undefined || onlyOf(row) !== undefined
     } catch {
       return false
@@ -87,7 +87,7 @@ export class AbandonedImport {
   /** The peer itself reports why it cannot be read. */
   private async localHead(): Promise<Head | undefined> {
     try {
-      const row = onlyOf(await this.host.core.getMany([headRow], { ...readDefaults, consistency: 'local' }))
+      const row = onlyOf(await this.deps.core.getMany([headRow], { ...readDefaults, consistency: 'local' }))
       return row && decodeHead(row.bytes.subarray(row.valueFrom, row.valueTo))
     } catch {
       return undefined
@@ -95,30 +95,30 @@ export class AbandonedImport {
   }
 
   private async watch(): Promise<void> {
-    const { host } = this
-    const { clock } = host.core
+    const { deps } = this
+    const { clock } = deps.core
     let seen = { wallMs: -1, sinceMs: 0 }
-    for (let failures = 0; host.role() !== undefined; await pause(clock, backoffMs(retryPolicy, failures))) {
+    for (let failures = 0; deps.role() !== undefined; await pause(clock, backoffMs(retryPolicy, failures))) {
       const head = await this.localHead()
       if (head === undefined) return
       if (head.wallMs !== seen.wallMs) seen = { wallMs: head.wallMs, sinceMs: clock.now() }
       const idleMs = clock.now() - seen.sinceMs
-      const limitMs = expiryMs[host.core.statusSnapshot().cluster.witness === 'full' ? 'inFullRoom' : 'usual']
+      const limitMs = expiryMs[deps.core.statusSnapshot().cluster.witness === 'full' ? 'inFullRoom' : 'usual']
       const isExpired = idleMs > quietMs && Math.max(idleMs, clock.wall() - head.wallMs) > limitMs
       if (head.phase === 'staging' && !isExpired) continue
       try {
         const replacement = this.replacement()
         await replacement.read()
-        await replacement.takeOver(host.role() === 'follower' ? stallMs.follower : stallMs.leader)
+        await replacement.takeOver(deps.role() === 'follower' ? stallMs.follower : stallMs.leader)
         await (isExpired && replacement.head?.wallMs === head.wallMs ? replacement.discard() : replacement.finish())
       } catch (error) {
         if (!isHarmonyError(error)) throw error
-        if (++failures === 3 && host.role() !== undefined) host.report(error)
+        if (++failures === 3 && deps.role() !== undefined) deps.report(error)
       }
     }
   }
 
   private replacement(): Replacement {
-    return new Replacement(this.host.core, this.host.core.timeline?.())
+    return new Replacement(this.deps.core, this.deps.core.timeline?.())
   }
 }

@@ -3,20 +3,20 @@
  */
 import type { HarmonyError } from '../../base/errors.ts'
 import { formatLevels, isLevelRefusal } from '../../base/levels.ts'
-import type { Life } from '../../engine/cluster/life/driver.ts'
+import type { Lifecycle } from '../../engine/cluster/lifecycle/driver.ts'
 import type { LinkFile } from './room/link-file.ts'
 
 const raiseMsMax = 10_000
 
 export class CompressOption {
-  private readonly life: Life
+  private readonly lifecycle: Lifecycle
   private readonly file: LinkFile
   private readonly report: (error: HarmonyError) => void
   /** `refused`: an old voter or `levelMax` is in the way. The next call or opening asks again. */
   private raise: 'idle' | Promise<void> | 'refused' = 'idle'
 
-  constructor(life: Life, file: LinkFile, report: (error: HarmonyError) => void) {
-    this.life = life
+  constructor(lifecycle: Lifecycle, file: LinkFile, report: (error: HarmonyError) => void) {
+    this.lifecycle = lifecycle
     this.file = file
     this.report = report
   }
@@ -38,7 +38,7 @@ export class CompressOption {
   /** Called after each change of the peer. Only a witness stores what needs the level. */
   onChange(): void {
     if (this.file.compress !== true || this.raise !== 'idle') return
-    const { peer } = this.life
+    const { peer } = this.lifecycle
     const { replica } = peer
     const level = formatLevels.packedEntry
     if (replica?.witness === undefined || replica.status().level >= level || peer.health() !== 'ok') return

@@ -10,10 +10,9 @@ import { anyLevel, formatLevels } from '../../base/levels.ts'
 import { VanishedStorage } from '../../base/vanished-storage.ts'
 import { Adoption } from '../../engine/cluster/adoption/adoption.ts'
 import type { Clients } from '../../engine/cluster/clients/clients.ts'
-import type { Life } from '../../engine/cluster/life/driver.ts'
-import { fullDiskIn } from '../../engine/cluster/life/machine.ts'
-import { closed, leftWhileJoining } from '../../engine/cluster/life/messages.ts'
-import { roomHasMoved } from '../../engine/cluster/lockout.ts'
+import type { Lifecycle } from '../../engine/cluster/lifecycle/driver.ts'
+import { fullDiskIn } from '../../engine/cluster/lifecycle/machine.ts'
+import { closed, leftWhileJoining } from '../../engine/cluster/lifecycle/messages.ts'
 import type { Peer } from '../../engine/cluster/peer.ts'
 import {
   membershipOf,
@@ -23,6 +22,7 @@ import {
   votersOf,
 } from '../../engine/cluster/peer-types.ts'
 import { fatalError, withOutages } from '../../engine/cluster/refusals.ts'
+import { roomHasMoved } from '../../engine/cluster/revocation/revocation.ts'
 import type { DataClients } from '../../engine/cluster/spaces/space-clients.ts'
 import { keptVote } from '../../engine/cluster/voters/declared-servers.ts'
 import type { Epoch } from '../../engine/raft-group/state-machine/epochs.ts'
@@ -68,7 +68,7 @@ import { NamedSpace } from './named-space.ts'
 import { assertMemory, type LocalCoreOptions } from './options.ts'
 import { later, outcome } from './outcome.ts'
 import { wholeMoment } from './readable/whole-moment.ts'
-import { type MomentHost, takeMoment } from './reads/moment.ts'
+import { type MomentDeps, takeMoment } from './reads/moment.ts'
 import { refuseReplica } from './replica-guard.ts'
 import { Room } from './room/driver.ts'
 import { underAllNames } from './room/names.ts'
@@ -145,7 +145,7 @@ export class LocalCore extends LocalSpace implements Core {
   onDamaged: ((error: HarmonyError) => void) | undefined
   /** The store was found damaged at opening, and was replaced by a new one. */
   readonly wasDamaged: boolean
-  protected readonly life: Life
+  protected readonly lifecycle: Lifecycle
   private readonly adoption: Adoption
   protected readonly room: Room
   private readonly compress: CompressOption
@@ -222,9 +222,9 @@ export class LocalCore extends LocalSpace implements Core {
         },
       },
     )
-    this.life = this.adoption.life
+    this.lifecycle = this.adoption.lifecycle
     const report = (error: HarmonyError): void => this.eventFeed.emit({ type: 'error', error })
-    const host = { life: this.life, directory: options.directory, report }
+    const host = { lifecycle: this.lifecycle, directory: options.directory, report }
     this.room = new Room({
       ...host,
       platform,
@@ -236,7 +236,7 @@ export class LocalCore extends LocalSpace implements Core {
       onMoved: () => this.eventFeed.emit({ type: 'roomMoved', message: roomHasMoved }),
       onChange: () => this.peer.changed(),
     })
-    this.compress = new CompressOption(this.life, this.room.file, report)
+    this.compress = new CompressOption(this.lifecycle, this.room.file, report)
     const onChange = (): void => {
       this.showState()
       this.statusFeed.onChange()
@@ -280,10 +280,10 @@ export class LocalCore extends LocalSpace implements Core {
     try {
       if (files.includes(linkFile)) await this.room.load()
       await this.staging.load(files)
-      this.life.refresh()
+      this.lifecycle.refresh()
       // ROOM14: no call must meet the peer that is being replaced.
-      if (this.life.current.phase.type === 'replacing')
-        await new Promise(resolve => this.life.whenReplaced(this.peer, resolve))
+      if (this.lifecycle.current.phase.type === 'replacing')
+        await new Promise(resolve => this.lifecycle.whenReplaced(this.peer, resolve))
     } catch (error) {
       await this.close().catch(() => {})
       throw error
@@ -304,7 +304,7 @@ export class LocalCore extends LocalSpace implements Core {
 
   /** For tests and tools. The peer is replaced after a recovery or a full disk. */
   get peer(): Peer {
-    return this.life.peer
+    return this.lifecycle.peer
   }
 
   protected get spaceName(): undefined {
@@ -316,7 +316,7 @@ export class LocalCore extends LocalSpace implements Core {
   }
 
   protected get clients(): Clients {
-    return this.life.peer.clients
+    return this.lifecycle.peer.clients
   }
 
   epochs(): readonly Epoch[] {
@@ -330,12 +330,12 @@ export class LocalCore extends LocalSpace implements Core {
       // The name may come over a socket or a port, and `status` has to decode it.
       const parts = decodeKey(name)
       if (!parts.ok) throw parts.error
-      const { life, room, staging, turns, gate } = this
+      const { lifecycle, room, staging, turns, gate } = this
       const { platform, heldBytesMin } = this.options
       const statusSnapshot = (): StatusSnapshot => this.statusSnapshot()
       space = new NamedSpace({
         name,
-        life,
+        lifecycle,
         room,
         staging,
         turns,
@@ -381,11 +381,11 @@ export class LocalCore extends LocalSpace implements Core {
 
   /** Read by every request, even before the constructor has ended. */
   private get awaitsRoom(): boolean {
-    return this.staging?.copy !== undefined && this.room.fate === 'wait'
+    return this.staging?.copy !== undefined && this.room.policy === 'wait'
   }
 
   private get store(): Store {
-    return this.life.store
+    return this.lifecycle.store
   }
 
   /** The size of all keys and values, without the cost of a whole status. */
@@ -395,12 +395,12 @@ export class LocalCore extends LocalSpace implements Core {
 
   /** An error has ended the peer, and no other follows it. */
   get isStopped(): boolean {
-    return this.life.current.phase.type === 'stopped'
+    return this.lifecycle.current.phase.type === 'stopped'
   }
 
   /** The peer is paused until its disk has space. */
   get isOutOfSpace(): boolean {
-    return fullDiskIn(this.life.current.phase) !== undefined
+    return fullDiskIn(this.lifecycle.current.phase) !== undefined
   }
 
   /** What other threads need to read cached pages. */
@@ -433,13 +433,13 @@ export class LocalCore extends LocalSpace implements Core {
     isOfStore = false,
   ): Promise<readonly SpaceState[]> {
     const of = (name: Uint8Array | undefined): LocalSpace => this.spaceOf(name)
-    const host: MomentHost = {
+    const deps: MomentDeps = {
       clock: this.clock,
       spaces: this.peer.spaces,
       snapshot: (space, limitMs) => of(space).calmSnapshot(limitMs),
       release: (space, snapshot) => of(space).release(snapshot),
     }
-    const states = await this.inTurn(takeMoment(host, names, timeoutMs))
+    const states = await this.inTurn(takeMoment(deps, names, timeoutMs))
     return isOfStore ? states : wholeMoment(states, of, timeoutMs, leftMs => this.moment(names, leftMs))
   }
 
@@ -613,13 +613,13 @@ export class LocalCore extends LocalSpace implements Core {
   async order(order: CoreOrder, id: string): Promise<void> {
     await this.settle(done => this.peer.order(order, peerId(id), done))
     if (order !== 'remove' || id === this.peer.id || this.rememberedLink === undefined) return
-    const error = await recordRemoval(this.life, this, peerId(id))
+    const error = await recordRemoval(this.lifecycle, this, peerId(id))
     if (error !== undefined) this.eventFeed.emit({ type: 'error', error })
   }
 
   setWitness(isWanted: boolean, waits: boolean, packs = false): Promise<void> {
     const { levelMax = anyLevel } = this.options
-    return setWitness(this.life, isWanted, waits, packs && levelMax >= formatLevels.packedEntry)
+    return setWitness(this.lifecycle, isWanted, waits, packs && levelMax >= formatLevels.packedEntry)
   }
 
   async witnessFreeBytes(): Promise<number | undefined> {
@@ -636,9 +636,9 @@ export class LocalCore extends LocalSpace implements Core {
 
   async recover(): Promise<readonly Uint8Array[]> {
     // The new cluster would be open to the old link.
-    if (this.peer.lockout.isSealed && this.room.isInRoom) throw new HarmonyError('VALIDATION', roomHasMoved)
+    if (this.peer.revocation.isSealed && this.room.isInRoom) throw new HarmonyError('VALIDATION', roomHasMoved)
     return outcome<readonly Uint8Array[]>(done => {
-      this.life.recover(result => done(result instanceof HarmonyError ? result : result.lostSpaces))
+      this.lifecycle.recover(result => done(result instanceof HarmonyError ? result : result.lostSpaces))
     })
   }
 
@@ -664,7 +664,7 @@ export class LocalCore extends LocalSpace implements Core {
   /** Needs no quorum, but space: it writes pages anew before it frees the old ones. */
   async compact(): Promise<Compacted> {
     const refuseIfFull = (): void => {
-      const full = fullDiskIn(this.life.current.phase)
+      const full = fullDiskIn(this.lifecycle.current.phase)
       if (full !== undefined) throw full.why
     }
     refuseIfFull()
@@ -676,9 +676,9 @@ export class LocalCore extends LocalSpace implements Core {
     return this.inTurn(compacting)
   }
 
-  /** For a caller that has freed space on a full disk. See `Life.retryDisk`. */
+  /** For a caller that has freed space on a full disk. See `Lifecycle.retryDisk`. */
   retryDisk(): boolean {
-    return this.life.retryDisk()
+    return this.lifecycle.retryDisk()
   }
 
   /** See `Checkpoints.make`. A paused peer refuses it. */

@@ -9,7 +9,7 @@ import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import type { TakenSnapshot } from '../../engine/cluster/clients/clients.ts'
 import type { Covers } from '../../engine/cluster/clients/guarded-reads.ts'
 import { sessionGoneError, type WriteName, type WriteRequest } from '../../engine/cluster/clients/writes.ts'
-import type { Life } from '../../engine/cluster/life/driver.ts'
+import type { Lifecycle } from '../../engine/cluster/lifecycle/driver.ts'
 import type { Peer } from '../../engine/cluster/peer.ts'
 import type { ReadLevel } from '../../engine/cluster/peer-types.ts'
 import type { DataClients } from '../../engine/cluster/spaces/space-clients.ts'
@@ -50,7 +50,7 @@ import { outcome, readFrom } from './outcome.ts'
 import { type Changes, isStepOfImport, scansData } from './readable/app-calls.ts'
 import { ReadableState } from './readable/readable-state.ts'
 import { isWholeView } from './readable/whole-view.ts'
-import { type ExportHost, stateToExport } from './reads/export-state.ts'
+import { type ExportDeps, stateToExport } from './reads/export-state.ts'
 import { HeldSnapshots, type HeldState } from './reads/held-snapshots.ts'
 import { entriesOf, type Page, pageOf } from './reads/page-read.ts'
 import { isPast, PastReads } from './reads/past-reads.ts'
@@ -58,7 +58,7 @@ import { type ReadThreads, ReadThreadsUse } from './reads/read-threads.ts'
 import type { Room } from './room/driver.ts'
 import type { Turns } from './turns.ts'
 import { Watches } from './watch/watches.ts'
-import { decideAcrossIn, type HeldSpacesHost, prepareAcrossIn } from './writes/held-spaces.ts'
+import { decideAcrossIn, type HeldSpacesDeps, prepareAcrossIn } from './writes/held-spaces.ts'
 import type { WriteGate } from './writes/write-gate.ts'
 import { preparationOf, preparedIn, prepareIn, settled, settledNamed } from './writes/writes.ts'
 
@@ -78,7 +78,7 @@ type IfWhole<T> = T | undefined | Promise<T | undefined>
 export abstract class LocalSpace implements SpaceCore {
   readonly context: CoreContext = {}
   readonly isPeer = true
-  protected abstract readonly life: Life
+  protected abstract readonly lifecycle: Lifecycle
   protected abstract readonly room: Pick<Room, 'holding' | 'currentJoin'>
   protected abstract readonly staging: Staging
   /** The clients of the present peer, which is replaced after a recovery or a full disk. */
@@ -87,7 +87,7 @@ export abstract class LocalSpace implements SpaceCore {
   protected readonly gate: WriteGate
   protected readonly snapshots: HeldSnapshots
   protected readonly watches = new Watches({
-    life: () => this.life,
+    lifecycle: () => this.lifecycle,
     clients: () => this.clients,
     inTurn: answer => this.inTurn(answer),
     isStaging: () => this.staging.former(this.spaceName, 'read') !== undefined,
@@ -126,7 +126,7 @@ export abstract class LocalSpace implements SpaceCore {
     this.snapshots = new HeldSnapshots(
       () => platform.clock.now(),
       () => {
-        const { held, bytes, cache } = this.life.store.engine.status()
+        const { held, bytes, cache } = this.lifecycle.store.engine.status()
         return { keptBytes: held.bytes, dataBytes: bytes, cacheBytes: cache.bytesMax }
       },
       heldBytesMin,
@@ -142,7 +142,7 @@ export abstract class LocalSpace implements SpaceCore {
   abstract statusSnapshot(): StatusSnapshot
 
   timeline(): string {
-    const { peer, droppedForks } = this.life
+    const { peer, droppedForks } = this.lifecycle
     return droppedForks === 0 ? peer.cluster : `${peer.cluster}/${droppedForks}`
   }
 
@@ -164,7 +164,7 @@ export abstract class LocalSpace implements SpaceCore {
   }
 
   get clock(): Platform['clock'] {
-    return this.life.clientClock
+    return this.lifecycle.clientClock
   }
 
   getMany(keys: readonly Uint8Array[], options: CoreReadOptions): PackedEntries | Promise<PackedEntries> {
@@ -212,7 +212,7 @@ export abstract class LocalSpace implements SpaceCore {
   ): Promise<PackedEntries | undefined> {
     // Waits until this peer may answer and no update is in progress. The threads then read this
     // state or a newer one.
-    const applied = await this.read(options, () => this.life.store.engine.applied)
+    const applied = await this.read(options, () => this.lifecycle.store.engine.applied)
     const { calm } = this.clients
     const entries = calm === undefined ? undefined : await threads.getMany([importRow, ...keys], applied)
     if (calm !== undefined) this.threadsUse.record(entries !== undefined)
@@ -242,11 +242,11 @@ export abstract class LocalSpace implements SpaceCore {
   /** Undefined if the read has to wait, also for the disk. */
   private inMemory<T>(operation: (view: View) => T): T | undefined {
     if (this.staging.former(this.spaceName, 'snapshot') !== undefined) return undefined
-    return this.life.store.engine.inMemory(() => this.peekAt({ consistency: 'local' }, operation))?.value
+    return this.lifecycle.store.engine.inMemory(() => this.peekAt({ consistency: 'local' }, operation))?.value
   }
 
   snapshot(options: CoreReadOptions): CoreSnapshot | Promise<CoreSnapshot> {
-    if (options.exports !== undefined) return stateToExport(this.exportHost, options)
+    if (options.exports !== undefined) return stateToExport(this.exportDeps, options)
     const pause = this.turns.pause(1)
     if (pause === undefined) return this.snapshotNow(options)
     // The state is that of the call. Only the answer may wait for a turn, also a refusal.
@@ -261,7 +261,7 @@ export abstract class LocalSpace implements SpaceCore {
     return taken instanceof Promise ? taken.then(named) : named(taken)
   }
 
-  private get exportHost(): ExportHost {
+  private get exportDeps(): ExportDeps {
     const { clock, room, staging } = this
     return {
       clock,
@@ -269,7 +269,7 @@ export abstract class LocalSpace implements SpaceCore {
       hasItems: () => staging.hasItems,
       hasFormerData: () => staging.former(undefined, 'export') !== undefined,
       isJoining: () => room.currentJoin !== undefined,
-      refusal: () => this.life.peer.refusal(),
+      refusal: () => this.lifecycle.peer.refusal(),
       take: options => this.reading(options, this.takeForUsers),
       release: state => this.snapshots.release(state, 'users'),
     }
@@ -389,12 +389,12 @@ export abstract class LocalSpace implements SpaceCore {
     ranges = noRanges,
     lineage: timeline,
   }: Omit<CoreWrite, 'timeoutMs' | 'idempotencyKey'>): boolean {
-    const present = this.life.peer.cluster
+    const present = this.lifecycle.peer.cluster
     // Other tabs may know only the cluster.
     if (timeline !== undefined && clusterIn(timeline) !== present) return true
     if (state === undefined) return false
     // A peer that drops a fork returns to the same cluster.
-    const { dropped } = this.life.runs
+    const { dropped } = this.lifecycle.runs
     const isOfFork = dropped.size > 0 && dropped.has(state.split('.')[1] ?? '')
     return (isOfFork || historyOf(state) !== present.slice(0, 8)) && hasFound({ checks, ranges })
   }
@@ -483,9 +483,9 @@ export abstract class LocalSpace implements SpaceCore {
     return this.inTurn(this.gate.during(decideAcrossIn(this.held, request)))
   }
 
-  private get held(): HeldSpacesHost {
+  private get held(): HeldSpacesDeps {
     const { clients, clock, spaceName: home } = this
-    return { clients, clock, home, spaces: this.life.peer.spaces }
+    return { clients, clock, home, spaces: this.lifecycle.peer.spaces }
   }
 
   prepared(timeoutMs: number, withParts?: boolean): Promise<readonly CorePrepared[]> {
@@ -528,7 +528,7 @@ export abstract class LocalSpace implements SpaceCore {
     try {
       return this.clients.peek(level, operation)
     } catch (error) {
-      const isReplacing = isHarmonyError(error, 'CLOSED') && this.life.current.phase.type === 'replacing'
+      const isReplacing = isHarmonyError(error, 'CLOSED') && this.lifecycle.current.phase.type === 'replacing'
       if (isReplacing || isHarmonyError(error, 'QUOTA')) return undefined
       throw error
     }
@@ -545,7 +545,7 @@ export abstract class LocalSpace implements SpaceCore {
   }
 
   private readingHere<O extends CoreReadOptions, T>(options: O, read: (options: O) => T | Promise<T>): T | Promise<T> {
-    const { peer } = this.life
+    const { peer } = this.lifecycle
     const again = async (error: unknown): Promise<T> => {
       const isStopped = isHarmonyError(error, 'QUOTA') || isHarmonyError(error, 'CLOSED')
       if (!isStopped || !(await this.isReplaced(peer, options.timeoutMs))) throw error
@@ -565,7 +565,7 @@ export abstract class LocalSpace implements SpaceCore {
         cancelWait()
         resolve(false)
       })
-      const cancelWait = this.life.whenReplaced(peer, isReplaced => {
+      const cancelWait = this.lifecycle.whenReplaced(peer, isReplaced => {
         cancelTimer()
         resolve(isReplaced)
       })
@@ -581,7 +581,7 @@ export abstract class LocalSpace implements SpaceCore {
       request.with === undefined &&
       request.follow === undefined &&
       request.count === undefined &&
-      snapshot.standing() === 'present' &&
+      snapshot.status() === 'present' &&
       this.threadsUse.worthwhile()
     ) {
       return this.readPageOnThread(readThreads, snapshot, request)
@@ -598,7 +598,7 @@ export abstract class LocalSpace implements SpaceCore {
     const page = await threads.page({ limit, keysOnly, from, to, reverse, continuation }, snapshot.applied)
     this.threadsUse.record(page !== undefined)
     // The log index alone does not tell whether the store was replaced meanwhile.
-    return page !== undefined && snapshot.standing() !== 'gone' ? page : this.readPageHere(snapshot, request)
+    return page !== undefined && snapshot.status() !== 'gone' ? page : this.readPageHere(snapshot, request)
   }
 
   private takeSnapshot(
@@ -645,10 +645,10 @@ export abstract class LocalSpace implements SpaceCore {
   private stateOf({ group, snapshot }: TakenSnapshot, { consistency }: ReadLevel): string {
     // A cursor must not continue in another space.
     const space = group === 0 ? '' : `${group?.toString(36) ?? ''}.`
-    const { cluster, clients } = this.life.peer
+    const { cluster, clients } = this.lifecycle.peer
     // A client that outlives this process must not find another snapshot under a name that it has.
     const run = clients.writes.own.lifeNumber.toString(36)
-    this.life.runs.all.add(run)
+    this.lifecycle.runs.all.add(run)
     const state = `${cluster.slice(0, 8)}.${run}.${space}${snapshot.applied.toString(36)}`
     if (this.clients.calm !== undefined) return state
     // While a transaction across spaces is undecided, linearizable readers wait for it. Others wait

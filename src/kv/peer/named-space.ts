@@ -1,6 +1,6 @@
 /** The data of a space that the application names, on the peer in this realm. */
 
-import type { Life } from '../../engine/cluster/life/driver.ts'
+import type { Lifecycle } from '../../engine/cluster/lifecycle/driver.ts'
 import type { Peer } from '../../engine/cluster/peer.ts'
 import type { DataClients } from '../../engine/cluster/spaces/space-clients.ts'
 import type { StatusSnapshot } from '../ports/ports.ts'
@@ -14,7 +14,7 @@ import type { WriteGate } from './writes/write-gate.ts'
 export interface NamedSpaceOptions extends Pick<LocalCoreOptions, 'platform' | 'heldBytesMin'> {
   /** The encoded name of the space. */
   readonly name: Uint8Array
-  readonly life: Life
+  readonly lifecycle: Lifecycle
   readonly room: Room
   readonly staging: Staging
   readonly turns: Turns
@@ -24,7 +24,7 @@ export interface NamedSpaceOptions extends Pick<LocalCoreOptions, 'platform' | '
 }
 
 export class NamedSpace extends LocalSpace {
-  protected readonly life: Life
+  protected readonly lifecycle: Lifecycle
   protected readonly room: Room
   protected readonly staging: Staging
   private readonly options: NamedSpaceOptions
@@ -33,7 +33,7 @@ export class NamedSpace extends LocalSpace {
   constructor(options: NamedSpaceOptions) {
     super(options.platform, options.turns, options.gate, options.heldBytesMin)
     this.options = options
-    this.life = options.life
+    this.lifecycle = options.lifecycle
     this.room = options.room
     this.staging = options.staging
   }
@@ -47,7 +47,7 @@ export class NamedSpace extends LocalSpace {
   }
 
   protected get clients(): DataClients {
-    const { peer } = this.life
+    const { peer } = this.lifecycle
     if (this.current?.peer !== peer) this.current = { peer, clients: peer.spaces.clientsOf(this.options.name) }
     return this.current.clients
   }

@@ -56,10 +56,10 @@ export type Result<M extends MethodName> = Awaited<ReturnType<Calls[M]>>
  * - `drop`: nothing. The call only ends something, and that has ended with the holder.
  * - `fail`: rejects with COMMIT_UNKNOWN.
  */
-export type Fate = 'repeat' | 'name' | 'key' | 'resume' | 'drop' | 'fail'
+export type RetryPolicy = 'repeat' | 'name' | 'key' | 'resume' | 'drop' | 'fail'
 
 export interface Method<A extends readonly unknown[] = readonly unknown[], R = unknown> {
-  readonly ifHolderEnds: Fate
+  readonly ifHolderEnds: RetryPolicy
   /** If the service ends before it answers, the error says `maybeCommitted`. */
   readonly mayCommit?: true
   /** The call has no answer. */

@@ -22,7 +22,7 @@ import { databaseClosed, HarmonyError, isHarmonyError } from '../../base/errors.
 import { keyText } from '../../base/key-map.ts'
 import { SerialWindow } from '../../base/serial-window.ts'
 import { AwakeClock } from '../../engine/cluster/awake-clock.ts'
-import { leftWhileJoining } from '../../engine/cluster/life/left-while-joining.ts'
+import { leftWhileJoining } from '../../engine/cluster/lifecycle/left-while-joining.ts'
 import type { Cancel } from '../../platform.ts'
 import { ClosableClock } from '../clocks/closable-clock.ts'
 import { timeoutMsDefault } from '../options/options.ts'

@@ -112,7 +112,7 @@ export function exposeCore(port: RpcPort, open: (request: unknown) => Promise<Op
   void new Service(port, { open, close })
 }
 
-interface ServiceHost {
+interface ServiceDeps {
   open(request: unknown): Promise<OpenedCore>
   /** The client has ended. @param opened Undefined if it never called `open`. */
   close(opened: Promise<OpenedCore> | undefined): Promise<void>
@@ -126,13 +126,13 @@ type State =
 
 class Service {
   private readonly port: RpcPort
-  private readonly host: ServiceHost
+  private readonly deps: ServiceDeps
   private readonly answers: Gathered<Answer>
   private state: State = { type: 'new' }
 
-  constructor(port: RpcPort, host: ServiceHost) {
+  constructor(port: RpcPort, deps: ServiceDeps) {
     this.port = port
-    this.host = host
+    this.deps = deps
     this.answers = new Gathered(
       port,
       answers => ({ harmonydb: 'answers', answers }),
@@ -161,7 +161,7 @@ class Service {
     const { state } = this
     if (state.type === 'closed') return state.closing
     const opened = state.type === 'serving' ? Promise.resolve(state.opened) : undefined
-    const closing = this.host.close(state.type === 'opening' ? state.opening : opened)
+    const closing = this.deps.close(state.type === 'opening' ? state.opening : opened)
     this.state = { type: 'closed', closing }
     if (state.type === 'serving') {
       state.pusher.stop()
@@ -192,7 +192,7 @@ class Service {
     if (this.state.type === 'closed') throw closedClient()
     if (this.state.type !== 'new')
       throw new HarmonyError('VALIDATION', 'this worker already has a database; start one worker for each')
-    const state: State = { type: 'opening', opening: this.host.open(request.value) }
+    const state: State = { type: 'opening', opening: this.deps.open(request.value) }
     this.state = state
     const opened = await state.opening
     if (this.state !== state) throw closedClient()

@@ -13,7 +13,7 @@ import type { CoreWatch, Cursor } from '../ports/ports.ts'
 import { unpackBatches } from '../ports/watch-batches.ts'
 import type { Connection, SpaceName } from './client.ts'
 
-interface PositionHost {
+interface PositionDeps {
   cluster(): string
   /** The tab has received this version of a space. */
   saw(space: SpaceName, version: string, connection: Connection): void
@@ -22,7 +22,7 @@ interface PositionHost {
 export class WatchPosition {
   private readonly space: SpaceName
   private readonly request: CoreWatch
-  private readonly host: PositionHost
+  private readonly deps: PositionDeps
   /** The last version that was received, for each space of the request. */
   private versions: string[] = []
   /** The cluster of these versions, or of the first `since`. Undefined: they are of no use. */
@@ -32,11 +32,11 @@ export class WatchPosition {
   /** Commits may be missing before `versions`. */
   private owesResync = false
 
-  constructor(space: SpaceName, request: CoreWatch, host: PositionHost) {
+  constructor(space: SpaceName, request: CoreWatch, deps: PositionDeps) {
     this.space = space
     this.request = request
-    this.host = host
-    this.cluster = host.cluster()
+    this.deps = deps
+    this.cluster = deps.cluster()
   }
 
   get isStale(): boolean {
@@ -52,12 +52,12 @@ export class WatchPosition {
     const { version, versions = [version] } = cursor
     const hasSince = (request.spaces ?? [request]).some(({ since }) => since !== undefined)
     // The holder may have looked for `since` in another history.
-    this.connection = hasSince && this.cluster !== this.host.cluster() ? undefined : connection
+    this.connection = hasSince && this.cluster !== this.deps.cluster() ? undefined : connection
     if (this.connection === undefined) return cursor
     // If the holder cannot start at `since`, it names another version and owes a `resync`. Should
     // it end before that, the next holder must owe it, too.
     this.versions = versions.map((start, source) => (request.spaces?.[source] ?? request).since ?? start)
-    this.cluster = this.host.cluster()
+    this.cluster = this.deps.cluster()
     this.owesResync ||= mayHaveMissed
     return { ...cursor, next: () => this.next(cursor, connection) }
   }
@@ -74,7 +74,7 @@ export class WatchPosition {
 
   async reopen(connection: Connection): Promise<Cursor> {
     const { request } = this
-    const isSameCluster = this.cluster === this.host.cluster()
+    const isSameCluster = this.cluster === this.deps.cluster()
     const since = (source: number): string | undefined => (isSameCluster ? this.versions[source] : undefined)
     const spaces = request.spaces?.map((watched, source) => ({ ...watched, since: since(source) }))
     const resumed = spaces === undefined ? { ...request, since: since(0) } : { ...request, spaces }
@@ -87,9 +87,9 @@ export class WatchPosition {
     for (const { version, source = 0, resync } of unpackBatches(packed)) {
       const text = versionOf(timestamp(version))
       this.versions[source] = text
-      if (resync) this.cluster = this.host.cluster()
+      if (resync) this.cluster = this.deps.cluster()
       const { spaces } = this.request
-      this.host.saw(spaces === undefined ? this.space : spaces[source]?.space, text, connection)
+      this.deps.saw(spaces === undefined ? this.space : spaces[source]?.space, text, connection)
     }
     return packed
   }

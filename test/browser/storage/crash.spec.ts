@@ -22,7 +22,7 @@ async function tab(context: BrowserContext): Promise<Page> {
 }
 
 const call = callsTo<typeof import('./crash-page.ts')>('./storage/crash-page.ts')
-const live = (page: Page, life: Life) => call(page, 'live', life) as Promise<Lived>
+const live = (page: Page, lifecycle: Life) => call(page, 'live', lifecycle) as Promise<Lived>
 
 for (const storage of ['indexeddb', 'opfs'] as const) {
   test(`pitfall 22: ${storage}: workers killed in a loop lose no acknowledged write`, async ({ context }) => {

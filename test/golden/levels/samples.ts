@@ -15,16 +15,16 @@ import { encodeConfiguration } from '../../../src/engine/raft/configuration.ts'
 import type { Configuration } from '../../../src/engine/raft/types.ts'
 import { decodePiece, encodePiece } from '../../../src/engine/raft-group/snapshot/wire.ts'
 import { encodeCounter, encodeRow, rowKey } from '../../../src/engine/raft-group/space-rows.ts'
-import { encodeNote, type Note } from '../../../src/engine/raft-group/state-machine/apply-note.ts'
+import { type ApplyMetadata, encodeMetadata } from '../../../src/engine/raft-group/state-machine/apply-metadata.ts'
 import {
   type Command,
   encodeBody,
   stampBody,
   type Write,
 } from '../../../src/engine/raft-group/state-machine/command.ts'
+import { noDecisionRecords } from '../../../src/engine/raft-group/state-machine/decision-records.ts'
 import type { Phase } from '../../../src/engine/raft-group/state-machine/phase.ts'
 import { tableOf } from '../../../src/engine/raft-group/state-machine/prepared.ts'
-import { noSettlements } from '../../../src/engine/raft-group/state-machine/settlements.ts'
 import { StoredValues } from '../../../src/engine/raft-group/versioned.ts'
 import { HostKeys } from '../../../src/hosting/host/host-keys.ts'
 import { markerOf } from '../../../src/hosting/host/marker.ts'
@@ -78,7 +78,7 @@ const phases: readonly Phase[] = [
   { type: 'join', id: id('7'), home, freezes: true },
 ]
 
-const note: Note = {
+const note: ApplyMetadata = {
   ...{ cluster: clusterId(id('1')), applied: index(9), timestamp: at, everWritten: true, dissolved: false },
   fingerprint: 0x1234_5678,
   sessions: {
@@ -87,13 +87,13 @@ const note: Note = {
   },
   idle: { behind: index(2), writes: [{ index: index(4), at }] },
   prepared: tableOf([{ sinceMs: 5, write: { ...write, phase: prepare } }], [['done', { decision: 'committed', at }]])!,
-  settlements: noSettlements,
+  decisionRecords: noDecisionRecords,
 }
 
 function piece(): Uint8Array {
   const writer = new ByteWriter(128)
   const base = { index: index(9), term: term(2), configuration: simple }
-  encodePiece(writer, { snapshot: 77, base, after: key, last: true, note: value, rows: value, crc: 5 })
+  encodePiece(writer, { snapshot: 77, base, after: key, last: true, metadata: value, rows: value, crc: 5 })
   return writer.finish()
 }
 
@@ -129,15 +129,15 @@ export const samples: { readonly [Format in keyof typeof formatLevels]: readonly
   phaseCommand: phases.map(phase => writes({ ...write, phase })),
   applyNote: [
     note,
-    { ...note, settlements: { commits: [], rollbacks: [[id('7'), at]], forgotten: at } } satisfies Note,
-  ].map(encodeNote),
+    { ...note, decisionRecords: { commits: [], rollbacks: [[id('7'), at]], forgotten: at } } satisfies ApplyMetadata,
+  ].map(encodeMetadata),
   snapshotPiece: [piece()],
   packedEntry: [pack(encodeValue(`${counted}!`), [{ key, value: encodeValue(counted) }])],
   packedPiece: [packPiece({ ...decodePiece(new ByteReader(piece()))!, rows: indexRows }, new RowEncoder())],
   spaceRow: [
     rowKey(key),
     encodeCounter({ next: home, floor: at }),
-    encodeRow({ group: home, floor: at, birth: simple }),
+    encodeRow({ group: home, floor: at, initialConfiguration: simple }),
   ],
   key: [encodeKey([Uint8Array.of(0, 1, 2), 'é', -1.5, 2n ** 70n, -3n, false, true])],
   storedValue: [new StoredValues().make(at, value)],

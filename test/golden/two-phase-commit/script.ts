@@ -28,12 +28,12 @@ import {
   type SettleReply,
   type UndoReply,
 } from '../../../src/engine/two-phase-commit/coordinator.ts'
-import { Settler, type SettlerCommand, type Unfinished } from '../../../src/engine/two-phase-commit/settler.ts'
+import { Resolver, type ResolverCommand, type Unfinished } from '../../../src/engine/two-phase-commit/resolver.ts'
 import type { Script } from '../blocks.ts'
 
 export class CommitScript implements Script {
   private coordinator = new Coordinator([groupId(1)])
-  private settler = new Settler()
+  private resolver = new Resolver()
   private undecided = new Map<string, Unfinished['undecided'] extends Iterable<infer T> ? T : never>()
   private committed = new Map<string, Unfinished['committed'] extends Iterable<infer T> ? T : never>()
   private nowMs = 0
@@ -63,7 +63,7 @@ export class CommitScript implements Script {
       case 'decide':
         return this.coordinate(this.coordinator.decided(group, second as DecideReply))
       case 'leader':
-        this.settler = new Settler()
+        this.resolver = new Resolver()
         return
       case 'undecided':
         this.undecided.set(first, { id: first, home: group })
@@ -78,14 +78,14 @@ export class CommitScript implements Script {
       case 'tick': {
         this.nowMs += group
         const unfinished = { undecided: this.undecided.values(), committed: this.committed.values() }
-        return this.lead(this.settler.tick(this.nowMs, unfinished))
+        return this.lead(this.resolver.tick(this.nowMs, unfinished))
       }
       case 'wanted':
-        return this.settler.wanted(first)
+        return this.resolver.wanted(first)
       case 'undone':
-        return this.lead(this.settler.undone(first, second as UndoReply))
+        return this.lead(this.resolver.undone(first, second as UndoReply))
       case 'answered':
-        return this.settler.answered(first, groups[0], !words.includes('lost'))
+        return this.resolver.answered(first, groups[0], !words.includes('lost'))
       default:
         throw new Error(`unknown command: ${line}`)
     }
@@ -96,7 +96,7 @@ export class CommitScript implements Script {
     this.trace.push(`(${this.coordinator.state})`)
   }
 
-  private lead(commands: readonly SettlerCommand[]): void {
+  private lead(commands: readonly ResolverCommand[]): void {
     for (const command of commands) this.trace.push(settlerText(command))
   }
 }
@@ -118,7 +118,7 @@ function coordinatorText(command: CoordinatorCommand): string {
   }
 }
 
-function settlerText(command: SettlerCommand): string {
+function settlerText(command: ResolverCommand): string {
   switch (command.type) {
     case 'undo':
       return `to ${command.home}: roll back ${command.id}, unless it is committed`

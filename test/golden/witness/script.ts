@@ -16,7 +16,7 @@
  *   quiet COMMAND    prints nothing
  */
 import { index, term } from '../../../src/base/ids.ts'
-import { electionOf } from '../../../src/engine/raft/drawn-terms.ts'
+import { electionOf } from '../../../src/engine/raft/random-terms.ts'
 import type { Entry, Message } from '../../../src/engine/raft/types.ts'
 import type { Pulled } from '../../../src/engine/raft/witnessed.ts'
 import { behindSnapshot, hasEntry, stepLog, termAt } from '../../../src/hosting/witness/log.ts'

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest'
 import { messageOf } from '../../../src/base/errors.ts'
 import { seededRandom } from '../../../src/base/random.ts'
-import type { BackupSettings } from '../../../src/hosting/host/backup/backup-host.ts'
+import type { BackupSettings } from '../../../src/hosting/host/backup/backup-deps.ts'
 import { SimulatedBucket } from '../../../tools/runs/hosts/bucket.ts'
 import { type CellMachine, CellWorld } from '../../../tools/runs/hosts/cell.ts'
 import { HostMachine } from '../../../tools/runs/hosts/machine.ts'

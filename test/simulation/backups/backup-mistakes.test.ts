@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest'
 import type { SimulatedCluster } from '../../../platform/simulation/cluster.ts'
 import { messageOf } from '../../../src/base/errors.ts'
-import type { BackupSettings } from '../../../src/hosting/host/backup/backup-host.ts'
+import type { BackupSettings } from '../../../src/hosting/host/backup/backup-deps.ts'
 import { pause } from '../../../src/kv/clocks/pause.ts'
 import { dayMs, SimulatedBucket } from '../../../tools/runs/hosts/bucket.ts'
 import { type CellMachine, CellWorld } from '../../../tools/runs/hosts/cell.ts'

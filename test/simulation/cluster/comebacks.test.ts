@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest'
 import { World } from '../../../platform/simulation/world.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
-import { decodeHome } from '../../../src/engine/cluster/life/home.ts'
+import { decodeHome } from '../../../src/engine/cluster/lifecycle/home.ts'
 import { Host, hosts } from '../hosts/simulated-host.ts'
 import { options as small } from '../left-behind.ts'
 
@@ -133,8 +133,8 @@ describe('a peer that has given up its data for another room', () => {
     for (const end of ['leave', 'close', 'lose'] as const) {
       const { world, a } = startingOver()
       const ended: unknown[] = []
-      if (end === 'lose') a.life.lose(new HarmonyError('STORAGE_LOST', 'the lock was taken away'))
-      else a.life[end](error => void ended.push(error))
+      if (end === 'lose') a.lifecycle.lose(new HarmonyError('STORAGE_LOST', 'the lock was taken away'))
+      else a.lifecycle[end](error => void ended.push(error))
       world.run(1000)
       expect([joinsOf([a]), ended]).toEqual([[codes[end]], end === 'lose' ? [] : [undefined]])
       if (end === 'leave') expect(a.put('k', 'v')).toBe('ok')
@@ -222,7 +222,7 @@ it('a peer that finds its disk full while it leaves its room has left it', () =>
   founder(world, 's')
   a.process.disk.full = true
   let answer: HarmonyError | undefined | 'pending' = 'pending'
-  a.life.leave(error => {
+  a.lifecycle.leave(error => {
     answer = error
   })
   expect(world.runUntil(() => answer !== 'pending', 20_000)).toBe(true)
@@ -267,7 +267,7 @@ describe('members that leave their room together', () => {
     for (const seed of [53, 54]) {
       const { world, all } = members(seed, 3)
       let left = 0
-      for (const host of all) host.life.leave(() => void left++)
+      for (const host of all) host.lifecycle.leave(() => void left++)
       expect(world.runUntil(() => left === 3, 30_000)).toBe(true)
       const visitor = new Host(world, 'visitor').open()
       expect(visitor.join()).toBeUndefined()
@@ -326,11 +326,11 @@ it('a join is answered with what has ended it, also while the answer waits for t
     const [a] = all as [Host]
     a.leave()
     a.startJoin()
-    const { superblock } = a.life.store
-    expect(world.runUntil(() => decodeHome(superblock.home).standing === 'member', 20_000)).toBe(true)
+    const { superblock } = a.lifecycle.store
+    expect(world.runUntil(() => decodeHome(superblock.home).status === 'member', 20_000)).toBe(true)
     expect(a.joinError).toBe('pending')
-    if (end === 'lose') a.life.lose(new HarmonyError('STORAGE_LOST', 'the lock was taken away'))
-    else a.life[end](() => {})
+    if (end === 'lose') a.lifecycle.lose(new HarmonyError('STORAGE_LOST', 'the lock was taken away'))
+    else a.lifecycle[end](() => {})
     world.run(5000)
     expect(joinsOf([a])).toEqual([codes[end]])
   }
@@ -437,7 +437,7 @@ it('a peer whose job throws has stopped, and can be closed', () => {
   const world = new World(9)
   founder(world, 'r')
   const late = new Host(world, 'late').open()
-  late.life.store.engine.reset = () => {
+  late.lifecycle.store.engine.reset = () => {
     throw new Error('a bug')
   }
   expect(late.join()).toMatchObject({ code: 'STORAGE_LOST', message: expect.stringContaining('a bug') })

@@ -141,7 +141,7 @@ describe('pitfall 16: a member whose store is damaged', () => {
     const names = () => victim.process.disk.contents().map(({ name }) => name)
     expect([file(victim, 'log').end, names().sort()]).toEqual([end, ['log', 'log-4', 'pages', 'pages-4']])
     victim.crash('kept')
-    expect(victim.restart().life.store.isReplacement).toBe(false)
+    expect(victim.restart().lifecycle.store.isReplacement).toBe(false)
     expect(victim.get('k')).toBe('new')
   })
 
@@ -207,7 +207,7 @@ describe('pitfall 16: a member whose store is damaged', () => {
     expect(file(voter, 'log').end).toBe(end)
     expect(world.runUntil(() => other.status.health === 'no-quorum', 10_000)).toBe(true)
     let recovered: unknown
-    other.life.recover(result => {
+    other.lifecycle.recover(result => {
       recovered = result
     })
     expect(world.runUntil(() => recovered !== undefined && other.status.health === 'ok', 10_000)).toBe(true)

@@ -18,7 +18,7 @@ function three(seed: number): { world: World; all: Host[]; leader: Host; followe
 
 /** Simulates a bug: the next applied entry changes another key as well. */
 function plant(host: Host, value: Uint8Array | undefined): void {
-  const { engine } = host.life.store
+  const { engine } = host.lifecycle.store
   const update = engine.update.bind(engine)
   let planted = false
   const faulty: GroupEngine['update'] = (operation, applied, done) => {
@@ -61,7 +61,7 @@ describe('pitfall 19: replicas whose states differ', () => {
   it('a log that is applied with other outcomes is found, too, because they are part of the fingerprint', () => {
     const { world, leader, follower } = three(4)
     // The value has the same length as before, so only outcomes that depend on it differ.
-    plant(follower, follower.life.store.engine.peek(view => view.get(encodeText('key 8'))?.slice())?.value)
+    plant(follower, follower.lifecycle.store.engine.peek(view => view.get(encodeText('key 8'))?.slice())?.value)
     expect(leader.put('more', 'x')).toBe('ok')
     world.run(5000)
     expect(follower.get('key 7', 'local')).toBe('value 8')

@@ -132,7 +132,7 @@ describe('a cluster that lives long', () => {
     for (let next = total / 100; load.acknowledged < total; next += total / 100) {
       expect(world.runUntil(() => load.acknowledged >= next, 600_000)).toBe(true)
       for (const host of left) {
-        const { wal, engine } = host.life.store
+        const { wal, engine } = host.lifecycle.store
         const log = wal.endLsn - wal.startLsn
         const { cachedEntryBytes: cached } = host.status.raft
         const file = engine.status().pages.fileBytes

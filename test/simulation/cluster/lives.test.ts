@@ -1,6 +1,6 @@
 /**
  * Real peers get calls of `join`, `leave`, `close` and `recover` at random moments, among full
- * disks, lost locks and crashes. This tests the driver, as `test/unit/cluster/life/` tests the
+ * disks, lost locks and crashes. This tests the driver, as `test/unit/cluster/lifecycle/` tests the
  * machine.
  */
 import { afterEach, expect, it, vi } from 'vitest'
@@ -8,7 +8,7 @@ import { World } from '../../../platform/simulation/world.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import type { ClusterId } from '../../../src/base/ids.ts'
 import { encodeText } from '../../../src/base/text.ts'
-import { decodeHome } from '../../../src/engine/cluster/life/home.ts'
+import { decodeHome } from '../../../src/engine/cluster/lifecycle/home.ts'
 import { Peer } from '../../../src/engine/cluster/peer.ts'
 import type { PeerJoin } from '../../../src/engine/cluster/peer-types.ts'
 import { writeOf } from '../../../tools/runs/client.ts'
@@ -77,7 +77,7 @@ function run(seed: number, story: string[]): void {
 
   function recover(user: User): void {
     user.mayChangeCluster = true
-    user.host.life.recover(call(user, 'recover'))
+    user.host.lifecycle.recover(call(user, 'recover'))
   }
 
   function write(user: User): void {
@@ -146,7 +146,7 @@ function run(seed: number, story: string[]): void {
     note(user, 'moves to the new room')
     host.leave()
     // It has left a room that it was looking at, and is still a member of the other one.
-    if (decodeHome(host.life.store.superblock.home).standing !== 'left' && host.status.health === 'left') continue
+    if (decodeHome(host.lifecycle.store.superblock.home).status !== 'left' && host.status.health === 'left') continue
     expect([host.join({ room: 'new', onConflict: 'discard-local' }), host.get('new')]).toEqual([undefined, 'data'])
   }
   founder.close()

@@ -35,12 +35,12 @@ it('LONE1: after a crash, no read waits for the election to be written; the comm
   expect(host.put('x', '1')).toBe('ok')
   host.crash()
   host.restart()
-  const { wal, restored } = host.life.store
+  const { wal, restored } = host.lifecycle.store
   expect(restored.log.hardState.commit).toBeLessThan(restored.log.lastIndex)
   expect([host.get('x'), wal.counters.syncs]).toEqual(['1', 0])
   host.world.run(200)
   host.crash()
-  const { hardState, lastIndex } = host.restart().life.store.restored.log
+  const { hardState, lastIndex } = host.restart().lifecycle.store.restored.log
   expect([hardState.commit, lastIndex]).toEqual([restored.log.lastIndex + 1, restored.log.lastIndex + 1])
 })
 
@@ -48,10 +48,10 @@ it('LONE2: a newcomer gets no message of a term that is not durable', () => {
   const world = new World(2)
   const durableAtSending: number[] = []
   const host: Host = reopened(world, {
-    trace: () => void (host.isOpen && durableAtSending.push(host.life.store.wal.durableLsn)),
+    trace: () => void (host.isOpen && durableAtSending.push(host.lifecycle.store.wal.durableLsn)),
   })
   expect(host.get('x')).toBe('1')
-  const { durableLsn, endLsn } = host.life.store.wal
+  const { durableLsn, endLsn } = host.lifecycle.store.wal
   expect(durableLsn).toBeLessThan(endLsn)
   expect(host.join()).toBeUndefined()
   const newcomer = new Host(world, 'b').open()
@@ -72,12 +72,12 @@ it('stops ticking as soon as its work is done', () => {
   expect(eventsIn(15_000)).toBe(0)
   expect(host.put('x', '2')).toBe('ok')
   world.run(200)
-  expect(host.life.store.wal.bufferedBytes).toBe(0)
+  expect(host.lifecycle.store.wal.bufferedBytes).toBe(0)
   expect(eventsIn(15_000)).toBe(0)
   // Much log is followed by a checkpoint, which takes seconds of ticks.
   expect(host.put('large', 'x'.repeat(1_100_000))).toBe('ok')
   world.run(8000)
-  expect(host.life.store.engine.uncheckpointedBytes).toBe(0)
+  expect(host.lifecycle.store.engine.uncheckpointedBytes).toBe(0)
 })
 
 it('ends the wait for a lock in time, though it had stopped ticking', () => {

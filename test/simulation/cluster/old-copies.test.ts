@@ -40,7 +40,7 @@ it('a follower without what it had confirmed becomes a new member', () => {
 
 it('its calls fail as if it were offline, both those that wait and those that meet the repair', () => {
   const { world, chosen } = restored(1, 3, ({ status }) => status.raft.role === 'follower')
-  const { clients } = chosen.life.peer
+  const { clients } = chosen.lifecycle.peer
   const errors: unknown[] = []
   const read = (consistency: 'linearizable' | 'local') =>
     clients.read(
@@ -126,7 +126,7 @@ it('a follower that was recovered before it could become a new member keeps its 
   for (const host of others) host.crash('kept')
   chosen.process.disk.full = false
   let recovered: unknown
-  chosen.life.recover(result => {
+  chosen.lifecycle.recover(result => {
     recovered = result
   })
   expect(world.runUntil(() => recovered !== undefined && chosen.status.raft.role === 'leader', 10_000)).toBe(true)
@@ -145,7 +145,7 @@ it('a follower leaves the room if its leader lacks what was committed, and can g
   follower.crash('kept')
   follower.restart()
   let recovered: unknown
-  follower.life.recover(result => {
+  follower.lifecycle.recover(result => {
     recovered = result
   })
   expect(world.runUntil(() => recovered !== undefined && follower.status.raft.role === 'leader', 10_000)).toBe(true)

@@ -9,7 +9,7 @@ const rules = 'src/engine/cluster/voters/declared-servers.ts'
 const mutations: Record<string, Mutation & { readonly seed: number }> = {
   SERVERS1: {
     seed: 220,
-    file: 'src/engine/cluster/life/machine.ts',
+    file: 'src/engine/cluster/lifecycle/machine.ts',
     edits: [['if (servers === undefined) return false', 'return false']],
   },
   SERVERS2: { seed: 1, file: rules, edits: [['return count > 0 &&', 'return false &&']] },

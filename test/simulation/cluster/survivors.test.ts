@@ -10,7 +10,7 @@ const leaderOf = (all: readonly Host[]): Host => all.find(host => host.status.ra
 
 function recover(host: Host): Recovery | HarmonyError {
   let answer: Recovery | HarmonyError | undefined
-  host.life.recover(result => {
+  host.lifecycle.recover(result => {
     answer = result
   })
   expect(host.world.runUntil(() => answer !== undefined, 60_000)).toBe(true)
@@ -80,7 +80,7 @@ describe('recovery of a survivor', () => {
       const { world, survivor } = bereaved(7)
       const { cluster } = survivor.peer
       survivor.process.disk.strike(place, 'powerLoss')
-      survivor.life.recover(() => {})
+      survivor.lifecycle.recover(() => {})
       expect(
         world.runUntil(() => survivor.process.disk.powerLost, 30_000),
         `place ${place}`,

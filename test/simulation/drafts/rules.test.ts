@@ -53,13 +53,13 @@ const mutations: readonly Mutation[] = [
       [': outbox.refuse(', `: ${without('D4')} || outbox.refuse(`],
       [
         'draft.reason === undefined',
-        `draft.reason === undefined && (this.host.life.state.drafts.get(draft.id)?.isSendable || !(${without('D7')}))`,
+        `draft.reason === undefined && (this.deps.lifecycle.state.drafts.get(draft.id)?.isSendable || !(${without('D7')}))`,
       ],
     ],
   },
   {
     file: 'src/app/drafts/drafts.ts',
-    edits: [['live(host.core === core', `live(!(${without('D5')}) && host.core === core`]],
+    edits: [['live(deps.core === core', `live(!(${without('D5')}) && deps.core === core`]],
   },
   {
     file: 'src/app/drafts/preview/drafted-state.ts',

@@ -1,6 +1,6 @@
 /** A guest's field meets a lost connection or a refusal while its keys wait (D42 to D46). */
 import { expect, test } from 'vitest'
-import type { FieldDraft } from '../../../src/app/drafts/life/field-draft.ts'
+import type { FieldDraft } from '../../../src/app/drafts/lifecycle/field-draft.ts'
 import { play, prefixesOf } from './typing-scene.ts'
 
 const sentence = 'The ferry leaves at nine from gate B, and returns at five.'

@@ -4,7 +4,7 @@ import { type SimulatedPeer, simulate } from '../../../platform/simulation/clust
 import type { Database, Draft } from '../../../src/api/types.ts'
 import { createDatabase } from '../../../src/app/assembly/create-database.ts'
 import { collectionLayer } from '../../../src/app/collections/layer.ts'
-import type { FieldDraft, FieldPreview } from '../../../src/app/drafts/life/field-draft.ts'
+import type { FieldDraft, FieldPreview } from '../../../src/app/drafts/lifecycle/field-draft.ts'
 import { openDrafts } from '../../../src/app/drafts/open-drafts.ts'
 import type { Outbox } from '../../../src/app/drafts/outbox/outbox.ts'
 import { createLivePage } from '../../../src/app/live/live-page.ts'

@@ -1,8 +1,8 @@
 /** The drafts of a field are folded when it is behind, and continue each other (D42 to D47). */
 import { describe, expect, test, vi } from 'vitest'
 import type { Draft } from '../../../src/api/types.ts'
-import { Call } from '../../../src/app/drafts/life/call.ts'
-import type { FieldDraft } from '../../../src/app/drafts/life/field-draft.ts'
+import { Call } from '../../../src/app/drafts/lifecycle/call.ts'
+import type { FieldDraft } from '../../../src/app/drafts/lifecycle/field-draft.ts'
 import { PreviewRun } from '../../../src/app/drafts/preview/preview-run.ts'
 import { Loader } from '../../../src/app/drafts/screen/loader.ts'
 import { editText, patch } from '../../../src/index.ts'

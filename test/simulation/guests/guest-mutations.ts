@@ -200,7 +200,7 @@ export const guestMutations: readonly GuestMutation[] = [
   {
     name: 'what a rule reads is not checked',
     file: 'src/hosting/sync/server/guest-writes.ts',
-    edits: [['ops, state: tx, pause', 'ops, state: this.host.db as never, pause']],
+    edits: [['ops, state: tx, pause', 'ops, state: this.deps.db as never, pause']],
     run: 'rules',
   },
   {
@@ -215,7 +215,7 @@ export const guestMutations: readonly GuestMutation[] = [
     edits: [
       [
         "tx.change({ type: 'put', key: visitorRow(visitor), value: encodeValue(next) })",
-        `void (this.host as any).db.begin({}).then((own: any) => {
+        `void (this.deps as any).db.begin({}).then((own: any) => {
           own.change({ type: 'put', key: visitorRow(visitor), value: encodeValue(next) })
           return own.commit()
         }).catch(() => {})`,

@@ -7,7 +7,7 @@ import { encodeText } from '../../../src/base/text.ts'
 import { Adoption } from '../../../src/engine/cluster/adoption/adoption.ts'
 import type { AdoptionEvent } from '../../../src/engine/cluster/adoption/other-slots.ts'
 import type { WriteOutcome } from '../../../src/engine/cluster/clients/writes.ts'
-import type { Life } from '../../../src/engine/cluster/life/driver.ts'
+import type { Lifecycle } from '../../../src/engine/cluster/lifecycle/driver.ts'
 import type { Peer } from '../../../src/engine/cluster/peer.ts'
 import type { PeerJoin, PeerOptions } from '../../../src/engine/cluster/peer-types.ts'
 import { payloadOf, timestampOf } from '../../../src/engine/raft-group/versioned.ts'
@@ -46,13 +46,13 @@ export class Host {
   }
 
   get peer(): Peer {
-    return this.life.peer
+    return this.lifecycle.peer
   }
   get isOpen(): boolean {
     return this.current !== undefined
   }
-  get life(): Life {
-    return this.adoption.life
+  get lifecycle(): Lifecycle {
+    return this.adoption.lifecycle
   }
   get adoption(): Adoption {
     if (this.current === undefined) throw new Error(`${this.name} is not open`)
@@ -163,7 +163,7 @@ export class Host {
 
   /** Writes if the key has the value `expected` in this replica. */
   swap(key: string, expected: string, value: string): WriteOutcome | HarmonyError {
-    const stored = this.life.store.engine.peek(view => view.get(bytes(key)))?.value
+    const stored = this.lifecycle.store.engine.peek(view => view.get(bytes(key)))?.value
     expect(stored && new TextDecoder().decode(payloadOf(stored))).toBe(expected)
     let answer: WriteOutcome | HarmonyError | undefined
     const ops = [{ type: 'put', key: bytes(key), value: bytes(value) }] as const

@@ -66,7 +66,7 @@ const breaches: readonly Breach[] = [
     fault: 'a draft is sent in the name of the last user',
     likely: 'late-token-of-another-user.json',
     needs: ['shared devices', 'other-user', 'a slow login'],
-    file: 'src/app/drafts/life/machine.ts',
+    file: 'src/app/drafts/lifecycle/machine.ts',
     edits: [['!draft.isOwn || refusal === undefined', 'true']],
   },
   {
@@ -190,7 +190,7 @@ const breaches: readonly Breach[] = [
     likely: 'incomplete-join.json',
     needs: ['never-together'],
     file: 'src/engine/cluster/clients/reads.ts',
-    edits: [['this.gathering.push({ deadlineMs: this.host.clock.now() + timeoutMs, done })', 'done(undefined)']],
+    edits: [['this.gathering.push({ deadlineMs: this.deps.clock.now() + timeoutMs, done })', 'done(undefined)']],
   },
   {
     promise: 'Agreement',

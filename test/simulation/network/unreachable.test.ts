@@ -67,7 +67,7 @@ describe.each([1, 2, 3, 4])('REACH1 a newcomer without a way to the member that 
     const { world, a, b } = withMember(seed)
     b.startJoin()
     world.run(15_000)
-    a.life.leave(() => {})
+    a.lifecycle.leave(() => {})
     expect(world.runUntil(() => b.joinError === undefined, 10_000)).toBe(true)
   })
 

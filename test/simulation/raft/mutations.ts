@@ -232,7 +232,7 @@ export const ofClusters: readonly NamedMutation[] = [
   {
     name: 'every read is local',
     file: 'src/engine/cluster/clients/clients.ts',
-    edits: [['return host.replica()?.readable === true', 'return this.localReady']],
+    edits: [['return deps.replica()?.readable === true', 'return this.localReady']],
   },
   {
     name: 'a new leader issues timestamps before it knows the newest',
@@ -247,7 +247,7 @@ export const ofClusters: readonly NamedMutation[] = [
   {
     name: 'a peer that gives up its data for another room keeps its id',
     seed: 5,
-    file: 'src/engine/cluster/life/machine.ts',
+    file: 'src/engine/cluster/lifecycle/machine.ts',
     edits: [["visit.origin === 'alone' ? switchCluster(", 'true ? switchCluster(']],
   },
   {

@@ -11,8 +11,8 @@ import type { Entry, Message } from '../../../src/engine/raft/types.ts'
 import { Checkpoints } from '../../../src/engine/raft-group/checkpoints.ts'
 import { Replica } from '../../../src/engine/raft-group/replica.ts'
 import type { SnapshotPiece } from '../../../src/engine/raft-group/snapshot/wire.ts'
-import { encodeNote } from '../../../src/engine/raft-group/state-machine/apply-note.ts'
-import { noSettlements } from '../../../src/engine/raft-group/state-machine/settlements.ts'
+import { encodeMetadata } from '../../../src/engine/raft-group/state-machine/apply-metadata.ts'
+import { noDecisionRecords } from '../../../src/engine/raft-group/state-machine/decision-records.ts'
 import type { OpenedGroup } from '../../../src/engine/recovery/groups.ts'
 import { openStore, type Store } from '../../../src/engine/recovery/store.ts'
 import type { Directory, LogFile } from '../../../src/platform.ts'
@@ -109,7 +109,7 @@ function pieceOf({ restored: { cluster, log } }: Store, key = 'key'): SnapshotPi
   // In the format of `raft-group/versioned.ts`.
   value[0] = 1
   const rows = new ByteWriter(64).bytes(encodeText(key)).bytes(value).finish()
-  const note = encodeNote({
+  const metadata = encodeMetadata({
     cluster,
     applied: index(base),
     timestamp: timestamp(9),
@@ -119,11 +119,11 @@ function pieceOf({ restored: { cluster, log } }: Store, key = 'key'): SnapshotPi
     sessions: { sessions: [], keys: [] },
     idle: { behind: index(0), writes: [] },
     prepared: { kept: [], decided: [] },
-    settlements: noSettlements,
+    decisionRecords: noDecisionRecords,
   })
   const { configuration } = log.base
   const at = { index: index(base), term: term(1), configuration }
-  return { snapshot: 3, base: at, after: undefined, last: true, note, rows, crc: crc32c(rows) }
+  return { snapshot: 3, base: at, after: undefined, last: true, metadata, rows, crc: crc32c(rows) }
 }
 
 const noops = (from: number, through: number): Entry[] =>
@@ -200,7 +200,7 @@ function installedBeside(waitMs: number): void {
   world.run(10)
   expect(replica.applied).toBe(3)
   for (let n = 0; n <= lastPiece; n++) {
-    const after = n === 0 ? {} : { after: encodeText(`key${n - 1}`), note: undefined }
+    const after = n === 0 ? {} : { after: encodeText(`key${n - 1}`), metadata: undefined }
     replica.snapshotArrived({ ...pieceOf(store, `key${n}`), ...after, last: n === lastPiece })
     if (n < lastPiece) world.run(30)
   }
@@ -228,7 +228,7 @@ it('an invalid snapshot is refused, and the replica continues and installs a val
   replica.step(needed)
   world.run(10)
   const sound = pieceOf(store)
-  replica.snapshotArrived({ ...sound, note: (sound.note as Uint8Array).subarray(0, 40) })
+  replica.snapshotArrived({ ...sound, metadata: (sound.metadata as Uint8Array).subarray(0, 40) })
   world.run(100)
   expect(refused).toHaveLength(1)
   expect([replica.applied, replica.receivedBytes]).toEqual([0, undefined])

@@ -172,7 +172,7 @@ describe('a peer that has left its room', () => {
     a.startJoin({ background: true })
     world.run(10_000)
     let isRecovered = false
-    a.life.recover(() => {
+    a.lifecycle.recover(() => {
       isRecovered = true
     })
     expect(world.runUntil(() => isRecovered && a.status.health === 'ok', 20_000)).toBe(true)

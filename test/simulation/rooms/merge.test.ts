@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { z } from 'zod'
 import { coreOf } from '../../../platform/simulation/cluster.ts'
 import { type SimulatedCluster, simulate } from '../../../platform/simulation/entry.ts'
-import type { Life } from '../../../src/engine/cluster/life/driver.ts'
+import type { Lifecycle } from '../../../src/engine/cluster/lifecycle/driver.ts'
 import { collection, type Database, type MergeConflict, type Transaction } from '../../../src/index.ts'
 import { encodeKey } from '../../../src/kv/encoding/key.ts'
 import { settled } from '../../../src/kv/peer/writes/writes.ts'
@@ -34,7 +34,8 @@ const puts = (prefix: string, length: number) =>
   range(length).map(n => ({ type: 'put' as const, key: [prefix, n], value: n }))
 const shortly = ({ space, key, id, code }: MergeConflict): string => `${space ?? ''} ${key ?? id} ${code}`.trim()
 
-const phaseTypeOf = (peer: object): string => (coreOf(peer) as unknown as { life: Life }).life.current.phase.type
+const phaseTypeOf = (peer: object): string =>
+  (coreOf(peer) as unknown as { lifecycle: Lifecycle }).lifecycle.current.phase.type
 
 async function conflictsOf(db: Pick<Database, 'cluster'>): Promise<MergeConflict[]> {
   const all: MergeConflict[] = []

@@ -143,7 +143,7 @@ describe.each([true, false])('with witness: %s', witness => {
       const call = given === undefined ? tablet.db.cluster.move() : laptop.db.cluster.join(given)
       call.then(() => (hasEnded = true), String)
       const { disk } = w.cluster.world.process(device.name)
-      const stepNow = () => `${disk.operations} ${insideOf(device)?.lockout.isSealed}`
+      const stepNow = () => `${disk.operations} ${insideOf(device)?.revocation.isSealed}`
       for (let step = 0, endMs = w.cluster.nowMs + 20_000; step < steps; step++)
         for (const before = stepNow(); stepNow() === before && !hasEnded; await w.cluster.advance(0.5))
           if (w.cluster.nowMs > endMs) expect.fail('the move does not end')
@@ -218,7 +218,7 @@ test('a sealed log is neither removed nor replaced, also after a restart of the 
   server.send({ type: 'chunk', snapshot, number: 0, data })
   server.send({ type: 'remove', log: log.id })
   await w.cluster.advance(20_000)
-  expect([server.lockout?.sealedBy, server.report?.state.log]).toEqual([self, log])
+  expect([server.revocation?.sealedBy, server.report?.state.log]).toEqual([self, log])
   const states: string[] = []
   for await (const { state } of w.witness.running!.service.rooms()) states.push(state)
   expect(states.sort()).toEqual(['sealed', 'stored'])

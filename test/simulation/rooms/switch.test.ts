@@ -377,7 +377,7 @@ test('a move to an address without an answer seals nothing, unless it is forced'
   // All addresses lead to one server here, which refuses new connections.
   w.witness.isAllowed = () => false
   await expect(run(laptop.db.cluster.move(other))).rejects.toThrow('signal.exmaple')
-  expect(insideOf(laptop)!.lockout.isSealed).toBe(false)
+  expect(insideOf(laptop)!.revocation.isSealed).toBe(false)
   await run(laptop.db.put('still', 1))
   w.witness.isAllowed = () => true
   expect(decodeLink(await run(laptop.db.cluster.move(other))).signaling).toEqual([other.via])

@@ -140,25 +140,26 @@ class Validator {
 
   private state(state: State): void {
     const { peer, cluster, term, role, commit, applied, last, lastTerm, fingerprint } = state
-    const life = this.lives.get(peer)
-    if (life === undefined) return this.find('order', `${peer} has not started`)
+    const lifecycle = this.lives.get(peer)
+    if (lifecycle === undefined) return this.find('order', `${peer} has not started`)
     if (role === 'leader') this.fact('election safety', `${cluster} ${term}`, peer)
-    const before = life.states.get(cluster)
-    life.states.set(cluster, state)
+    const before = lifecycle.states.get(cluster)
+    lifecycle.states.set(cluster, state)
     const least = before?.term ?? this.spoken.get(`${cluster} ${this.one(peer)}`) ?? 0
     if (term < least) this.find('monotone', `${peer} has term ${term} after ${least}`)
     if (commit < (before?.commit ?? 0)) this.find('monotone', `${peer} has commit ${commit} after ${before?.commit}`)
     if (applied > commit) this.find('monotone', `${peer} has applied ${applied} of ${commit}`)
     if (applied > 0 && fingerprint !== null) this.fact('state machine', `${cluster} ${applied}`, `${fingerprint}`)
     if (commit === last && commit > 0) this.fact('committed', `${cluster} ${commit}`, `${lastTerm}`)
-    this.configuration(life, state)
+    this.configuration(lifecycle, state)
   }
 
-  private configuration(life: Life, state: State): void {
+  private configuration(lifecycle: Life, state: State): void {
     const { peer, cluster, term, role, voters, outgoing } = state
-    const before = life.led
-    life.led = role === 'leader' ? state : undefined
-    if (before === undefined || life.led === undefined || before.cluster !== cluster || before.term !== term) return
+    const before = lifecycle.led
+    lifecycle.led = role === 'leader' ? state : undefined
+    if (before === undefined || lifecycle.led === undefined || before.cluster !== cluster || before.term !== term)
+      return
     const isLeft = before.outgoing.length > 0 && outgoing.length === 0
     const isJoint = before.outgoing.length === 0 && outgoing.length > 0
     const from = isJoint ? outgoing : voters

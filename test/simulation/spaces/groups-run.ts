@@ -18,7 +18,7 @@ import type { Applied } from '../../../src/engine/raft-group/state-machine/apply
 import { type Command, encodeBody, type WriteOp } from '../../../src/engine/raft-group/state-machine/command.ts'
 import { payloadOf } from '../../../src/engine/raft-group/versioned.ts'
 import { group0 } from '../../../src/engine/recovery/group-replay.ts'
-import { writeBirth } from '../../../src/engine/recovery/groups.ts'
+import { writeBootstrapRecord } from '../../../src/engine/recovery/groups.ts'
 import { recoverStore } from '../../../src/engine/recovery/recover.ts'
 import { closeFiles, openStore, type Store } from '../../../src/engine/recovery/store.ts'
 import { type StoreReport, verifyStore } from '../../../src/engine/recovery/verify.ts'
@@ -144,7 +144,7 @@ export class GroupsRun {
     this.birth = birth
     for (const [member, store] of stores) {
       store.engine.reset()
-      const { lsn: from } = writeBirth(store.wal, group0, cluster, birth)
+      const { lsn: from } = writeBootstrapRecord(store.wal, group0, cluster, birth)
       store.wal.flush(error => {
         if (error !== undefined) throw error
         this.start(member, { ...store, restored: { ...newGroup(group0, cluster, birth), from } })

@@ -5,7 +5,7 @@
 import { type SimulatedPeer, simulate } from '../../../platform/simulation/entry.ts'
 import { isHarmonyError } from '../../../src/base/errors.ts'
 import { seededRandom } from '../../../src/base/random.ts'
-import type { Life } from '../../../src/engine/cluster/life/driver.ts'
+import type { Lifecycle } from '../../../src/engine/cluster/lifecycle/driver.ts'
 import type { LocalCore } from '../../../src/kv/peer/local-core.ts'
 import { entriesOf } from '../../../src/kv/peer/reads/page-read.ts'
 import type { ReadThreads } from '../../../src/kv/peer/reads/read-threads.ts'
@@ -24,7 +24,7 @@ function readThreadsOf(peer: SimulatedPeer): ReadThreads {
       counts.answered++
       const read = entriesOf(new EntryPacker(), keys)
       return new Promise(resolve => {
-        const { engine } = (Reflect.get(core, 'life') as Life).store
+        const { engine } = (Reflect.get(core, 'lifecycle') as Lifecycle).store
         engine.read(read, found => resolve(found.ok ? found.value : undefined))
       })
     },

@@ -4,7 +4,7 @@ import { World } from '../../../platform/simulation/world.ts'
 import { keySuccessor } from '../../../src/base/bytes.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { decodeText, encodeText } from '../../../src/base/text.ts'
-import { Life } from '../../../src/engine/cluster/life/driver.ts'
+import { Lifecycle } from '../../../src/engine/cluster/lifecycle/driver.ts'
 import type { Peer } from '../../../src/engine/cluster/peer.ts'
 import type { WriteOp } from '../../../src/engine/raft-group/state-machine/command.ts'
 import { payloadOf } from '../../../src/engine/raft-group/versioned.ts'
@@ -43,7 +43,7 @@ export class CrashRun {
   /** Chosen by the seed: the page file is compacted now and then. */
   private readonly compacting: boolean
   private engine: GroupEngine | undefined
-  private life: Life | undefined
+  private lifecycle: Lifecycle | undefined
   private peer: Peer | undefined
 
   /** @param encrypt For a store that is encrypted. */
@@ -90,8 +90,11 @@ export class CrashRun {
         this.engine = store.value.engine
         const { checkpointBytes } = this
         const onEvent = () => {}
-        this.life = new Life({ platform, storeOptions, checkpointBytes, onChange: () => {}, onEvent }, store.value)
-        this.peer = this.life.peer
+        this.lifecycle = new Lifecycle(
+          { platform, storeOptions, checkpointBytes, onChange: () => {}, onEvent },
+          store.value,
+        )
+        this.peer = this.lifecycle.peer
         done({ ok: true, value: undefined })
       }),
     )
@@ -136,9 +139,11 @@ export class CrashRun {
 
   /** Closes the database cleanly, then ends the process. False if the power failed. */
   close(): boolean {
-    const { life } = this
-    if (life === undefined) throw new Error('not open')
-    const closed = this.wait<{ error: HarmonyError | undefined }>('close', done => life.close(error => done({ error })))
+    const { lifecycle } = this
+    if (lifecycle === undefined) throw new Error('not open')
+    const closed = this.wait<{ error: HarmonyError | undefined }>('close', done =>
+      lifecycle.close(error => done({ error })),
+    )
     if (closed === undefined) return false
     if (closed.error !== undefined) this.refuse(closed.error)
     this.end('kept')

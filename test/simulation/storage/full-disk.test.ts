@@ -140,7 +140,7 @@ describe('pitfall 17: a full disk', () => {
     const full = leaderOf(all)!
     full.process.disk.full = true
     let left = false
-    full.life.leave(() => {
+    full.lifecycle.leave(() => {
       left = true
     })
     expect(world.runUntil(() => left, 30_000)).toBe(true)

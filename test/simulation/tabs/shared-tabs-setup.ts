@@ -1,13 +1,13 @@
 /** A simulated browser with shared tabs, and the faults that the tests of its rules need. */
 import { coreOf } from '../../../platform/simulation/cluster.ts'
 import { simulate } from '../../../platform/simulation/entry.ts'
-import type { Life } from '../../../src/engine/cluster/life/driver.ts'
+import type { Lifecycle } from '../../../src/engine/cluster/lifecycle/driver.ts'
 import { createDatabase, type Database, type RpcPort } from '../../../src/index.ts'
 import { SimulatedBrowser, type SimulatedTab } from '../../../tools/runs/workloads/tabs/browser.ts'
 
 export const room = { room: 'tabs', secret: 'hs1_simulationsimulationsimulation' }
 
-export const storeOf = (peer: object) => (coreOf(peer) as unknown as { readonly life: Life }).life.store
+export const storeOf = (peer: object) => (coreOf(peer) as unknown as { readonly lifecycle: Lifecycle }).lifecycle.store
 
 /** The present holder's messages no longer reach the tab. */
 export function dropAnswers(tab: SimulatedTab): void {

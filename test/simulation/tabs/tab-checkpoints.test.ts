@@ -2,15 +2,16 @@
 import { expect, it } from 'vitest'
 import { World } from '../../../platform/simulation/world.ts'
 import { unwrap } from '../../../src/base/errors.ts'
-import { decodeCheckpointNote } from '../../../src/engine/raft-group/state-machine/checkpoint-note.ts'
+import { decodeCheckpointMetadata } from '../../../src/engine/raft-group/state-machine/checkpoint-metadata.ts'
 import { Host } from '../hosts/simulated-host.ts'
 
 const tab = (): Host => new Host(new World(1), 'tab', 'profile').open()
-const checkpointsOf = ({ life }: Host): number => life.store.engine.status().pages.checkpoints
-const entriesToReplay = ({ life }: Host): number => {
-  const { restored, engine } = life.store
+const checkpointsOf = ({ lifecycle }: Host): number => lifecycle.store.engine.status().pages.checkpoints
+const entriesToReplay = ({ lifecycle }: Host): number => {
+  const { restored, engine } = lifecycle.store
   return (
-    restored.log.lastIndex - (engine.note === undefined ? 0 : unwrap(decodeCheckpointNote(engine.note)).machine.applied)
+    restored.log.lastIndex -
+    (engine.metadata === undefined ? 0 : unwrap(decodeCheckpointMetadata(engine.metadata)).machine.applied)
   )
 }
 
@@ -46,7 +47,7 @@ it('keeps the last 256 KiB of its log, for the watches of the tabs that take ove
   write(host, 1000)
   host.world.run(1000)
   host.crash()
-  const { base, lastIndex } = host.restart().life.store.restored.log
+  const { base, lastIndex } = host.restart().lifecycle.store.restored.log
   expect(entriesToReplay(host)).toBe(0)
   // An entry has 500 bytes of value, and less than 150 beside them.
   expect(lastIndex - base.index).toBeGreaterThan((256 * 1024) / 650)
@@ -68,15 +69,15 @@ it('makes some beside a steady writer, which take a small part of the time', () 
   const beganMs = clock.now()
   write(host, 600, 10)
   expect(checkpointsOf(host)).toBeGreaterThan(2)
-  const { checkpointMs } = host.life.store.engine
+  const { checkpointMs } = host.lifecycle.store.engine
   expect(checkpointsOf(host) * checkpointMs).toBeLessThan((clock.now() - beganMs) / 20)
 })
 
 it('leaves nothing to replay if it is warned of its end, also during another checkpoint', () => {
   for (const isDuringOne of [false, true]) {
     const host = tab()
-    const { checkpoints } = host.life.peer
-    const { engine } = host.life.store
+    const { checkpoints } = host.lifecycle.peer
+    const { engine } = host.lifecycle.store
     write(host, 40)
     if (isDuringOne) checkpoints.make(() => {})
     expect(host.put('last', 'x'.repeat(20_000))).toBe('ok')
@@ -91,7 +92,7 @@ it('leaves nothing to replay if it is warned of its end, also during another che
 it('makes none for a few writes when it is warned', () => {
   const host = tab()
   write(host, 10)
-  host.life.peer.checkpoints.makeAtOnce()
+  host.lifecycle.peer.checkpoints.makeAtOnce()
   host.world.run(1000)
   expect(checkpointsOf(host)).toBe(0)
 })

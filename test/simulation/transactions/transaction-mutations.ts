@@ -216,7 +216,7 @@ export const transactionMutations: readonly TransactionMutation[] = [
     // They are looked up twice: when the state is there, and when it is durable. Until then, the
     // replica's status says that nothing is applied.
     edits: [
-      ['  started(): void {\n', '  started(): void {\n    if (this.host.replica()?.status().applied === 0) return\n'],
+      ['  started(): void {\n', '  started(): void {\n    if (this.deps.replica()?.status().applied === 0) return\n'],
       ['  installed(): void {\n    this.started()\n', '  installed(): void {\n'],
     ],
     workload: 'spaces-list-append',
@@ -243,7 +243,7 @@ export const transactionMutations: readonly TransactionMutation[] = [
   },
   {
     name: 'a past version ends when it began',
-    file: 'src/engine/storage/mvcc/displaced-rows.ts',
+    file: 'src/engine/storage/mvcc/superseded-rows.ts',
     edits: [
       [
         'const at = this.reserve(key, end, 1 + to - from)',

@@ -126,7 +126,7 @@ export const witnessMutations: readonly WitnessMutation[] = [
   {
     name: 'case 2: all candidates draw the same term',
     foundBy: ['simulation/witnesses/witness-cases', 'case 2'],
-    file: 'src/engine/raft/drawn-terms.ts',
+    file: 'src/engine/raft/random-terms.ts',
     edits: [['(random % (epochs - 1))', '0']],
   },
   {
@@ -169,7 +169,7 @@ export const witnessMutations: readonly WitnessMutation[] = [
     name: 'case 6: the leader appends what does not fit',
     foundBy: ['simulation/witnesses/witness-limits', 'each write of a burst'],
     file: 'src/engine/cluster/group.ts',
-    edits: [['host.witness?.refusalOf(', 'undefined?.(']],
+    edits: [['deps.witness?.refusalOf(', 'undefined?.(']],
   },
   {
     name: 'case 6: the witness has no reserve',

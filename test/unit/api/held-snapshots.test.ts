@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { groupId, index } from '../../../src/base/ids.ts'
 import { joinOf } from '../../../src/engine/cluster/clients/commit-requests.ts'
-import type { Life } from '../../../src/engine/cluster/life/driver.ts'
+import type { Lifecycle } from '../../../src/engine/cluster/lifecycle/driver.ts'
 import type { EngineSnapshot } from '../../../src/engine/storage/engine.ts'
 import { readDefaults } from '../../../src/kv/options/options.ts'
 import { HeldSnapshots, type HeldState } from '../../../src/kv/peer/reads/held-snapshots.ts'
@@ -11,7 +11,7 @@ import { openLoneCore } from '../../support/lone-core.ts'
 function snapshotOf(released: string[], name: string): EngineSnapshot {
   return {
     applied: index(1),
-    standing: () => 'present',
+    status: () => 'present',
     peek: () => undefined,
     read: () => {},
     release: () => released.push(name),
@@ -82,7 +82,7 @@ it('of a scan that goes on outlive any number that others have left to their cur
 
 it('are shared only by readers that wait for the same undecided transactions', async () => {
   const core = await openLoneCore()
-  const { peer } = (core as unknown as { readonly life: Life }).life
+  const { peer } = (core as unknown as { readonly lifecycle: Lifecycle }).lifecycle
   const ops = [{ type: 'put', key: Uint8Array.of(40), value: Uint8Array.of(1) }] as const
   const join = joinOf('7'.repeat(32), groupId(0), { group: groupId(0), checks: [], ranges: [], ops })
   await new Promise<void>(resolve => {

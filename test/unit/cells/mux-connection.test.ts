@@ -160,7 +160,7 @@ describe('a multiplexed connection', () => {
 })
 
 describe('the frames of a multiplexed connection', () => {
-  const advert = { kind: 'node', server: true, standing: 'member', hasData: true, level: 1, levelMax: 9 } as const
+  const advert = { kind: 'node', server: true, status: 'member', hasData: true, level: 1, levelMax: 9 } as const
   const frames: readonly Frame[] = [
     { type: 'ping', atMs: 1 },
     { type: 'pong', atMs: 1 },

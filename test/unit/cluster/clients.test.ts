@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { groupId, type Index, index, timestamp } from '../../../src/base/ids.ts'
-import { Clients, type ClientsHost } from '../../../src/engine/cluster/clients/clients.ts'
+import { Clients, type ClientsDeps } from '../../../src/engine/cluster/clients/clients.ts'
 import type { ReadLevel } from '../../../src/engine/cluster/peer-types.ts'
 import { MemoryEngine } from '../../../src/engine/storage/memory-engine.ts'
 import { HandClock } from '../hand-clock.ts'
@@ -12,7 +12,7 @@ const key = Uint8Array.of(40)
 function clientsOver<R extends { readonly applied: Index }>(replica: R) {
   const time = new HandClock()
   const clock = Object.assign(time, { wall: () => 0, soon: (run: () => void) => run() })
-  const idle = { prepared: { size: 0, joined: 0 }, settlements: { open: new Map() }, status: () => ({}) }
+  const idle = { prepared: { size: 0, joined: 0 }, decisionRecords: { open: new Map() }, status: () => ({}) }
   const clients = new Clients({
     clock,
     hostClock: clock,
@@ -28,7 +28,7 @@ function clientsOver<R extends { readonly applied: Index }>(replica: R) {
     progressMs: () => Number.NEGATIVE_INFINITY,
     resendAfterMs: () => 2000,
     obstacleIn: () => undefined,
-  } as unknown as ClientsHost)
+  } as unknown as ClientsDeps)
   const answers: string[] = []
   const read = (consistency: 'local' | 'linearizable'): void => {
     const level: ReadLevel = { consistency }

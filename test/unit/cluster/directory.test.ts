@@ -2,8 +2,8 @@ import { expect, it } from 'vitest'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { clusterId, groupId, timestamp } from '../../../src/base/ids.ts'
 import { keyText } from '../../../src/base/key-map.ts'
-import { Directory, type DirectoryHost } from '../../../src/engine/cluster/spaces/space-list.ts'
-import { DirectoryChanges, type DirectoryChangesHost } from '../../../src/engine/cluster/spaces/space-list-changes.ts'
+import { Directory, type DirectoryDeps } from '../../../src/engine/cluster/spaces/space-list.ts'
+import { DirectoryChanges, type DirectoryChangesDeps } from '../../../src/engine/cluster/spaces/space-list-changes.ts'
 import { noSpaces, type SpaceRows } from '../../../src/engine/raft-group/space-rows.ts'
 import { noMembers } from '../../../src/engine/recovery/group-replay.ts'
 
@@ -11,7 +11,7 @@ it('takes only spaces without a row for dropped: neither the database itself nor
   const row = { name: Uint8Array.of(1), group: groupId(1), floor: noSpaces.floor, at: noSpaces.at }
   const value = { ...noSpaces, next: groupId(3), byName: new Map([['a', row]]) }
   const engine = { read: (_: unknown, done: (result: unknown) => void) => done({ ok: true, value }) }
-  const host = { engine, onChange() {}, damaged() {} } as unknown as DirectoryHost
+  const host = { engine, onChange() {}, damaged() {} } as unknown as DirectoryDeps
   const directory = new Directory(host)
   const dropped = () => [0, 1, 2, 3].filter(id => directory.hasDropped(groupId(id)))
   expect(dropped()).toEqual([])
@@ -27,7 +27,7 @@ it('tells those that wait for its rows when they cannot be read any more', () =>
       fail = () => done({ ok: false, error })
     },
   }
-  const directory = new Directory({ engine, onChange() {}, damaged() {} } as unknown as DirectoryHost)
+  const directory = new Directory({ engine, onChange() {}, damaged() {} } as unknown as DirectoryDeps)
   directory.reload()
   const found: boolean[] = []
   directory.whenCurrent(() => found.push(directory.isCurrent))
@@ -38,10 +38,10 @@ it('tells those that wait for its rows when they cannot be read any more', () =>
 
 it('creates a space in the new list if its peer has given up the old one meanwhile', () => {
   const name = Uint8Array.of(40)
-  const row = { name, group: groupId(1), floor: noSpaces.floor, at: noSpaces.at, birth: noMembers }
+  const row = { name, group: groupId(1), floor: noSpaces.floor, at: noSpaces.at, initialConfiguration: noMembers }
   let rows: SpaceRows = { ...noSpaces, at: timestamp(7) }
   const versions: number[] = []
-  const write: DirectoryChangesHost['home']['write'] = ({ checks }, _, done) => {
+  const write: DirectoryChangesDeps['home']['write'] = ({ checks }, _, done) => {
     versions.push(checks[0]!.at)
     if (versions.length === 1) {
       rows = { ...noSpaces }
@@ -52,7 +52,7 @@ it('creates a space in the new list if its peer has given up the old one meanwhi
   }
   const read = (_level: unknown, _timeoutMs: unknown, _operation: unknown, done: (found: unknown) => void): void =>
     done(rows)
-  const home = { read, write } as DirectoryChangesHost['home']
+  const home = { read, write } as DirectoryChangesDeps['home']
   const changes = new DirectoryChanges({
     clock: { now: () => 0 },
     home,
@@ -74,7 +74,7 @@ it('reads its rows again if they have changed between a read and its answer', ()
       answers.push(() => done({ ok: true, value }))
     },
   }
-  const directory = new Directory({ engine, onChange() {}, damaged() {} } as unknown as DirectoryHost)
+  const directory = new Directory({ engine, onChange() {}, damaged() {} } as unknown as DirectoryDeps)
   directory.reload()
   stored = { ...noSpaces, next: groupId(2) }
   directory.reload()

@@ -31,7 +31,7 @@ function leader(links: ReadonlyMap<PeerId, readonly PeerId[]>) {
   let nowMs = 0
   const heirsWithin = (ms: number): (PeerId | undefined)[] => {
     const heirs = new Set<PeerId | undefined>()
-    for (const untilMs = nowMs + ms; nowMs < untilMs; nowMs += 50) heirs.add(reach.heir(status, nowMs))
+    for (const untilMs = nowMs + ms; nowMs < untilMs; nowMs += 50) heirs.add(reach.successor(status, nowMs))
     return [...heirs]
   }
   return { unreached, heirsWithin }

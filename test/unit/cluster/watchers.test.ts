@@ -1,7 +1,7 @@
 /** Watches of a replica, without a cluster. */
 import { expect, it } from 'vitest'
 import { index, timestamp } from '../../../src/base/ids.ts'
-import { Watchers, type WatchersHost } from '../../../src/engine/cluster/clients/watchers.ts'
+import { Watchers, type WatchersDeps } from '../../../src/engine/cluster/clients/watchers.ts'
 
 it('WATCH3: small commits are not kept for long, because their objects take more than their bytes', () => {
   const fromLog: number[] = []
@@ -13,7 +13,7 @@ it('WATCH3: small commits are not kept for long, because their objects take more
     unusable: () => undefined,
     whenReadable() {},
     onOpen() {},
-  } as unknown as WatchersHost)
+  } as unknown as WatchersDeps)
   const key = Uint8Array.of(1)
   watchers.open([{ from: undefined, to: undefined }], { from: applied, behind: timestamp(0) })
   const commits = 20_000
@@ -41,7 +41,7 @@ it('a watcher finds the only commit for it at the end of a long log that answers
     unusable: () => undefined,
     whenReadable() {},
     onOpen() {},
-  } as unknown as WatchersHost)
+  } as unknown as WatchersDeps)
   const watcher = watchers.open([{ from: undefined, to: undefined }], { from: index(0), behind: timestamp(0) })
   const received: unknown[] = []
   watcher.next(result => received.push(result))

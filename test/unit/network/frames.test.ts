@@ -57,7 +57,7 @@ describe('frames', () => {
       roomHash: patterned(32, 3),
       instance: patterned(8, 4),
     } as const
-    const advert = { kind: 'tab', cluster: clusterId('f'.repeat(32)), standing: 'member', hasData: true } as const
+    const advert = { kind: 'tab', cluster: clusterId('f'.repeat(32)), status: 'member', hasData: true } as const
     const writer = new FrameWriter()
     writer.frame('hello', encodeHello(hello))
     writer.frame('proof', patterned(96))
@@ -114,7 +114,7 @@ describe('frames', () => {
     { server: true, domain: 'd'.repeat(32) },
     { server: false, domain: undefined },
   ])('round-trips an advert with %o, which a peer of protocol version 1 gets without', more => {
-    const plain = { kind: 'tab', cluster: clusterId('a'.repeat(32)), standing: 'member', hasData: true } as const
+    const plain = { kind: 'tab', cluster: clusterId('a'.repeat(32)), status: 'member', hasData: true } as const
     for (const version of [1, 2]) {
       const writer = new FrameWriter()
       writer.frame('advert', encodeAdvert({ ...plain, ...more }, version))
@@ -138,7 +138,7 @@ describe('frames', () => {
     const writer = new FrameWriter()
     writer.frame(
       'advert',
-      encodeAdvert({ kind: 'node', cluster: clusterId('a'.repeat(32)), standing: 'member', hasData: false }, 1),
+      encodeAdvert({ kind: 'node', cluster: clusterId('a'.repeat(32)), status: 'member', hasData: false }, 1),
     )
     writer.frame('whole', patterned(100))
     const good = writer.finish()

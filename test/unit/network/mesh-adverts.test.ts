@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest'
 import { advert, type Node, Room } from './mesh-kit.ts'
 
-const grown = { ...advert, standing: 'member', hasData: true } as const
+const grown = { ...advert, status: 'member', hasData: true } as const
 
 /** Restarts `a` while `b` still has the link to its former life, and challenges that. */
 function restarted(seed: number): { room: Room; a: Node; b: Node } {

@@ -14,7 +14,7 @@ const cluster: ClusterId = clusterId('c'.repeat(32))
 export const advert: Advert = {
   kind: 'node',
   cluster,
-  standing: 'newcomer',
+  status: 'newcomer',
   hasData: false,
   server: false,
   level: buildLevel,

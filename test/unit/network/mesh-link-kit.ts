@@ -7,7 +7,7 @@ import { World } from '../../../platform/simulation/world.ts'
 import { copyBytes } from '../../../src/base/bytes.ts'
 import type { HarmonyError } from '../../../src/base/errors.ts'
 import { Handshake, type HandshakeOptions } from '../../../src/engine/mesh/handshake.ts'
-import { Link, type LinkHost } from '../../../src/engine/mesh/link.ts'
+import { Link, type LinkDeps } from '../../../src/engine/mesh/link.ts'
 import { defaultTiming } from '../../../src/engine/mesh/mesh.ts'
 import type { Traffic } from '../../../src/engine/mesh/outbox.ts'
 import { deriveRoomKey, hashRoom } from '../../../src/engine/mesh/room-key.ts'
@@ -81,7 +81,7 @@ export class HandEndpoint implements Endpoint {
 }
 
 /** A link with all the events that it reported. */
-export class LinkUnderTest implements LinkHost {
+export class LinkUnderTest implements LinkDeps {
   readonly clock: Clock
   readonly timing = defaultTiming
   pace: Pace = 'busy'
@@ -121,7 +121,7 @@ export class LinkUnderTest implements LinkHost {
       endpoint,
       handshake,
       advert: () => advert,
-      host: this,
+      deps: this,
     })
   }
 

@@ -157,7 +157,7 @@ it('REACH1 a stranger is not heard as a member', () => {
   expect(mesh.heard()).toEqual([])
 })
 
-it('REACH1 an announcement without a standing is that of a member, until a minute of silence', () => {
+it('REACH1 an announcement without a status is that of a member, until a minute of silence', () => {
   const room = new Room(7)
   const puppet = new PuppetRendezvous()
   const { mesh } = room.start('a', { rendezvous: [puppet] })
@@ -168,7 +168,7 @@ it('REACH1 an announcement without a standing is that of a member, until a minut
   room.world.run(120_000)
   puppet.events!.onState('open', 'the server is back')
   room.world.run(29_000)
-  expect(mesh.heard()).toMatchObject([{ standing: 'member', failure: 'timed out' }])
+  expect(mesh.heard()).toMatchObject([{ status: 'member', failure: 'timed out' }])
   room.world.run(2000)
   expect(mesh.heard()).toEqual([])
 })

@@ -46,9 +46,9 @@ describe('linking', () => {
   it('sends a new advert to all linked peers', () => {
     const room = new Room(4)
     const [a, b] = room.pair()
-    a.mesh.advertise({ ...advert, standing: 'member', hasData: true })
+    a.mesh.advertise({ ...advert, status: 'member', hasData: true })
     room.world.run(100)
-    expect(b.linked.get(a.id)).toEqual({ ...advert, standing: 'member', hasData: true })
+    expect(b.linked.get(a.id)).toEqual({ ...advert, status: 'member', hasData: true })
   })
 })
 

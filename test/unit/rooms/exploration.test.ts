@@ -17,7 +17,7 @@ const faults: readonly (readonly [rule: string, how: string, scene: keyof typeof
       'the copy is deleted before the room has arrived',
       'a leave amid a switch',
       "if (!view.isMember) return 'wait'",
-      "if (!view.isMember) return view.stay ? 'wait' : 'delete'",
+      "if (!view.isMember) return view.session ? 'wait' : 'delete'",
     ],
     [
       'SWITCH2',

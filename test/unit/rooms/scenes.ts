@@ -1,5 +1,5 @@
 /** Where the search through the changes of rooms starts, and what the application calls. */
-import { type Found, search } from '../cluster/life/kit.ts'
+import { type Found, search } from '../cluster/lifecycle/kit.ts'
 import { check, joining, movesOf, newLink, oldLink, type Scene, start, type World } from './world.ts'
 
 const signaling = ['wss://other.example/signal']

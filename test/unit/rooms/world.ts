@@ -3,24 +3,24 @@
  * the life machine and the staged copy are models, and each of their moves can come at any time.
  */
 import { HarmonyError } from '../../../src/base/errors.ts'
-import { type Home, roomHash } from '../../../src/engine/cluster/life/home.ts'
+import { type Home, roomHash } from '../../../src/engine/cluster/lifecycle/home.ts'
 import { decodeLink, encodeLink } from '../../../src/kv/encoding/link.ts'
 import type { Links } from '../../../src/kv/peer/room/link-file.ts'
 import {
   type Call,
   type Effect,
   type Event,
-  fateOf,
   initialState,
   isSwitching,
   type Job,
+  policyOf,
   type State,
   step,
   type View,
 } from '../../../src/kv/peer/room/machine.ts'
 import { coreJoin } from '../../../src/kv/ports/join-options.ts'
 import type { CoreJoin } from '../../../src/kv/ports/ports.ts'
-import { type Move, rule } from '../cluster/life/kit.ts'
+import { type Move, rule } from '../cluster/lifecycle/kit.ts'
 
 const signaling = ['wss://app.example/signal']
 const roomOf = (room: string) => ({ room, secret: 'long enough', signaling })
@@ -43,7 +43,7 @@ export interface World {
   home: Home
   hasData: boolean
   copy: { readonly origin: string; readonly isRedundant: boolean } | undefined
-  stay: CoreJoin | undefined
+  session: CoreJoin | undefined
   last: CoreJoin | undefined
   phase: 'outside' | 'looking' | 'asking' | 'member'
   isAbandoned: boolean
@@ -79,9 +79,9 @@ const errors = {
 const isHome = ({ home }: World, { room }: CoreJoin): boolean => home.room === hashes.get(room)
 
 function viewOf(world: World): View {
-  const { home, stay, last, phase, copy, isAbandoned, hasData } = world
+  const { home, session, last, phase, copy, isAbandoned, hasData } = world
   return {
-    ...{ home, stay, last, hasData, isAbandoned, isSealed: isAbandoned, cluster: clusterOf(world.room) },
+    ...{ home, session, last, hasData, isAbandoned, isSealed: isAbandoned, cluster: clusterOf(world.room) },
     ...{
       isOver: false,
       isDropping: false,
@@ -93,10 +93,10 @@ function viewOf(world: World): View {
       witness: undefined,
     },
     isSearching:
-      stay?.background === true && phase === 'looking' && !(isHome(world, stay) && home.standing === 'member'),
+      session?.background === true && phase === 'looking' && !(isHome(world, session) && home.status === 'member'),
     isMember: phase === 'member',
     isAdmitted: phase !== 'asking',
-    hasLeft: stay === undefined && last !== undefined && isHome(world, last) && home.standing === 'left',
+    hasLeft: session === undefined && last !== undefined && isHome(world, last) && home.status === 'left',
     holdsRequests: phase === 'looking' && !hasData,
     hasOtherMembers: hasData && world.room !== 'f',
     copy: copy && { ...copy, isInherited: world.room === 'b' },
@@ -109,7 +109,7 @@ export function start(scene: Scene): World {
   const move = scene.isSealed ? { move: { stage: 'moved' } as const } : {}
   const world = {
     disk: { remembered: { link: oldLink, role: 'auto', onConflict: 'fail', ...move } },
-    ...{ room: 'a', home: { standing: 'member', room: hashes.get('a') }, hasData: true },
+    ...{ room: 'a', home: { status: 'member', room: hashes.get('a') }, hasData: true },
     ...{ asked: [], left: scene.budget },
   } as Partial<World> as World
   open(world)
@@ -117,7 +117,13 @@ export function start(scene: Scene): World {
 }
 
 function open(world: World): void {
-  Object.assign(world, { state: initialState, stay: undefined, last: undefined, phase: 'outside', isAbandoned: false })
+  Object.assign(world, {
+    state: initialState,
+    session: undefined,
+    last: undefined,
+    phase: 'outside',
+    isAbandoned: false,
+  })
   Object.assign(world, { jobs: [], passed: [], waiting: [] })
   send(world, { type: 'loaded', links: world.disk })
   send(world, { type: 'open' })
@@ -157,7 +163,7 @@ const isOverdue = ({ state }: World): boolean => state.change?.kind === 'sealing
 
 /** What a job does at once. */
 function begin(world: World, job: Job): void {
-  if (job.type === 'enter' && job.replaces && world.stay?.room === job.join.room && !viewOf(world).isSearching) {
+  if (job.type === 'enter' && job.replaces && world.session?.room === job.join.room && !viewOf(world).isSearching) {
     world.jobs = [...world.jobs, [job]]
     return
   }
@@ -166,22 +172,22 @@ function begin(world: World, job: Job): void {
   const stage = world.disk.remembered?.move?.stage
   if (job.type === 'seal') rule('SEAL6', stage === 'sealing', 'a room is sealed before that is stored')
   if (job.type === 'recover') rule('SEAL6', stage === 'founding', 'the data move before their link is stored')
-  const isRefused = job.type === 'enter' && world.stay !== undefined
-  if (job.type === 'enter' && !isRefused) Object.assign(world, { stay: job.join, last: job.join, phase: 'looking' })
+  const isRefused = job.type === 'enter' && world.session !== undefined
+  if (job.type === 'enter' && !isRefused) Object.assign(world, { session: job.join, last: job.join, phase: 'looking' })
   world.jobs = [...world.jobs, isRefused ? [job, errors.taken] : [job]]
 }
 
 function leave(world: World): void {
-  const { stay, home } = world
-  if (home.standing === 'member' && (stay === undefined || isHome(world, stay)))
-    world.home = { ...home, standing: 'left' }
+  const { session, home } = world
+  if (home.status === 'member' && (session === undefined || isHome(world, session)))
+    world.home = { ...home, status: 'left' }
   endStay(world, errors.left)
 }
 
 function endStay(world: World, error: HarmonyError): void {
   const isOfStay = (job: Job) => job.type === 'seal' || (job.type === 'enter' && job.join.background !== true)
   world.jobs = world.jobs.map(([job, settled]) => [job, settled ?? (isOfStay(job) ? error : undefined)])
-  Object.assign(world, { stay: undefined, phase: 'outside' })
+  Object.assign(world, { session: undefined, phase: 'outside' })
   // A store without data becomes a cluster of its own.
   if (!world.hasData) world.room = 'f'
 }
@@ -220,14 +226,14 @@ function end(world: World, job: Job, error?: HarmonyError): void {
 
 /** What happens sooner or later if nothing fails. */
 function progressOf(scene: Scene, world: World): readonly Move<World>[] {
-  const { stay, phase } = world
+  const { session, phase } = world
   const moves: Move<World>[] = []
   for (const [job, error] of world.jobs) {
     const waits = job.type === 'enter' && job.join.background !== true && phase !== 'member'
     if (error !== undefined || !waits) moves.push([`${job.type} ends`, w => end(w, job, error)])
   }
   for (const { id, join } of world.passed) {
-    const error = stay === undefined ? errors.left : stay.room === join.room ? undefined : errors.taken
+    const error = session === undefined ? errors.left : session.room === join.room ? undefined : errors.taken
     const pass = (w: World): void => {
       w.passed = w.passed.filter(one => one.id !== id)
       send(w, { type: 'passed', id, error })
@@ -237,18 +243,18 @@ function progressOf(scene: Scene, world: World): readonly Move<World>[] {
   }
   const ticking = (name: string, make: (w: World) => void) =>
     moves.push([name, w => [make(w), send(w, { type: 'tick' })]])
-  const fate = fateOf(world.state.links, viewOf(world))
-  if (fate !== undefined && fate !== 'wait' && (phase === 'member' || stay === undefined))
+  const fate = policyOf(world.state.links, viewOf(world))
+  if (fate !== undefined && fate !== 'wait' && (phase === 'member' || session === undefined))
     ticking(`the copy: ${fate}`, w => settleCopy(w, fate))
-  if (stay === undefined || phase === 'member') return moves
-  const at = (standing: 'asked' | 'member') => ({ room: stay.room, home: { standing, room: hashes.get(stay.room) } })
-  const isOwn = world.hasData ? stay.room === world.room : stay.room >= 'c'
+  if (session === undefined || phase === 'member') return moves
+  const at = (status: 'asked' | 'member') => ({ room: session.room, home: { status, room: hashes.get(session.room) } })
+  const isOwn = world.hasData ? session.room === world.room : session.room >= 'c'
   const isImplied = isSwitching(world.state.links, viewOf(world))
-  if (phase === 'asking' || isOwn || (stay.bootstrap === true && world.room === 'f')) {
+  if (phase === 'asking' || isOwn || (session.bootstrap === true && world.room === 'f')) {
     const hasData = world.hasData || phase === 'asking'
     if (!world.isAbandoned) ticking('member', w => Object.assign(w, at('member'), { phase: 'member', hasData }))
-    else if (stay.background !== true) ticking('the old link is refused', w => endStay(w, errors.late))
-  } else if (!world.hasData || isImplied || stay.onConflict !== 'fail') {
+    else if (session.background !== true) ticking('the old link is refused', w => endStay(w, errors.late))
+  } else if (!world.hasData || isImplied || session.onConflict !== 'fail') {
     const copy = world.hasData ? { origin: clusterOf(world.room), isRedundant: scene.hasWitness } : world.copy
     const dropped = { copy, phase: 'asking', hasData: false, isAbandoned: false }
     ticking('the store is dropped', w => Object.assign(w, at('asked'), dropped))
@@ -265,7 +271,7 @@ function settleCopy(world: World, fate: 'add' | 'prove' | 'delete'): void {
 }
 
 function faultsOf(world: World): readonly Move<World>[] {
-  const { stay, phase } = world
+  const { session, phase } = world
   const failing = (name: string, make: (w: World) => void): Move<World> => [
     name,
     w => make(Object.assign(w, { left: { ...w.left, faults: w.left.faults - 1 } })),
@@ -274,13 +280,13 @@ function faultsOf(world: World): readonly Move<World>[] {
     .filter(([{ type }, error]) => error === undefined && type !== 'enter' && type !== 'abandon')
     .map(([job]) => failing(`${job.type} fails`, w => end(w, job, job.type === 'seal' ? errors.late : errors.full)))
   // In the background, the life machine gives up only before it has dropped the store.
-  const mayEnd = stay?.background ? stay.room === 'b' && world.hasData && world.room === 'a' : phase !== 'member'
+  const mayEnd = session?.background ? session.room === 'b' && world.hasData && world.room === 'a' : phase !== 'member'
   const timeOut = (w: World) => [endStay(w, errors.late), send(w, { type: 'tick' })]
-  return stay !== undefined && mayEnd ? [...moves, failing('the join fails', timeOut)] : moves
+  return session !== undefined && mayEnd ? [...moves, failing('the join fails', timeOut)] : moves
 }
 
 export function check(scene: Scene, world: World): void {
-  const { state, asked, stay, disk } = world
+  const { state, asked, session, disk } = world
   const { remembered } = state.links
   const hasLeft = asked.includes('leave')
   if (!hasLeft && !world.hasData && world.copy !== undefined)
@@ -289,7 +295,7 @@ export function check(scene: Scene, world: World): void {
   if (state.change !== undefined || hasLeft) return
   rule('SWITCH2', remembered !== undefined && disk.remembered !== undefined, 'the device has forgotten its link')
   if (remembered.move?.stage === 'founding') return
-  rule('SWITCH2', stay?.room === decodeLink(remembered.link).room, 'the device has stopped looking for its room')
+  rule('SWITCH2', session?.room === decodeLink(remembered.link).room, 'the device has stopped looking for its room')
   if (remembered.link !== oldLink) return
   if (scene.isSealed) rule('SWITCH2', world.isAbandoned, "the device no longer says 'moved'")
   else if (!asked.includes('move')) rule('SWITCH2', !world.isAbandoned, 'a room that goes on counts as sealed')

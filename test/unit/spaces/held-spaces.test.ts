@@ -6,7 +6,7 @@ import { clusterId, groupId, timestamp } from '../../../src/base/ids.ts'
 import type { WriteResult } from '../../../src/engine/cluster/clients/writes.ts'
 import type { Spaces } from '../../../src/engine/cluster/spaces/spaces.ts'
 import { versionOf } from '../../../src/engine/raft-group/versioned.ts'
-import { decideAcrossIn, type HeldSpacesHost, prepareAcrossIn } from '../../../src/kv/peer/writes/held-spaces.ts'
+import { decideAcrossIn, type HeldSpacesDeps, prepareAcrossIn } from '../../../src/kv/peer/writes/held-spaces.ts'
 
 const part = { space: undefined, ops: [], checks: [], ranges: [] }
 const cluster = () => clusterId('1'.repeat(32))
@@ -21,8 +21,8 @@ it('a part without an answer is dropped, and the error says that nothing was pre
       done({ error: new HarmonyError('COMMIT_UNKNOWN', 'no answer came in time') })
     },
   }
-  const host = { spaces, clock: { now: () => 0 }, home: undefined } as unknown as HeldSpacesHost
-  const preparing = prepareAcrossIn(host, write, [part], { id: 'x', holdMs: 1000 }, '7'.repeat(32))
+  const deps = { spaces, clock: { now: () => 0 }, home: undefined } as unknown as HeldSpacesDeps
+  const preparing = prepareAcrossIn(deps, write, [part], { id: 'x', holdMs: 1000 }, '7'.repeat(32))
   await expect(preparing).rejects.toMatchObject({ code: 'TIMEOUT', retryable: true, maybeCommitted: false })
   expect(asked).toEqual(['prepare', 'decide'])
 })
@@ -39,8 +39,8 @@ it('the home prepares before a part can be dropped', async () => {
       answer(done)
     },
   }
-  const host = { spaces, clock: { now: () => nowMs }, home: undefined } as unknown as HeldSpacesHost
-  await prepareAcrossIn(host, write, [part, part], { id: 'x', holdMs: 1000 }, '7'.repeat(32))
+  const deps = { spaces, clock: { now: () => nowMs }, home: undefined } as unknown as HeldSpacesDeps
+  await prepareAcrossIn(deps, write, [part, part], { id: 'x', holdMs: 1000 }, '7'.repeat(32))
   expect(holds).toEqual([1000, 600, 200])
 })
 
@@ -56,20 +56,20 @@ it('all steps of a decision share its time limit', async () => {
     }
   const parts = { id: '7'.repeat(32), others: [groupId(1)], keys: 1 }
   const prepared = { sinceMs: 0, write: { phase: { type: 'prepare', id: 'x', holdMs: 1000, parts } } }
-  const host = {
+  const deps = {
     clients: { held: after(prepared), write: after({ outcome: { type: 'committed', at: timestamp(1) } }) },
     // A space no longer has its part.
-    spaces: { cluster, settlement: { commit: after({ outcome: { type: 'unknown' } }, {}) }, writeIn: () => {} },
+    spaces: { cluster, coordinatorDriver: { commit: after({ outcome: { type: 'unknown' } }, {}) }, writeIn: () => {} },
     clock: { now: () => nowMs },
     home: undefined,
-  } as unknown as HeldSpacesHost
-  const deciding = decideAcrossIn(host, { id: 'x', commit: true, timeoutMs: 1000 })
+  } as unknown as HeldSpacesDeps
+  const deciding = decideAcrossIn(deps, { id: 'x', commit: true, timeoutMs: 1000 })
   await expect(deciding).rejects.toMatchObject({ code: 'CONFLICT' })
   expect(limits).toEqual([1000, 700, 400])
 })
 
 /** Each attempt to commit has this outcome in another space. The home gives `answers` in order. */
-function hostWith(attempt: object, answers: WriteResult[]) {
+function depsWith(attempt: object, answers: WriteResult[]) {
   let nowMs = 0
   const parts = { id: '7'.repeat(32), others: [groupId(1)], keys: 1 }
   const prepared = { sinceMs: 0, write: { phase: { type: 'prepare', id: 'x', holdMs: 1000, parts } } }
@@ -80,21 +80,21 @@ function hostWith(attempt: object, answers: WriteResult[]) {
     nowMs += ms
     run()
   }
-  const host = {
+  const deps = {
     clients: { held: answering(() => prepared), write: decide },
-    spaces: { cluster, settlement: { commit: answering(() => ({ outcome: attempt })) }, writeIn: dropPart },
+    spaces: { cluster, coordinatorDriver: { commit: answering(() => ({ outcome: attempt })) }, writeIn: dropPart },
     clock: { now: () => nowMs, after },
-  } as unknown as HeldSpacesHost
-  return { host, decide, dropPart }
+  } as unknown as HeldSpacesDeps
+  return { deps, decide, dropPart }
 }
 
 it('a commit whose part another client has committed returns that version', async () => {
   const at = timestamp(5)
-  const { host, decide } = hostWith({ type: 'unknown' }, [
+  const { deps, decide } = depsWith({ type: 'unknown' }, [
     { error: new HarmonyError('CONFLICT', 'it was committed') },
     { outcome: { type: 'committed', at } },
   ])
-  expect(await decideAcrossIn(host, { id: 'x', commit: true, timeoutMs: 1000 })).toEqual({ version: versionOf(at) })
+  expect(await decideAcrossIn(deps, { id: 'x', commit: true, timeoutMs: 1000 })).toEqual({ version: versionOf(at) })
   expect(decide.mock.calls.map(([request]) => request)).toMatchObject([
     { phase: { decision: 'rolledBack' } },
     { phase: { decision: 'committed' } },
@@ -102,16 +102,16 @@ it('a commit whose part another client has committed returns that version', asyn
 })
 
 it.each(['NO_QUORUM', 'CONFLICT'] as const)('a rollback that fails with %s drops no part', async code => {
-  const { host, dropPart } = hostWith({}, [{ error: new HarmonyError(code, 'refused') }])
-  await expect(decideAcrossIn(host, { id: 'x', commit: false, timeoutMs: 1000 })).rejects.toMatchObject({ code })
+  const { deps, dropPart } = depsWith({}, [{ error: new HarmonyError(code, 'refused') }])
+  await expect(decideAcrossIn(deps, { id: 'x', commit: false, timeoutMs: 1000 })).rejects.toMatchObject({ code })
   expect(dropPart).not.toHaveBeenCalled()
 })
 
 it('a commit in spaces that stay busy times out, and leaves the transaction prepared', async () => {
-  const { host, decide, dropPart } = hostWith({ type: 'held', by: 'y' }, [])
-  await expect(decideAcrossIn(host, { id: 'x', commit: true, timeoutMs: 90 })).rejects.toMatchObject({
+  const { deps, decide, dropPart } = depsWith({ type: 'held', by: 'y' }, [])
+  await expect(decideAcrossIn(deps, { id: 'x', commit: true, timeoutMs: 90 })).rejects.toMatchObject({
     code: 'TIMEOUT',
     retryable: true,
   })
-  expect([host.clock.now(), decide.mock.calls, dropPart.mock.calls]).toEqual([90, [], []])
+  expect([deps.clock.now(), decide.mock.calls, dropPart.mock.calls]).toEqual([90, [], []])
 })

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import type { Watching } from '../../../src/engine/cluster/clients/clients.ts'
-import { SpaceClients, type SpaceClientsHost } from '../../../src/engine/cluster/spaces/space-clients.ts'
+import { SpaceClients, type SpaceClientsDeps } from '../../../src/engine/cluster/spaces/space-clients.ts'
 
 /** A space whose group does not run here. `changes` are the callbacks that wait for one. */
 function withoutGroup(more: object = {}) {
@@ -20,7 +20,7 @@ function withoutGroup(more: object = {}) {
     refusal: () => undefined,
     unusable: () => undefined,
     ...more,
-  } as unknown as SpaceClientsHost
+  } as unknown as SpaceClientsDeps
   return { space: new SpaceClients(Uint8Array.of(1), host), changes }
 }
 
@@ -98,7 +98,7 @@ test('a lock is not taken if its transaction ends before the space is created', 
     get revision() {
       return row === undefined ? 0 : 1
     },
-  } as unknown as SpaceClientsHost
+  } as unknown as SpaceClientsDeps
   const clients = new SpaceClients(Uint8Array.of(1), host)
   const parameters = { mode: 'shared', policy: 'detect', isAcross: false, startOrder: 0, spans: [] } as const
   const answers: string[] = []
@@ -124,7 +124,7 @@ test('a write with little time does not end others that wait for the same new sp
     },
     revision: 0,
     cluster: () => 'one',
-  } as unknown as SpaceClientsHost
+  } as unknown as SpaceClientsDeps
   const clients = new SpaceClients(Uint8Array.of(1), host)
   const failed: string[] = []
   const write = { ops: [], checks: [], ranges: [], idempotencyKey: undefined }
@@ -159,7 +159,7 @@ test('a snapshot of a space that is dropped meanwhile is released', () => {
     directory: { isCurrent: true, find: () => ({}), whenCurrent: (run: () => void) => run() },
     groupOf: () => group,
     revision: 0,
-  } as unknown as SpaceClientsHost
+  } as unknown as SpaceClientsDeps
   const results: unknown[] = []
   new SpaceClients(Uint8Array.of(1), host).snapshot({ consistency: 'local' }, 1000, result => results.push(result))
   group.isOver = true
@@ -196,7 +196,7 @@ test.each(['created', 'created and dropped'])('what was read in a space that was
     get revision() {
       return row === undefined ? 0 : 1
     },
-  } as unknown as SpaceClientsHost
+  } as unknown as SpaceClientsDeps
   const space = new SpaceClients(Uint8Array.of(1), host)
   const answers: unknown[] = []
   for (let n = 0; n < 2; n++) space.areCurrent({ checks: [], ranges: [] }, 1000, result => answers.push(result))

@@ -4,18 +4,18 @@ import { expect, it } from 'vitest'
 import { type SeededRandom, seededRandom } from '../../../src/base/random.ts'
 import { BTree, type BTreeSnapshot } from '../../../src/engine/storage/btree.ts'
 import type { Change } from '../../../src/engine/storage/engine.ts'
-import { Displaced } from '../../../src/engine/storage/mvcc/displaced.ts'
+import { Superseded } from '../../../src/engine/storage/mvcc/superseded.ts'
 import { apply, drive, hex, poolOf, unhex } from './btree-kit.ts'
 import { MemorySource } from './memory-source.ts'
 
 function world(pageBytes: number, frames: number, eager: boolean) {
   const source = Object.assign(new MemorySource(pageBytes), { eager })
   const pool = poolOf(source, frames)
-  const displaced = new Displaced()
-  const tree = new BTree({ pool, source, root: undefined, displaced })
+  const superseded = new Superseded()
+  const tree = new BTree({ pool, source, root: undefined, superseded })
   const read = <T>(operation: () => T): T => drive(tree, pool, source, operation)
   const write = (changes: readonly Change[]) => apply(tree, pool, source, changes)
-  return { tree, pool, displaced, read, write }
+  return { tree, pool, superseded, read, write }
 }
 
 const keyOf = (n: number, head = ''): Uint8Array => unhex(head + (n & 0xfff).toString(16).padStart(4, '0'))
@@ -32,7 +32,7 @@ function runOf(random: SeededRandom, at: number): Change[] {
 }
 
 function outcomeOf(batches: readonly Change[][], isSingly: boolean, frames: number, eager: boolean) {
-  const { tree, displaced, read, write } = world(512, frames, eager)
+  const { tree, superseded, read, write } = world(512, frames, eager)
   const states: (BTree | BTreeSnapshot)[] = [tree]
   const sum = { keys: 0, bytes: 0 }
   for (const [i, changes] of batches.entries()) {
@@ -46,7 +46,7 @@ function outcomeOf(batches: readonly Change[][], isSingly: boolean, frames: numb
   const report = read(() => verification.run())
   expect(report).toMatchObject({ problems: [], ...sum })
   const values = states.map(state => batches.flat().map(({ key }) => read(() => state.get(key))?.join()))
-  const { rows } = displaced
+  const { rows } = superseded
   return { sum, values, pages: report.pages.size, history: hex(rows.buffer.subarray(0, rows.rowBytes)) }
 }
 

@@ -191,8 +191,8 @@ class World {
     const states = this.durable.filter(({ applied }) => applied === this.applied)
     const state = states.find(({ model }) => expected(model, undefined, undefined, false).join() === found.join())
     expect(state, `applied ${this.applied}`).toBeDefined()
-    if (this.applied > 0) expect(this.engine.note?.[0]).toBe(this.applied & 0xff)
-    else expect(this.engine.note?.[0] ?? 0).toBe(0)
+    if (this.applied > 0) expect(this.engine.metadata?.[0]).toBe(this.applied & 0xff)
+    else expect(this.engine.metadata?.[0] ?? 0).toBe(0)
     this.model = new Map(state!.model)
     this.durable = [state!]
   }

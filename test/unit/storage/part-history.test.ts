@@ -66,7 +66,7 @@ class Store {
     engine.restored(at)
   }
 
-  save(parts: readonly Change[] = [this.part.noteRow(Uint8Array.of(1))]): void {
+  save(parts: readonly Change[] = [this.part.metadataRow(Uint8Array.of(1))]): void {
     const { whole } = this
     whole.checkpoint(
       Uint8Array.of(0),

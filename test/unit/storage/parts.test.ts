@@ -123,7 +123,7 @@ class World {
     const sweeper = engine.share()
     for (const part of parts) {
       const { group } = part
-      expect(part.note).toEqual(Uint8Array.of(group, part.applied & 0xff))
+      expect(part.metadata).toEqual(Uint8Array.of(group, part.applied & 0xff))
       this.groups.push(new Group(group, new PartEngine(group, engine, sweeper, part), state!.get(group)))
     }
     const isNeeded = (group: number, turn: number): boolean =>
@@ -248,7 +248,7 @@ class World {
     const state = new Map(this.groups.map(({ number, applied, entries }) => [number, { applied, entries }]))
     this.durable.push(state)
     const notes = this.groups.slice(1).map(({ number, applied, engine }) => {
-      return (engine as PartEngine).noteRow(Uint8Array.of(number, applied & 0xff))
+      return (engine as PartEngine).metadataRow(Uint8Array.of(number, applied & 0xff))
     })
     this.engine.checkpoint(
       Uint8Array.of(0),

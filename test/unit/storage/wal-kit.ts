@@ -55,8 +55,8 @@ function showOne(record: WalRecord): string {
       const { group, term: of, vote, commit } = record
       return `hardState ${group} ${of} ${vote} ${commit}`
     }
-    case 'birth':
-      return `birth ${record.group} ${record.cluster} ${hexEncode(record.birth)}`
+    case 'bootstrap':
+      return `birth ${record.group} ${record.cluster} ${hexEncode(record.initialConfiguration)}`
     case 'removal':
       return `removal ${record.group}`
   }
@@ -80,7 +80,7 @@ export function randomRecord(random: SeededRandom): WalRecord {
       return { type: 'hardState', group, term: term(big()), vote, commit: index(big()) }
     }
     case 1:
-      return { type: 'birth', group, cluster: clusterId(hex()), birth: bytes }
+      return { type: 'bootstrap', group, cluster: clusterId(hex()), initialConfiguration: bytes }
     default:
       return { type: 'entry', group, index: index(big()), term: term(big()), kind: random.below(256), data: bytes }
   }

@@ -6,7 +6,7 @@ import { HarmonyError } from '../../../src/base/errors.ts'
 import { clusterId, type PeerId, peerId } from '../../../src/base/ids.ts'
 import type { LeftStore } from '../../../src/engine/cluster/adoption/adopted-replica.ts'
 import { type AdoptionMode, OtherSlots, type OwnPeer } from '../../../src/engine/cluster/adoption/other-slots.ts'
-import { encodeHome, roomHash } from '../../../src/engine/cluster/life/home.ts'
+import { encodeHome, roomHash } from '../../../src/engine/cluster/lifecycle/home.ts'
 import type { PeerJoin, PeerSummary } from '../../../src/engine/cluster/peer-types.ts'
 import type { Directory, SlotEntry, SlotEvents, Slots } from '../../../src/platform.ts'
 
@@ -30,7 +30,7 @@ export const stored = (name: string, voters = name, cluster = home): Stored => (
   entry: {
     peer: id(name),
     cluster,
-    home: encodeHome({ standing: 'member', room: roomHash('r') }),
+    home: encodeHome({ status: 'member', room: roomHash('r') }),
     hasData: true,
     applied: 1,
     appliedInSpaces: 0,

@@ -17,7 +17,7 @@ it('a commit has the time that is left after its spaces were created', async () 
         done({ id: 1 })
       },
     }),
-    settlement: {
+    coordinatorDriver: {
       commit(_: unknown, timeoutMs: number, done: (result: object, part: object) => void) {
         limits.push(timeoutMs)
         done({ outcome: { type: 'committed', at: timestamp(1) } }, {})

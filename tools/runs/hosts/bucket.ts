@@ -4,7 +4,7 @@ import type { SimulatedProcess } from '../../../platform/simulation/process.ts'
 import { equalBytes } from '../../../src/base/bytes.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { type SeededRandom, seededRandom } from '../../../src/base/random.ts'
-import type { BackupSettings } from '../../../src/hosting/host/backup/backup-host.ts'
+import type { BackupSettings } from '../../../src/hosting/host/backup/backup-deps.ts'
 import type { Bucket } from '../../../src/hosting/host/backup/bucket.ts'
 
 export const dayMs = 24 * 60 * 60 * 1000

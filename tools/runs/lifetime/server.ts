@@ -5,7 +5,7 @@
 import { newAborter } from '../../../platform/simulation/cluster.ts'
 import { HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
 import type { SeededRandom } from '../../../src/base/random.ts'
-import type { BackupSettings } from '../../../src/hosting/host/backup/backup-host.ts'
+import type { BackupSettings } from '../../../src/hosting/host/backup/backup-deps.ts'
 import type { HostCore } from '../../../src/hosting/host/host.ts'
 import { RoomGuests } from '../../../src/hosting/host/room-guests.ts'
 import { roomTimers } from '../../../src/hosting/host/room-timers.ts'

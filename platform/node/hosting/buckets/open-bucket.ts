@@ -1,7 +1,7 @@
 /** Turns the option `backup` into a bucket. Keys come from the option or the environment only. */
 import { resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { type BackupSettings, intervalMsDefault } from '../../../../src/hosting/host/backup/backup-host.ts'
+import { type BackupSettings, intervalMsDefault } from '../../../../src/hosting/host/backup/backup-deps.ts'
 import { optionsOf } from '../../../../src/kv/options/option-names.ts'
 import { invalid, shown } from '../../../../src/kv/options/options.ts'
 import type { CredentialProvider } from './credentials.ts'

@@ -6,7 +6,7 @@ import { onlyOf } from '../../../kv/rows/own-row.ts'
 import { collectionAt } from '../format/known-catalog.ts'
 import { catalogKey, encodeId, type Fields, keyIn } from '../format/layout.ts'
 import { storedFields } from '../format/stored-document.ts'
-import { digestsOf } from '../schema/drawn-ids.ts'
+import { digestsOf } from '../schema/generated-ids.ts'
 import { documentName, type RecentDocuments } from './recent-documents.ts'
 
 const keysAtOnce = 100

@@ -12,7 +12,7 @@ import { isOperator, operandsOf } from '../../../kv/encoding/operator.ts'
 import type { Fields } from '../format/layout.ts'
 import { valueAt } from '../format/values.ts'
 import type { Run } from '../revision/changed-document.ts'
-import { digestOf } from '../schema/drawn-ids.ts'
+import { digestOf } from '../schema/generated-ids.ts'
 import { mapChange, ValueSet } from '../schema/operators.ts'
 
 /** @param pending As `PendingChanges`, for the document of this change. */

@@ -67,7 +67,7 @@ export async function splitWrite(
   const routes: Route[] = []
   for (const name of Object.keys(change)) routes.push(await routeOf(splitting, name, isKept))
   const isInUse = (name: string) => (fields.names.has(name) ? !fields.isUnused(name) : declared?.has(name) !== false)
-  assertNotDrawn(
+  assertNotGenerated(
     splitting,
     routes.filter(({ targets }) => !targets.some(isInUse)),
   )
@@ -140,7 +140,7 @@ async function routeOf(splitting: Splitting, name: string, isKept: (name: string
 }
 
 /** A drawn value may depend on an edited field that has no other place, as a salted hash does. */
-function assertNotDrawn({ probes, old, change, after }: Splitting, unused: readonly Route[]): void {
+function assertNotGenerated({ probes, old, change, after }: Splitting, unused: readonly Route[]): void {
   const edited = unused.find(({ name }) => !isSame(change[name], fieldOf(old.base, name)))
   const [result] = after.results
   if (edited !== undefined && differences(result, after.steady).some(at => !areTimesInOrder(valueAt(result, at))))

@@ -10,8 +10,8 @@
 import { ByteReader, ByteWriter } from '../../../base/byte-codec.ts'
 import type { Path } from '../format/values.ts'
 import type { Definition } from './definitions.ts'
-import { digestOf } from './drawn-ids.ts'
 import { fieldsOf, placeOf } from './field-tree.ts'
+import { digestOf } from './generated-ids.ts'
 
 const checksumOf = ({ name }: Definition, path: Path): number => digestOf([name, ...placeOf(path)])
 /** The checksum for a field that 0.5 does not find in its own schema, and would take for newer. */

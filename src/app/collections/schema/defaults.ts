@@ -5,7 +5,7 @@
  * K9  A write that is repeated gets the values that the schema filled in the first time.
  */
 
-import type { DraftWrite, DrawnId, TransactionDefaults, Write } from '../../../kv/database/transaction/defaults.ts'
+import type { DraftWrite, GeneratedId, TransactionDefaults, Write } from '../../../kv/database/transaction/defaults.ts'
 import { isArray } from '../../../kv/options/options.ts'
 import type { Fields } from '../format/layout.ts'
 import {
@@ -19,8 +19,17 @@ import {
   withValueAt,
 } from '../format/values.ts'
 import type { Definition } from './definitions.ts'
-import { digestOf, digestsOf, drawnIds, elementsOf, type Filled, leavesOf, movesOf, pathText } from './drawn-ids.ts'
 import { fieldsOf } from './field-tree.ts'
+import {
+  digestOf,
+  digestsOf,
+  elementsOf,
+  type Filled,
+  generatedIds,
+  leavesOf,
+  movesOf,
+  pathText,
+} from './generated-ids.ts'
 import { type Coroutine, probed, validated } from './validation.ts'
 
 /** The defaults of one run, for the writes to one space. */
@@ -113,12 +122,12 @@ interface Drawing {
 }
 
 /** Returns the document of a draft with its inherited and derived ids, and those ids. */
-function* withIds(definition: Definition, draft: DraftWrite, drawing: Drawing): Coroutine<[Fields, DrawnId[]]> {
+function* withIds(definition: Definition, draft: DraftWrite, drawing: Drawing): Coroutine<[Fields, GeneratedId[]]> {
   const { given, made, drawn, kept, moved } = drawing
   const { key } = definition
   const former = draft.earlier?.ids ?? []
   const seeds = new Map(former.map(({ path, seed }) => [pathText(moved(path) ?? []), seed]))
-  const found = yield* drawnIds(definition, given, drawn)
+  const found = yield* generatedIds(definition, given, drawn)
   const inherited = withAll(made, kept)
   let wanted = inherited
   const copies = new Map<unknown, Path>()
@@ -165,7 +174,7 @@ function* withRandomDefaults(definition: Definition, given: unknown, made: Field
   if (fields.length === 0) return made
   const other = (yield* probed(definition, given)).made
   // Both runs may fall into one tick of the clock.
-  const isEarlierTime = ({ path, value }: DrawnId): boolean => {
+  const isEarlierTime = ({ path, value }: GeneratedId): boolean => {
     const now = valueAt(made, path)
     return typeof value === typeof now && !isSame(value, now) && areTimesInOrder(value, now)
   }

@@ -47,7 +47,7 @@ export interface StoredDraft {
   readonly author?: Uint8Array
 }
 
-/** What schemas have filled into the documents of a draft (`life/kept-defaults.ts`). */
+/** What schemas have filled into the documents of a draft (`lifecycle/kept-defaults.ts`). */
 export interface StoredDefaults {
   /** Counts from 1. */
   readonly revision: number

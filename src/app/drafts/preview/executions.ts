@@ -22,8 +22,8 @@ import { partitionPoint } from '../../../base/search.ts'
 import { headOf } from '../../../kv/encoding/document-head.ts'
 import type { RangeSet } from '../../../kv/encoding/range-set.ts'
 import type { CoreOp } from '../../../kv/ports/ports.ts'
-import type { Call } from '../life/call.ts'
-import type { Refusal, Target } from '../life/state.ts'
+import type { Call } from '../lifecycle/call.ts'
+import type { Refusal, Target } from '../lifecycle/state.ts'
 import type { Trace } from './trace.ts'
 
 /** One run of a draft. */

@@ -4,8 +4,8 @@ import { inState, readOptions } from '../../../kv/options/options.ts'
 import type { Backend, CoreOp, CoreReadOptions } from '../../../kv/ports/ports.ts'
 import { rawRows } from '../../../kv/rows/own-row.ts'
 import { parseBuiltIn } from '../format/built-in.ts'
-import type { Call } from '../life/call.ts'
-import { groundOf, Preview, type PreviewHost } from './preview.ts'
+import type { Call } from '../lifecycle/call.ts'
+import { groundOf, Preview, type PreviewDeps } from './preview.ts'
 
 const local = readOptions({ consistency: 'local' })
 /** Shortening a text is no reason to refuse a draft. Removing a photo is. */
@@ -16,8 +16,8 @@ const freedBytesMin = 1024
  * @param id Undefined for a merge, behind which all drafts wait.
  * @throws The errors of the core.
  */
-export async function holdsUpDeletion(id: string | undefined, core: Backend, host: PreviewHost): Promise<boolean> {
-  const calls = host.state.undecided.all
+export async function holdsUpDeletion(id: string | undefined, core: Backend, deps: PreviewDeps): Promise<boolean> {
+  const calls = deps.state.undecided.all
   const later = calls.slice(calls.findIndex(call => call.id === id) + 1)
   const ids = new Set(later.map(call => call.id))
   const writeOf = ({ mutator }: Call) => parseBuiltIn(mutator)?.write
@@ -26,7 +26,7 @@ export async function holdsUpDeletion(id: string | undefined, core: Backend, hos
   if (later.every(call => writeOf(call) === 'insert' || writeOf(call) === 'delete')) return false
   const state = await core.snapshot(local)
   try {
-    const { executions } = await Preview.of(groundOf(core, state), calls, host)
+    const { executions } = await Preview.of(groundOf(core, state), calls, deps)
     for (const { call, ops } of executions.slice())
       if (ids.has(call.id) && (await frees(ops, core, inState(local, state.name)))) return true
     return false

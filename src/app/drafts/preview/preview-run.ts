@@ -3,14 +3,14 @@
 import type { DocumentRef } from '../../../kv/database/layers/collection-layer.ts'
 import type { AuthorCheck, Insert, TransactionDefaults } from '../../../kv/database/transaction/defaults.ts'
 import { Inheritance } from '../format/inheritance.ts'
-import type { Call } from '../life/call.ts'
-import { absent, displaced, hasFailed, withLostId } from '../life/machine.ts'
-import { insertedOf, isDisplaced } from '../life/predictions.ts'
-import type { Refusal, State } from '../life/state.ts'
+import type { Call } from '../lifecycle/call.ts'
+import { absent, displaced, hasFailed, withLostId } from '../lifecycle/machine.ts'
+import { insertedOf, isDisplaced } from '../lifecycle/predictions.ts'
+import type { Refusal, State } from '../lifecycle/state.ts'
 import type { DraftsElsewhere } from '../send/channel.ts'
 import type { Execution, Executions } from './executions.ts'
 
-export interface RecordingHost {
+export interface RecordingDeps {
   readonly elsewhere: DraftsElsewhere | undefined
   /** `Outbox.id` */
   readonly outbox: Uint8Array
@@ -35,7 +35,7 @@ const failedCreator = (): Refusal => absent('the draft that creates its document
 export function failureOfCreator(
   { creators, target, prediction }: Call,
   executions: Executions,
-  { state }: RecordingHost,
+  { state }: RecordingDeps,
   former?: Execution['ofCreator'],
 ): Execution['ofCreator'] {
   const runOf = (id: string) => executions.outcomeOf(id) ?? state.drafts.get(id)
@@ -54,32 +54,32 @@ export function failureOfCreator(
 
 export class PreviewRun {
   private readonly call: Call
-  private readonly host: RecordingHost
+  private readonly deps: RecordingDeps
   private readonly inheritance = new Inheritance()
   private created = new Set<string>()
   private inserts: Insert[] = []
   private takeDefaults = (): boolean => true
 
-  constructor(call: Call, host: RecordingHost) {
+  constructor(call: Call, deps: RecordingDeps) {
     this.call = call
-    this.host = host
+    this.deps = deps
   }
 
   /** Call it before the mutator. */
   begin(defaults: TransactionDefaults): void {
-    const { call, host } = this
+    const { call, deps } = this
     const { isOfApp, stored, target } = call
-    const shared = isOfApp ? stored && host.elsewhere?.sharedIds?.(host.outbox, stored.serial) : undefined
+    const shared = isOfApp ? stored && deps.elsewhere?.sharedIds?.(deps.outbox, stored.serial) : undefined
     const created = new Set(target?.write === 'insert' ? [target.name] : [])
     this.created = created
     call.attempted = created
-    host.onPreview(call)
+    deps.onPreview(call)
     this.inserts = []
     defaults.onInsert = (insert, wasAbsent) => {
-      if (wasAbsent) created.add(host.nameOf(insert))
-      if (isOfApp && !(wasAbsent && host.isTaken(insert))) this.inserts.push(insert)
+      if (wasAbsent) created.add(deps.nameOf(insert))
+      if (isOfApp && !(wasAbsent && deps.isTaken(insert))) this.inserts.push(insert)
     }
-    defaults.author = host.authorCheckOf(call)
+    defaults.author = deps.authorCheckOf(call)
     this.takeDefaults = call.defaults.lend(defaults, this.inheritance, shared)
   }
 

@@ -23,19 +23,19 @@ import type { CoreOp, CoreSnapshot, Data } from '../../../kv/ports/ports.ts'
 import { hasPassed, type Watermark } from '../../../kv/rows/serial-gaps.ts'
 import { seenBy } from '../format/draft-id.ts'
 import { codeOf, refusalOf } from '../format/refusal.ts'
-import type { Call } from '../life/call.ts'
-import { isPutOrUpsert } from '../life/machine.ts'
-import { commonStart, serialOf } from '../life/ordered.ts'
-import type { Revisions } from '../life/revisions.ts'
+import type { Call } from '../lifecycle/call.ts'
+import { isPutOrUpsert } from '../lifecycle/machine.ts'
+import { commonStart, serialOf } from '../lifecycle/ordered.ts'
+import type { Revisions } from '../lifecycle/revisions.ts'
 import type { NewSerials } from '../outbox/new-serials.ts'
 import type { ExecutedWatermark } from '../send/executed-watermark.ts'
 import type { AnyMutator } from '../send/sender.ts'
 import { type CommittedState, DraftedState, type TransactionCore, writtenBy } from './drafted-state.ts'
 import { type Execution, Executions } from './executions.ts'
-import { failureOfCreator, PreviewRun, type RecordingHost } from './preview-run.ts'
+import { failureOfCreator, PreviewRun, type RecordingDeps } from './preview-run.ts'
 import { type Lack, type ReadKey, Trace } from './trace.ts'
 
-export interface PreviewHost extends RecordingHost {
+export interface PreviewDeps extends RecordingDeps {
   /** Only if a screen waits for the preview. */
   readonly runs?: AwaitedRuns
   readonly watermark: ExecutedWatermark
@@ -116,7 +116,7 @@ export class Preview {
   static async of(
     ground: Ground,
     calls: readonly Call[],
-    host: PreviewHost,
+    deps: PreviewDeps,
     former = new Preview(ground),
     committed?: readonly CoreOp[],
   ): Promise<Preview> {
@@ -124,13 +124,13 @@ export class Preview {
     const preview = new Preview(ground)
     if (calls.length === 0) return preview
     // D40 and D41 depend on whose data these are, which no trace records.
-    if (former.history !== preview.history) return Preview.of(ground, calls, host)
+    if (former.history !== preview.history) return Preview.of(ground, calls, deps)
     const isSameBase = former.ground.identity === ground.identity
     // The state may have drafts already whose sender does not know that yet.
-    const executed = (isSameBase ? former.executed : undefined) ?? (await host.watermark.lastIn(below, snapshot))
+    const executed = (isSameBase ? former.executed : undefined) ?? (await deps.watermark.lastIn(below, snapshot))
     preview.executed = executed
     const { serial } = executed
-    const upTo = host.newSerials.areUnsent(serial) ? await host.newSerials.executedUpTo(serial) : serial
+    const upTo = deps.newSerials.areUnsent(serial) ? await deps.newSerials.executedUpTo(serial) : serial
     const early = calls.slice(
       0,
       partitionPoint(calls, call => serialOf(call) <= upTo),
@@ -141,26 +141,26 @@ export class Preview {
 
     // Usually the former drafts still wait in the same order, except for some at the front.
     const gone = Math.max(0, former.calls.indexOf(waiting[0]!))
-    const kept = former.reusableFor(waiting, gone, host)
+    const kept = former.reusableFor(waiting, gone, deps)
     if (isSameBase && gone === 0) preview.share(former, former.executions.first(kept))
-    else if (committed !== undefined) await preview.rebase(former, gone, kept, committed, host)
+    else if (committed !== undefined) await preview.rebase(former, gone, kept, committed, deps)
     const { executions } = preview
     const reused = executions.length
-    await preview.takeOthers(waiting.slice(reused), former.executions.slice(reused > 0 ? gone + reused : 0), host)
+    await preview.takeOthers(waiting.slice(reused), former.executions.slice(reused > 0 ? gone + reused : 0), deps)
     await Promise.all(preview.saving)
     preview.calls = preview.isPartial ? waiting.slice(0, executions.length) : waiting
     preview.cover(
       executions.slice(reused).flatMap(({ trace }) => trace.ranges),
-      host,
+      deps,
     )
 
-    const unchecked = executions.slice(Math.min(reused, host.revisions.unchangedIn(waiting, former.revision)))
-    if (!unchecked.every(isCurrent)) return Preview.of(ground, calls, host, preview)
-    const { count } = host.revisions
+    const unchecked = executions.slice(Math.min(reused, deps.revisions.unchangedIn(waiting, former.revision)))
+    if (!unchecked.every(isCurrent)) return Preview.of(ground, calls, deps, preview)
+    const { count } = deps.revisions
     for (const { call, refusal, error } of unchecked) call.foresee(refusal, error)
     for (const call of early.filter(isExecuted).concat(waiting.slice(executions.length))) call.foresee(undefined)
-    if (unchecked.every(execution => preview.canReuse(execution, host))) preview.revision = host.revisions.count
-    if (count !== host.revisions.count) host.onForeseen()
+    if (unchecked.every(execution => preview.canReuse(execution, deps))) preview.revision = deps.revisions.count
+    if (count !== deps.revisions.count) deps.onForeseen()
     return preview
   }
 
@@ -185,20 +185,20 @@ export class Preview {
   }
 
   /** Whether the execution holds here, provided that its reads do. */
-  private canReuse(execution: Execution, host: PreviewHost): boolean {
+  private canReuse(execution: Execution, deps: PreviewDeps): boolean {
     const { call, trace, ofCreator } = execution
     return (
       trace.reach !== 'none' &&
       isCurrent(execution) &&
-      ofCreator === failureOfCreator(call, this.executions, host, ofCreator)
+      ofCreator === failureOfCreator(call, this.executions, deps, ofCreator)
     )
   }
 
   /** For how many of the first of these drafts the executions from `start` on can be reused. */
-  private reusableFor(calls: readonly Call[], start: number, host: PreviewHost): number {
+  private reusableFor(calls: readonly Call[], start: number, deps: PreviewDeps): number {
     const same = commonStart(this.calls.slice(start), calls)
-    const sure = Math.min(same, host.revisions.unchangedIn(calls, this.revision))
-    const outdated = this.executions.slice(start + sure, start + same).findIndex(one => !this.canReuse(one, host))
+    const sure = Math.min(same, deps.revisions.unchangedIn(calls, this.revision))
+    const outdated = this.executions.slice(start + sure, start + same).findIndex(one => !this.canReuse(one, deps))
     return outdated < 0 ? same : sure + outdated
   }
 
@@ -219,7 +219,7 @@ export class Preview {
     gone: number,
     kept: number,
     committed: readonly CoreOp[],
-    host: PreviewHost,
+    deps: PreviewDeps,
   ): Promise<void> {
     const rest = former.executions.without(gone).first(kept)
     if (kept === 0 || former.isBlocked || rest.isWasteful) return
@@ -234,11 +234,11 @@ export class Preview {
     if (confirmed === undefined) return
     this.share(former, rest)
     // The other drafts now have these values from the state.
-    this.cover(confirmed.ranges, host)
+    this.cover(confirmed.ranges, deps)
   }
 
   /** Adds to `ranges`. The screen compares and watches all of them whenever they change. */
-  private cover(read: readonly ByteRange[], { watermark: { range } }: PreviewHost): void {
+  private cover(read: readonly ByteRange[], { watermark: { range } }: PreviewDeps): void {
     const added = new RangeSet([range, ...read])
     if (this.ranges.covers(added)) return
     const { rangesMax = Number.POSITIVE_INFINITY } = this.ground
@@ -252,16 +252,16 @@ export class Preview {
   }
 
   /** @param executions Of drafts that have run on other data, or after other drafts. */
-  private async takeOthers(calls: readonly Call[], executions: readonly Execution[], host: PreviewHost): Promise<void> {
+  private async takeOthers(calls: readonly Call[], executions: readonly Execution[], deps: PreviewDeps): Promise<void> {
     const repeatable = executions.filter(execution => execution.trace.reach === 'any state' && isCurrent(execution))
     const known = new Map(repeatable.map(execution => [execution.call, execution]))
     await this.state.prepare(calls.flatMap(call => known.get(call)?.trace ?? []))
     for (const call of calls) {
-      this.isPartial = host.endsBefore?.(call) === true
+      this.isPartial = deps.endsBefore?.(call) === true
       if (this.isPartial) return
       const execution = known.get(call)
-      const trace = execution && this.canReuse(execution, host) && (await this.state.repeat(execution.trace))
-      this.executions.push(execution && trace ? { ...execution, trace } : await this.run(call, host))
+      const trace = execution && this.canReuse(execution, deps) && (await this.state.repeat(execution.trace))
+      this.executions.push(execution && trace ? { ...execution, trace } : await this.run(call, deps))
     }
   }
 
@@ -276,19 +276,19 @@ export class Preview {
 
   private async run(
     call: Call,
-    host: PreviewHost,
+    deps: PreviewDeps,
     retries = 1,
-    record = new PreviewRun(call, host),
+    record = new PreviewRun(call, deps),
   ): Promise<Execution> {
-    const { mutators, elsewhere } = host
+    const { mutators, elsewhere } = deps
     const mutator = call.codeIn(mutators)
     const trace = new Trace()
     let ops: readonly CoreOp[] = []
     // The ids of a guest follow from the serial.
     if (elsewhere !== undefined) await call.added.catch(() => {})
     const { era } = call.defaults
-    let ofCreator = failureOfCreator(call, this.executions, host)
-    if (call.isHanging || host.awaitsBase(call)) trace.reach = 'none'
+    let ofCreator = failureOfCreator(call, this.executions, deps)
+    if (call.isHanging || deps.awaitsBase(call)) trace.reach = 'none'
     if (mutator === undefined || trace.reach === 'none') return { call, trace, ops, era, ofCreator }
     let running: Promise<unknown> | undefined
     let own: CoreTransaction | undefined
@@ -299,8 +299,8 @@ export class Preview {
     this.state.onWrite = written => {
       ops = written
     }
-    this.db ??= host.over(this.state)
-    const awaited = call.isOfApp ? host.runs?.begin(mutator, this.state) : undefined
+    this.db ??= deps.over(this.state)
+    const awaited = call.isOfApp ? deps.runs?.begin(mutator, this.state) : undefined
     try {
       await this.db.transaction(
         async tx => {
@@ -308,15 +308,15 @@ export class Preview {
           own.writes.allowLarge()
           record.begin(own.defaults)
           const run = () =>
-            call.inContext(() => mutator(calledBy(tx, elsewhere?.who()), host.argumentOf(call, this.executions)))
+            call.inContext(() => mutator(calledBy(tx, elsewhere?.who()), deps.argumentOf(call, this.executions)))
           running = Promise.resolve(awaited === undefined ? run() : awaited.call(run))
           await running
           // `begin` may have found another creator.
-          ofCreator = failureOfCreator(call, this.executions, host)
+          ofCreator = failureOfCreator(call, this.executions, deps)
           failure = ofCreator?.(call.target!).cause
           if (failure !== undefined) throw failure
           if (own.defaults.author !== undefined) await own.defaults.author.assertMigrated()
-          if (this.isForeign(call)) await host.assertShowable(own, call, this.executions)
+          if (this.isForeign(call)) await deps.assertShowable(own, call, this.executions)
         },
         // Another attempt would read the same state.
         { retries: 0, timeoutMs: runMs },
@@ -325,7 +325,7 @@ export class Preview {
       if (isHarmonyError(error, 'TIMEOUT')) {
         // The time also runs out if this page, or the holder of its store, is frozen.
         if (retries > 0 && (await endsWithin(this.state.clock, endMs, Promise.resolve(running))))
-          return await this.run(call, host, retries - 1)
+          return await this.run(call, deps, retries - 1)
         trace.reach = 'none'
         call.isHanging = true
         const end = (): void => {
@@ -349,9 +349,9 @@ export class Preview {
     if (isGuess) trace.doubt()
     if (isGuess && call.isOfApp) ops = []
     if (!record.end(ops.length > 0 ? 'shown' : refusal ? 'refused' : 'unknown'))
-      return this.run(call, host, retries, record)
+      return this.run(call, deps, retries, record)
     if (!call.defaults.isSaved) {
-      const saving = host.saveDefaults(call)
+      const saving = deps.saveDefaults(call)
       // Another tab may have shown other defaults. The screen does not wait for a draft made here.
       if (!call.isOwn) this.saving.push(saving)
     }

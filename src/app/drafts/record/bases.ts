@@ -24,12 +24,12 @@ import type { Fields } from '../../../kv/database/layers/collection-layer.ts'
 import type { Backend } from '../../../kv/ports/ports.ts'
 import { decodeArgument } from '../format/arguments.ts'
 import { hasBase } from '../format/built-in.ts'
-import type { Call } from '../life/call.ts'
-import type { KeptBase } from '../life/kept-defaults.ts'
-import { serialOf } from '../life/ordered.ts'
-import type { Machine } from '../life/state.ts'
+import type { Call } from '../lifecycle/call.ts'
+import type { KeptBase } from '../lifecycle/kept-defaults.ts'
+import { serialOf } from '../lifecycle/ordered.ts'
+import type { Machine } from '../lifecycle/state.ts'
 import type { Outbox } from '../outbox/outbox.ts'
-import type { Preview, PreviewHost } from '../preview/preview.ts'
+import type { Preview, PreviewDeps } from '../preview/preview.ts'
 import { local, NewBases, unknown } from './new-bases.ts'
 import { Passes } from './passes.ts'
 import { changedFields, united } from './previewed-bases.ts'
@@ -70,22 +70,22 @@ function fieldsWrittenBy(earlier: readonly Call[], { target }: Call): KeptBase['
 const mutatedAtEndOf = (run: Run): FieldNames => mutatedIn(run.findLast(storesBase))
 
 export class Bases {
-  private readonly life: Machine<Call>
+  private readonly lifecycle: Machine<Call>
   private readonly core: Backend
-  private readonly host: PreviewHost
+  private readonly deps: PreviewDeps
   private readonly newBases: NewBases
   private readonly passes = new Passes<Call>(async drafts => {
     await this.newBases.keep(drafts)
-    this.life.dispatch({ type: 'base recorded', drafts })
+    this.lifecycle.dispatch({ type: 'base recorded', drafts })
   })
   /** The last of the waits that `expect` has queued. */
   private waiting: Promise<void> = Promise.resolve()
 
-  constructor(life: Machine<Call>, core: Backend, host: PreviewHost, shownPreview: () => Preview | undefined) {
-    this.life = life
+  constructor(lifecycle: Machine<Call>, core: Backend, deps: PreviewDeps, shownPreview: () => Preview | undefined) {
+    this.lifecycle = lifecycle
     this.core = core
-    this.host = host
-    this.newBases = new NewBases(core, host, shownPreview)
+    this.deps = deps
+    this.newBases = new NewBases(core, deps, shownPreview)
   }
 
   /** Resolves when the bases of the drafts so far are stored. Never rejects. */
@@ -105,7 +105,7 @@ export class Bases {
 
   /** A base is missing in a draft of release 0.3, or after a crash just before it was stored. */
   recordMissing(): void {
-    for (const { drafts } of this.life.state.documents.values())
+    for (const { drafts } of this.lifecycle.state.documents.values())
       for (const run of lastOfEachRun(drafts.all).map(last => runOf(last, drafts.all)))
         for (const [i, base] of basesOf(run).entries()) if (base === undefined) this.record(run[i]!)
   }
@@ -138,7 +138,7 @@ export class Bases {
       if (baseDueMs > clock.now()) await pause(clock, baseDueMs - clock.now())
       const readMs = Math.max(baseDueMs, clock.now())
       const stored = new Map((await outbox.drafts()).map(({ id, defaults }) => [id, defaults]))
-      for (const one of this.life.state.undecided.added) {
+      for (const one of this.lifecycle.state.undecided.added) {
         one.defaults.read(stored.get(one.id))
         if ((one.baseDueMs ?? 0) <= readMs) one.baseDueMs = undefined
       }
@@ -160,14 +160,14 @@ export class Bases {
 
   /** As `withBase`, for a host, which may have refused drafts that are undecided here. */
   forHost(call: Call): StoredArgument {
-    const { all } = this.life.state.undecided
+    const { all } = this.lifecycle.state.undecided
     const undecided = fieldsWrittenBy(all.slice(0, Math.max(0, all.indexOf(call))), call)
     return this.withBase(call, undecided)
   }
 
   /** Notes in later drafts which fields of their bases may come from this refused draft. */
   markRefused(refused: Call): Promise<void>[] {
-    const { documents, undecided } = this.life.state
+    const { documents, undecided } = this.lifecycle.state
     // A mutator of the app has no target, and may have written any document.
     const drafts = refused.target === undefined ? undecided : documents.get(refused.target.name)?.drafts
     /** For each run, the last draft so far that stores its base. */
@@ -191,7 +191,7 @@ export class Bases {
   private markFields(call: Call, fields: FieldNames): Promise<void>[] {
     const known = call.defaults.base.refused ?? []
     if (known === true || !hasBase(call.mutator)) return []
-    return includesAll(known, fields) ? [] : [store(this.host, call, { refused: united(known, fields) ?? true })]
+    return includesAll(known, fields) ? [] : [store(this.deps, call, { refused: united(known, fields) ?? true })]
   }
 
   private baseOf(call: Call): Fields | undefined {
@@ -219,7 +219,7 @@ export class Bases {
     // The next draft may be made before the page reads the document again.
     if (next === undefined) last.edit!.remember(result)
     if (next === undefined || storesBase(next)) return undefined
-    return store(this.host, next, keptAs(result, mutatedAtEndOf(run)))
+    return store(this.deps, next, keptAs(result, mutatedAtEndOf(run)))
   }
 
   /** Computes the bases of later drafts again, without the change of this withdrawn one. */
@@ -241,7 +241,7 @@ export class Bases {
         break
       }
       if (i === at + 1 || storesBase(next))
-        saving.push(store(this.host, next, keptAs(base, mutatedAtEndOf(run.slice(0, i + 1)))))
+        saving.push(store(this.deps, next, keptAs(base, mutatedAtEndOf(run.slice(0, i + 1)))))
       base = resultOf(next, base)
     }
     if (base !== undefined) edit.remember(base)
@@ -256,12 +256,12 @@ export class Bases {
       await Promise.all(this.markRefused(withdrawn))
       return
     }
-    for (const call of this.life.state.undecided.all) this.record(call)
+    for (const call of this.lifecycle.state.undecided.all) this.record(call)
     await this.settled
   }
 
   /** The undecided drafts of this draft's document. */
   private draftsOfDocument({ target }: Call): readonly Call[] {
-    return (target && this.life.state.documents.get(target.name)?.drafts.all) ?? []
+    return (target && this.lifecycle.state.documents.get(target.name)?.drafts.all) ?? []
   }
 }

@@ -11,7 +11,7 @@
  *   is refused, or fails in a preview    derives `from` from it, in any tab
  *   is refused while both are in flight  is recalled, and sent again (`../send/pipeline.ts`)
  *   is folded, withdrawn or dismissed    stores its new `from` first
- *   was decided by another tab, unheard  is held (`../life/machine.ts`)
+ *   was decided by another tab, unheard  is held (`../lifecycle/machine.ts`)
  */
 
 import { HarmonyError } from '../../../base/errors.ts'
@@ -23,10 +23,10 @@ import {
   textsOf,
 } from '../../../kv/database/draft-format/types.ts'
 import { encodeArgument } from '../format/arguments.ts'
-import type { Call } from '../life/call.ts'
-import type { TextStart } from '../life/kept-defaults.ts'
-import { serialOf } from '../life/ordered.ts'
-import type { Machine, Target } from '../life/state.ts'
+import type { Call } from '../lifecycle/call.ts'
+import type { TextStart } from '../lifecycle/kept-defaults.ts'
+import { serialOf } from '../lifecycle/ordered.ts'
+import type { Machine, Target } from '../lifecycle/state.ts'
 import type { Outbox, StoredDraft } from '../outbox/outbox.ts'
 import type { Executions } from '../preview/executions.ts'
 
@@ -45,12 +45,12 @@ const areSame = (a: readonly TextStart[], b: readonly TextStart[]): boolean =>
 export class Continuations {
   /** The starts of the last failed drafts. A successor may be heard of after such a one is gone. */
   private readonly failed = new Map<string, readonly TextStart[]>()
-  private readonly life: Machine<Call>
+  private readonly lifecycle: Machine<Call>
   private readonly outbox: Pick<Outbox, 'remove'>
   private readonly saveDefaults: (call: Call) => Promise<void>
 
-  constructor(life: Machine<Call>, outbox: Pick<Outbox, 'remove'>, saveDefaults: (call: Call) => Promise<void>) {
-    this.life = life
+  constructor(lifecycle: Machine<Call>, outbox: Pick<Outbox, 'remove'>, saveDefaults: (call: Call) => Promise<void>) {
+    this.lifecycle = lifecycle
     this.outbox = outbox
     this.saveDefaults = saveDefaults
   }
@@ -69,7 +69,7 @@ export class Continuations {
     return call.texts.map(text => {
       let start = atPlaceOf(text, storedStarts(call)) ?? text
       while (start.after !== undefined && (fails?.(start.after) ?? this.hasFailed(start.after))) {
-        const former = this.life.state.drafts.get(start.after)
+        const former = this.lifecycle.state.drafts.get(start.after)
         const next = atPlaceOf(text, former ? storedStarts(former) : (this.failed.get(start.after) ?? []))
         if (next === undefined) break
         start = next
@@ -105,7 +105,7 @@ export class Continuations {
   }
 
   asSent(draft: StoredDraft): StoredDraft {
-    const call = this.life.state.drafts.get(draft.id)
+    const call = this.lifecycle.state.drafts.get(draft.id)
     if (call === undefined || areSame(this.textsOf(call), call.texts)) return draft
     return { ...draft, args: encodeArgument(this.argumentOf(call, call.argument())) }
   }
@@ -134,14 +134,14 @@ export class Continuations {
       for (const call of this.editsOf(calls[0]!.target)) if (!calls.includes(call)) await this.inherit(call, calls)
     await Promise.all(calls.map(({ stored }) => this.outbox.remove(stored!, undefined, undefined, undefined, heir?.id)))
     // The last one first, so that none passes its base on to another that is gone.
-    for (const { id } of [...calls].reverse()) this.life.dispatch({ type: 'dropped', id, heir: heir?.id })
+    for (const { id } of [...calls].reverse()) this.lifecycle.dispatch({ type: 'dropped', id, heir: heir?.id })
   }
 
   /** The undecided drafts that these have replaced. Only a crash or a failed write leaves any. */
   leftOverBy(drafts: readonly StoredDraft[]): Call[] {
-    const callOf = (id: string) => this.life.state.drafts.get(id) ?? []
+    const callOf = (id: string) => this.lifecycle.state.drafts.get(id) ?? []
     const replaced = new Set(drafts.flatMap(({ id }) => callOf(id)).flatMap(replacedBy))
-    return [...replaced].flatMap(callOf).filter(call => !call.isDecided && !this.life.state.unclear.has(call))
+    return [...replaced].flatMap(callOf).filter(call => !call.isDecided && !this.lifecycle.state.unclear.has(call))
   }
 
   /** Stores where the draft's texts start once these drafts are gone. */
@@ -152,7 +152,7 @@ export class Continuations {
     const starts = this.textsOf(call, id => ids.includes(id) || undefined).map(startOf)
     if (!areSame(starts, storedStarts(call))) {
       const taken = areSame(starts, this.textsOf(call)) ? [] : [...leaving.flatMap(replacedBy), ...ids]
-      const replaces = [...taken, ...replacedBy(call)].filter(id => this.life.state.drafts.has(id))
+      const replaces = [...taken, ...replacedBy(call)].filter(id => this.lifecycle.state.drafts.has(id))
       defaults.base = { ...defaults.base, inherited: { starts, replaces } }
     }
     if (defaults.isInheritedSaved) return
@@ -164,12 +164,12 @@ export class Continuations {
   }
 
   private hasFailed(id: string): boolean {
-    return this.failed.has(id) || this.life.state.drafts.get(id)?.phase.type === 'refused'
+    return this.failed.has(id) || this.lifecycle.state.drafts.get(id)?.phase.type === 'refused'
   }
 
   /** The undecided drafts with `editText` in this document. */
   private editsOf(target: Target | undefined): Call[] {
-    const drafts = target && this.life.state.documents.get(target.name)?.drafts.all
+    const drafts = target && this.lifecycle.state.documents.get(target.name)?.drafts.all
     return drafts?.filter(({ texts }) => texts.length > 0) ?? []
   }
 }

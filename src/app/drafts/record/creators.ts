@@ -19,19 +19,19 @@ import { partitionPoint } from '../../../base/search.ts'
 import { withDependencies } from '../../../kv/database/draft-format/encode.ts'
 import type { StoredArgument } from '../../../kv/database/draft-format/types.ts'
 import { comparable } from '../format/arguments.ts'
-import type { Call } from '../life/call.ts'
-import { decodeDefaults, type KeptBase } from '../life/kept-defaults.ts'
-import { isPutOrUpsert } from '../life/machine.ts'
-import { inSerialOrder } from '../life/ordered.ts'
-import { checksumOf, isDisplaced, predictionOf } from '../life/predictions.ts'
-import type { Machine, Origin, Target } from '../life/state.ts'
+import type { Call } from '../lifecycle/call.ts'
+import { decodeDefaults, type KeptBase } from '../lifecycle/kept-defaults.ts'
+import { isPutOrUpsert } from '../lifecycle/machine.ts'
+import { inSerialOrder } from '../lifecycle/ordered.ts'
+import { checksumOf, isDisplaced, predictionOf } from '../lifecycle/predictions.ts'
+import type { Machine, Origin, Target } from '../lifecycle/state.ts'
 import type { Outbox } from '../outbox/outbox.ts'
 import type { ShownCreator } from '../preview/preview.ts'
 import type { Bases } from './bases.ts'
 import type { DeviceDocuments } from './device-documents.ts'
 import { Passes } from './passes.ts'
 
-interface CreatorsHost {
+interface CreatorsDeps {
   readonly outbox: Pick<Outbox, 'drafts' | 'openings'>
   readonly bases: Pick<Bases, 'isStored' | 'runBefore'>
   /** As `Screen.creatorOf`. */
@@ -46,24 +46,24 @@ const readMs = 1000
 const names = (call: Call, { id }: Target): boolean => call.names.has(comparable(id))
 
 export class Creators {
-  private readonly life: Machine<Call>
+  private readonly lifecycle: Machine<Call>
   private readonly documents: DeviceDocuments
-  private readonly host: CreatorsHost
+  private readonly deps: CreatorsDeps
   /** Takes the drafts whose creators are only likely. */
   readonly checks = new Passes<Call>(calls => this.correct([...calls]))
 
-  constructor(life: Machine<Call>, documents: DeviceDocuments, host: CreatorsHost) {
-    this.life = life
+  constructor(lifecycle: Machine<Call>, documents: DeviceDocuments, deps: CreatorsDeps) {
+    this.lifecycle = lifecycle
     this.documents = documents
-    this.host = host
+    this.deps = deps
   }
 
   private get hasMutators(): boolean {
-    return this.life.state.ofApp.size > 0
+    return this.lifecycle.state.ofApp.size > 0
   }
 
   private originOf({ name }: Target): Origin<Call> | undefined {
-    return this.life.state.documents.get(name)?.origin
+    return this.lifecycle.state.documents.get(name)?.origin
   }
 
   /** Returns the argument of a new draft with the ids of its likely creators. */
@@ -77,13 +77,13 @@ export class Creators {
   /** The prediction for an edit (D30). An id that a schema has drawn needs none (D23). */
   private predictionOn(creator: Call, target: Target) {
     if (!creator.isOfApp || creator.defaults.some(value => value === target.id)) return undefined
-    const all = [...this.life.state.ofApp]
+    const all = [...this.lifecycle.state.ofApp]
     const checksum = checksumOf(target)
     // The edit means the document that a later mutator has put over the created one.
     const replaces = ({ inserted, created }: Call) =>
       inserted?.includes(checksum) && created?.has(target.name) === false
     if (all.slice(all.indexOf(creator) + 1).some(replaces)) return undefined
-    const shown = this.host.shownCreator(target.name)
+    const shown = this.deps.shownCreator(target.name)
     return predictionOf(creator.id, target, (shown?.call === creator ? shown : creator).inserted ?? [])
   }
 
@@ -91,12 +91,15 @@ export class Creators {
     if (target === undefined || target.write === 'insert') return []
     const shown = this.shownCreator(target)
     if (shown !== undefined) return [shown]
-    const mutator = this.mutatorOf(target, [...this.life.state.ofApp])
+    const mutator = this.mutatorOf(target, [...this.lifecycle.state.ofApp])
     const origin = this.originOf(target)
     // A double click, or an undo: the draft targets the same document as the delete.
     const meant = origin?.write === 'delete' && origin.draft.wouldBeRefused === undefined ? origin.draft.creators : []
     if (mutator === undefined && meant.length > 0)
-      return [...this.life.state.undecided.all.filter(({ id }) => meant.includes(id)), ...this.possible(target, true)]
+      return [
+        ...this.lifecycle.state.undecided.all.filter(({ id }) => meant.includes(id)),
+        ...this.possible(target, true),
+      ]
     if (origin === undefined || origin.write === 'delete' || origin.write === 'upsert')
       return mutator === undefined ? this.possible(target, origin?.isDeleted === true) : [mutator]
     if (mutator !== undefined && !origin.isDeleted) return [mutator]
@@ -120,7 +123,7 @@ export class Creators {
    * and the draft that created the shown one may just have been refused for that.
    */
   private shownCreator(target: Target): Call | undefined {
-    const call = this.host.shownCreator(target.name)?.call
+    const call = this.deps.shownCreator(target.name)?.call
     if (call === undefined) return undefined
     if (call.phase.type === 'committed') {
       const prediction = this.predictionOn(call, target)
@@ -139,7 +142,7 @@ export class Creators {
   private possible(target: Target, isDeleted: boolean): Call[] {
     const { documents } = this
     if (!this.hasMutators || (documents.hasCopy && !isDeleted)) return []
-    const unshown = [...this.life.state.ofApp].filter(({ created }) => !created)
+    const unshown = [...this.lifecycle.state.ofApp].filter(({ created }) => !created)
     const hasAttempted = (call: Call) => call.attempted?.has(target.name)
     // A run that has found the id free is newer than what the page has seen.
     if (!isDeleted && documents.known.wasSeen(target) && !unshown.some(hasAttempted)) return []
@@ -163,7 +166,7 @@ export class Creators {
 
   /** If another page has made a put, only its base tells that the user knew the document. */
   private isOnKnown({ draft, write }: Origin<Call>): boolean {
-    const replaces = write === 'put' && this.host.bases.isStored(draft)
+    const replaces = write === 'put' && this.deps.bases.isStored(draft)
     return draft.isOnSeen || (replaces && !draft.isOwn && this.documents.hasCopy)
   }
 
@@ -187,7 +190,7 @@ export class Creators {
     const { target } = call
     if (!this.hasMutators || !call.isOwn || call.created !== undefined) return
     if (target === undefined || target.write === 'insert' || this.documents.hasCopy) return
-    const waiting = this.life.state.undecided.all
+    const waiting = this.lifecycle.state.undecided.all
     const before = waiting.slice(0, waiting.indexOf(call) + 1)
     const mayInsert = before.filter(one => one.isOfApp || one.target?.write === 'insert')
     const creator = this.mutatorOf(target, mayInsert)
@@ -208,17 +211,17 @@ export class Creators {
   }
 
   private async correct(calls: readonly Call[]): Promise<void> {
-    const { life, host } = this
-    const waiting = this.hasMutators ? life.state.undecided.all : []
-    const mutators = inSerialOrder(life.state.ofApp)
-    const named = calls.flatMap(({ creators }) => creators.flatMap(id => life.state.drafts.get(id) ?? []))
+    const { lifecycle, deps } = this
+    const waiting = this.hasMutators ? lifecycle.state.undecided.all : []
+    const mutators = inSerialOrder(lifecycle.state.ofApp)
+    const named = calls.flatMap(({ creators }) => creators.flatMap(id => lifecycle.state.drafts.get(id) ?? []))
     const byId = new Map([...mutators, ...named.filter(({ isDecided }) => !isDecided)].map(call => [call.id, call]))
     const targets = calls.map(call => call.target!)
     // If the copy cannot be read, the likely creator stays.
     const committed = await this.committedAmong(calls).catch(() => undefined)
     // A mutator may create what the copy lacks, or delete what it has.
     const unclear = calls.filter((call, i) => (call.creators.length === 0) === !committed?.has(targets[i]!))
-    if (unclear.length > 0 && mutators.length > 0) await host.bases.runBefore(new Set(unclear))
+    if (unclear.length > 0 && mutators.length > 0) await deps.bases.runBefore(new Set(unclear))
     const foreign = calls.filter(({ isOwn }) => !isOwn)
     const bases = foreign.length > 0 ? await this.storedBases(foreign) : undefined
     const saving = calls.map((call, i) => {
@@ -230,19 +233,19 @@ export class Creators {
       const isCommitted = committed?.has(target) && !call.isOnShown && !isReplaced
       const found = isCommitted ? [] : likely.length > 0 ? likely : this.foundAmong(before, target)
       const creators = bases?.get(call.id)?.creators ?? found
-      const isForOthers = call.isOwn && creators.length > 0 && host.outbox.openings !== undefined
+      const isForOthers = call.isOwn && creators.length > 0 && deps.outbox.openings !== undefined
       if ((creators.length === likely.length && !isForOthers) || call.isDecided) return undefined
       const creator = likely.length === 0 ? byId.get(creators[0]!) : undefined
       const prediction = bases?.get(call.id)?.claim ?? (creator && this.predictionOn(creator, target))
       call.defaults.base = { ...call.defaults.base, creators, claim: prediction }
-      const stored = host.saveDefaults(call)
+      const stored = deps.saveDefaults(call)
       // A preview may have hidden the draft because of its likely creator.
       if (creators.length === 0) call.defaults.outdate()
       return stored
     })
-    life.dispatch({ type: 'creator checked', drafts: calls })
+    lifecycle.dispatch({ type: 'creator checked', drafts: calls })
     await Promise.all(saving)
-    life.dispatch({ type: 'creator recorded', drafts: calls })
+    lifecycle.dispatch({ type: 'creator recorded', drafts: calls })
   }
 
   /** An outdated page shows its last rows, so its user knows only those documents of the copy. */
@@ -257,7 +260,7 @@ export class Creators {
   /** Tabs do not announce the creators that they store. */
   private async storedBases(calls: readonly Call[]): Promise<ReadonlyMap<string, KeptBase | undefined>> {
     const first = calls.reduce((least, { stored }) => Math.min(least, stored!.serial), Number.POSITIVE_INFINITY)
-    const found = await this.host.outbox.drafts(first - 1).catch(() => [])
+    const found = await this.deps.outbox.drafts(first - 1).catch(() => [])
     return new Map(found.map(({ id, defaults }) => [id, defaults && decodeDefaults(defaults.bytes).base]))
   }
 }

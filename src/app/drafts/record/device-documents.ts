@@ -10,7 +10,7 @@ import type {
 import { readOptions } from '../../../kv/options/options.ts'
 import type { Backend } from '../../../kv/ports/ports.ts'
 import { parseBuiltIn } from '../format/built-in.ts'
-import type { Target } from '../life/state.ts'
+import type { Target } from '../lifecycle/state.ts'
 
 type Layer = Pick<CollectionLayer<unknown>, 'declared' | 'draftDocuments'>
 

@@ -13,10 +13,10 @@ import type { DraftTarget, Fields } from '../../../kv/database/layers/collection
 import { readOptions } from '../../../kv/options/options.ts'
 import type { Backend } from '../../../kv/ports/ports.ts'
 import { hasBase } from '../format/built-in.ts'
-import type { Call } from '../life/call.ts'
-import { byDocument } from '../life/machine.ts'
-import { commonStart } from '../life/ordered.ts'
-import { groundOf, Preview, type PreviewHost } from '../preview/preview.ts'
+import type { Call } from '../lifecycle/call.ts'
+import { byDocument } from '../lifecycle/machine.ts'
+import { commonStart } from '../lifecycle/ordered.ts'
+import { groundOf, Preview, type PreviewDeps } from '../preview/preview.ts'
 import { basesIn, changedFields, type PreviewedBase, united } from './previewed-bases.ts'
 import {
   hasUnreadBlob,
@@ -66,7 +66,7 @@ interface Checkpoint {
 
 export class NewBases {
   private readonly core: Backend
-  private readonly host: PreviewHost
+  private readonly deps: PreviewDeps
   private readonly shownPreview: () => Preview | undefined
   /** By the first drafts of their runs. */
   private readonly checkpoints = new WeakMap<Call, Checkpoint>()
@@ -74,9 +74,9 @@ export class NewBases {
   /** The last preview of the mutators. The next one builds on it. */
   private preview: Preview | undefined
 
-  constructor(core: Backend, host: PreviewHost, shownPreview: () => Preview | undefined) {
+  constructor(core: Backend, deps: PreviewDeps, shownPreview: () => Preview | undefined) {
     this.core = core
-    this.host = host
+    this.deps = deps
     this.shownPreview = shownPreview
   }
 
@@ -87,14 +87,14 @@ export class NewBases {
 
   /** Grows whenever a stored base may have changed outside of a pass. */
   private get revision(): number {
-    return this.departures + this.host.revisions.count
+    return this.departures + this.deps.revisions.count
   }
 
-  readonly isOfKnownMutator = ({ isOfApp, mutator }: Call): boolean => isOfApp && this.host.mutators.has(mutator)
+  readonly isOfKnownMutator = ({ isOfApp, mutator }: Call): boolean => isOfApp && this.deps.mutators.has(mutator)
 
   /** One pass. Never rejects. */
   async keep(wanted: ReadonlySet<Call>): Promise<void> {
-    const { state } = this.host
+    const { state } = this.deps
     // Before the reads: a draft committed meanwhile may count twice, but must not be missed.
     const documents = byDocument(state, wanted)
     const mutators = [...state.ofApp]
@@ -157,7 +157,7 @@ export class NewBases {
 
   /** Step 3, for the run that begins with `first`. */
   private storeAll(pass: Pass, first: Call, drafts: readonly Call[], found: Found, checkpoint: Checkpoint | undefined) {
-    const { host } = this
+    const { deps } = this
     const saving: Promise<void>[] = []
     let { implied, origin } = checkpoint ?? {}
     // Another tab may have run the mutators.
@@ -172,9 +172,9 @@ export class NewBases {
         // Mutators whose writes cancel out count too, because only one of them may be refused.
         const isImplied =
           edit.isSame(base.document, implied) && includesAll(mutatedIn(origin), seen ? seen.mutated : [])
-        if (!isImplied) saving.push(store(host, call, { ...base, ...keptAs(base.document, mutated) }))
+        if (!isImplied) saving.push(store(deps, call, { ...base, ...keptAs(base.document, mutated) }))
         else if (base.made !== undefined || storesBase(call))
-          saving.push(store(host, call, { ...base, ...keptAs(undefined, undefined) }))
+          saving.push(store(deps, call, { ...base, ...keptAs(undefined, undefined) }))
       }
       if (storesBase(call)) origin = call
       implied = resultOf(call, call.defaults.base.document ?? implied)
@@ -184,8 +184,8 @@ export class NewBases {
 
   /** The bases that a preview gives these drafts. Undefined if no mutator waits before them. */
   async previewed(wanted: ReadonlySet<Call>): Promise<Map<Call, PreviewedBase> | undefined> {
-    const { core, host } = this
-    const { ofApp, undecided } = host.state
+    const { core, deps } = this
+    const { ofApp, undecided } = deps.state
     const waiting = ofApp.size > 0 ? undecided.all : []
     const calls = waiting.slice(0, waiting.findLastIndex(call => wanted.has(call)) + 1)
     const former = this.preview
@@ -197,7 +197,7 @@ export class NewBases {
     }
     const state = await core.snapshot(local)
     try {
-      this.preview = await Preview.of(groundOf(core, state), calls, host, former)
+      this.preview = await Preview.of(groundOf(core, state), calls, deps, former)
       return await basesIn(this.preview, calls, wanted, local)
     } finally {
       core.release(state.name)

@@ -2,7 +2,7 @@
 import { equalBytes } from '../../../base/bytes.ts'
 import type { DraftTarget, Fields } from '../../../kv/database/layers/collection-layer.ts'
 import type { CoreOp, CoreReadOptions } from '../../../kv/ports/ports.ts'
-import type { Call } from '../life/call.ts'
+import type { Call } from '../lifecycle/call.ts'
 import { DraftedState } from '../preview/drafted-state.ts'
 import type { Preview } from '../preview/preview.ts'
 

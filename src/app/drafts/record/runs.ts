@@ -10,9 +10,9 @@
 
 import type { Fields } from '../../../kv/database/layers/collection-layer.ts'
 import { gapsIn } from '../../../kv/encoding/blobs.ts'
-import type { Call } from '../life/call.ts'
-import type { KeptBase } from '../life/kept-defaults.ts'
-import type { PreviewHost } from '../preview/preview.ts'
+import type { Call } from '../lifecycle/call.ts'
+import type { KeptBase } from '../lifecycle/kept-defaults.ts'
+import type { PreviewDeps } from '../preview/preview.ts'
 import { united } from './previewed-bases.ts'
 
 export type Run = readonly Call[]
@@ -67,7 +67,7 @@ export const keptAs = (document: Fields | undefined, mutated: FieldNames): KeptB
 })
 
 /** Changes a draft's record at once, and resolves when the outbox has it. Never rejects. */
-export function store(host: Pick<PreviewHost, 'saveDefaults'>, call: Call, parts: KeptBase): Promise<void> {
+export function store(deps: Pick<PreviewDeps, 'saveDefaults'>, call: Call, parts: KeptBase): Promise<void> {
   call.defaults.base = { ...call.defaults.base, ...parts }
-  return host.saveDefaults(call)
+  return deps.saveDefaults(call)
 }

@@ -15,10 +15,10 @@ import { catalogRow, isUsers } from '../../../kv/rows/backup-rows.ts'
 import { rawRows } from '../../../kv/rows/own-row.ts'
 import { type Seen, seenBy } from '../format/draft-id.ts'
 import { refusalOf } from '../format/refusal.ts'
-import type { Call } from '../life/call.ts'
-import type { Target } from '../life/state.ts'
+import type { Call } from '../lifecycle/call.ts'
+import type { Target } from '../lifecycle/state.ts'
 import type { Executions } from '../preview/executions.ts'
-import { groundOf, Preview, type PreviewHost } from '../preview/preview.ts'
+import { groundOf, Preview, type PreviewDeps } from '../preview/preview.ts'
 import {
   changesStored,
   type DataIn,
@@ -44,7 +44,7 @@ export class SeenData {
   private readonly db: Store['db']
   private readonly core: Backend
   private readonly documents: DeviceDocuments
-  private readonly host: PreviewHost
+  private readonly deps: PreviewDeps
   private readonly layoutOf: LayoutOf
   /** Undefined for the user of a host. */
   private status: StatusSnapshot | undefined
@@ -56,11 +56,11 @@ export class SeenData {
   // If the data are gone already, the ids of the drafts are all that is known.
   readonly checks = new Passes<Call>(calls => this.check(calls).catch(() => {}))
 
-  constructor({ db, core }: Store, documents: DeviceDocuments, host: PreviewHost, layoutOf: LayoutOf) {
+  constructor({ db, core }: Store, documents: DeviceDocuments, deps: PreviewDeps, layoutOf: LayoutOf) {
     this.db = db
     this.core = core
     this.documents = documents
-    this.host = host
+    this.deps = deps
     this.layoutOf = layoutOf
   }
 
@@ -78,14 +78,14 @@ export class SeenData {
   }
 
   onStatus(status: StatusSnapshot | undefined): void {
-    if (status === undefined || this.host.elsewhere !== undefined) return
+    if (status === undefined || this.deps.elsewhere !== undefined) return
     this.status = status
     const isDiscarding = status.draftData?.isDiscarding === true
     if (isDiscarding === this.isDiscarding) return
     this.isDiscarding = isDiscarding
     this.latest = undefined
     if (isDiscarding) this.drafted.clear()
-    for (const call of this.host.state.undecided.all) this.onListed(call)
+    for (const call of this.deps.state.undecided.all) this.onListed(call)
   }
 
   /** Runs a draft of other data for the sender. @throws ABSENT */
@@ -113,7 +113,7 @@ export class SeenData {
   }
 
   private async check(calls: ReadonlySet<Call>): Promise<void> {
-    const { core, host } = this
+    const { core, deps } = this
     const snapshot = await core.snapshot(local)
     try {
       const history = historyShownBy(snapshot.name)
@@ -124,7 +124,7 @@ export class SeenData {
       if (![...calls].some(isOpen)) return
       const read = async (keys: readonly Uint8Array[]) =>
         rawRows(await core.getMany(keys, inState(local, snapshot.name)))
-      this.latest = await Preview.of(groundOf(core, snapshot), host.state.undecided.all, host, this.latest)
+      this.latest = await Preview.of(groundOf(core, snapshot), deps.state.undecided.all, deps, this.latest)
       // This fails if the data have gone during the preview, which then proves nothing.
       const isData = this.dataIn((await read([catalogRow]))[0]?.value)
       const executions = new Map(this.latest.executions.slice().map(execution => [execution.call, execution]))
@@ -135,7 +135,7 @@ export class SeenData {
           : (await read(execution?.ops.map(({ key }) => key).filter(isData) ?? [])).some(Boolean)
         if (isOnStored === undefined || (!isOnStored && !call.isOfApp)) continue
         call.defaults.base = { ...call.defaults.base, isOnStored }
-        if (!call.isDecided) void host.saveDefaults(call)
+        if (!call.isDecided) void deps.saveDefaults(call)
       }
     } finally {
       core.release(snapshot.name)
@@ -147,11 +147,11 @@ export class SeenData {
    * Undefined if it could not read these data.
    */
   private async checkInSpaces(call: Call, history: string): Promise<boolean | undefined> {
-    const { db, core, host } = this
+    const { db, core, deps } = this
     let isOnStored: boolean | undefined
     const run = async (tx: CoreTransaction): Promise<void> => {
       tx.writes.allowLarge()
-      await call.inContext(() => call.codeIn(host.mutators)!(tx, host.argumentOf(call)))
+      await call.inContext(() => call.codeIn(deps.mutators)!(tx, deps.argumentOf(call)))
       await tx.documentsWritten()
       isOnStored = await changesStored(tx, this.dataIn)
       throw new Error('only a trial')

@@ -4,9 +4,9 @@ import { HarmonyError } from '../../../base/errors.ts'
 import { groupOf, idsOf } from '../../../kv/database/transaction/defaults.ts'
 import { details, detailsIn } from '../../../kv/database/transaction/pairing.ts'
 import { comparable, leavesOf } from '../format/arguments.ts'
-import type { Call } from '../life/call.ts'
-import { namedBy } from '../life/machine.ts'
-import type { Machine, ShownId } from '../life/state.ts'
+import type { Call } from '../lifecycle/call.ts'
+import { namedBy } from '../lifecycle/machine.ts'
+import type { Machine, ShownId } from '../lifecycle/state.ts'
 import type { DraftsElsewhere } from '../send/channel.ts'
 import type { DeviceDocuments } from './device-documents.ts'
 
@@ -16,7 +16,7 @@ const readMs = 15_000
 const isDistinct = (value: unknown): boolean => `${comparable(value)}`.length >= 6
 
 export class ShownIds {
-  private readonly life: Machine<Call>
+  private readonly lifecycle: Machine<Call>
   private readonly documents: DeviceDocuments
   private readonly elsewhere: DraftsElsewhere | undefined
   /** The collections whose lost ids have been reported to the app. */
@@ -24,8 +24,8 @@ export class ShownIds {
   /** Resolves when the lookups so far have ended. Never rejects. */
   settled: Promise<unknown> = Promise.resolve()
 
-  constructor(life: Machine<Call>, documents: DeviceDocuments, elsewhere: DraftsElsewhere | undefined) {
-    this.life = life
+  constructor(lifecycle: Machine<Call>, documents: DeviceDocuments, elsewhere: DraftsElsewhere | undefined) {
+    this.lifecycle = lifecycle
     this.documents = documents
     this.elsewhere = elsewhere
   }
@@ -61,16 +61,16 @@ export class ShownIds {
     if (shown.length > 0 && !this.documents.hasCopy) {
       // A guest has to ask its host, and derived ids are seldom lost.
       const byName = new Map(shown.map(one => [one.name, one]))
-      const named = new Set(this.life.state.undecided.all.flatMap(call => namedBy(call, byName)))
+      const named = new Set(this.lifecycle.state.undecided.all.flatMap(call => namedBy(call, byName)))
       shown = shown.filter(one => named.has(one) || one.isDrawnAgain)
     }
     const lost = shown.length === 0 ? [] : await this.lostAmong(shown)
-    this.life.dispatch({ type: 'looked up', lost })
+    this.lifecycle.dispatch({ type: 'looked up', lost })
     return lost
   }
 
   lookUp(asked: readonly ShownId[]): void {
-    const answer = (lost: ShownId[]) => this.life.dispatch({ type: 'looked up', lost, asked })
+    const answer = (lost: ShownId[]) => this.lifecycle.dispatch({ type: 'looked up', lost, asked })
     const lookup = this.lostAmong(asked).then(answer, () => answer([]))
     this.settled = this.settled.then(() => lookup)
   }

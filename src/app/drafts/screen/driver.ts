@@ -7,8 +7,8 @@ import { inState, readDefaults, readOptions } from '../../../kv/options/options.
 import { EntryReader } from '../../../kv/ports/entries.ts'
 import type { Backend, CoreSnapshot, Cursor } from '../../../kv/ports/ports.ts'
 import { unpackBatches } from '../../../kv/ports/watch-batches.ts'
-import type { Call } from '../life/call.ts'
-import { type Ground, groundOf, Preview, type PreviewHost } from '../preview/preview.ts'
+import type { Call } from '../lifecycle/call.ts'
+import { type Ground, groundOf, Preview, type PreviewDeps } from '../preview/preview.ts'
 import { valueAt } from '../preview/trace.ts'
 import { difference } from './difference.ts'
 import type { GuestResults, View } from './guest-results.ts'
@@ -66,7 +66,7 @@ const roundsMax = 4
 export class Driver {
   readonly state: State<Call, PreviewFrame>
   private readonly core: Backend
-  private readonly host: PreviewHost
+  private readonly deps: PreviewDeps
   private readonly page: PageSide
   /** The input queue. Its first input is being handled, and effects may add more. */
   private readonly inputs: Input<Call, PreviewFrame>[] = []
@@ -82,12 +82,12 @@ export class Driver {
   /** The load of each draft: the ticket of its snapshot, until it is done. */
   private readonly loads = new WeakMap<Call, number | 'done'>()
 
-  constructor(core: Backend, host: PreviewHost, page: PageSide, layoutOf: KnownOptions['layoutOf']) {
+  constructor(core: Backend, deps: PreviewDeps, page: PageSide, layoutOf: KnownOptions['layoutOf']) {
     this.core = core
-    this.host = host
+    this.deps = deps
     this.page = page
     this.slices = new Slices(core.clock)
-    const watermark = host.watermark.range
+    const watermark = deps.watermark.range
     const options = { watermark, bytesMax: knownBytesMax, rangesMax: core.liveRangesMax ?? 100, layoutOf }
     this.state = initial(this.origin, watermark, () => new page.guest!.KnownRows(options))
   }
@@ -99,7 +99,7 @@ export class Driver {
 
   /** For a client of a host: changes as soon as the token names another user. */
   get user(): string | undefined {
-    const { elsewhere } = this.host
+    const { elsewhere } = this.deps
     return elsewhere && `${elsewhere.who().id} ${elsewhere.isOwner?.()}`
   }
 
@@ -144,7 +144,7 @@ export class Driver {
   private leavesAt(committed: number): number {
     const { origin, base } = this.state
     const isCutOff = origin.guest !== undefined && origin.guest.connection === undefined
-    if (!isCutOff || !this.host.elsewhere!.feed().hasWatermarks) return committed
+    if (!isCutOff || !this.deps.elsewhere!.feed().hasWatermarks) return committed
     return Math.max(committed, (base.version ?? 0) + 1)
   }
 
@@ -204,7 +204,7 @@ export class Driver {
 
   private get origin(): Origin {
     const { core } = this
-    const { elsewhere } = this.host
+    const { elsewhere } = this.deps
     if (elsewhere === undefined) return { epoch: core.timeline?.() ?? '' }
     const { access, health } = core.statusSnapshot().cluster
     const [epoch, timeline] = [`${access} ${this.user}`, core.timeline?.()]
@@ -264,7 +264,7 @@ export class Driver {
     const snapshot = await core.snapshot(local)
     const version = parseVersion(snapshot.version) ?? 0
     const pinned = { snapshot, version, seen: Math.max(seen, version), ops: [] }
-    if (!isGuest || state.drafts.size === 0 || this.host.elsewhere!.feed().hasWatermarks)
+    if (!isGuest || state.drafts.size === 0 || this.deps.elsewhere!.feed().hasWatermarks)
       return { type: 'pinned', pinned }
     try {
       const key = state.watermark.from!
@@ -355,8 +355,8 @@ export class Driver {
     committed?: EffectOf<'run'>['committed'],
   ): Promise<Preview> {
     // The next user of an open database must not see what the outbox's owner has drafted.
-    const shown = this.host.elsewhere?.isOwner?.() === false ? [] : drafts
-    const host = { ...this.host, endsBefore, runs: this.page.runs }
+    const shown = this.deps.elsewhere?.isOwner?.() === false ? [] : drafts
+    const host = { ...this.deps, endsBefore, runs: this.page.runs }
     const preview = await Preview.of(ground, shown, host, this.latest, committed)
     this.latest = preview
     return preview

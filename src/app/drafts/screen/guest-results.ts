@@ -23,7 +23,7 @@ export interface View {
   readonly loader: Loader | undefined
 }
 
-export interface ResultsHost {
+export interface ResultsDeps {
   readonly page: FramedPage
   isOnline(): boolean
   /** The newest version that the app has seen. */
@@ -43,13 +43,13 @@ interface Lacking {
 const recentMax = 32
 
 export class GuestResults {
-  private readonly host: ResultsHost
+  private readonly deps: ResultsDeps
   private readonly lacking = new Map<LiveQuery, Lacking>()
   private readonly whole = new Set<LiveQuery>()
   private readonly recent = new Map<string, LiveResult>()
 
-  constructor(host: ResultsHost) {
-    this.host = host
+  constructor(deps: ResultsDeps) {
+    this.deps = deps
   }
 
   get want(): Want | undefined {
@@ -74,7 +74,7 @@ export class GuestResults {
   /** Whether the result is blocked, and the host is about to send its rows. */
   isLoading(query: LiveQuery): boolean {
     const { outcome, load } = this.lacking.get(query) ?? {}
-    return (outcome === 'unread' || outcome === 'blocked') && load !== 'denied' && this.host.isOnline()
+    return (outcome === 'unread' || outcome === 'blocked') && load !== 'denied' && this.deps.isOnline()
   }
 
   get isAnyShownLoading(): boolean {
@@ -83,7 +83,7 @@ export class GuestResults {
   }
 
   async read(query: LiveQuery, { known, writes, loader }: View): Promise<void> {
-    const { host } = this
+    const { deps } = this
     const entry = this.entryOf(query)
     const isUnread = entry.outcome === 'unread'
     // The feed may lag behind what the app has seen, so a new result begins at the host.
@@ -92,12 +92,12 @@ export class GuestResults {
     // prefetch waits for the host. That also gives the result the host's errors.
     const isLoaded = entry.load === 'done'
     const reads = new ResultReads(known, {
-      fetch: isLoaded && host.isOnline() ? loader?.forResult : undefined,
-      isLenient: entry.outcome === 'partial' || (!isUnread && !host.isOnline()),
+      fetch: isLoaded && deps.isOnline() ? loader?.forResult : undefined,
+      isLenient: entry.outcome === 'partial' || (!isUnread && !deps.isOnline()),
       isNew: !query.result.isReady,
     })
-    if (!(await host.read(query, reads, writes, () => reads.outcome !== 'whole')) && isLoaded) {
-      entry.load = host.seen()
+    if (!(await deps.read(query, reads, writes, () => reads.outcome !== 'whole')) && isLoaded) {
+      entry.load = deps.seen()
       if (this.lacking.has(query)) await this.read(query, { known, writes, loader: undefined })
       return
     }
@@ -109,7 +109,7 @@ export class GuestResults {
     }
     if (!isUnread || reads.outcome === 'partial') entry.outcome = reads.outcome
     if (!reads.wantsLoad) entry.load = 'denied'
-    else if (isLoaded || entry.load === 'denied') entry.load = host.seen()
+    else if (isLoaded || entry.load === 'denied') entry.load = deps.seen()
   }
 
   /**
@@ -131,7 +131,7 @@ export class GuestResults {
       await this.prefetch(query.result, view)
       if (this.lacking.get(query) !== entry) return
       entry.load = 'done'
-      this.host.page.readSoon([query])
+      this.deps.page.readSoon([query])
     })
     await Promise.all([view, ...loading])
   }
@@ -157,7 +157,7 @@ export class GuestResults {
 
   private entryOf(query: LiveQuery): Lacking {
     const entry = this.lacking.get(query) ?? { outcome: this.whole.delete(query) ? 'whole' : 'unread', load: 0 }
-    if (!this.lacking.has(query) && entry.outcome === 'unread') entry.load = this.host.seen()
+    if (!this.lacking.has(query) && entry.outcome === 'unread') entry.load = this.deps.seen()
     this.lacking.set(query, entry)
     return entry
   }
@@ -170,7 +170,7 @@ export class GuestResults {
       return reads
     }
     const below: Below = { getMany: (...read) => held().getMany(...read), scan: (...read) => held().scan(...read) }
-    if (!(await this.host.read(this.host.page.copyOf(result), below, writes))) throw expired()
+    if (!(await this.deps.read(this.deps.page.copyOf(result), below, writes))) throw expired()
     loader!.assertHeld()
   }
 }

@@ -38,7 +38,7 @@ import { isDenial } from '../../../kv/database/live/live-result.ts'
 import { RangeSet } from '../../../kv/encoding/range-set.ts'
 import type { CoreOp, CoreSnapshot } from '../../../kv/ports/ports.ts'
 import type { CoreBatch } from '../../../kv/ports/watch-batches.ts'
-import { Ordered, type Serial } from '../life/ordered.ts'
+import { Ordered, type Serial } from '../lifecycle/ordered.ts'
 import type { KnownRows, Loaded } from './known-rows.ts'
 
 /** Where the committed rows come from. */

@@ -15,7 +15,7 @@ import {
 } from '../../../kv/database/live/equal-results.ts'
 import { isOperator } from '../../../kv/encoding/operator.ts'
 import type { Data, LiveOverlay } from '../../../kv/ports/ports.ts'
-import type { Call } from '../life/call.ts'
+import type { Call } from '../lifecycle/call.ts'
 import type { FirstEdit } from './first-edits.ts'
 
 interface FieldEdit {

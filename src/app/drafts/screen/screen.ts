@@ -27,10 +27,10 @@ import type {
   Data,
 } from '../../../kv/ports/ports.ts'
 import { type CoreBatch, packBatches } from '../../../kv/ports/watch-batches.ts'
-import type { Call } from '../life/call.ts'
+import type { Call } from '../lifecycle/call.ts'
 import { type Below, DraftedState } from '../preview/drafted-state.ts'
 import type { Executions } from '../preview/executions.ts'
-import { groundOf, type Preview, type PreviewHost, type ShownCreator } from '../preview/preview.ts'
+import { groundOf, type Preview, type PreviewDeps, type ShownCreator } from '../preview/preview.ts'
 import { Driver, type PageEffect, type PageSide } from './driver.ts'
 import { expired } from './expired.ts'
 import type { GuestResults, View } from './guest-results.ts'
@@ -85,15 +85,15 @@ export class Screen implements Data, Frames, PageSide {
   /** For a client of a host: the user whose rows the results show. */
   private shownUser: string | undefined
 
-  constructor(core: Backend, host: PreviewHost, layoutOf: KnownOptions['layoutOf'], guest: GuestScreen | undefined) {
+  constructor(core: Backend, deps: PreviewDeps, layoutOf: KnownOptions['layoutOf'], guest: GuestScreen | undefined) {
     this.guest = guest
     this.core = core
     this.clock = core.clock
     this.overlay = new OptimisticEdits(core.clock)
     this.runs = new AwaitedRuns(core.clock)
-    this.driver = new Driver(core, host, this, layoutOf)
+    this.driver = new Driver(core, deps, this, layoutOf)
     this.shownUser = this.driver.user
-    if (host.elsewhere !== undefined) core.subscribe(() => void Promise.resolve().then(() => this.onStatus()))
+    if (deps.elsewhere !== undefined) core.subscribe(() => void Promise.resolve().then(() => this.onStatus()))
   }
 
   readonly onDraft: Driver['onDraft'] = (...change) => this.driver.onDraft(...change)

@@ -3,7 +3,7 @@
  * move during a run, so the commit of the first draft would otherwise wait for the last one.
  */
 import type { Clock } from '../../../platform.ts'
-import type { Call } from '../life/call.ts'
+import type { Call } from '../lifecycle/call.ts'
 import type { Frame, State } from './machine.ts'
 
 const sliceMs = 500

@@ -7,7 +7,7 @@ import type { Who } from '../../../api/types.ts'
 import { HarmonyError } from '../../../base/errors.ts'
 import type { FilledDefaults } from '../../../kv/database/transaction/defaults.ts'
 import type { SharedIds } from '../format/inheritance.ts'
-import type { Outcome } from '../life/state.ts'
+import type { Outcome } from '../lifecycle/state.ts'
 import type { StoredDraft } from '../outbox/outbox.ts'
 
 /** What a host is told about a draft, such as the writes of its previews. */

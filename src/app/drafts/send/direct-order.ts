@@ -29,13 +29,13 @@ import {
 } from '../../../kv/database/layers/collection-layer.ts'
 import type { Data } from '../../../kv/ports/ports.ts'
 import type { Cancel } from '../../../platform.ts'
-import type { Call } from '../life/call.ts'
-import { holdOf } from '../life/machine.ts'
-import type { Machine, QueryWrite, Target } from '../life/state.ts'
+import type { Call } from '../lifecycle/call.ts'
+import { holdOf } from '../lifecycle/machine.ts'
+import type { Machine, QueryWrite, Target } from '../lifecycle/state.ts'
 import type { Outbox } from '../outbox/outbox.ts'
 
-export interface DirectOrderHost {
-  readonly life: Machine<Call>
+export interface DirectOrderDeps {
+  readonly lifecycle: Machine<Call>
   readonly clock: Data['clock']
   readonly outbox: Pick<Outbox, 'isHolderAlive'>
   /** Whether this tab has the outbox lock, and sends. */
@@ -81,7 +81,7 @@ class Write {
 }
 
 export class DirectOrder {
-  private readonly host: DirectOrderHost
+  private readonly deps: DirectOrderDeps
   /** The writes that are under way, in the order of their calls. */
   private readonly writes = new Set<Write>()
   /** Those that have earlier drafts, each with the end of its wait. */
@@ -94,18 +94,18 @@ export class DirectOrder {
   private unsent: string | undefined
   private cancelWatch: Cancel | undefined
 
-  constructor(host: DirectOrderHost) {
-    this.host = host
+  constructor(deps: DirectOrderDeps) {
+    this.deps = deps
   }
 
   /** As `LayersAbove.placeAmongDrafts`. */
   readonly enter = (call: DirectWrite): DirectWritePlace => {
-    const { life, clock } = this.host
+    const { lifecycle, clock } = this.deps
     const write = new Write(call, timeoutClock(clock).now() + call.timeoutMs)
     this.writes.add(write)
     if (call.isInner) for (const one of this.chainTo(write)) this.release(one)
-    else if (!call.isByQuery && life.state.documents.size > 0) {
-      write.earlier = life.state.undecided.all.filter(({ target }) => write.mayWrite(target))
+    else if (!call.isByQuery && lifecycle.state.documents.size > 0) {
+      write.earlier = lifecycle.state.undecided.all.filter(({ target }) => write.mayWrite(target))
       if (write.earlier.length > 0) this.waiting.set(write, new Promise(resolve => (write.goOn = resolve)))
       this.review()
       if (this.waiting.size > 0) this.limit(write)
@@ -129,7 +129,7 @@ export class DirectOrder {
         continue
       const query = { space: '', collection: target?.collection ?? mutators, ...(target && { document: name }) }
       write.holds.set(name, query)
-      this.host.life.dispatch({ type: 'query began', query })
+      this.deps.lifecycle.dispatch({ type: 'query began', query })
     }
   }
 
@@ -152,7 +152,7 @@ export class DirectOrder {
   /** Call it when a draft is decided, or may be held for another reason. */
   review(): void {
     if (this.waiting.size === 0) return
-    const { undecided, database } = this.host.life.state
+    const { undecided, database } = this.deps.lifecycle.state
     const [pending, blocked] = [undecided.added, this.blocked()]
     for (const write of this.waiting.keys()) {
       const { earlier } = write
@@ -169,7 +169,7 @@ export class DirectOrder {
   private isReplaced(write: Write): boolean {
     const [earlier, drafts] = [new Set(write.earlier), new Map<string, DraftsAround>()]
     if (earlier.size === 0) return false
-    for (const draft of this.host.life.state.undecided.all) {
+    for (const draft of this.deps.lifecycle.state.undecided.all) {
       if (!write.mayWrite(draft.target) || draft.wouldBeRefused !== undefined) continue
       const around = drafts.get(draft.target!.name) ?? { earlier: [], later: [] }
       drafts.set(draft.target!.name, around)
@@ -184,12 +184,12 @@ export class DirectOrder {
   }
 
   private isPending(id: string | undefined): boolean {
-    return id !== undefined && this.host.life.state.drafts.get(id)?.isDecided === false
+    return id !== undefined && this.deps.lifecycle.state.drafts.get(id)?.isDecided === false
   }
 
   /** The drafts that will not be sent soon, even with a connection. */
   private blocked(): ReadonlySet<Call> {
-    const { state } = this.host.life
+    const { state } = this.deps.lifecycle
     const { all, added } = state.undecided
     if (this.isPending(this.stuck)) return added
     const at = all.findIndex(draft => {
@@ -204,7 +204,7 @@ export class DirectOrder {
    * its own direct write, which a browser cannot tell from others after the first `await`.
    */
   private watch(): void {
-    const { clock, outbox } = this.host
+    const { clock, outbox } = this.deps
     if (this.waiting.size === 0 || this.isOutage) {
       this.cancelWatch?.()
       this.cancelWatch = undefined
@@ -225,8 +225,8 @@ export class DirectOrder {
 
   /** The mutator that runs, or else the next draft if this tab is not sending it. */
   private suspect(): Call | undefined {
-    const { state } = this.host.life
-    if (this.host.isSending()) return [...state.ofApp].find(({ isRunning }) => isRunning)
+    const { state } = this.deps.lifecycle
+    if (this.deps.isSending()) return [...state.ofApp].find(({ isRunning }) => isRunning)
     const [next] = state.undecided.all
     // The other holds end by themselves, or are known to `blocked`.
     const hold = next && holdOf(state, next)
@@ -234,7 +234,7 @@ export class DirectOrder {
   }
 
   private limit(write: Write): void {
-    const { clock } = this.host
+    const { clock } = this.deps
     const leftMs = Math.max(0, write.untilMs - timeoutClock(clock).now())
     write.cancelTimer?.()
     const release = (): void => this.release(write)
@@ -271,7 +271,9 @@ export class DirectOrder {
   }
 
   private fail({ call }: Write): void {
-    call.fail(this.host.life.state.database === 'open' ? new HarmonyError('TIMEOUT', behindDrafts) : databaseClosed())
+    call.fail(
+      this.deps.lifecycle.state.database === 'open' ? new HarmonyError('TIMEOUT', behindDrafts) : databaseClosed(),
+    )
   }
 
   /** This write and those that it is queued behind. Empty if no write waits for drafts. */
@@ -296,7 +298,7 @@ export class DirectOrder {
   }
 
   private onAwait(write: Write, work: Promise<unknown>): void {
-    let end = this.host.clock.after(Math.min(stalledMs, write.call.timeoutMs / 4), () => {
+    let end = this.deps.clock.after(Math.min(stalledMs, write.call.timeoutMs / 4), () => {
       write.stalls++
       end = () => void write.stalls--
       for (const one of this.stalled()) this.admitAll(one)
@@ -312,7 +314,7 @@ export class DirectOrder {
   private admit(write: Write, document: string): void {
     const query = write.holds.get(document)!
     write.holds.delete(document)
-    this.host.life.dispatch({ type: 'query ended', query })
+    this.deps.lifecycle.dispatch({ type: 'query ended', query })
   }
 
   private admitAll(write: Write): void {

@@ -23,7 +23,7 @@ import { EntryReader, type PackedEntries } from '../../../kv/ports/entries.ts'
 import type { Backend, CoreReadOptions, CoreSnapshot } from '../../../kv/ports/ports.ts'
 import { nextRow, onlyOf } from '../../../kv/rows/own-row.ts'
 import { afterDrafts, decodeGaps, gapsSuffix, type Watermark } from '../../../kv/rows/serial-gaps.ts'
-import type { Inserted } from '../life/predictions.ts'
+import type { Inserted } from '../lifecycle/predictions.ts'
 
 const prefix = systemRows.draftWatermarks.from
 const locally: CoreReadOptions = { ...readDefaults, consistency: 'local' }

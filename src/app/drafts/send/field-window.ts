@@ -14,10 +14,10 @@
  */
 
 import { gapMargin } from '../../../kv/rows/serial-gaps.ts'
-import type { Call } from '../life/call.ts'
-import { serialOf } from '../life/ordered.ts'
-import { overwrites } from '../life/overwrite.ts'
-import type { Outcome } from '../life/state.ts'
+import type { Call } from '../lifecycle/call.ts'
+import { serialOf } from '../lifecycle/ordered.ts'
+import { overwrites } from '../lifecycle/overwrite.ts'
+import type { Outcome } from '../lifecycle/state.ts'
 import type { Batch, DraftChannel } from './channel.ts'
 
 const window = { drafts: 8, bytes: 64 * 1024 } as const

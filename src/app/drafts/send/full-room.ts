@@ -3,7 +3,7 @@
  *      one frees space. Otherwise it waits.
  */
 import { HarmonyError } from '../../../base/errors.ts'
-import type { Refusal } from '../life/state.ts'
+import type { Refusal } from '../lifecycle/state.ts'
 
 export function gaveWay(): Refusal {
   const reason = 'the room is full, and later drafts that free space were waiting for this one; repeat it'

@@ -5,9 +5,9 @@ import { HarmonyError } from '../../../base/errors.ts'
 import type { Backend } from '../../../kv/ports/ports.ts'
 import type { Cancel } from '../../../platform.ts'
 import { limitOf } from '../format/refusal.ts'
-import type { Call } from '../life/call.ts'
-import { holdOf } from '../life/machine.ts'
-import type { Hold, State } from '../life/state.ts'
+import type { Call } from '../lifecycle/call.ts'
+import { holdOf } from '../lifecycle/machine.ts'
+import type { Hold, State } from '../lifecycle/state.ts'
 import { hiddenName, type Outbox } from '../outbox/outbox.ts'
 
 interface HoldupOptions {

@@ -15,7 +15,7 @@ import type { StatusSnapshot } from '../../../kv/ports/ports.ts'
 import { catalogRow } from '../../../kv/rows/backup-rows.ts'
 import { rawRows } from '../../../kv/rows/own-row.ts'
 import { roomDigitsOf, seenBy } from '../format/draft-id.ts'
-import type { Call } from '../life/call.ts'
+import type { Call } from '../lifecycle/call.ts'
 
 const keysAtOnce = 1000
 

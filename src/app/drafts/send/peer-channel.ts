@@ -23,9 +23,9 @@ import { hasPassed } from '../../../kv/rows/serial-gaps.ts'
 import { expectBuiltIn } from '../format/built-in.ts'
 import { Inheritance } from '../format/inheritance.ts'
 import { refusalOf } from '../format/refusal.ts'
-import type { Call } from '../life/call.ts'
-import { type Inserted, insertedOf, isDisplaced } from '../life/predictions.ts'
-import type { Outcome } from '../life/state.ts'
+import type { Call } from '../lifecycle/call.ts'
+import { type Inserted, insertedOf, isDisplaced } from '../lifecycle/predictions.ts'
+import type { Outcome } from '../lifecycle/state.ts'
 import type { Outbox, StoredDraft } from '../outbox/outbox.ts'
 import { type Batch, type Delivery, type DraftChannel, untraceable } from './channel.ts'
 import type { ExecutedWatermark } from './executed-watermark.ts'
@@ -51,7 +51,7 @@ interface PeerOptions {
   readonly core: Pick<Backend, 'clock' | 'statusSnapshot'> & Uploading
   readonly outbox: Pick<Outbox, 'assertTurn'>
   readonly mutators: ReadonlyMap<string, (tx: Transaction, args: unknown) => unknown>
-  readonly life: Pick<SentDrafts, 'state' | 'argumentOf' | 'authorCheckOf' | 'seenData'>
+  readonly lifecycle: Pick<SentDrafts, 'state' | 'argumentOf' | 'authorCheckOf' | 'seenData'>
 }
 
 /** One run of the function of a transaction. */
@@ -174,7 +174,7 @@ export class PeerChannel implements DraftChannel {
     // The list of drafts waits for live results, so the next batch need not.
     tx.awaitsLiveResults = false
     for (const { draft } of deliveries.length > 1 ? deliveries : []) {
-      const { target, decoded } = this.options.life.state.drafts.get(draft.id) ?? {}
+      const { target, decoded } = this.options.lifecycle.state.drafts.get(draft.id) ?? {}
       if (target && decoded) expectBuiltIn(tx, target.collection, decoded)
     }
     const totals = new TotalChanges(tx)
@@ -185,12 +185,12 @@ export class PeerChannel implements DraftChannel {
       const { draft } = delivery
       const call = this.callOf(draft)
       const { prediction, inContext } = call
-      const creator = prediction && this.options.life.state.drafts.get(prediction.creator)?.stored
+      const creator = prediction && this.options.lifecycle.state.drafts.get(prediction.creator)?.stored
       // D30: the outcomes of the drafts so far refuse it.
       if (creator && isDisplaced(prediction, attempt.inserted.get(creator.serial))) break
       const write = () => inContext(() => inScope(tx.body, () => this.run(attempt, draft)))
       if (isOfOtherData(call, status))
-        await this.options.life.seenData.runForSender(tx, call, { status, checked, write })
+        await this.options.lifecycle.seenData.runForSender(tx, call, { status, checked, write })
       else await write()
       totals.endDraft()
       attempt.count++
@@ -203,7 +203,7 @@ export class PeerChannel implements DraftChannel {
   }
 
   private async run(attempt: Attempt, draft: StoredDraft): Promise<void> {
-    const { life, mutators, outbox } = this.options
+    const { lifecycle, mutators, outbox } = this.options
     const { tx } = attempt
     tx.hasReadVersions = false
     tx.defaults.reset()
@@ -212,12 +212,12 @@ export class PeerChannel implements DraftChannel {
     this.inheritances.set(draft, inheritance)
     const call = this.callOf(draft)
     const inserts: Insert[] = []
-    const authorCheck = life.authorCheckOf(call)
+    const authorCheck = lifecycle.authorCheckOf(call)
     tx.defaults.onInsert = call.isOfApp ? insert => inserts.push(insert) : undefined
     tx.defaults.author = authorCheck
     const takeDefaults = call.defaults.lend(tx.defaults, inheritance)
     // Decoded for each attempt, because a mutator may change what it gets.
-    const argument = await life.argumentOf(draft, 'here')
+    const argument = await lifecycle.argumentOf(draft, 'here')
     tx.assertOpen()
     attempt.running = Promise.resolve(call.codeIn(mutators)!(tx, argument))
     call.isRunning = true
@@ -238,7 +238,7 @@ export class PeerChannel implements DraftChannel {
   }
 
   private callOf({ id }: StoredDraft): Call {
-    const call = this.options.life.state.drafts.get(id)
+    const call = this.options.lifecycle.state.drafts.get(id)
     // This tab has lost the outbox lock while it was frozen.
     if (call === undefined) throw new HarmonyError('TIMEOUT', 'another tab has decided this draft', { retryable: true })
     return call

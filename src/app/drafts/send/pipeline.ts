@@ -18,9 +18,9 @@ import type { CoreTransaction } from '../../../kv/database/transaction/transacti
 import { isFullRoom } from '../../../kv/ports/full-room.ts'
 import { hasBase } from '../format/built-in.ts'
 import { codeOf } from '../format/refusal.ts'
-import type { Call } from '../life/call.ts'
-import { gate, type Status } from '../life/machine.ts'
-import type { Decision, Machine, Outcome, Refusal } from '../life/state.ts'
+import type { Call } from '../lifecycle/call.ts'
+import { gate, type Status } from '../lifecycle/machine.ts'
+import type { Decision, Machine, Outcome, Refusal } from '../lifecycle/state.ts'
 import type { NewSerials } from '../outbox/new-serials.ts'
 import type { Outbox, StoredDraft } from '../outbox/outbox.ts'
 import { type Batch, type DraftChannel, type DraftRecord, type SendWindow, windowOfOne } from './channel.ts'
@@ -58,13 +58,13 @@ export interface SentDrafts extends Machine<Call> {
   dependentsOf(decisions: readonly Decision[], sent: number): Promise<readonly Decision<Refusal>[]>
 }
 
-export interface PipelineHost {
+export interface PipelineDeps {
   readonly outbox: Outbox
   /** The outbox has only refused drafts up to this serial, so it is read from there on. */
   readonly refused: { upTo: number }
   readonly watermark: ExecutedWatermark
   readonly newSerials: NewSerials
-  readonly life: SentDrafts
+  readonly lifecycle: SentDrafts
   recordOf(draft: StoredDraft): DraftRecord
   /** Whether the last attempt has failed. A single draft then tests whether sending works again. */
   isProbing(): boolean
@@ -91,7 +91,7 @@ interface Flight {
 export class Pipeline {
   /** Something has changed since the pipeline last looked for drafts. */
   isWoken = true
-  private readonly host: PipelineHost
+  private readonly deps: PipelineDeps
   /** The undecided drafts that were read. The first ones are in `flights`. */
   private readonly queue: StoredDraft[] = []
   private readonly flights: Flight[] = []
@@ -107,8 +107,8 @@ export class Pipeline {
   private interruption: { readonly serial: number | undefined } | undefined
   private resume = (): void => {}
 
-  constructor(host: PipelineHost) {
-    this.host = host
+  constructor(deps: PipelineDeps) {
+    this.deps = deps
   }
 
   /** The first undecided draft. */
@@ -160,7 +160,7 @@ export class Pipeline {
       }
     } finally {
       await this.drain()
-      if (this.note.serial > this.reached) await this.host.outbox.noteAttempt(this.reached).catch(() => {})
+      if (this.note.serial > this.reached) await this.deps.outbox.noteAttempt(this.reached).catch(() => {})
     }
   }
 
@@ -173,16 +173,16 @@ export class Pipeline {
 
   /** Sends batches until the window is full. */
   private async fill(channel: DraftChannel): Promise<void> {
-    const { host, queue, flights } = this
+    const { deps, queue, flights } = this
     while (this.hasRoom(channel.window)) {
       const isBehind = flights.length === 0 && this.callAt(0)?.keystroke?.run.pace === 'behind'
       if ((isBehind || queue.length - flights.length < channel.window.drafts) && this.isWoken) await this.read()
       if (queue.length === flights.length) return
-      while (this.first?.type === 'recording') await host.life.untilSettled()
+      while (this.first?.type === 'recording') await deps.lifecycle.untilSettled()
       const { first } = this
       if (first?.type === 'doomed')
         return void flights.push({ draft: queue[0]!, batch: 0, answer: { type: 'decided', outcome: first.refusal } })
-      const isSingle = host.isProbing() || (queue.length > 1 && (await host.outbox.hasOlderUser?.()))
+      const isSingle = deps.isProbing() || (queue.length > 1 && (await deps.outbox.hasOlderUser?.()))
       const window = isSingle ? windowOfOne : channel.window
       const skippable = isSingle || channel.recall === undefined ? [] : this.nextSkippable()
       if (skippable.length > 0) return this.send(channel, queue.slice(0, skippable.length), skippable)
@@ -207,11 +207,11 @@ export class Pipeline {
   private async read(): Promise<void> {
     this.isWoken = false
     const after = this.queue.at(-1)?.serial ?? 0
-    const expected = after > 0 ? [] : [...this.host.life.state.undecided.added].filter(({ stored }) => stored)
-    const { refused } = this.host
+    const expected = after > 0 ? [] : [...this.deps.lifecycle.state.undecided.added].filter(({ stored }) => stored)
+    const { refused } = this.deps
     // An outbox that the browser has cleared may count from the start again.
     if (expected.some(({ stored }) => stored!.serial <= refused.upTo)) refused.upTo = 0
-    const found = await this.host.outbox.drafts(Math.max(after, refused.upTo))
+    const found = await this.deps.outbox.drafts(Math.max(after, refused.upTo))
     for (const { reason, serial } of after > 0 ? [] : found) {
       if (reason === undefined) break
       refused.upTo = serial
@@ -221,9 +221,9 @@ export class Pipeline {
     const read = this.queue.slice(known)
     const ids = new Set(read.map(({ id }) => id))
     const gone = expected.filter(({ id }) => !ids.has(id))
-    if (gone.length > 0) this.host.life.dispatch({ type: 'not found', drafts: gone })
-    await this.host.life.onRead(read)
-    const { continuations } = this.host.life
+    if (gone.length > 0) this.deps.lifecycle.dispatch({ type: 'not found', drafts: gone })
+    await this.deps.lifecycle.onRead(read)
+    const { continuations } = this.deps.lifecycle
     for (const call of continuations.leftOverBy(read)) {
       await continuations.remove([call])
       const at = this.queue.findIndex(({ id }) => id === call.id)
@@ -233,7 +233,7 @@ export class Pipeline {
 
   private callAt(position: number): Call | undefined {
     const draft = this.queue[position]
-    return draft && this.host.life.state.drafts.get(draft.id)
+    return draft && this.deps.lifecycle.state.drafts.get(draft.id)
   }
 
   private nextSkippable(): readonly Call[] {
@@ -252,7 +252,7 @@ export class Pipeline {
 
   private gate(canRecall: boolean): (next: StoredDraft) => Status {
     const inFlight = this.queue.slice(0, this.flights.length)
-    return gate(this.host.life.state, { inFlight, attempted: this.reached, canRecall })
+    return gate(this.deps.lifecycle.state, { inFlight, attempted: this.reached, canRecall })
   }
 
   private nextBatch(window: SendWindow, canRecall: boolean): StoredDraft[] {
@@ -263,24 +263,24 @@ export class Pipeline {
       bytes += draft.args.length
       if ((batch.length > 0 && bytes > window.bytes) || statusOf(draft).type !== 'ready') break
       const at = this.flights.length + batch.length
-      if (this.host.isGuest() && isWindowFull(this.callAt(at)!, distance => this.callAt(at - distance))) break
+      if (this.deps.isGuest() && isWindowFull(this.callAt(at)!, distance => this.callAt(at - distance))) break
       batch.push(draft)
     }
     return batch
   }
 
   private send(channel: DraftChannel, drafts: readonly StoredDraft[], skippable?: readonly Call[]): void {
-    const { outbox, life } = this.host
+    const { outbox, lifecycle } = this.deps
     outbox.assertTurn?.()
-    life.dispatch({ type: 'sent', drafts, attempted: this.reached })
+    lifecycle.dispatch({ type: 'sent', drafts, attempted: this.reached })
     const before = this.flights.at(-1)
     const batch: Batch = {
       deliveries: drafts.map(draft => ({
-        draft: life.continuations.asSent(draft),
+        draft: lifecycle.continuations.asSent(draft),
         isRepeated: draft.serial <= this.reached,
-        isNew: this.host.newSerials.areUnsent(draft.serial, this.reached),
-        withBase: hasBase(draft.mutator) ? () => life.argumentOf(draft, 'newer') : undefined,
-        record: () => this.host.recordOf(draft),
+        isNew: this.deps.newSerials.areUnsent(draft.serial, this.reached),
+        withBase: hasBase(draft.mutator) ? () => lifecycle.argumentOf(draft, 'newer') : undefined,
+        record: () => this.deps.recordOf(draft),
       })),
       predecessor: before?.draft.serial ?? 0,
       acknowledged: this.next!.serial - 1,
@@ -303,7 +303,7 @@ export class Pipeline {
 
   private noteUpTo(serial: number): Promise<void> {
     if (serial > this.note.serial)
-      this.note = { serial, stored: this.host.outbox.noteAttempt(serial, this.next?.serial) }
+      this.note = { serial, stored: this.deps.outbox.noteAttempt(serial, this.next?.serial) }
     return this.note.stored
   }
 
@@ -323,8 +323,8 @@ export class Pipeline {
   private async giveWay(channel: DraftChannel, full: unknown): Promise<unknown> {
     const first = this.flights[0]!
     await this.answered()
-    if (!(await this.host.life.holdsUpDeletion(first.draft))) return full
-    this.host.outbox.assertTurn?.()
+    if (!(await this.deps.lifecycle.holdsUpDeletion(first.draft))) return full
+    this.deps.outbox.assertTurn?.()
     first.answer = { type: 'decided', outcome: gaveWay() }
     await this.store(channel)
     return new HarmonyError('TIMEOUT', 'it is sent next', { retryable: true })
@@ -334,7 +334,7 @@ export class Pipeline {
   private async renumber(watermark: number, refusal: Outcome): Promise<void> {
     const first = this.flights[0]!
     assert(first.draft.serial > this.reached, 'a draft that may have run keeps its serial')
-    if (await this.host.life.renumber(first.draft.serial, watermark)) {
+    if (await this.deps.lifecycle.renumber(first.draft.serial, watermark)) {
       await this.drain()
       this.queue.length = 0
       this.isWoken = true
@@ -343,14 +343,14 @@ export class Pipeline {
 
   /** Stores the outcomes of the first flights, which frees their part of the window. */
   private async store(channel: DraftChannel): Promise<void> {
-    const { outbox, life, watermark } = this.host
+    const { outbox, lifecycle, watermark } = this.deps
     const decisions: Decision[] = []
     for (const { draft, answer } of this.flights) {
       if (answer.type !== 'decided') break
       decisions.push({ draft, outcome: answer.outcome })
     }
-    await life.passBasesOn(decisions)
-    life.dispatch({ type: 'answered', decisions })
+    await lifecycle.passBasesOn(decisions)
+    lifecycle.dispatch({ type: 'answered', decisions })
     // If one was executed, its effect has to replace its preview. A member's replica may be behind.
     if (decisions.some(({ outcome }) => 'cause' in outcome && isHarmonyError(outcome.cause, 'COMMIT_UNKNOWN')))
       await watermark.catchUp()
@@ -366,28 +366,28 @@ export class Pipeline {
       ),
     )
     const stored = decisions.filter((_, i) => writes[i]!.status === 'fulfilled')
-    life.dispatch({ type: 'decided', decisions: [...stored, ...dependents] })
+    lifecycle.dispatch({ type: 'decided', decisions: [...stored, ...dependents] })
     const failure = writes.find(write => write.status === 'rejected')
     const count = failure === undefined ? writes.length : writes.indexOf(failure)
     this.flights.splice(0, count)
     this.queue.splice(0, count)
     if (failure !== undefined) throw failure.reason
     channel.acknowledge?.(decisions.at(-1)!.draft.serial)
-    this.host.onProgress()
+    this.deps.onProgress()
     // The tab that has added a draft may have ended before it could say so.
     if (this.queue.length === 0) this.isWoken = true
   }
 
   /** Stores the dependents' refusals and removes them from the pipeline. No draft runs before. */
   private async refuseDependents(channel: DraftChannel, decisions: readonly Decision[]): Promise<Decision[]> {
-    const { host, flights, queue } = this
+    const { deps, flights, queue } = this
     const sent = flights.at(-1)!.draft.serial
-    const found = await host.life.dependentsOf(decisions, Math.max(sent, this.reached))
+    const found = await deps.lifecycle.dependentsOf(decisions, Math.max(sent, this.reached))
     const dependents = new Map(found.map(one => [one.draft.id, one]))
     const failed = new Set([...decisions, ...found].flatMap(one => ('reason' in one.outcome ? one.draft.id : [])))
     // D42: a successor is sent again, with the `from` that it inherits.
     const mustReturn = ({ id }: StoredDraft) =>
-      dependents.has(id) || host.life.state.drafts.get(id)?.predecessors?.some(one => failed.has(one))
+      dependents.has(id) || deps.lifecycle.state.drafts.get(id)?.predecessors?.some(one => failed.has(one))
     if (flights.some(({ draft, answer }) => mustReturn(draft) && answer.type === 'pending')) {
       this.hasRecalled = true
       channel.recall?.(decisions.at(-1)!.draft.serial)
@@ -395,7 +395,7 @@ export class Pipeline {
     }
     for (const { draft, answer } of flights) if (answer.type === 'decided') dependents.delete(draft.id)
     const refused = [...dependents.values()]
-    await storeRefusals(host.outbox, host.life, refused)
+    await storeRefusals(deps.outbox, deps.lifecycle, refused)
     for (let at = queue.length - 1; dependents.size > 0 && at >= 0; at--) {
       if (!dependents.delete(queue[at]!.id)) continue
       queue.splice(at, 1)
@@ -412,7 +412,7 @@ export class Pipeline {
   private async drain(): Promise<void> {
     await this.answered()
     const drafts = this.flights.splice(0).map(({ draft }) => draft)
-    if (drafts.length > 0) this.host.life.dispatch({ type: 'returned', drafts })
+    if (drafts.length > 0) this.deps.lifecycle.dispatch({ type: 'returned', drafts })
   }
 }
 
@@ -422,7 +422,7 @@ export class Pipeline {
  */
 export async function storeRefusals(
   outbox: Outbox,
-  life: Machine<Call>,
+  lifecycle: Machine<Call>,
   refused: readonly Decision<Refusal>[],
 ): Promise<void> {
   outbox.assertTurn?.()
@@ -432,7 +432,7 @@ export async function storeRefusals(
     await Promise.all(writes)
     outbox.assertTurn?.()
   } catch (error) {
-    life.dispatch({ type: 'decided', decisions: refused.filter((_, i) => results[i]!.status === 'fulfilled') })
+    lifecycle.dispatch({ type: 'decided', decisions: refused.filter((_, i) => results[i]!.status === 'fulfilled') })
     throw error
   }
 }

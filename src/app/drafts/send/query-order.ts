@@ -2,29 +2,32 @@
 
 import type { AmongDrafts } from '../../../kv/database/layers/collection-layer.ts'
 import { isFullRoom } from '../../../kv/ports/full-room.ts'
-import type { Call } from '../life/call.ts'
-import { mayTouch } from '../life/machine.ts'
-import type { Machine, QueryWrite } from '../life/state.ts'
+import type { Call } from '../lifecycle/call.ts'
+import { mayTouch } from '../lifecycle/machine.ts'
+import type { Machine, QueryWrite } from '../lifecycle/state.ts'
 
 export class QueryOrder {
-  private readonly life: Machine<Call>
+  private readonly lifecycle: Machine<Call>
   /** The last draft that a full room has not taken. It holds up all others. */
   private unfit: string | undefined
   private readonly waiters = new Set<() => void>()
 
-  constructor(life: Machine<Call>) {
-    this.life = life
+  constructor(lifecycle: Machine<Call>) {
+    this.lifecycle = lifecycle
   }
 
   /** As `LayersAbove.amongDrafts`. */
   readonly enter = (space: string, collection: string): AmongDrafts => {
     const query = { space, collection }
-    this.life.dispatch({ type: 'query began', query })
-    return { earlier: this.untilDecided(query), admitLater: () => this.life.dispatch({ type: 'query ended', query }) }
+    this.lifecycle.dispatch({ type: 'query began', query })
+    return {
+      earlier: this.untilDecided(query),
+      admitLater: () => this.lifecycle.dispatch({ type: 'query ended', query }),
+    }
   }
 
   private untilDecided(query: QueryWrite): Promise<void> | undefined {
-    const calls = this.life.state.undecided.all
+    const calls = this.lifecycle.state.undecided.all
     const touching = calls.filter(call => mayTouch(call, query))
     if (touching.length === 0 || calls.some(({ id }) => id === this.unfit)) return undefined
     return new Promise(resolve => {

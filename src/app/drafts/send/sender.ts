@@ -1,6 +1,6 @@
 /**
  * Takes the outbox lock, and tries again after failures. `pipeline.ts` sends during one hold of the
- * lock, as many drafts as `../life/machine.ts` calls ready.
+ * lock, as many drafts as `../lifecycle/machine.ts` calls ready.
  *
  *   state     meaning                                          next
  *   idle      nothing to send, or the cluster cannot write     locking, when woken
@@ -27,8 +27,8 @@ import type { Backend, StatusSnapshot, Uploading } from '../../../kv/ports/ports
 import { hasPassed } from '../../../kv/rows/serial-gaps.ts'
 import type { Cancel, Random } from '../../../platform.ts'
 import { limitOf } from '../format/refusal.ts'
-import { isCutOff } from '../life/machine.ts'
-import type { Reach } from '../life/state.ts'
+import { isCutOff } from '../lifecycle/machine.ts'
+import type { Reach } from '../lifecycle/state.ts'
 import type { NewSerials } from '../outbox/new-serials.ts'
 import type { Outbox, StoredDraft } from '../outbox/outbox.ts'
 import type { DraftChannel, DraftRecord, DraftsElsewhere } from './channel.ts'
@@ -65,7 +65,7 @@ export interface SenderOptions {
   readonly outbox: Outbox
   readonly newSerials: NewSerials
   readonly mutators: ReadonlyMap<string, AnyMutator>
-  readonly life: SentDrafts
+  readonly lifecycle: SentDrafts
   readonly holdups: Holdups
   /** Undefined if drafts run on this peer. */
   readonly elsewhere: DraftsElsewhere | undefined
@@ -101,9 +101,9 @@ export class Sender {
   constructor(options: SenderOptions) {
     this.options = options
     this.watermark = new ExecutedWatermark(options.core, options.outbox.id)
-    this.queries = new QueryOrder(options.life)
+    this.queries = new QueryOrder(options.lifecycle)
     this.writes = new DirectOrder({
-      life: options.life,
+      lifecycle: options.lifecycle,
       clock: options.core.clock,
       outbox: options.outbox,
       isSending: this.isSending,
@@ -114,10 +114,10 @@ export class Sender {
       const { cluster } = status
       if (cluster.transfers?.up !== undefined) this.pipeline?.onUpload()
       const reach = reachOf(status, options.room)
-      const isNew = reach !== options.life.state.reach
+      const isNew = reach !== options.lifecycle.state.reach
       if (isNew) {
         this.kept = undefined
-        options.life.dispatch({ type: 'reach', reach })
+        options.lifecycle.dispatch({ type: 'reach', reach })
       }
       this.writes.onStatus(cluster.health)
       if (!isNew || reach === 'nowhere') return
@@ -154,18 +154,18 @@ export class Sender {
   wake(): void {
     const { state } = this
     if (state.type === 'sending') state.pipeline.wake()
-    else if ((state.type === 'idle' || state.type === 'backoff') && this.options.life.state.reach !== 'nowhere')
+    else if ((state.type === 'idle' || state.type === 'backoff') && this.options.lifecycle.state.reach !== 'nowhere')
       void this.run()
   }
 
   /** Runs `work` while no draft is being sent, here or in another tab. */
   async between(work: () => Promise<void>): Promise<void> {
-    const { life, outbox } = this.options
-    life.dispatch({ type: 'pause' })
+    const { lifecycle, outbox } = this.options
+    lifecycle.dispatch({ type: 'pause' })
     try {
       await outbox.exclusively(work)
     } finally {
-      life.dispatch({ type: 'resume' })
+      lifecycle.dispatch({ type: 'resume' })
     }
   }
 
@@ -268,13 +268,13 @@ export class Sender {
   }
 
   private recordOf({ id, mutator }: StoredDraft): DraftRecord {
-    const { life, mutators } = this.options
-    const call = life.state.drafts.get(id)
-    const creator = call?.prediction && life.state.drafts.get(call.prediction.creator)
+    const { lifecycle, mutators } = this.options
+    const call = lifecycle.state.drafts.get(id)
+    const creator = call?.prediction && lifecycle.state.drafts.get(call.prediction.creator)
     return {
       hasMutator: mutators.has(mutator),
       writes: call?.isOfApp ? call.defaults.writes : [],
-      fields: call?.author?.fields !== undefined && (life.otherFieldsOf(call) ?? true),
+      fields: call?.author?.fields !== undefined && (lifecycle.otherFieldsOf(call) ?? true),
       creator: creator?.isDecided === false ? creator.stored?.serial : undefined,
       claim: call?.prediction,
     }
@@ -282,7 +282,7 @@ export class Sender {
 
   /** Call it under the lock. @throws What keeps a draft from being decided now. */
   private async send(pipeline: Pipeline): Promise<void> {
-    const { outbox, elsewhere, life } = this.options
+    const { outbox, elsewhere, lifecycle } = this.options
     try {
       const attempted = await outbox.attempted()
       if (this.kept?.attempted !== attempted)
@@ -297,11 +297,11 @@ export class Sender {
       if (pipeline.next !== undefined && isHarmonyError(error)) this.report(pipeline.next, error)
       throw error
     }
-    if (pipeline.next !== undefined) life.dispatch({ type: 'stalled', id: pipeline.next.id })
+    if (pipeline.next !== undefined) lifecycle.dispatch({ type: 'stalled', id: pipeline.next.id })
   }
 
   private report({ id }: StoredDraft, error: HarmonyError): void {
-    const { holdups, life } = this.options
+    const { holdups, lifecycle } = this.options
     const limit = limitOf(error)
     const obstacle = limit ?? error.code
     this.obstacle = obstacle
@@ -309,7 +309,7 @@ export class Sender {
     if (permanent.includes(error.code)) this.writes.onStuck(id)
     if (permanent.includes(error.code)) holdups.onFailing(id, error)
     else if (limit !== undefined || this.retries >= silentRetries)
-      holdups.onFailing(id, error, () => this.obstacle === obstacle && !isCutOff(life.state))
+      holdups.onFailing(id, error, () => this.obstacle === obstacle && !isCutOff(lifecycle.state))
   }
 }
 

@@ -12,8 +12,8 @@ import type { Completion, Directory, SlotEntry, Slots } from '../../../platform.
 import { pairsIn } from '../../recovery/files.ts'
 import { closeFiles, openStore, type Store, type StoreOptions } from '../../recovery/store.ts'
 import { openSuperblock } from '../../storage/page-file/superblock.ts'
-import { Life, type LifeOptions } from '../life/driver.ts'
-import { decodeHome, isElsewhere, roomHash } from '../life/home.ts'
+import { Lifecycle, type LifecycleOptions } from '../lifecycle/driver.ts'
+import { decodeHome, isElsewhere, roomHash } from '../lifecycle/home.ts'
 import { hasCaughtUp, hasNoMembers, isSole, type PeerJoin, votersInAll, votersOf } from '../peer-types.ts'
 import type { DepartureKind } from '../voters/departures.ts'
 import { EntryKeeper, entryOfStore } from './slot-list.ts'
@@ -43,23 +43,23 @@ export interface LeftStore {
 
 export type Replica = Pick<AdoptedReplica, keyof AdoptedReplica>
 
-interface ReplicaHost {
+interface ReplicaDeps {
   /** Those of this process's own peer. */
-  readonly options: LifeOptions
+  readonly options: LifecycleOptions
   readonly slots: Slots
   readonly slot: number
 }
 
 /** Completes with undefined if the directory has no store. */
-export function openLeftStore(directory: Directory, host: ReplicaHost, done: Completion<LeftStore | undefined>): void {
-  openIfStored(directory, host.options.storeOptions, opened => {
+export function openLeftStore(directory: Directory, deps: ReplicaDeps, done: Completion<LeftStore | undefined>): void {
+  openIfStored(directory, deps.options.storeOptions, opened => {
     const store = opened.ok ? opened.value : undefined
     if (store === undefined) return done(opened.ok ? { ok: true, value: undefined } : opened)
     const logs = [store.restored, ...store.groups.opened.map(({ restored }) => restored)].map(({ log }) => log)
     const value: LeftStore = {
       entry: entryOfStore(store, 0),
       voters: logs.flatMap(log => votersOf((log.configurations.at(-1) ?? log.base).configuration)),
-      run: (room, onStopped) => new AdoptedReplica(store, host, room, onStopped),
+      run: (room, onStopped) => new AdoptedReplica(store, deps, room, onStopped),
       close: closed => closeFiles(store, closed),
     }
     done({ ok: true, value })
@@ -110,18 +110,18 @@ export function readStoredPeer(directory: Directory, done: Completion<PeerId | u
 
 class AdoptedReplica {
   readonly id: PeerId
-  private readonly life: Life
+  private readonly lifecycle: Lifecycle
   private readonly keeper: EntryKeeper
 
   constructor(
     store: Store,
-    { options, slots, slot }: ReplicaHost,
+    { options, slots, slot }: ReplicaDeps,
     room: PeerJoin,
     onStopped: (why: HarmonyError) => void,
   ) {
     const ignore = (): void => {}
     this.id = store.identity.id
-    this.life = new Life(
+    this.lifecycle = new Lifecycle(
       {
         ...options,
         storeOptions: optionsFor(store.directory, options.storeOptions),
@@ -135,12 +135,12 @@ class AdoptedReplica {
       },
       store,
     )
-    this.keeper = new EntryKeeper(this.life, options.platform.clock, slots, slot)
+    this.keeper = new EntryKeeper(this.lifecycle, options.platform.clock, slots, slot)
     // ADOPT9: in another room, it becomes a member with its cluster, however long that takes.
     const arrival = isOfAnotherRoom(store, room)
       ? ({ bootstrap: 'auto', background: true } as const)
       : ({ bootstrap: 'settled' } as const)
-    this.life.join({ ...room, requestedRole: 'auto', onConflict: 'fail', voting: undefined, ...arrival }, ignore)
+    this.lifecycle.join({ ...room, requestedRole: 'auto', onConflict: 'fail', voting: undefined, ...arrival }, ignore)
   }
 
   get entry(): SlotEntry {
@@ -149,17 +149,17 @@ class AdoptedReplica {
 
   /** In any group, as the replica knows them now. */
   get voters(): readonly PeerId[] {
-    return votersInAll(this.life.peer.status())
+    return votersInAll(this.lifecycle.peer.status())
   }
 
   /** It can ask a leader for its removal. */
   get hasLeader(): boolean {
-    return this.life.peer.summary().health === 'ok'
+    return this.lifecycle.peer.summary().health === 'ok'
   }
 
   /** ADOPT6 */
   passLeadershipTo(own: PeerId): void {
-    const { peer } = this.life
+    const { peer } = this.lifecycle
     const { raft } = peer.summary()
     if (raft.role !== 'leader' || raft.transferee !== undefined) return
     if (!raft.configuration.voters.includes(own) || !peer.links.adverts.has(own)) return
@@ -172,13 +172,13 @@ class AdoptedReplica {
   /** The slot is free afterwards. @param departure Default: as a tab's own peer departs. */
   close(departure: DepartureKind | undefined, done: () => void): void {
     this.keeper.stop(true)
-    this.life.close(() => done(), departure)
+    this.lifecycle.close(() => done(), departure)
   }
 
   /** ADOPT8 */
   lose(): void {
     this.keeper.stop(false)
-    this.life.lose(new HarmonyError('STORAGE_LOST', 'another process took the lock of this storage'))
+    this.lifecycle.lose(new HarmonyError('STORAGE_LOST', 'another process took the lock of this storage'))
   }
 }
 

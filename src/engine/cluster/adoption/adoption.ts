@@ -9,9 +9,9 @@ import type { Done, Slots } from '../../../platform.ts'
 import type { Advert } from '../../mesh/types.ts'
 import { membersOf } from '../../raft/configuration.ts'
 import type { Store } from '../../recovery/store.ts'
-import { Life, type LifeOptions } from '../life/driver.ts'
-import { decodeHome, roomHashOf } from '../life/home.ts'
-import { barrierMs } from '../life/timing.ts'
+import { Lifecycle, type LifecycleOptions } from '../lifecycle/driver.ts'
+import { decodeHome, roomHashOf } from '../lifecycle/home.ts'
+import { barrierMs } from '../lifecycle/timing.ts'
 import { membershipOf, type PeerJoin, votersInAll } from '../peer-types.ts'
 import { openLeftStore } from './adopted-replica.ts'
 import { type AdoptionEvent, type AdoptionMode, OtherSlots, type OwnPeer } from './other-slots.ts'
@@ -33,17 +33,17 @@ interface Join {
 }
 
 export class Adoption {
-  readonly life: Life
-  private readonly options: LifeOptions
+  readonly lifecycle: Lifecycle
+  private readonly options: LifecycleOptions
   private readonly keeper: EntryKeeper | undefined
   private readonly others: OtherSlots | undefined
   /** By room. The next join may be called before the peer has left the room that it is in. */
   private readonly joins = new Map<string, Join>()
 
-  constructor(options: LifeOptions, store: Store, adoption?: AdoptionOptions) {
+  constructor(options: LifecycleOptions, store: Store, adoption?: AdoptionOptions) {
     this.options = options
     if (adoption === undefined) {
-      this.life = new Life(options, store)
+      this.lifecycle = new Lifecycle(options, store)
       return
     }
     const onChange = (): void => {
@@ -52,8 +52,8 @@ export class Adoption {
     }
     const isHeldNearby = (room: string): boolean => this.others?.isHeldNearby(room) === true
     const expectedPeers = (): readonly PeerId[] => this.others?.expected ?? []
-    this.life = new Life({ ...options, onChange, isHeldNearby, expectedPeers }, store)
-    const keeper = new EntryKeeper(this.life, options.platform.clock, adoption.slots, adoption.slots.own)
+    this.lifecycle = new Lifecycle({ ...options, onChange, isHeldNearby, expectedPeers }, store)
+    const keeper = new EntryKeeper(this.lifecycle, options.platform.clock, adoption.slots, adoption.slots.own)
     this.keeper = keeper
     this.others = new OtherSlots({
       ...adoption,
@@ -61,7 +61,7 @@ export class Adoption {
       open: (slot, directory, done) => openLeftStore(directory, { options, slots: adoption.slots, slot }, done),
       onError: error => options.onEvent({ type: 'error', error }),
       entry: () => keeper.entry,
-      summary: () => this.life.peer.summary(),
+      summary: () => this.lifecycle.peer.summary(),
       own: () => this.own(),
       catchUp: done => this.catchUp(done),
     })
@@ -73,12 +73,12 @@ export class Adoption {
   }
 
   join(options: PeerJoin, done: Done): void {
-    if (this.life.peer.summary().room !== options.room) {
+    if (this.lifecycle.peer.summary().room !== options.room) {
       this.joins.set(options.room, { options, atMs: this.options.platform.clock.now() })
       this.others?.onJoin()
     }
     if (this.keeper !== undefined) this.keeper.hasLeft = false
-    this.life.join(options, error => {
+    this.lifecycle.join(options, error => {
       this.onChange()
       done(error)
     })
@@ -87,7 +87,7 @@ export class Adoption {
   /** The adopted replicas close last, because the removal of the own peer may need their votes. */
   leave(done: Done): void {
     if (this.keeper !== undefined) this.keeper.hasLeft = true
-    this.life.leave(error => {
+    this.lifecycle.leave(error => {
       this.onChange()
       if (this.others === undefined) done(error)
       else this.others.leave(() => done(error))
@@ -96,21 +96,21 @@ export class Adoption {
 
   /** ADOPT7 */
   close(done: Done): void {
-    const { life, others, adopted } = this
+    const { lifecycle, others, adopted } = this
     this.keeper?.stop(true)
-    if (others === undefined) return life.close(done)
-    const hasHeirs = [...life.peer.links.adverts.keys()].some(id => !adopted.includes(id))
+    if (others === undefined) return lifecycle.close(done)
+    const hasSuccessors = [...lifecycle.peer.links.adverts.keys()].some(id => !adopted.includes(id))
     // No other peer could take a vote, so all keep theirs. The own peer leads until the end.
-    if (!hasHeirs) return others.close('hand-over', () => life.close(done))
+    if (!hasSuccessors) return others.close('hand-over', () => lifecycle.close(done))
     others.close(undefined, () => {})
-    life.close(error => others.close(undefined, () => done(error)))
+    lifecycle.close(error => others.close(undefined, () => done(error)))
   }
 
   /** Another process has the lock of the own slot. */
   lose(why: HarmonyError): void {
     this.keeper?.stop(false)
     this.others?.close('hand-over', () => {})
-    this.life.lose(why)
+    this.lifecycle.lose(why)
   }
 
   private onChange(): void {
@@ -119,7 +119,7 @@ export class Adoption {
   }
 
   private own(): OwnPeer | undefined {
-    const status = this.life.peer.status()
+    const status = this.lifecycle.peer.status()
     const { id, cluster, room, health, hasData, raft, spaces } = status
     const join = room === undefined ? undefined : this.joins.get(room)
     if (join === undefined || health === 'left') return undefined
@@ -141,18 +141,18 @@ export class Adoption {
 
   /** ADOPT9 */
   private mayDropData({ options, atMs }: Join): boolean {
-    const { peer, store } = this.life
+    const { peer, store } = this.lifecycle
     const home = decodeHome(store.superblock.home)
-    if (home.standing !== 'left') return false
+    if (home.status !== 'left') return false
     if (home.room !== roomHashOf(options)) return true
     if (options.onConflict === 'fail') return false
-    const isOther = ({ standing, cluster }: Advert): boolean => standing === 'member' && cluster !== peer.cluster
+    const isOther = ({ status, cluster }: Advert): boolean => status === 'member' && cluster !== peer.cluster
     return this.options.platform.clock.now() - atMs < othersMsMax || [...peer.links.adverts.values()].some(isOther)
   }
 
   /** A linearizable read in every group. */
   private catchUp(done: (hasCaughtUp: boolean) => void): void {
-    const { peer } = this.life
+    const { peer } = this.lifecycle
     // Space 0 comes first, because it lists the other spaces.
     peer.clients.reads.barrier(barrierMs, failed => {
       const groups = [...peer.spaces.groups]

@@ -40,7 +40,7 @@
 import { HarmonyError } from '../../../base/errors.ts'
 import type { ClusterId, PeerId } from '../../../base/ids.ts'
 import type { Cancel, Clock, Completion, Directory, SlotEntry, SlotState, Slots } from '../../../platform.ts'
-import { decodeHome, roomHashOf } from '../life/home.ts'
+import { decodeHome, roomHashOf } from '../lifecycle/home.ts'
 import type { PeerJoin, PeerSummary } from '../peer-types.ts'
 import type { DepartureKind } from '../voters/departures.ts'
 import type { LeftStore, Replica } from './adopted-replica.ts'
@@ -93,7 +93,7 @@ export interface OwnPeer {
   readonly mayDropData: boolean
 }
 
-export interface OtherSlotsHost {
+export interface OtherSlotsDeps {
   readonly slots: Slots
   readonly mode: AdoptionMode
   readonly clock: Pick<Clock, 'now' | 'after' | 'soon'>
@@ -146,8 +146,8 @@ const isTaken = ({ phase }: Slot): boolean => phase.is !== 'held' && phase.is !=
 export class OtherSlots {
   /** ADOPT13: the peers that are about to run, here or in another tab. */
   expected: readonly PeerId[] = []
-  private readonly host: OtherSlotsHost
-  private readonly clock: OtherSlotsHost['clock']
+  private readonly deps: OtherSlotsDeps
+  private readonly clock: OtherSlotsDeps['clock']
   private readonly slots = new Map<number, Slot>()
   /** `stale`: it was last read before the last join. */
   private list: 'stale' | 'read' | 'closed' = 'stale'
@@ -161,11 +161,11 @@ export class OtherSlots {
   private readonly reported = new Set<number | PeerJoin>()
   private readonly waiting = new Set<{ readonly taken: Set<Slot>; readonly done: () => void }>()
 
-  constructor(host: OtherSlotsHost) {
-    this.host = host
-    this.clock = host.clock
+  constructor(deps: OtherSlotsDeps) {
+    this.deps = deps
+    this.clock = deps.clock
     // By then, `open` has joined its room if it has one.
-    if (host.mode === 'sole') this.lookAfter(lookMs)
+    if (deps.mode === 'sole') this.lookAfter(lookMs)
   }
 
   get adopted(): readonly PeerId[] {
@@ -185,7 +185,7 @@ export class OtherSlots {
 
   /** Called with every change of the own peer, so it must be cheap. */
   onChange(): void {
-    const { room, health, hasData, cluster, raft } = this.host.summary()
+    const { room, health, hasData, cluster, raft } = this.deps.summary()
     const { voters, learners } = raft.configuration
     const now = room === undefined ? '' : `${room} ${health} ${hasData} ${cluster} ${voters} ${learners}`
     if (now !== this.seen) this.lookAfter(0)
@@ -217,7 +217,7 @@ export class OtherSlots {
     const look = ++this.looks
     this.cancelLook()
     this.cancelLook = this.clock.after(delayMs, () => {
-      this.host.slots.list(this.host.summary().room?.normalize(), states => {
+      this.deps.slots.list(this.deps.summary().room?.normalize(), states => {
         if (this.list === 'closed' || look !== this.looks) return
         if (states.ok) this.merge(states.value)
         else if (this.list === 'stale') this.reportWait(states.error)
@@ -240,14 +240,14 @@ export class OtherSlots {
       if (isFree && known?.phase.is === 'free' && !wasHeldSince) continue
       const phase: Phase = isFree
         ? { is: 'free', sinceMs: this.clock.now() }
-        : { is: 'held', hasRoom, leaveQueue: this.host.slots.whenFree(index, () => this.lookAfter(0)) }
+        : { is: 'held', hasRoom, leaveQueue: this.deps.slots.whenFree(index, () => this.lookAfter(0)) }
       this.slots.set(index, { index, entry, phase, expectedMs: known?.expectedMs })
     }
   }
 
   private hasRoom({ phase, entry }: Slot, room: string): boolean {
     if (phase.is === 'held' && phase.hasRoom !== undefined) return phase.hasRoom
-    if (phase.is === 'free' && (this.host.mode === 'none' || phase.failedMs !== undefined)) return false
+    if (phase.is === 'free' && (this.deps.mode === 'none' || phase.failedMs !== undefined)) return false
     if ('replica' in phase) return isListedFor(phase.replica.entry, room)
     // A tab may have been killed between its first write and the entry that says so.
     const isUnread = phase.is === 'opening' || (phase.is === 'free' && phase.voters === undefined)
@@ -262,18 +262,18 @@ export class OtherSlots {
 
   /** The own peer, if it may run replicas. */
   private adopter(): OwnPeer | undefined {
-    const own = this.list === 'closed' || this.host.mode === 'none' ? undefined : this.host.own()
+    const own = this.list === 'closed' || this.deps.mode === 'none' ? undefined : this.deps.own()
     return own?.mayDropData === true ? undefined : own
   }
 
   /** @returns When to read the list again. Undefined: only after a change. */
   private review(): number | undefined {
     const now = this.clock.now()
-    const own = this.host.own()
+    const own = this.deps.own()
     const adopter = this.adopter()
     this.leaderlessSinceMs = own?.hasLeader === false ? (this.leaderlessSinceMs ?? now) : undefined
     const isUnsettled = own !== undefined && (own.isEmpty || !own.hasLeader || own.mayDropData)
-    let nextMs = isUnsettled || (own !== undefined && this.host.mode === 'sole' && !own.members) ? lookMs : undefined
+    let nextMs = isUnsettled || (own !== undefined && this.deps.mode === 'sole' && !own.members) ? lookMs : undefined
     for (const slot of [...this.slots.values()].sort((a, b) => a.index - b.index)) {
       const { phase } = slot
       this.report(slot, own)
@@ -306,7 +306,7 @@ export class OtherSlots {
   /** When to open a free slot. Undefined: there is no reason to. */
   private dueMs(slot: Slot, free: Free, own: OwnPeer | undefined): number | undefined {
     const { entry } = slot
-    const { mode } = this.host
+    const { mode } = this.deps
     const { sinceMs, voters, failedMs } = free
     // Without a leader the stores decide, not their entries: tabs of 0.2 keep no entries.
     const mayMatter = own !== undefined && (!own.hasLeader || (own.isEmpty && this.hasRoom(slot, own.join.room)))
@@ -331,7 +331,7 @@ export class OtherSlots {
     const home = decodeHome(entry.home)
     if (own.isEmpty && isListedFor(entry, own.join.room)) return true
     // Its tab had left another room, so its data must not come along.
-    if (cluster !== own.cluster || (home.standing === 'left' && home.room !== roomHashOf(own.join))) return false
+    if (cluster !== own.cluster || (home.status === 'left' && home.room !== roomHashOf(own.join))) return false
     if (own.voters.includes(peer) || (this.isOld(entry, own) && own.members?.includes(peer) === true)) return true
     if (own.hasLeader) return false
     const others = this.replicas().filter(replica => replica.entry.cluster === cluster)
@@ -342,7 +342,7 @@ export class OtherSlots {
   private isOld({ peer, cluster }: SlotEntry, own: OwnPeer): boolean {
     // A peer that has asked never to vote cannot take over a vote.
     const isIrreplaceable = own.join.requestedRole === 'learner' && own.voters.includes(peer)
-    return this.host.mode === 'sole' && cluster === own.cluster && own.members !== undefined && !isIrreplaceable
+    return this.deps.mode === 'sole' && cluster === own.cluster && own.members !== undefined && !isIrreplaceable
   }
 
   private tend(slot: Slot, running: Running, own: OwnPeer | undefined): void {
@@ -366,21 +366,21 @@ export class OtherSlots {
       const message = 'another tab of this browser has its data, and does not answer; show that tab, or close it'
       return this.reportWait({ code: 'TIMEOUT', message })
     }
-    const isOther = entry?.hasData === true && entry.cluster !== this.host.entry().cluster && !isAwaited
-    if (this.host.mode !== 'sole' || !isOther || this.reported.has(index)) return
+    const isOther = entry?.hasData === true && entry.cluster !== this.deps.entry().cluster && !isAwaited
+    if (this.deps.mode !== 'sole' || !isOther || this.reported.has(index)) return
     this.reported.add(index)
     const message = `storage slot ${index} has other data, which a tab of its own has written. They are not part of this database, and stay as they are; open them with tabs: 'separate'`
-    this.host.onEvent({ type: 'otherData', slot: index, message })
+    this.deps.onEvent({ type: 'otherData', slot: index, message })
   }
 
   /** ADOPT11 */
   private reportWait({ code, message }: Pick<HarmonyError, 'code' | 'message'>): void {
-    const own = this.host.own()
+    const own = this.deps.own()
     if (own?.isEmpty !== true) return
     const { join, joinedMs } = own
     if (join.bootstrap === true || this.clock.now() - joinedMs < warnAfterMs || this.reported.has(join)) return
     this.reported.add(join)
-    this.host.onError(new HarmonyError(code, `the room "${join.room}" cannot be joined yet: ${message}`))
+    this.deps.onError(new HarmonyError(code, `the room "${join.room}" cannot be joined yet: ${message}`))
   }
 
   // Steps of one slot
@@ -398,13 +398,13 @@ export class OtherSlots {
       const { replica } = slot.phase
       replica.lose()
       this.released(slot, {})
-      this.host.onEvent({ type: 'returned', id: replica.id, message: 'another process took the lock of its storage' })
+      this.deps.onEvent({ type: 'returned', id: replica.id, message: 'another process took the lock of its storage' })
     }
-    this.host.slots.take(slot.index, { onWanted, onLost }, taken => {
+    this.deps.slots.take(slot.index, { onWanted, onLost }, taken => {
       if (!taken.ok || taken.value === undefined)
         return this.released(slot, taken.ok ? {} : this.notOpened(slot, taken.error))
       const directory = taken.value
-      this.host.open(slot.index, directory, store => {
+      this.deps.open(slot.index, directory, store => {
         if (!store.ok) directory.close(() => this.released(slot, this.notOpened(slot, store.error)))
         else if (store.value === undefined) this.removeOrRelease(slot, opening, directory, this.failed())
         else this.opened(slot, opening, directory, store.value)
@@ -418,14 +418,14 @@ export class OtherSlots {
     const own = this.adopter()
     slot.entry = entry
     if (opening.isGivenUp || own === undefined || !this.isNeeded(entry, voters, own)) {
-      if (!opening.isGivenUp) this.host.slots.record(slot.index, entry, undefined)
+      if (!opening.isGivenUp) this.deps.slots.record(slot.index, entry, undefined)
       return store.close(() => this.removeOrRelease(slot, opening, directory, { voters }))
     }
     const onStopped = ({ code, message }: HarmonyError): void =>
       this.clock.soon(() => this.giveBack(slot, `${code}: ${message}`, 'hand-over', this.failed()))
     const replica = store.run(own.join, onStopped)
     slot.phase = { is: 'running', sinceMs: opening.sinceMs, replica, usefulMs: this.clock.now() }
-    this.host.onEvent({ type: 'adopted', id: replica.id })
+    this.deps.onEvent({ type: 'adopted', id: replica.id })
   }
 
   /** ADOPT12. The files of the slot are closed. */
@@ -437,9 +437,9 @@ export class OtherSlots {
       return own !== undefined && entry !== undefined && this.isOld(entry, own) && !own.members?.includes(entry.peer)
     }
     if (!isRemoved()) return release()
-    this.host.catchUp(hasCaughtUp => {
+    this.deps.catchUp(hasCaughtUp => {
       if (!hasCaughtUp || !isRemoved()) return release()
-      this.host.slots.remove(slot.index, error => {
+      this.deps.slots.remove(slot.index, error => {
         if (error === undefined) this.slots.delete(slot.index)
         this.released(slot, this.failed())
       })
@@ -457,7 +457,7 @@ export class OtherSlots {
       // The lock may have been lost in the meantime.
       if (slot.phase !== closing) return
       slot.entry = replica.entry
-      this.host.onEvent({ type: 'returned', id: replica.id, message })
+      this.deps.onEvent({ type: 'returned', id: replica.id, message })
       // A dismissed replica has had its grace period.
       this.released(slot, { voters, ...(departure === 'remove' && { sinceMs }), ...learned })
     })
@@ -465,7 +465,7 @@ export class OtherSlots {
 
   /** ADOPT11: a store that the peer waits for is tried again after the grace period. */
   private notOpened(slot: Slot, error: HarmonyError): Partial<Free> {
-    const own = this.host.own()
+    const own = this.deps.own()
     if (error.code !== 'STORAGE_LOST' || own?.isEmpty !== true || !this.hasRoom(slot, own.join.room))
       return this.failed()
     this.reportWait(error)

@@ -7,8 +7,8 @@
 import type { Cancel, Clock, SlotEntry, Slots } from '../../../platform.ts'
 import type { RestoredGroup } from '../../raft-group/group-log.ts'
 import type { Store } from '../../recovery/store.ts'
-import type { Life } from '../life/driver.ts'
-import { decodeHome, encodeHome, isAtHome, roomHash } from '../life/home.ts'
+import type { Lifecycle } from '../lifecycle/driver.ts'
+import { decodeHome, encodeHome, isAtHome, roomHash } from '../lifecycle/home.ts'
 
 /** Progress alone is recorded at most this often. Each record is a write to the host's storage. */
 const progressEveryMs = 1000
@@ -16,7 +16,7 @@ const progressEveryMs = 1000
 /** The slot is a member of this room, and has its data. */
 export function isListedFor(entry: SlotEntry, room: string): boolean {
   const home = decodeHome(entry.home)
-  return entry.hasData && home.standing !== 'left' && home.room === roomHash(room)
+  return entry.hasData && home.status !== 'left' && home.room === roomHash(room)
 }
 
 /** Each term starts with an empty entry. Only applying the other commands shows if they wrote. */
@@ -43,7 +43,7 @@ export class EntryKeeper {
   entry: SlotEntry
   /** The application has called `leave`. A full disk may keep the superblock from saying so. */
   hasLeft = false
-  private readonly life: Life
+  private readonly lifecycle: Lifecycle
   private readonly clock: Clock
   private readonly record: (entry: SlotEntry, room: string | undefined) => void
   /** The last room of the peer. It outlasts a pause and a failure, which end the peer's links. */
@@ -51,11 +51,11 @@ export class EntryKeeper {
   private cancelProgress: Cancel | undefined
   private isStopped = false
 
-  constructor(life: Life, clock: Clock, slots: Slots, slot: number) {
-    this.life = life
+  constructor(lifecycle: Lifecycle, clock: Clock, slots: Slots, slot: number) {
+    this.lifecycle = lifecycle
     this.clock = clock
     this.record = (entry, room) => slots.record(slot, entry, room)
-    this.entry = entryOfStore(life.store, clock.wall())
+    this.entry = entryOfStore(lifecycle.store, clock.wall())
     this.record(this.entry, undefined)
   }
 
@@ -63,7 +63,7 @@ export class EntryKeeper {
   onChange(): void {
     if (this.isStopped) return
     const { entry } = this
-    const { id, cluster, room = this.room } = this.life.peer.summary()
+    const { id, cluster, room = this.room } = this.lifecycle.peer.summary()
     const home = this.home()
     const isSamePeer = id === entry.peer && cluster === entry.cluster && this.hasData() === entry.hasData
     if (!isSamePeer || home !== entry.home || room !== this.room) return this.update(room)
@@ -80,15 +80,15 @@ export class EntryKeeper {
   }
 
   private home(): number {
-    const { home } = this.life.store.superblock
+    const { home } = this.lifecycle.store.superblock
     if (!this.hasLeft || this.room === undefined) return home
     const room = roomHash(this.room)
-    return isAtHome(decodeHome(home), room) ? encodeHome({ standing: 'left', room }) : home
+    return isAtHome(decodeHome(home), room) ? encodeHome({ status: 'left', room }) : home
   }
 
   private hasData(): boolean {
-    const { cluster, hasData, raft } = this.life.peer.summary()
-    const { restored } = this.life.store
+    const { cluster, hasData, raft } = this.lifecycle.peer.summary()
+    const { restored } = this.lifecycle.store
     const isReplaying = cluster === restored.cluster && raft.applied < restored.log.lastIndex
     return hasData || (isReplaying && mayHaveData(restored))
   }
@@ -96,7 +96,7 @@ export class EntryKeeper {
   private update(room: string | undefined): void {
     this.cancelProgress?.()
     this.cancelProgress = undefined
-    const { id, cluster, raft, spaces } = this.life.peer.status()
+    const { id, cluster, raft, spaces } = this.lifecycle.peer.status()
     const entry: SlotEntry = {
       peer: id,
       cluster,

@@ -29,7 +29,7 @@ import { TransientWrites } from './transient-writes.ts'
 import { UnfinishedCommits } from './unfinished-commits.ts'
 import { type Watcher, Watchers, watchersMax } from './watchers.ts'
 import { WriteSessions } from './write-sessions.ts'
-import { bytesOf, type WriteRequest, type WriteResult, type WritesHost } from './writes.ts'
+import { bytesOf, type WriteRequest, type WriteResult, type WritesDeps } from './writes.ts'
 
 /**
  * `at` is the newest version in the snapshot. `group` is undefined for a space that does not exist.
@@ -51,7 +51,7 @@ export interface WatchStart {
 /** An open watch. */
 export type Watching = Pick<Watcher, 'next' | 'requestProgress' | 'close'>
 
-export interface ClientsHost {
+export interface ClientsDeps {
   /** For time limits; see `AwakeClock`. */
   readonly clock: Clock
   /** For the age of data. */
@@ -77,10 +77,10 @@ export interface ClientsHost {
   isSealed(): boolean
   /** The app has called `partition(true)`. */
   isCut(): boolean
-  readonly post: WritesHost['post']
-  readonly leaderKeepsOrder: WritesHost['leaderKeepsOrder']
-  readonly progressMs: WritesHost['progressMs']
-  readonly resendAfterMs: WritesHost['resendAfterMs']
+  readonly post: WritesDeps['post']
+  readonly leaderKeepsOrder: WritesDeps['leaderKeepsOrder']
+  readonly progressMs: WritesDeps['progressMs']
+  readonly resendAfterMs: WritesDeps['resendAfterMs']
   /** The time for a few round trips to the farthest member; next to nothing on fast connections. */
   graceMs(): number
   /** Writes in any group, for a transaction across spaces. */
@@ -115,7 +115,7 @@ export class Clients {
   readonly reads: Reads
   readonly watchers: Watchers
   readonly locks: Locks
-  private readonly host: ClientsHost
+  private readonly deps: ClientsDeps
   /** Transactions across spaces whose decision has not arrived here. */
   readonly undecided = new Undecided()
   private readonly guarded: GuardedReads
@@ -127,84 +127,84 @@ export class Clients {
   /** Local reads that wait for the first catch-up, or until they need none (SHOWN3). */
   private readonly early = new Set<Done>()
 
-  constructor(host: ClientsHost) {
-    this.host = host
-    const { clock, random } = host
+  constructor(deps: ClientsDeps) {
+    this.deps = deps
+    const { clock, random } = deps
     this.writes = new WriteSessions({
       clock,
       random,
-      post: (session, serial, command, after) => (host.seeks() ? 'later' : host.post(session, serial, command, after)),
-      leaderKeepsOrder: () => host.leaderKeepsOrder(),
+      post: (session, serial, command, after) => (deps.seeks() ? 'later' : deps.post(session, serial, command, after)),
+      leaderKeepsOrder: () => deps.leaderKeepsOrder(),
       lockOn: write => {
-        const replica = host.replica()
+        const replica = deps.replica()
         return replica && lockOn(replica, write)
       },
-      progressMs: () => host.progressMs(),
-      resendAfterMs: bytes => host.resendAfterMs(bytes),
+      progressMs: () => deps.progressMs(),
+      resendAfterMs: bytes => deps.resendAfterMs(bytes),
       whenDecided: (id, limitMs, run) => this.undecided.within(clock, id, limitMs, run),
       obstacleTo: id => this.obstacleTo(id),
     })
     this.uploads = new Uploads({
-      ...{ ...host.uploads, clock, engine: host.engine },
+      ...{ ...deps.uploads, clock, engine: deps.engine },
       barrier: (timeoutMs, done) => this.barrier({ consistency: 'linearizable' }, timeoutMs, done),
       submit: (request, timeoutMs, done) => this.writes.for(request.name).submit(request, timeoutMs, done),
     })
     this.unfinished = new UnfinishedCommits({
       clock,
-      group: host.group,
-      graceMs: () => host.graceMs(),
-      replica: () => host.replica(),
-      write: (group, request, timeoutMs, done) => host.writeIn(group, request, timeoutMs, done),
+      group: deps.group,
+      graceMs: () => deps.graceMs(),
+      replica: () => deps.replica(),
+      write: (group, request, timeoutMs, done) => deps.writeIn(group, request, timeoutMs, done),
     })
     this.guarded = new GuardedReads({
       clock,
-      engine: reportingDamage(host.engine, error => host.damaged(error)),
+      engine: reportingDamage(deps.engine, error => deps.damaged(error)),
       undecided: this.undecided,
-      isInstalling: () => host.replica()?.applied === 0 && host.engine.applied > 0,
+      isInstalling: () => deps.replica()?.applied === 0 && deps.engine.applied > 0,
       onWait: id => this.unfinished.wanted(id),
       obstacleTo: id => this.obstacleTo(id),
     })
     this.reads = new Reads({
       firstContext: 1 + this.writes.own.lifeNumber,
       clock,
-      hostClock: host.hostClock,
+      hostClock: deps.hostClock,
       readIndex: context => {
-        const replica = host.replica()
-        if (replica !== undefined && !host.seeks()) replica.readIndex(context)
+        const replica = deps.replica()
+        if (replica !== undefined && !deps.seeks()) replica.readIndex(context)
         else this.reads.onReadIndex(context, undefined)
       },
-      whenApplied: (index, run) => host.replica()?.whenApplied(index, run),
+      whenApplied: (index, run) => deps.replica()?.whenApplied(index, run),
     })
     this.locks = new Locks({
       clock,
       random,
-      self: host.self,
-      leader: () => (host.seeks() ? undefined : host.replica()?.leader),
+      self: deps.self,
+      leader: () => (deps.seeks() ? undefined : deps.replica()?.leader),
       leads: () => {
-        const status = host.replica()?.status()
+        const status = deps.replica()?.status()
         return status?.role === 'leader' ? status.term : undefined
       },
-      send: (to, message) => host.send(to, { ...message, group: host.group }),
+      send: (to, message) => deps.send(to, { ...message, group: deps.group }),
     })
     this.deadlines = new PreparedDeadlines({
       clock,
-      replica: () => host.replica(),
+      replica: () => deps.replica(),
       write: (request, timeoutMs, done) => this.write(request, timeoutMs, done),
-      writeIn: (group, request, timeoutMs, done) => host.writeIn(group, request, timeoutMs, done),
-      heldIn: (home, id, timeoutMs, done) => host.heldIn(home, id, timeoutMs, done),
+      writeIn: (group, request, timeoutMs, done) => deps.writeIn(group, request, timeoutMs, done),
+      heldIn: (home, id, timeoutMs, done) => deps.heldIn(home, id, timeoutMs, done),
     })
     this.watchers = new Watchers({
-      commitBudget: host.commitBudget,
-      replica: () => host.replica(),
-      unusable: () => host.unusable(),
-      onOpen: () => host.onWatch(),
+      commitBudget: deps.commitBudget,
+      replica: () => deps.replica(),
+      unusable: () => deps.unusable(),
+      onOpen: () => deps.onWatch(),
       whenReadable: done => this.barrier({ consistency: 'local' }, readableMsMax, done),
     })
   }
 
   private obstacleTo(id: string): HarmonyError | undefined {
     const home = this.undecided.homeOf(id)
-    return home === undefined ? undefined : this.host.obstacleIn(home)
+    return home === undefined ? undefined : this.deps.obstacleIn(home)
   }
 
   /** Called in log order. */
@@ -228,7 +228,7 @@ export class Clients {
 
   /** The replica begins with the state of a checkpoint or snapshot. */
   started(): void {
-    this.undecided.reset(this.host.replica()?.prepared.undecided ?? [])
+    this.undecided.reset(this.deps.replica()?.prepared.undecided ?? [])
     this.transient.replaced()
   }
 
@@ -257,20 +257,20 @@ export class Clients {
    * the watch is complete.
    */
   watchFrom(since: Timestamp | undefined, timeoutMs: number, done: (result: WatchStart | HarmonyError) => void): void {
-    const begun = this.localReady ? this.host.replica()?.applied : undefined
-    const untilMs = this.host.clock.now() + timeoutMs
+    const begun = this.localReady ? this.deps.replica()?.applied : undefined
+    const untilMs = this.deps.clock.now() + timeoutMs
     this.barrier({ consistency: 'local' }, timeoutMs, error => {
-      const replica = this.host.replica()
+      const replica = this.deps.replica()
       if (error !== undefined || replica === undefined) return done(error ?? unready())
       const { stateTimestamp: at } = replica
-      if (since === undefined) return done({ from: begun ?? this.host.localFrom(), behind: timestamp(0), at })
+      if (since === undefined) return done({ from: begun ?? this.deps.localFrom(), behind: timestamp(0), at })
       if (since <= at) return this.watchBehind(replica, since, untilMs, done)
       // The caller read this version on a peer that was ahead, or it belongs to another history, or
       // it was never assigned.
       this.barrier({ consistency: 'linearizable' }, this.leftMs(untilMs), unread => {
         if (unread !== undefined) return done(unread)
         const { stateTimestamp: newest } = replica
-        if (since > newest || replica !== this.host.replica())
+        if (since > newest || replica !== this.deps.replica())
           done({ from: undefined, behind: timestamp(0), at: newest })
         else this.watchBehind(replica, since, untilMs, done)
       })
@@ -291,7 +291,7 @@ export class Clients {
     this.locals.set(end, untilMs)
     replica.history.find(since, found => {
       if (!this.locals.delete(end)) return
-      const isGone = found === 'gone' || replica !== this.host.replica()
+      const isGone = found === 'gone' || replica !== this.deps.replica()
       done({ from: isGone ? undefined : found, behind: since, at: since })
     })
   }
@@ -306,7 +306,7 @@ export class Clients {
     operation: (view: View) => T,
     done: (result: T | HarmonyError) => void,
   ): void {
-    const untilMs = this.host.clock.now() + timeoutMs
+    const untilMs = this.deps.clock.now() + timeoutMs
     this.barrier(level, timeoutMs, error => {
       if (error !== undefined) done(error)
       else
@@ -318,14 +318,14 @@ export class Clients {
 
   /** Whether `local` reads wait for other peers. */
   get awaitsCatchUp(): boolean {
-    return this.host.localFrom() === undefined
+    return this.deps.localFrom() === undefined
   }
 
   /** Whether this replica can answer `local` reads at once. */
   get localReady(): boolean {
-    const from = this.host.localFrom()
-    const replica = this.host.replica()
-    return this.host.unusable() === undefined && from !== undefined && replica?.hasApplied(from) === true
+    const from = this.deps.localFrom()
+    const replica = this.deps.replica()
+    return this.deps.unusable() === undefined && from !== undefined && replica?.hasApplied(from) === true
   }
 
   /**
@@ -342,7 +342,7 @@ export class Clients {
    * @throws HarmonyError from `unusable`
    */
   passes(level: ReadLevel): boolean {
-    const unusable = this.host.unusable()
+    const unusable = this.deps.unusable()
     if (unusable !== undefined) throw unusable
     return this.isPassed(level)
   }
@@ -351,16 +351,16 @@ export class Clients {
   private isPassed({ consistency }: ReadLevel): boolean {
     if (consistency === 'local') return this.localReady
     // A leader that is the only voter, or holds a lease, needs no round of heartbeats.
-    const { host } = this
-    return host.replica()?.readable === true && host.unusable() === undefined && !host.seeks() && !host.isSealed()
+    const { deps } = this
+    return deps.replica()?.readable === true && deps.unusable() === undefined && !deps.seeks() && !deps.isSealed()
   }
 
   /** Names the term in which this peer leads the group. Undefined if it does not lead. */
   get leadership(): string | undefined {
-    const { host } = this
-    const replica = host.replica()
-    if (replica?.leadsIn === undefined || host.seeks() || host.isSealed()) return undefined
-    return `${replica.cluster}/${host.group}/${host.self}/${replica.leadsIn}`
+    const { deps } = this
+    const replica = deps.replica()
+    if (replica?.leadsIn === undefined || deps.seeks() || deps.isSealed()) return undefined
+    return `${replica.cluster}/${deps.group}/${deps.self}/${replica.leadsIn}`
   }
 
   /**
@@ -368,19 +368,19 @@ export class Clients {
    * linearizable read would wait for a round to find that out.
    */
   get presumedLeadership(): string | undefined {
-    const replica = this.host.replica()
+    const replica = this.deps.replica()
     const gains = replica?.leadsIn !== undefined && !replica.readable && replica.seemsNewest
-    return gains && !this.host.isCut() ? this.leadership : undefined
+    return gains && !this.deps.isCut() ? this.leadership : undefined
   }
 
   /** For a backup, which reads the log. Undefined while the peer starts a new history. */
   get replica(): Pick<Replica, 'history' | 'applied' | 'stateTimestamp' | 'cluster' | 'leader'> | undefined {
-    return this.host.replica()
+    return this.deps.replica()
   }
 
   /** No version in this replica's state is newer. */
   get stateTimestamp(): Timestamp {
-    return this.host.replica()?.stateTimestamp ?? timestamp(0)
+    return this.deps.replica()?.stateTimestamp ?? timestamp(0)
   }
 
   /** Takes a snapshot at the given level. The caller releases it. */
@@ -391,9 +391,9 @@ export class Clients {
     covers?: Covers,
   ): void {
     const taken: Completion<EngineSnapshot> = result => {
-      done(result.ok ? { group: this.host.group, snapshot: result.value, at: this.stateTimestamp } : result.error)
+      done(result.ok ? { group: this.deps.group, snapshot: result.value, at: this.stateTimestamp } : result.error)
     }
-    const untilMs = this.host.clock.now() + timeoutMs
+    const untilMs = this.deps.clock.now() + timeoutMs
     this.barrier(level, timeoutMs, error => {
       if (error !== undefined) done(error)
       else this.guarded.snapshot(level, timeoutMs, taken, covers, untilMs)
@@ -422,12 +422,12 @@ export class Clients {
    * committed elsewhere, or if the transaction has no part here.
    */
   whenSettled(id: string, timeoutMs: number, done: Done): void {
-    const untilMs = this.host.clock.now() + timeoutMs
+    const untilMs = this.deps.clock.now() + timeoutMs
     // All its parts had joined before it was committed.
     this.barrier({ consistency: 'linearizable' }, timeoutMs, error => {
       if (error !== undefined) return done(error)
       this.unfinished.wanted(id)
-      const { clock } = this.host
+      const { clock } = this.deps
       const late = new HarmonyError('TIMEOUT', 'a transaction across spaces was not decided in time')
       this.undecided.within(clock, id, this.leftMs(untilMs), () => {
         // Watches learn of the decision after those that wait for it.
@@ -437,7 +437,7 @@ export class Clients {
   }
 
   write(request: WriteRequest, timeoutMs: number, done: (result: WriteResult) => void): void {
-    const refusal = this.host.refusal() ?? this.tooLarge(request)
+    const refusal = this.deps.refusal() ?? this.tooLarge(request)
     if (refusal !== undefined) return done({ error: refusal })
     this.uploads.write(request, timeoutMs, done)
   }
@@ -445,7 +445,7 @@ export class Clients {
   /** The keys that a transaction has read come on top of its 20 MiB. A lone peer sends nothing. */
   private tooLarge(request: WriteRequest): HarmonyError | undefined {
     if (bytesOf(request) <= writeBytesMax) return undefined
-    const { voters = [], learners = [] } = this.host.replica()?.status().configuration ?? {}
+    const { voters = [], learners = [] } = this.deps.replica()?.status().configuration ?? {}
     if (voters.length + learners.length < 2) return undefined
     const message = 'in a room, a commit has less than 32 MiB with the keys that it has read; read or write fewer keys'
     return new HarmonyError('TOO_LARGE', message)
@@ -454,13 +454,13 @@ export class Clients {
   /** Lists the prepared and undecided transactions, with a linearizable read. */
   prepared(timeoutMs: number, done: (result: readonly Kept<Prepare>[] | HarmonyError) => void): void {
     this.barrier({ consistency: 'linearizable' }, timeoutMs, error => {
-      done(error ?? this.host.replica()?.prepared.held ?? unready())
+      done(error ?? this.deps.replica()?.prepared.held ?? unready())
     })
   }
 
   /** Finds a transaction that a user holds or has decided. */
   held(id: string, timeoutMs: number, done: (found: FoundHeld | HarmonyError) => void): void {
-    const find = (): FoundHeld => this.host.replica()?.prepared.find(id)
+    const find = (): FoundHeld => this.deps.replica()?.prepared.find(id)
     const here = find()
     if (here !== undefined) done(here)
     else this.barrier({ consistency: 'linearizable' }, timeoutMs, error => done(error ?? find()))
@@ -468,10 +468,10 @@ export class Clients {
 
   /** Errors: those of `Locks.lock`, and those of a refused write. */
   lock(parameters: LockParameters, timeoutMs: number, done: (answer: LockAnswer) => void): void {
-    const refusal = this.host.refusal()
+    const refusal = this.deps.refusal()
     if (refusal !== undefined) return done(refusal)
-    this.host.replica()?.wake()
-    this.host.onLock?.()
+    this.deps.replica()?.wake()
+    this.deps.onLock?.()
     this.locks.lock(parameters, timeoutMs, done)
   }
 
@@ -482,8 +482,8 @@ export class Clients {
 
   /** Returns free space of the storage to the host. */
   compact(done: (result: Compacted | HarmonyError) => void): void {
-    const unusable = this.host.unusable()
-    const replica = this.host.replica()
+    const unusable = this.deps.unusable()
+    const replica = this.deps.replica()
     if (unusable !== undefined) done(unusable)
     else if (replica === undefined) done(unready())
     else replica.compact(result => done(result.ok ? result.value : result.error))
@@ -531,7 +531,7 @@ export class Clients {
    * learn the cause. Locks end with their leader, so they do not wait.
    */
   failDue(why: (maybeCommitted: boolean) => HarmonyError): void {
-    const dueMs = this.host.clock.now() + dueWithinMs
+    const dueMs = this.deps.clock.now() + dueWithinMs
     for (const writes of this.writes.all) writes.failAll(why, dueMs)
     this.reads.failAll(() => why(false), dueMs)
     this.locks.failAll(why(false))
@@ -560,12 +560,12 @@ export class Clients {
   }
 
   private leftMs(untilMs: number): number {
-    return Math.max(1, untilMs - this.host.clock.now())
+    return Math.max(1, untilMs - this.deps.clock.now())
   }
 
   private awaitLocal(replica: Replica, from: Index, timeoutMs: number, done: Done): void {
     if (replica.hasApplied(from)) return done(undefined)
-    this.locals.set(done, this.host.clock.now() + timeoutMs)
+    this.locals.set(done, this.deps.clock.now() + timeoutMs)
     replica.whenApplied(from, () => {
       if (this.locals.delete(done)) done(undefined)
     })
@@ -580,7 +580,7 @@ export class Clients {
   }
 
   private expireLocals(): void {
-    const now = this.host.clock.now()
+    const now = this.deps.clock.now()
     const late = [...this.locals].filter(([, untilMs]) => untilMs <= now)
     for (const [done] of late) {
       const message = `this peer has not read its log, or a snapshot, in time; try again, or set ${advice.longerTimeout}`
@@ -590,17 +590,17 @@ export class Clients {
 
   private barrier(level: ReadLevel, timeoutMs: number, done: Done): void {
     if (level.consistency === 'local') {
-      const unusable = this.host.unusable()
+      const unusable = this.deps.unusable()
       if (unusable !== undefined) return done(unusable)
       // A write is acknowledged after this replica has applied it, so a local read sees all own
       // writes.
-      const from = this.host.localFrom()
-      const replica = this.host.replica()
+      const from = this.deps.localFrom()
+      const replica = this.deps.replica()
       if (from !== undefined && replica !== undefined) return this.awaitLocal(replica, from, timeoutMs, done)
       return this.awaitCatchUp(timeoutMs, done)
     }
     if (this.isPassed({ consistency: 'linearizable' })) return done(undefined)
-    const refusal = this.host.refusal()
+    const refusal = this.deps.refusal()
     if (refusal !== undefined) return done(refusal)
     if (level.consistency === 'bounded') this.reads.boundedBarrier(level.maxStalenessMs, timeoutMs, done)
     else this.reads.barrier(timeoutMs, done)

@@ -23,7 +23,7 @@ import { roughOps } from '../../raft-group/additions/addition.ts'
 import type { StoredNumbers } from '../../raft-group/additions/forecast.ts'
 import { plainWrite } from '../../raft-group/additions/plain.ts'
 import type { Replica } from '../../raft-group/replica.ts'
-import { createsSpace, isReadable, withBirth } from '../../raft-group/space-rows.ts'
+import { createsSpace, isReadable, withInitialConfiguration } from '../../raft-group/space-rows.ts'
 import {
   type Command,
   decodeBody,
@@ -97,7 +97,7 @@ function propose(replica: Replica, { command, forwarded }: Passing, numbers: Sto
     const { configuration } = replica.status()
     // A joint configuration lasts only for a moment.
     if (configuration.outgoing.length > 0) return { ok: false, reason: 'pending' }
-    whole = withBirth(whole, configuration)
+    whole = withInitialConfiguration(whole, configuration)
   }
   if (numbers !== undefined && isAdding(whole))
     return replica.propose({ command: whole, numbers }, stampsOf(command), forwarded?.from)
@@ -105,7 +105,7 @@ function propose(replica: Replica, { command, forwarded }: Passing, numbers: Sto
   return replica.propose(bytes, stampsOf(command), forwarded?.from)
 }
 
-export interface ForwardingHost {
+export interface ForwardingDeps {
   readonly self: PeerId
   readonly group: GroupId
   readonly clock: Pick<Clock, 'now' | 'soon'>
@@ -120,7 +120,7 @@ export interface ForwardingHost {
 }
 
 export class Forwarding {
-  private readonly host: ForwardingHost
+  private readonly deps: ForwardingDeps
   /** The counters of large messages at the last look, and when they last showed progress. */
   private transfer = { arrived: 0, unsent: 0, atMs: Number.NEGATIVE_INFINITY }
   /** Present while numbers are being read (ADD8), or with `untilMs` during any other wait. */
@@ -129,33 +129,33 @@ export class Forwarding {
   /** Ordered commands that wait for the decision of a transaction across spaces (SEQ2). */
   private locked: Passing[] = []
 
-  constructor(host: ForwardingHost) {
-    this.host = host
+  constructor(deps: ForwardingDeps) {
+    this.deps = deps
   }
 
-  /** See `WritesHost.leaderKeepsOrder`. */
+  /** See `WritesDeps.leaderKeepsOrder`. */
   get leaderKeepsOrder(): boolean {
-    const leader = this.host.replica()?.leader
-    return leader !== undefined && (leader === this.host.self || this.host.links.keepsOrder(leader))
+    const leader = this.deps.replica()?.leader
+    return leader !== undefined && (leader === this.deps.self || this.deps.links.keepsOrder(leader))
   }
 
   post(session: SessionId, serial: number, command: Command, after: number | undefined): PostResult {
-    const replica = this.host.replica()
+    const replica = this.deps.replica()
     if (replica?.leader === undefined) return 'later'
     const refusal = this.pass(replica, { session, serial, command, after })
     if (refusal !== 'quota' && refusal !== 'no-spaces') return refusal === undefined ? 'sent' : 'later'
-    this.host.clock.soon(() => this.giveBack({ session, serial }, refusal))
+    this.deps.clock.soon(() => this.giveBack({ session, serial }, refusal))
     return 'sent'
   }
 
   /** Call it when `refusalOf` may have another answer, or entries were applied. */
   resume(): void {
-    const { waiting, host } = this
+    const { waiting, deps } = this
     if (this.locked.length > 0) this.returnLocked()
     if (waiting?.untilMs === undefined) return
     const { replica, behind, untilMs } = waiting
-    const isCurrent = replica === host.replica()
-    const isOver = !isCurrent || replica.leader !== host.self || host.clock.now() > untilMs
+    const isCurrent = replica === deps.replica()
+    const isOver = !isCurrent || replica.leader !== deps.self || deps.clock.now() > untilMs
     if (!isOver && this.refusalOf(replica, behind[0]!) === 'pending') return
     this.waiting = undefined
     if (!isCurrent) return
@@ -166,8 +166,8 @@ export class Forwarding {
   }
 
   private returnLocked(): void {
-    const { host, locked } = this
-    const nowMs = host.replica()?.leader === host.self ? host.clock.now() : Number.POSITIVE_INFINITY
+    const { deps, locked } = this
+    const nowMs = deps.replica()?.leader === deps.self ? deps.clock.now() : Number.POSITIVE_INFINITY
     this.locked = locked.filter(({ lockedUntilMs }) => lockedUntilMs! > nowMs)
     for (const next of locked) if (next.lockedUntilMs! <= nowMs) this.giveBack(next, 'pending')
   }
@@ -185,7 +185,7 @@ export class Forwarding {
 
   /** On the leader. `pending`: the command has to wait here. */
   private refusalOf(replica: Replica, passing: Passing): Refusal {
-    const refusal = this.host.refusalOf?.(passing.command)
+    const refusal = this.deps.refusalOf?.(passing.command)
     return (
       refusal ?? (isOrdered(passing) && this.sequencerOf(replica).isInDoubt(passing.command) ? 'pending' : undefined)
     )
@@ -204,7 +204,7 @@ export class Forwarding {
       }
       const at = sequencer.firstLocked(passing.command)
       if (at > 0) return this.split(replica, passing, at)
-      if (at === 0) return this.awaitDecision(passing, passing.lockedUntilMs ?? this.host.clock.now() + lockWaitMs)
+      if (at === 0) return this.awaitDecision(passing, passing.lockedUntilMs ?? this.deps.clock.now() + lockWaitMs)
     }
     // The commands that wait for a lock come right after a decision, before the next lock is taken.
     const decided = this.locked.length > 0 && command.type === 'writes' ? command.writes.findIndex(isDecision) + 1 : 0
@@ -219,7 +219,7 @@ export class Forwarding {
 
   /** Each write is refused by itself, so that a delete does not fail with the put beside it. */
   private refuse(replica: Replica, passing: Passing, refusal: ReturnReason): Refusal {
-    const { clock } = this.host
+    const { clock } = this.deps
     const { command } = passing
     if (refusal === 'pending') {
       this.waiting = { replica, behind: [kept(passing)], untilMs: clock.now() + spaceWaitMsMax }
@@ -242,7 +242,7 @@ export class Forwarding {
         isKept: false,
       })
       const reason = this.pass(replica, part)
-      if (reason !== undefined) this.host.clock.soon(() => this.giveBack(part, reason))
+      if (reason !== undefined) this.deps.clock.soon(() => this.giveBack(part, reason))
       // The client then takes back the later writes, too.
       if (reason !== undefined && reason !== 'quota') break
       if (after !== undefined) after = writes.at(-1)!.serial
@@ -268,7 +268,7 @@ export class Forwarding {
     const behind: Passing[] = []
     this.waiting = { replica, behind }
     resume = numbers => {
-      if (replica !== this.host.replica()) return
+      if (replica !== this.deps.replica()) return
       this.waiting = undefined
       this.giveBack(first, this.deliver(replica, first, numbers))
       for (const next of behind) this.giveBack(next, this.pass(replica, next))
@@ -278,14 +278,14 @@ export class Forwarding {
 
   /** ADD9 */
   private addsHere({ leader }: Replica): boolean {
-    const { self, links } = this.host
+    const { self, links } = this.deps
     const advert = leader === undefined ? undefined : links.adverts.get(leader)
     return leader === self || (advert !== undefined && advert.level === undefined)
   }
 
   /** @param numbers Present if this peer replaces the additions of the command. */
   private deliver(replica: Replica, passing: Passing, numbers: StoredNumbers | undefined): Refusal {
-    const { self, group, links } = this.host
+    const { self, group, links } = this.deps
     const { leader } = replica
     const { session, serial, after, command } = passing
     if (leader === self) return this.append(replica, passing, numbers)
@@ -300,18 +300,18 @@ export class Forwarding {
     reason: Refusal,
   ): void {
     if (reason === undefined) return
-    const { group, links } = this.host
-    if (forwarded === undefined) this.host.returned(session, serial, reason)
+    const { group, links } = this.deps
+    if (forwarded === undefined) this.deps.returned(session, serial, reason)
     else links.send(forwarded.from, { type: 'returned', group, session, serial, reason })
   }
 
-  /** See `WritesHost.progressMs`. */
+  /** See `WritesDeps.progressMs`. */
   progressMs(): number {
-    const { self, clock, links } = this.host
-    const leader = this.host.replica()?.leader
+    const { self, clock, links } = this.deps
+    const leader = this.deps.replica()?.leader
     const before = this.transfer
     if (leader === undefined) return before.atMs
-    const arrived = links.bulkBytesFrom(leader) + (this.host.witnessProgress?.() ?? 0)
+    const arrived = links.bulkBytesFrom(leader) + (this.deps.witnessProgress?.() ?? 0)
     let unsent = 0
     for (const peer of leader === self ? links.adverts.keys() : [leader]) unsent += links.unsentBulkBytes(peer)
     const atMs = arrived !== before.arrived || unsent < before.unsent ? clock.now() : before.atMs
@@ -319,10 +319,10 @@ export class Forwarding {
     return atMs
   }
 
-  /** See `WritesHost.resendAfterMs`. */
+  /** See `WritesDeps.resendAfterMs`. */
   resendAfterMs(bytes: number): number {
-    const { self, clock, links } = this.host
-    const leader = this.host.replica()?.leader
+    const { self, clock, links } = this.deps
+    const leader = this.deps.replica()?.leader
     // What this peer has proposed stays in its log for as long as it leads.
     if (leader === undefined || leader === self) return Number.POSITIVE_INFINITY
     const ms = stretchedMs(links, [leader], resendMs) + bytes / slowBytesPerMs
@@ -332,7 +332,7 @@ export class Forwarding {
 
   /** A command from a peer that takes this one for the leader. */
   received(from: PeerId, { session, serial, after, body }: PeerMessage & { readonly type: 'forward' }): void {
-    const replica = this.host.replica()
+    const replica = this.deps.replica()
     if (replica === undefined) return
     const decoded = decodeBody(body)
     const forwarded = { from, body }

@@ -29,7 +29,7 @@ export interface Covers extends ByteRange {
   readonly waitMs?: number
 }
 
-export interface GuardedReadsHost {
+export interface GuardedReadsDeps {
   readonly clock: Clock
   readonly engine: ReadableEngine
   readonly undecided: Undecided
@@ -53,17 +53,17 @@ const unknown: Fate = { id: '', home: groupId(0), decision: undefined }
 const isAny = (): boolean => true
 
 export class GuardedReads {
-  private readonly host: GuardedReadsHost
+  private readonly deps: GuardedReadsDeps
   /** Ends reads that wait for a decision. */
   private readonly waiting = new Set<(error: HarmonyError) => void>()
 
-  constructor(host: GuardedReadsHost) {
-    this.host = host
+  constructor(deps: GuardedReadsDeps) {
+    this.deps = deps
   }
 
   /** As `GroupEngine.peek`: undefined also if the read has to wait for a decision. */
   peek<T>(level: ReadLevel, operation: (view: View) => T): { readonly value: T } | undefined {
-    const { engine, undecided } = this.host
+    const { engine, undecided } = this.deps
     if (undecided.size === 0) return engine.peek(operation)
     const peeked = engine.peek(view => undecided.keys.guard(view, operation, this.matters(level)))
     return peeked?.value instanceof MetUndecided ? undefined : (peeked as { readonly value: T } | undefined)
@@ -76,10 +76,10 @@ export class GuardedReads {
 
   /** @param untilMs For all decisions together, by the clock of clients. */
   read<T>(level: ReadLevel, untilMs: number, operation: (view: View) => T, done: Completion<T>): void {
-    const { engine, undecided } = this.host
+    const { engine, undecided } = this.deps
     // Decided in each run: it may have waited for a page meanwhile.
     const run = (view: View): T | MetUndecided => {
-      if (this.host.isInstalling()) return new MetUndecided(unknown)
+      if (this.deps.isInstalling()) return new MetUndecided(unknown)
       return undecided.size === 0 ? operation(view) : undecided.keys.guard(view, operation, this.matters(level))
     }
     const attempt = (): void =>
@@ -105,12 +105,12 @@ export class GuardedReads {
     timeoutMs: number,
     done: Completion<EngineSnapshot>,
     covers?: Covers,
-    untilMs = this.host.clock.now() + timeoutMs,
+    untilMs = this.deps.clock.now() + timeoutMs,
   ): void {
-    const { engine, undecided, clock } = this.host
+    const { engine, undecided, clock } = this.deps
     engine.snapshot(taken => {
       if (!taken.ok) return done(taken)
-      const met = this.host.isInstalling() ? unknown.id : covers && this.undecidedIn(level, covers)
+      const met = this.deps.isInstalling() ? unknown.id : covers && this.undecidedIn(level, covers)
       if (met !== undefined) {
         taken.value.release()
         const sinceMs = clock.now()
@@ -137,13 +137,13 @@ export class GuardedReads {
    * replica has the newest state.
    */
   areCurrent(reads: Reads, done: Completion<boolean>): void {
-    const { engine, undecided } = this.host
+    const { engine, undecided } = this.deps
     let isWritten = false
     // The undecided transactions of the moment in which the snapshot is taken.
     const noting: Pick<ReadableEngine, 'snapshot'> = {
       snapshot: next =>
         engine.snapshot(taken => {
-          isWritten = this.host.isInstalling() || undecided.keys.touches(reads)
+          isWritten = this.deps.isInstalling() || undecided.keys.touches(reads)
           next(taken)
         }),
     }
@@ -153,7 +153,7 @@ export class GuardedReads {
   }
 
   private undecidedIn(level: ReadLevel, { from, to }: Covers): string | undefined {
-    const { size, keys } = this.host.undecided
+    const { size, keys } = this.deps.undecided
     if (size === 0) return undefined
     const span = rangeSpan(from, to)
     const matters = this.matters(level)
@@ -162,11 +162,11 @@ export class GuardedReads {
   }
 
   private matters({ consistency }: ReadLevel): (fate: Fate) => boolean {
-    return consistency === 'local' ? this.host.undecided.own : isAny
+    return consistency === 'local' ? this.deps.undecided.own : isAny
   }
 
   private wait(id: string, untilMs: number, next: (error: HarmonyError | undefined) => void): void {
-    const { clock, undecided, onWait, obstacleTo } = this.host
+    const { clock, undecided, onWait, obstacleTo } = this.deps
     let cancelTimer = (): void => {}
     const look = (): void => {
       const leftMs = untilMs - clock.now()
@@ -235,9 +235,9 @@ class GuardedSnapshot implements EngineSnapshot {
   }
 
   /** Others do not share it, and threads do not read it. */
-  standing(): 'present' | 'past' | 'gone' {
-    const standing = this.snapshot.standing()
-    return standing === 'present' && this.keys.some(this.matters) ? 'past' : standing
+  status(): 'present' | 'past' | 'gone' {
+    const status = this.snapshot.status()
+    return status === 'present' && this.keys.some(this.matters) ? 'past' : status
   }
 
   peek<T>(operation: (view: View) => T): { readonly value: T } | undefined {

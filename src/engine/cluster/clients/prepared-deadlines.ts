@@ -17,7 +17,7 @@ import type { WriteRequest, WriteResult } from './writes.ts'
 const askTimeoutMs = 5000
 const askEveryMs = 1000
 
-export interface PreparedDeadlinesHost {
+export interface PreparedDeadlinesDeps {
   readonly clock: Clock
   replica(): Pick<Replica, 'status' | 'prepared'> | undefined
   write(request: WriteRequest, timeoutMs: number, done: (result: WriteResult) => void): void
@@ -35,7 +35,7 @@ export type HeldIn = (
 ) => void
 
 export class PreparedDeadlines {
-  private readonly host: PreparedDeadlinesHost
+  private readonly deps: PreparedDeadlinesDeps
   private term: Term | undefined
   /** When this leader first saw each transaction. */
   private readonly sinceMs = new Map<string, number>()
@@ -43,14 +43,14 @@ export class PreparedDeadlines {
   /** Parts whose home held the transaction when it was asked. */
   private readonly confirmed = new Set<string>()
 
-  constructor(host: PreparedDeadlinesHost) {
-    this.host = host
+  constructor(deps: PreparedDeadlinesDeps) {
+    this.deps = deps
   }
 
   /** Called regularly. */
   tick(): void {
-    const { clock } = this.host
-    const replica = this.host.replica()
+    const { clock } = this.deps
+    const replica = this.deps.replica()
     if (replica === undefined || (replica.prepared.size === 0 && this.sinceMs.size === 0)) return
     const { role, term } = replica.status()
     if (role !== 'leader' || term !== this.term) this.sinceMs.clear()
@@ -74,7 +74,7 @@ export class PreparedDeadlines {
 
   /** Drops a part if its home has decided, or was not asked to hold the transaction in time. */
   private ask(id: string, { home, id: whole }: Whole, isLate: boolean): void {
-    const { clock, heldIn } = this.host
+    const { clock, heldIn } = this.deps
     this.asked.add(id)
     const next = (): void => void clock.after(askEveryMs, () => this.asked.delete(id))
     heldIn(home, whole, askTimeoutMs, found => {
@@ -89,10 +89,10 @@ export class PreparedDeadlines {
   /** The result does not matter: if the transaction is still there, the next tick asks again. */
   private expire(id: string, parts: HeldParts | undefined): void {
     this.asked.add(id)
-    this.host.write(decisionOf(id, 'expired'), askTimeoutMs, result => {
+    this.deps.write(decisionOf(id, 'expired'), askTimeoutMs, result => {
       this.asked.delete(id)
       const isExpired = 'outcome' in result && result.outcome.type === 'committed'
-      if (isExpired && parts !== undefined) dropParts(parts, this.host.writeIn)
+      if (isExpired && parts !== undefined) dropParts(parts, this.deps.writeIn)
     })
   }
 }

@@ -26,7 +26,7 @@ interface Round {
   readonly waiters: Waiter[]
 }
 
-export interface ReadsHost {
+export interface ReadsDeps {
   /** Random, and at least 1. */
   readonly firstContext: number
   readonly clock: Clock
@@ -37,7 +37,7 @@ export interface ReadsHost {
 }
 
 export class Reads {
-  private readonly host: ReadsHost
+  private readonly deps: ReadsDeps
   private nextContext: number
   private gathering: Waiter[] = []
   private readonly rounds = new Map<number, Round>()
@@ -46,9 +46,9 @@ export class Reads {
   private lastFreshMs = Number.NEGATIVE_INFINITY
   private asking = false
 
-  constructor(host: ReadsHost) {
-    this.host = host
-    this.nextContext = host.firstContext
+  constructor(deps: ReadsDeps) {
+    this.deps = deps
+    this.nextContext = deps.firstContext
   }
 
   get count(): number {
@@ -65,12 +65,12 @@ export class Reads {
         new HarmonyError('TIMEOUT', `${readsMax} reads are already waiting; await some of them before you send more`),
       )
     }
-    this.gathering.push({ deadlineMs: this.host.clock.now() + timeoutMs, done })
+    this.gathering.push({ deadlineMs: this.deps.clock.now() + timeoutMs, done })
     this.askSoon()
   }
 
   boundedBarrier(maxStalenessMs: number, timeoutMs: number, done: (error: HarmonyError | undefined) => void): void {
-    if (this.host.hostClock.now() - this.lastFreshMs <= maxStalenessMs) done(undefined)
+    if (this.deps.hostClock.now() - this.lastFreshMs <= maxStalenessMs) done(undefined)
     else this.barrier(timeoutMs, done)
   }
 
@@ -80,11 +80,11 @@ export class Reads {
     this.rounds.delete(context)
     if (index === undefined) {
       this.gathering.push(...round.waiters)
-      this.host.clock.after(askAgainAfterMs, () => this.askSoon())
+      this.deps.clock.after(askAgainAfterMs, () => this.askSoon())
       return
     }
     this.applying.add(round)
-    this.host.whenApplied(index, () => {
+    this.deps.whenApplied(index, () => {
       if (!this.applying.delete(round)) return
       this.lastFreshMs = Math.max(this.lastFreshMs, round.startedMs)
       for (const waiter of round.waiters) waiter.done(undefined)
@@ -97,7 +97,7 @@ export class Reads {
   }
 
   tick(): void {
-    const now = this.host.clock.now()
+    const now = this.deps.clock.now()
     const late = (waiter: Waiter): boolean => waiter.deadlineMs <= now
     const error = (): HarmonyError =>
       new HarmonyError(
@@ -123,7 +123,7 @@ export class Reads {
   private askSoon(): void {
     if (this.asking) return
     this.asking = true
-    this.host.clock.soon(() => {
+    this.deps.clock.soon(() => {
       this.asking = false
       this.ask()
     })
@@ -132,9 +132,9 @@ export class Reads {
   private ask(): void {
     if (this.gathering.length === 0) return
     const context = this.nextContext++
-    this.rounds.set(context, { startedMs: this.host.hostClock.now(), waiters: this.gathering })
+    this.rounds.set(context, { startedMs: this.deps.hostClock.now(), waiters: this.gathering })
     this.gathering = []
-    this.host.readIndex(context)
+    this.deps.readIndex(context)
   }
 
   private drop(which: (waiter: Waiter) => boolean, error: () => HarmonyError): void {

@@ -23,7 +23,7 @@ export function reportingDamage(engine: ReadableEngine, damaged: (error: Harmony
           ok: true,
           value: {
             applied: snapshot.applied,
-            standing: () => snapshot.standing(),
+            status: () => snapshot.status(),
             peek: operation => snapshot.peek(operation),
             read: (operation, end) => snapshot.read(operation, reported(end)),
             release: () => snapshot.release(),

@@ -37,7 +37,7 @@ export interface WatchedCommit {
   readonly transaction?: string | undefined
 }
 
-export interface WatchersHost {
+export interface WatchersDeps {
   readonly commitBudget?: CommitBudget | undefined
   /** Undefined while the peer starts a new history. */
   replica(): Replica | undefined
@@ -57,7 +57,7 @@ const bytesAtOnce = 256 * 1024
 export const watchersMax = 100_000
 
 export class Watchers {
-  private readonly host: WatchersHost
+  private readonly deps: WatchersDeps
   private readonly all = new Set<Watcher>()
   private readonly ranges = new RangeIndex<Watcher>()
   /** Commits after `recentFrom`, grouped by entry. Kept while there are watchers. */
@@ -68,8 +68,8 @@ export class Watchers {
   private recentBytes = 0
   private later: (() => void)[] = []
 
-  constructor(host: WatchersHost) {
-    this.host = host
+  constructor(deps: WatchersDeps) {
+    this.deps = deps
   }
 
   get size(): number {
@@ -91,7 +91,7 @@ export class Watchers {
     const own = ranges.map(({ from, to }) => ({ from, to }))
     const watcher = new Watcher(this, own, start.from, start.behind)
     this.all.add(watcher)
-    this.host.onOpen()
+    this.deps.onOpen()
     for (const range of own) this.ranges.add(range, watcher)
     return watcher
   }
@@ -113,7 +113,7 @@ export class Watchers {
     this.recent.push(commits)
     // A quarter at once, because what stays has to be moved each time.
     if (this.recentBytes > recentBytesMax) this.forgetOldest(0.75 * recentBytesMax, 1)
-    this.host.commitBudget?.charge(this)
+    this.deps.commitBudget?.charge(this)
     for (const watcher of concerned) watcher.wake(commits)
   }
 
@@ -158,7 +158,7 @@ export class Watchers {
     after: Index,
     done: (part: { readonly commits: readonly Commit[]; readonly through: Index } | 'gone') => void,
   ): void {
-    const replica = this.host.replica()
+    const replica = this.deps.replica()
     if (replica === undefined) return done('gone')
     const { applied } = replica
     if (after < this.recentFrom || this.recentFrom > applied) return replica.history.read(after, done)
@@ -180,15 +180,15 @@ export class Watchers {
   }
 
   get appliedIndex(): Index {
-    return this.host.replica()?.applied ?? index(0)
+    return this.deps.replica()?.applied ?? index(0)
   }
 
   /** Returns the version of the present state, and waits until there is one. */
   present(done: (at: { readonly index: Index; readonly at: Timestamp } | HarmonyError) => void): void {
-    const unusable = this.host.unusable()
+    const unusable = this.deps.unusable()
     if (unusable !== undefined) return done(unusable)
-    this.host.whenReadable(error => {
-      const replica = this.host.replica()
+    this.deps.whenReadable(error => {
+      const replica = this.deps.replica()
       if (error === undefined && replica !== undefined) done({ index: replica.applied, at: replica.stateTimestamp })
       // The peer may be starting a new history: try again at the next tick.
       else this.later.push(() => this.present(done))
@@ -205,9 +205,9 @@ export class Watchers {
   private forget(): void {
     this.recent = []
     this.recentBytes = 0
-    this.host.commitBudget?.release(this)
+    this.deps.commitBudget?.release(this)
     this.recentFrom = this.appliedIndex
-    this.recentSince = this.host.replica()?.stateTimestamp ?? timestamp(0)
+    this.recentSince = this.deps.replica()?.stateTimestamp ?? timestamp(0)
   }
 }
 

@@ -3,16 +3,16 @@
  * (WRITE5).
  */
 import type { SessionId } from '../../raft-group/state-machine/command.ts'
-import { type WriteName, Writes, type WritesHost } from './writes.ts'
+import { type WriteName, Writes, type WritesDeps } from './writes.ts'
 
 export class WriteSessions {
   readonly own: Writes
-  private readonly host: WritesHost
+  private readonly deps: WritesDeps
   private readonly ofClients = new Map<SessionId, Writes>()
 
-  constructor(host: WritesHost) {
-    this.host = host
-    this.own = new Writes(host)
+  constructor(deps: WritesDeps) {
+    this.deps = deps
+    this.own = new Writes(deps)
   }
 
   get all(): readonly Writes[] {
@@ -22,7 +22,7 @@ export class WriteSessions {
   /** Takes a new write with this name. */
   for(name: WriteName | undefined): Writes {
     if (name === undefined) return this.own
-    const writes = this.ofClients.get(name.session) ?? new Writes(this.host, name)
+    const writes = this.ofClients.get(name.session) ?? new Writes(this.deps, name)
     this.ofClients.set(name.session, writes)
     return writes
   }

@@ -43,7 +43,7 @@ import { hasFound } from '../../raft-group/versioned.ts'
 import { randomId } from '../../recovery/store.ts'
 import type { ReturnReason } from '../network/wire.ts'
 import { noSpacesBesideWitness } from '../refusals.ts'
-import { witnessIsFull } from '../witness/standing.ts'
+import { witnessIsFull } from '../witness/report.ts'
 
 const inflightMax = 1024
 const inflightBytesMax = 4 * 1024 * 1024
@@ -125,7 +125,7 @@ interface Sent {
 /** `later`: there is no leader to send to now. `post` is called again after `kick`. */
 export type PostResult = 'sent' | 'later'
 
-export interface WritesHost {
+export interface WritesDeps {
   readonly clock: Clock
   readonly random: Random
   /**
@@ -151,7 +151,7 @@ export interface WritesHost {
 }
 
 export class Writes {
-  private readonly host: WritesHost
+  private readonly deps: WritesDeps
   private session: SessionId
   private sessionOpen = false
   private sessionSentAtMs: number | undefined
@@ -172,9 +172,9 @@ export class Writes {
   private pausing = false
 
   /** @param first The first write of a client's session. Default: the session of this process. */
-  constructor(host: WritesHost, first?: WriteName) {
-    this.host = host
-    this.session = first?.session ?? randomId(host.random)
+  constructor(deps: WritesDeps, first?: WriteName) {
+    this.deps = deps
+    this.session = first?.session ?? randomId(deps.random)
     this.sessionOpen = first !== undefined && first.serial > 0
     this.clientFloor = first?.floor
   }
@@ -202,7 +202,7 @@ export class Writes {
     const bytes = bytesOf(request)
     if (this.queuedBytes + bytes > queuedBytesMax)
       return done({ error: backlogError(this.queue.length, this.queuedBytes) })
-    const deadlineMs = this.host.clock.now() + timeoutMs
+    const deadlineMs = this.deps.clock.now() + timeoutMs
     const write: Pending = {
       serial: name?.serial ?? noSerial,
       idempotencyKey,
@@ -232,7 +232,7 @@ export class Writes {
 
   /** Waits for other writes of this event-loop turn, also for those a few microtasks later. */
   private gather(): void {
-    this.host.clock.soon(() => {
+    this.deps.clock.soon(() => {
       if (++this.quietSteps < quietStepsMax) return this.gather()
       this.pumpScheduled = false
       this.pump()
@@ -254,9 +254,9 @@ export class Writes {
   /** Called regularly: expires writes, and resends those without an answer. */
   tick(): void {
     if (this.count === 0 && this.sessionOpen) return
-    const now = this.host.clock.now()
-    const resendAfterMs = this.host.resendAfterMs(this.pendingBytes)
-    const progressMs = this.host.progressMs()
+    const now = this.deps.clock.now()
+    const resendAfterMs = this.deps.resendAfterMs(this.pendingBytes)
+    const progressMs = this.deps.progressMs()
     const late = [...this.pending, ...this.queue].filter(write => deadlineOf(write, progressMs) <= now)
     this.failEach(late, write => timeoutError(write.everSent))
     for (const write of this.busy) if (write.deadlineMs <= now) this.fail(write, busyError())
@@ -292,7 +292,7 @@ export class Writes {
   private pumpAfterPause(): void {
     if (this.pausing) return
     this.pausing = true
-    this.host.clock.after(returnedPauseMs, () => {
+    this.deps.clock.after(returnedPauseMs, () => {
       this.pausing = false
       this.pump()
     })
@@ -368,9 +368,9 @@ export class Writes {
   /** The write was not executed. Its serial has an answer, so it needs another one. */
   private sendLater(write: Pending, by: string): void {
     this.busy.add(write)
-    this.host.whenDecided(by, busyPauseMs, () => {
+    this.deps.whenDecided(by, busyPauseMs, () => {
       if (!this.busy.has(write)) return
-      const obstacle = this.host.obstacleTo(by)
+      const obstacle = this.deps.obstacleTo(by)
       if (obstacle !== undefined) return this.fail(write, obstacle)
       this.busy.delete(write)
       if (this.clientFloor !== undefined) return write.done({ outcome: { type: 'busy', by } })
@@ -381,8 +381,8 @@ export class Writes {
 
   /** Why a write that the leader has returned cannot get past a lock, as long as that holds. */
   private obstacleTo(write: Pending): HarmonyError | undefined {
-    const by = write.isOrdered && !mayBeExecuted(write) ? this.host.lockOn(write) : undefined
-    return by === undefined ? undefined : this.host.obstacleTo(by)
+    const by = write.isOrdered && !mayBeExecuted(write) ? this.deps.lockOn(write) : undefined
+    return by === undefined ? undefined : this.deps.obstacleTo(by)
   }
 
   /** Fails every write with `why`, which receives whether the write ever left this peer. */
@@ -409,7 +409,7 @@ export class Writes {
   private restartSession(): void {
     // The writes of a client's session learn from the new history that it is gone.
     if (this.clientFloor === undefined) {
-      this.session = randomId(this.host.random)
+      this.session = randomId(this.deps.random)
       this.sessionOpen = false
     }
     this.sessionSentAtMs = undefined
@@ -454,7 +454,7 @@ export class Writes {
 
   /** WRITE7 */
   private get isLocked(): boolean {
-    for (const write of this.pending) if (write.isOrdered) return this.host.lockOn(write) !== undefined
+    for (const write of this.pending) if (write.isOrdered) return this.deps.lockOn(write) !== undefined
     return false
   }
 
@@ -495,16 +495,16 @@ export class Writes {
   openSession(): void {
     if (this.sessionOpen || this.sessionSentAtMs !== undefined) return
     const { session } = this
-    if (this.host.post(session, 0, { type: 'openSession', session }) === 'sent') {
-      this.sessionSentAtMs = this.host.clock.now()
+    if (this.deps.post(session, 0, { type: 'openSession', session }) === 'sent') {
+      this.sessionSentAtMs = this.deps.clock.now()
     }
   }
 
   /** Returns false if some of the writes could not be sent. */
   private send(unsent: readonly Pending[]): boolean {
-    const atMs = this.host.clock.now()
+    const atMs = this.deps.clock.now()
     const { session } = this
-    const keepsOrder = this.host.leaderKeepsOrder()
+    const keepsOrder = this.deps.leaderKeepsOrder()
     const last = this.inTurn(unsent, keepsOrder).at(-1)?.serial ?? 0
     const due = unsent.filter(({ isOrdered, serial }) => !isOrdered || serial <= last)
     // The ordered ones must then be one command.
@@ -516,7 +516,7 @@ export class Writes {
       const floor = this.clientFloor ?? this.pending.firstSerial ?? first.serial
       const command: Command = { type: 'writes', session, floor, writes: sent.writes }
       const after = keepsOrder && first.isOrdered ? (this.before(first)?.serial ?? 0) : undefined
-      if (this.host.post(session, first.serial, command, after) === 'later') return false
+      if (this.deps.post(session, first.serial, command, after) === 'later') return false
       for (const write of sent.writes) {
         write.sent = sent
         write.everSent = true

@@ -11,7 +11,7 @@
 import { type GroupId, index, type PeerId, type Term } from '../../../base/ids.ts'
 import type { Clock } from '../../../platform.ts'
 import { isWitnessed } from '../../raft/configuration.ts'
-import { isDrawn } from '../../raft/drawn-terms.ts'
+import { isRandomTerm } from '../../raft/random-terms.ts'
 import type { Message } from '../../raft/types.ts'
 import { contradicts, hasAllCommands, type LeaderPosition, shareHistory } from '../../raft-group/position.ts'
 import type { Replica } from '../../raft-group/replica.ts'
@@ -40,7 +40,7 @@ const ofLeaders: ReadonlySet<Message['type']> = new Set([
 /** What is left for the group. */
 export type Checked = Exclude<GroupMessage, { type: 'position' | 'positionAsk' | 'refuted' }>
 
-export interface AncestryHost {
+export interface AncestryDeps {
   readonly group: GroupId
   readonly replica: Replica
   readonly clock: Pick<Clock, 'now'>
@@ -59,19 +59,19 @@ interface Check {
 }
 
 export class Ancestry {
-  private readonly host: AncestryHost
+  private readonly deps: AncestryDeps
   private readonly checks = new Map<PeerId, Check>()
   /** The term in which each linked peer was last sent this leader's position. */
   private readonly told = new Map<PeerId, Term>()
 
-  constructor(host: AncestryHost) {
-    this.host = host
+  constructor(deps: AncestryDeps) {
+    this.deps = deps
   }
 
   /** @param linked The peer with a new link. It may run on other files now. */
   linksChanged(linked: PeerId | undefined): void {
     for (const known of [this.checks, this.told])
-      for (const peer of known.keys()) if (peer === linked || !this.host.links.adverts.has(peer)) known.delete(peer)
+      for (const peer of known.keys()) if (peer === linked || !this.deps.links.adverts.has(peer)) known.delete(peer)
   }
 
   /** FORK2. Called for every message, so it must be cheap. */
@@ -81,7 +81,7 @@ export class Ancestry {
 
   /** Two leaders that do not list each other would otherwise never exchange a message. */
   tellAll(): void {
-    const { replica, links } = this.host
+    const { replica, links } = this.deps
     const { role, term } = replica.status()
     if (role !== 'leader') return
     for (const [peer, { cluster }] of links.adverts)
@@ -89,7 +89,7 @@ export class Ancestry {
   }
 
   private tell(to: PeerId, epochsMax: number): void {
-    const { group, replica, links } = this.host
+    const { group, replica, links } = this.deps
     const before = replica.status()
     if (before.role !== 'leader') return
     this.told.set(to, before.term)
@@ -105,22 +105,22 @@ export class Ancestry {
   }
 
   received(from: PeerId, message: GroupMessage): void {
-    const { host } = this
+    const { deps } = this
     switch (message.type) {
       case 'positionAsk':
         return this.tell(from, Number.POSITIVE_INFINITY)
       case 'position':
         return this.onPosition(from, message.position)
       case 'refuted':
-        return host.forked(false)
+        return deps.forked(false)
       case 'raft':
         if (ofLeaders.has(message.message.type)) return this.fromLeader(from, message.message.term, message)
         break
       case 'snapshotPiece':
       case 'state':
-        if (from === host.replica.leader) return this.fromLeader(from, host.replica.status().term, message)
+        if (from === deps.replica.leader) return this.fromLeader(from, deps.replica.status().term, message)
     }
-    host.deliver(from, message)
+    deps.deliver(from, message)
   }
 
   /** FORK3 */
@@ -128,7 +128,7 @@ export class Ancestry {
     const check = this.checkOf(from, term)
     const isPassed = check.term === term && check.stage === 'passed'
     // Raft takes nothing from a former term, and tells the sender that it was replaced.
-    if (isPassed || term < this.host.replica.status().term) return this.host.deliver(from, message)
+    if (isPassed || term < this.deps.replica.status().term) return this.deps.deliver(from, message)
     if (check.term !== term) return
     if (check.held.length < heldMax) check.held.push(message)
     this.ask(from, check)
@@ -138,7 +138,7 @@ export class Ancestry {
   private checkOf(leader: PeerId, term: Term): Check {
     const known = this.checks.get(leader)
     if (known !== undefined && known.term >= term) return known
-    const { links, replica } = this.host
+    const { links, replica } = this.deps
     const isNeeded = links.checksAncestry(leader) && replica.status().lastIndex > 0
     const check: Check = { term, stage: isNeeded ? 'asking' : 'passed', held: [], askedMs: Number.NEGATIVE_INFINITY }
     this.checks.set(leader, check)
@@ -146,14 +146,14 @@ export class Ancestry {
   }
 
   private ask(leader: PeerId, check: Check): void {
-    const { group, clock, links } = this.host
+    const { group, clock, links } = this.deps
     if (check.stage !== 'asking' || clock.now() - check.askedMs < stretchedMs(links, [leader], askEveryMs)) return
     check.askedMs = clock.now()
     links.send(leader, { type: 'positionAsk', group })
   }
 
   private onPosition(from: PeerId, leader: LeaderPosition): void {
-    const { replica } = this.host
+    const { replica } = this.deps
     const check = this.checkOf(from, leader.leadsIn)
     if (check.term !== leader.leadsIn || check.stage !== 'asking') return
     // A snapshot is replacing the state. The leader that sent it was checked.
@@ -173,7 +173,7 @@ export class Ancestry {
    * again. It would then take them for the leader's own.
    */
   private compareTail(leader: LeaderPosition, done: (differs: boolean) => void): void {
-    const { replica } = this.host
+    const { replica } = this.deps
     if (replica.has({ index: index(leader.lastIndex + 1), term: leader.leadsIn })) return done(true)
     const epoch = leader.epochs.filter(one => one.index > replica.applied && replica.has(one)).at(-1)
     if (epoch === undefined) return done(false)
@@ -182,29 +182,29 @@ export class Ancestry {
 
   /** FORK4 */
   private decide(from: PeerId, check: Check, leader: LeaderPosition, tailDiffers: boolean): void {
-    const { group, replica, links } = this.host
+    const { group, replica, links } = this.deps
     const { id, term, lastIndex, lastTerm, configuration } = replica.status()
     const own = replica.position()
     // A deposed leader may lack what was committed after it.
     if (own === undefined || term > check.term) return this.pass(from, check)
     // The leader's entries may overtake its position by way of the witness. No other has their
     // term.
-    const hasItsEntries = isDrawn(lastTerm) && lastTerm === leader.leadsIn
+    const hasItsEntries = isRandomTerm(lastTerm) && lastTerm === leader.leadsIn
     if (hasItsEntries ? shareHistory(own, leader) : !(tailDiffers || contradicts(own, leader)))
       return this.pass(from, check)
     check.stage = 'refuted'
     const { voters } = configuration
     const isThere = (voter: PeerId): boolean => voter === id || links.adverts.get(voter)?.cluster === replica.cluster
-    const isBeforeWitness = isWitnessed(configuration) && !isDrawn(leader.leadsIn)
+    const isBeforeWitness = isWitnessed(configuration) && !isRandomTerm(leader.leadsIn)
     if (isBeforeWitness || (voters.length > leader.voters && othersCanLead(from, configuration, isThere)))
       return void links.send(from, { type: 'refuted', group })
     // Two leaders of one term must not drop their data for each other.
     const follows = term < check.term || !voters.includes(id)
-    this.host.forked(follows && lastIndex === own.index && hasAllCommands(leader, own))
+    this.deps.forked(follows && lastIndex === own.index && hasAllCommands(leader, own))
   }
 
   private pass(from: PeerId, check: Check): void {
     check.stage = 'passed'
-    for (const message of check.held.splice(0)) this.host.deliver(from, message)
+    for (const message of check.held.splice(0)) this.deps.deliver(from, message)
   }
 }

@@ -12,7 +12,7 @@ import { withDetails } from '../../../base/error-details.ts'
 import { HarmonyError } from '../../../base/errors.ts'
 import type { PeerId } from '../../../base/ids.ts'
 import type { Replica } from '../../raft-group/replica.ts'
-import type { StateFingerprint } from '../../raft-group/replica-host.ts'
+import type { StateFingerprint } from '../../raft-group/replica-deps.ts'
 
 const everyTicks = 20
 

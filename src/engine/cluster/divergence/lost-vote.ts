@@ -13,20 +13,20 @@ import type { VoteCheckMessage } from '../network/wire.ts'
 import { membershipOf, type PeerEvent } from '../peer-types.ts'
 import { type LostVote, lostVoteError } from '../refusals.ts'
 
-export interface VoteCheckHost {
+export interface VoteCheckDeps {
   readonly links: Pick<Links, 'self' | 'send' | 'checksAncestry' | 'adverts'>
   readonly replica: Replica | undefined
   changed(): void
 }
 
 export class VoteCheck {
-  private readonly host: VoteCheckHost
+  private readonly deps: VoteCheckDeps
   private readonly onEvent: (event: PeerEvent) => void
   /** By linked peer. */
   private readonly checks = new Map<PeerId, 'sent' | LostVote>()
 
-  constructor(host: VoteCheckHost, onEvent: (event: PeerEvent) => void) {
-    this.host = host
+  constructor(deps: VoteCheckDeps, onEvent: (event: PeerEvent) => void) {
+    this.deps = deps
     this.onEvent = onEvent
   }
 
@@ -41,7 +41,7 @@ export class VoteCheck {
   }
 
   tick(): void {
-    const { links, replica } = this.host
+    const { links, replica } = this.deps
     if (replica === undefined || replica.leader !== undefined || links.adverts.size === 0) return this.checks.clear()
     const { configuration, changePending, commit } = replica.status()
     const [voter, second] = configuration.voters
@@ -51,7 +51,7 @@ export class VoteCheck {
   }
 
   received(from: PeerId, message: VoteCheckMessage): void {
-    const { links, replica } = this.host
+    const { links, replica } = this.deps
     if (replica === undefined || replica.leader !== undefined) return
     if (message.type === 'forgotten') return this.record(from, { voter: from, survivor: links.self })
     const status = replica.status()
@@ -65,12 +65,12 @@ export class VoteCheck {
     const isNew = this.verdict === undefined
     this.checks.set(peer, lost)
     if (!isNew) return
-    this.host.changed()
+    this.deps.changed()
     this.onEvent({ type: 'error', error: lostVoteError('ROOM_CONFLICT', lost) })
   }
 
   private isInCluster(peer: PeerId): boolean {
-    const advert = this.host.links.adverts.get(peer)
-    return advert !== undefined && advert.cluster === this.host.replica?.cluster
+    const advert = this.deps.links.adverts.get(peer)
+    return advert !== undefined && advert.cluster === this.deps.replica?.cluster
   }
 }

@@ -26,13 +26,13 @@ import type {
   RequestedRole,
 } from '../../mesh/types.ts'
 import { Hub } from '../../presence/hub.ts'
-import { LeaderProbe } from '../leader-probe.ts'
+import { LeaderProbe } from '../lifecycle/leader-probe.ts'
 import type { PeerEvent, PeerJoin, StartMesh } from '../peer-types.ts'
 import {
   consensusBytesMax,
   type Distance,
   PackedLink,
-  type PackedLinkHost,
+  type PackedLinkDeps,
   splitAtParts,
 } from '../traffic/packed-link.ts'
 import { RecentValues } from '../traffic/recent-values.ts'
@@ -58,13 +58,13 @@ const isBulk = (sent: PeerMessage): boolean =>
   (sent.type === 'raft' && sent.message.type === 'append' && sent.message.isBulk === true)
 
 /** What a peer with data adds to its links. */
-export interface Packing extends Pick<PackedLinkHost, 'engineOf' | 'guarded'> {
+export interface Packing extends Pick<PackedLinkDeps, 'engineOf' | 'guarded'> {
   /** False for `compress: false`. */
   isWanted(): boolean
   onDropped(by: PeerId): void
 }
 
-export interface LinksHost {
+export interface LinksDeps {
   readonly packing?: Packing
   readonly platform: Platform
   readonly identity: OwnKey
@@ -88,7 +88,7 @@ export class Links {
   /** Of the latest room. */
   troubles = new Troubles()
   readonly leaders: LeaderProbe
-  private readonly host: LinksHost
+  private readonly deps: LinksDeps
   private readonly known = new Map<PeerId, Advert>()
   /** The last advert of each peer, also of those that are not linked any more. */
   private readonly latest = new Map<PeerId, Advert>()
@@ -104,16 +104,16 @@ export class Links {
   /** Connections that the application passed in before the peer entered a room. */
   private early: { readonly remote: PeerId; readonly connection: unknown }[] = []
 
-  constructor(host: LinksHost) {
-    this.host = host
-    this.leaders = new LeaderProbe(host.platform.clock, this.known)
+  constructor(deps: LinksDeps) {
+    this.deps = deps
+    this.leaders = new LeaderProbe(deps.platform.clock, this.known)
   }
 
   get open(): boolean {
     return this.mesh !== undefined
   }
   get self(): PeerId {
-    return this.host.identity.id
+    return this.deps.identity.id
   }
   /** Linked peers and their latest adverts. */
   get adverts(): ReadonlyMap<PeerId, Advert> {
@@ -125,7 +125,7 @@ export class Links {
     if (this.hub !== undefined) return this.hub
     const send = (to: string, frame: Uint8Array): void =>
       void this.mesh?.send(to as PeerId, 'consensus', concatBytes(Uint8Array.of(presenceType), frame))
-    this.hub = new Hub({ clock: this.host.platform.clock, send })
+    this.hub = new Hub({ clock: this.deps.platform.clock, send })
     for (const peer of this.known.keys()) this.linkPresence(peer)
     return this.hub
   }
@@ -142,20 +142,20 @@ export class Links {
   }
 
   private linkPresence(peer: PeerId): void {
-    if (this.host.isSealed?.()) return
+    if (this.deps.isSealed?.()) return
     if (this.hasFeature(peer, 'presence')) this.hub?.linked(peer)
   }
 
   start(join: Pick<PeerJoin, 'room' | 'secret' | 'rendezvous' | 'isDirectOnly' | 'mesh'>, advert: Advert): void {
-    const { platform, identity, onEvent } = this.host
+    const { platform, identity, onEvent } = this.deps
     const { room, secret, rendezvous, isDirectOnly } = join
     for (const [peer, { cluster }] of this.latest) if (cluster !== advert.cluster) this.latest.delete(peer)
     this.latest.set(identity.id, advert)
     const troubles = new Troubles()
     this.troubles = troubles
     const { versionMin } = this
-    const levelFor = (peer: PeerId): number => this.host.levelFor(peer)
-    this.recent = join.mesh === undefined && this.host.packing ? new RecentValues() : undefined
+    const levelFor = (peer: PeerId): number => this.deps.levelFor(peer)
+    this.recent = join.mesh === undefined && this.deps.packing ? new RecentValues() : undefined
     const withoutFeatures = (): number => (this.mayPack ? 0 : linkFeatures.packing)
     const options = { withoutFeatures, platform, room, secret, rendezvous, isDirectOnly, advert, versionMin, levelFor }
     const start: StartMesh =
@@ -168,11 +168,11 @@ export class Links {
         this.outdated.delete(peer)
         this.linkPresence(peer)
         onEvent({ type: 'link', peer, up: true, message: `linked (${said.kind})` })
-        this.host.onChange(peer)
+        this.deps.onChange(peer)
       },
       onAdvert: (peer, said) => {
         this.remember(peer, said)
-        this.host.onChange(undefined)
+        this.deps.onChange(undefined)
       },
       onUnlinked: (peer, reason, cause) => {
         this.known.delete(peer)
@@ -182,7 +182,7 @@ export class Links {
         this.packed.delete(peer)
         this.hub?.unlinked(peer, cause === 'silent' ? 'silent' : 'lost')
         onEvent({ type: 'link', peer, up: false, message: reason })
-        this.host.onChange(undefined)
+        this.deps.onChange(undefined)
       },
       onMessage: (from, _lane, bytes) => this.receive(from, bytes),
       onDrain: peer => this.bulk.drained(peer),
@@ -191,14 +191,14 @@ export class Links {
         if (!isStranger || this.latest.has(peer as PeerId)) troubles.onRefused(peer, error)
         onEvent({ type: 'link', peer, up: false, message: error.message })
         if (error instanceof OutdatedError && !isStranger) this.reportOutdated(peer, error.side, error.message)
-        this.host.onRefused(error, isStranger)
+        this.deps.onRefused(error, isStranger)
       },
       onAdoptionFailed: (peer, reason) => {
         const message = `the connection that was adopted gave no link (${reason}): to try again, make a new one`
         onEvent({ type: 'link', peer, up: undefined, message })
       },
-      onMoved: () => this.host.onStatus(),
-      onOutage: () => this.host.onStatus(),
+      onMoved: () => this.deps.onStatus(),
+      onOutage: () => this.deps.onStatus(),
       onRendezvous: (state, message, server) => {
         troubles.onRendezvous(state, message, server)
         onEvent({ type: 'rendezvous', state, message })
@@ -221,12 +221,12 @@ export class Links {
    */
   send(to: PeerId, message: PeerMessage): boolean {
     if (this.mesh === undefined) return false
-    const plain = encodePeerMessage(this.host.cluster(), message)
+    const plain = encodePeerMessage(this.deps.cluster(), message)
     const distance = plain.length < compressedBytesMin ? undefined : this.distanceTo(to)
     const parts = distance === 'far' ? splitAtParts(message) : undefined
     if (parts !== undefined) return parts.every(part => this.send(to, part))
     const packed = distance && this.packedLink(to)?.pack(message, plain, distance)
-    const bytes = packed === undefined ? plain : encodePeerMessage(this.host.cluster(), packed)
+    const bytes = packed === undefined ? plain : encodePeerMessage(this.deps.cluster(), packed)
     // Pings that wait behind the compression would keep a fast link far for the whole snapshot.
     if (packed?.type === 'packedPiece') this.mesh.measure?.(to)
     // By its plain size, so that no delta overtakes its base.
@@ -235,7 +235,7 @@ export class Links {
   }
 
   get mayPack(): boolean {
-    return this.recent !== undefined && this.host.packing?.isWanted() === true
+    return this.recent !== undefined && this.deps.packing?.isWanted() === true
   }
 
   packsFor(peer: PeerId): boolean {
@@ -252,26 +252,26 @@ export class Links {
   }
 
   private packedLink(peer: PeerId): PackedLink | undefined {
-    const { host, recent } = this
-    const { packing } = host
-    const cluster = host.cluster()
+    const { deps, recent } = this
+    const { packing } = deps
+    const cluster = deps.cluster()
     const former = this.packed.get(peer)
-    if (former?.host.cluster === cluster || recent === undefined || packing === undefined) return former
+    if (former?.deps.cluster === cluster || recent === undefined || packing === undefined) return former
     former?.close()
     const link = new PackedLink({
       ...{ ...packing, peer, cluster, recent },
-      zlib: host.platform.zlib,
+      zlib: deps.platform.zlib,
       send: message => this.mesh?.send(peer, 'consensus', encodePeerMessage(cluster, message)),
-      deliver: message => cluster === host.cluster() && host.onMessage(peer, message),
+      deliver: message => cluster === deps.cluster() && deps.onMessage(peer, message),
       onDropped: () => packing.onDropped(peer),
-      onMalformed: error => host.onEvent({ type: 'error', error }),
+      onMalformed: error => deps.onEvent({ type: 'error', error }),
     })
     this.packed.set(peer, link)
     return link
   }
 
   probeLeaders(): void {
-    this.leaders.ask(this.host.cluster(), (to, bytes) => this.mesh?.send(to, 'consensus', bytes))
+    this.leaders.ask(this.deps.cluster(), (to, bytes) => this.mesh?.send(to, 'consensus', bytes))
   }
 
   /**
@@ -279,8 +279,8 @@ export class Links {
    * way says first that it is a newcomer.
    */
   get hasRival(): boolean {
-    const own = this.host.cluster()
-    return [...this.latest.values()].some(said => said.standing === 'member' && said.hasData && said.cluster !== own)
+    const own = this.deps.cluster()
+    return [...this.latest.values()].some(said => said.status === 'member' && said.hasData && said.cluster !== own)
   }
 
   /**
@@ -290,8 +290,8 @@ export class Links {
    */
   isInRoom(cluster: ClusterId): boolean {
     const all = [...this.latest].filter(([, said]) => said.cluster === cluster)
-    const isLeaving = all.some(([, { standing }]) => standing === 'newcomer')
-    return all.some(([id, said]) => said.standing === 'member' && said.hasData && (!isLeaving || this.known.has(id)))
+    const isLeaving = all.some(([, { status }]) => status === 'newcomer')
+    return all.some(([id, said]) => said.status === 'member' && said.hasData && (!isLeaving || this.known.has(id)))
   }
 
   /** What a peer last said about itself; undefined if this one has never been linked to it. */
@@ -300,17 +300,17 @@ export class Links {
   }
 
   askAdmission(requestedRole: RequestedRole): void {
-    for (const [peer, { cluster, standing }] of this.known)
-      if (cluster === this.host.cluster() && standing === 'member') this.send(peer, { type: 'admit', requestedRole })
+    for (const [peer, { cluster, status }] of this.known)
+      if (cluster === this.deps.cluster() && status === 'member') this.send(peer, { type: 'admit', requestedRole })
   }
 
   /** Tells the linked peers if something has changed. */
-  advertise({ cluster, standing, hasData }: Pick<Advert, 'cluster' | 'standing' | 'hasData'>): void {
+  advertise({ cluster, status, hasData }: Pick<Advert, 'cluster' | 'status' | 'hasData'>): void {
     const { mesh, self } = this
     const said = this.latest.get(self)
     if (mesh === undefined || said === undefined) return
-    if (said.cluster === cluster && said.standing === standing && said.hasData === hasData) return
-    const advert = { ...said, cluster, standing, hasData }
+    if (said.cluster === cluster && said.status === status && said.hasData === hasData) return
+    const advert = { ...said, cluster, status, hasData }
     this.latest.set(self, advert)
     mesh.advertise(advert)
   }
@@ -329,7 +329,7 @@ export class Links {
     if (this.outdated.has(peer)) return
     if (this.outdated.size >= latestMax) this.outdated.clear()
     this.outdated.add(peer)
-    this.host.onEvent({ type: 'peerOutdated', side, peer, message })
+    this.deps.onEvent({ type: 'peerOutdated', side, peer, message })
   }
 
   /** Whether announced peers still lack a link, and whether one of them has answered. */
@@ -408,9 +408,9 @@ export class Links {
    * @throws HarmonyError VALIDATION
    */
   adopt(remote: PeerId, connection: unknown): void {
-    if (remote === this.host.identity.id) throw new HarmonyError('VALIDATION', 'a peer cannot connect to itself')
+    if (remote === this.deps.identity.id) throw new HarmonyError('VALIDATION', 'a peer cannot connect to itself')
     if (this.mesh !== undefined) return this.mesh.adopt(remote, connection)
-    this.host.platform.transport.assertAdoptable(connection)
+    this.deps.platform.transport.assertAdoptable(connection)
     if (this.early.some(one => one.connection === connection)) {
       throw new HarmonyError('VALIDATION', 'this connection was already adopted')
     }
@@ -450,21 +450,21 @@ export class Links {
     this.latest.set(peer, advert)
     for (const oldest of this.latest.keys()) {
       if (this.latest.size <= latestMax) return
-      if (oldest !== this.host.identity.id) this.latest.delete(oldest)
+      if (oldest !== this.deps.identity.id) this.latest.delete(oldest)
     }
   }
 
   private take(from: PeerId, message: LinkMessage): void {
     if (isPacking(message) || this.packed.has(from)) this.packedLink(from)?.receive(message)
-    else this.host.onMessage(from, message)
+    else this.deps.onMessage(from, message)
   }
 
   private receive(from: PeerId, bytes: Uint8Array): void {
     // It belongs to the room and to no cluster, and wakes no group. A malformed one is reported.
     if (bytes[0] === presenceType && this.presence.receive(from, bytes.subarray(1))) return
     const decoded = decodePeerMessage(bytes)
-    if (!decoded.ok) return this.host.onEvent({ type: 'error', error: decoded.error })
-    if (decoded.value.cluster === this.host.cluster()) this.take(from, decoded.value.message)
+    if (!decoded.ok) return this.deps.onEvent({ type: 'error', error: decoded.error })
+    if (decoded.value.cluster === this.deps.cluster()) this.take(from, decoded.value.message)
     else if (decoded.value.message.type === 'departed') this.leaders.answered(from, decoded.value.cluster)
   }
 }

@@ -54,7 +54,7 @@
  *
  * Senders repeat admit, depart, order, raise and lock until they take effect or are answered. A
  * message of another cluster than the receiver's is dropped, except for the answer to a probe
- * (`leader-probe.ts`). Decoding is total: it accepts any bytes.
+ * (`leader-probe.ts`). Decoding never throws: it accepts any bytes.
  */
 
 import { ByteReader, ByteWriter } from '../../../base/byte-codec.ts'
@@ -83,7 +83,7 @@ import { type RequestedRole, requestedRoles } from '../../mesh/types.ts'
 import { decodeMessage, writeMessage } from '../../raft/message-codec.ts'
 import type { Message } from '../../raft/types.ts'
 import { type LeaderPosition, readPosition, writePosition } from '../../raft-group/position.ts'
-import type { StateFingerprint } from '../../raft-group/replica-host.ts'
+import type { StateFingerprint } from '../../raft-group/replica-deps.ts'
 import {
   decodeAsk,
   decodePiece,

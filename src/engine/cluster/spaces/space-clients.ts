@@ -18,7 +18,7 @@ import { discardedError, needsHistory, type WriteRequest, type WriteResult } fro
 import type { Group } from '../group.ts'
 import type { ReadLevel } from '../peer-types.ts'
 import { spaceEnded } from '../refusals.ts'
-import { endSpace, type SpaceEndHost } from './space-end.ts'
+import { endSpace, type SpaceEndDeps } from './space-end.ts'
 import type { DirectoryChanges } from './space-list-changes.ts'
 import { SpaceWatch, type WatchedSpace } from './space-watch.ts'
 
@@ -57,14 +57,14 @@ const nothing: View = { get: () => undefined, find: () => undefined, scan: () =>
 
 const emptySnapshot: EngineSnapshot = {
   applied: index(0),
-  standing: () => 'past',
+  status: () => 'past',
   peek: operation => ({ value: operation(nothing) }),
   read: (operation, done) => done({ ok: true, value: operation(nothing) }),
   release: () => {},
 }
 
 /** The spaces of a peer, as one of them sees the others. */
-export interface SpaceClientsHost extends SpaceEndHost {
+export interface SpaceClientsDeps extends SpaceEndDeps {
   /** Of space 0. */
   readonly home: DataClients
   readonly changes: Pick<DirectoryChanges, 'create' | 'remove'>
@@ -90,7 +90,7 @@ interface Locking {
 
 export class SpaceClients implements DataClients, WatchedSpace {
   private readonly name: Uint8Array
-  private readonly host: SpaceClientsHost
+  private readonly deps: SpaceClientsDeps
   /** As of `revision`. */
   private group: Group | undefined
   private revision = -1
@@ -100,17 +100,17 @@ export class SpaceClients implements DataClients, WatchedSpace {
   private readonly locking = new Set<Locking>()
 
   /** @param name Encoded. */
-  constructor(name: Uint8Array, host: SpaceClientsHost) {
+  constructor(name: Uint8Array, deps: SpaceClientsDeps) {
     this.name = name
-    this.host = host
+    this.deps = deps
   }
 
   /** The group, if the space exists and its replica here has caught up once. */
   get present(): Group | undefined {
-    const { revision, directory } = this.host
+    const { revision, directory } = this.deps
     if (revision !== this.revision) {
       const row = directory.find(this.name)
-      this.group = row && this.host.groupOf(row)
+      this.group = row && this.deps.groupOf(row)
       this.revision = revision
     }
     const { group } = this
@@ -123,7 +123,7 @@ export class SpaceClients implements DataClients, WatchedSpace {
 
   passes(level: ReadLevel): boolean {
     const { present } = this
-    return present === undefined ? this.host.home.passes(level) && this.isAbsent : present.clients.passes(level)
+    return present === undefined ? this.deps.home.passes(level) && this.isAbsent : present.clients.passes(level)
   }
 
   get leadership(): string | undefined {
@@ -182,7 +182,7 @@ export class SpaceClients implements DataClients, WatchedSpace {
 
   areCurrent(reads: Reads, timeoutMs: number, done: (result: boolean | HarmonyError) => void): void {
     // A space that came and went has raised the number of the next one.
-    const markOf = (group: Group | undefined) => group ?? this.host.directory.spaces.next
+    const markOf = (group: Group | undefined) => group ?? this.deps.directory.spaces.next
     const mark = markOf(this.present)
     this.reading({ consistency: 'linearizable' }, timeoutMs, done, (group, leftMs, next) => {
       // The space was created or dropped, and no watcher has seen what came and went there.
@@ -201,7 +201,7 @@ export class SpaceClients implements DataClients, WatchedSpace {
 
   /** The group of the space, which is created if there is none. */
   ensure(timeoutMs: number, done: (found: Group | HarmonyError) => void): void {
-    this.create(this.host.clientClock.now() + timeoutMs, done)
+    this.create(this.deps.clientClock.now() + timeoutMs, done)
   }
 
   prepared(timeoutMs: number, done: (result: readonly Kept<Prepare>[] | HarmonyError) => void): void {
@@ -219,12 +219,12 @@ export class SpaceClients implements DataClients, WatchedSpace {
   }
 
   write(request: WriteRequest, timeoutMs: number, done: (result: WriteResult) => void): void {
-    const { host } = this
-    const byMs = host.clientClock.now() + timeoutMs
-    const cluster = host.cluster()
+    const { deps } = this
+    const byMs = deps.clientClock.now() + timeoutMs
+    const cluster = deps.cluster()
     const attempt = (group: Group, leftMs: number): void => {
       // The room that this peer has joined has another space of this name.
-      if (host.cluster() !== cluster && needsHistory(request)) return done({ error: discardedError() })
+      if (deps.cluster() !== cluster && needsHistory(request)) return done({ error: discardedError() })
       group.clients.write(request, leftMs, result => {
         if ('error' in result && result.error === spaceEnded()) again()
         else done(result)
@@ -244,7 +244,7 @@ export class SpaceClients implements DataClients, WatchedSpace {
 
   /** A transaction that takes a lock is going to write, so this creates the space, too. */
   lock(parameters: LockParameters, timeoutMs: number, done: (answer: LockAnswer) => void): void {
-    const byMs = this.host.clientClock.now() + timeoutMs
+    const byMs = this.deps.clientClock.now() + timeoutMs
     const waiting = { transaction: parameters.transaction, done }
     this.locking.add(waiting)
     this.create(byMs, group => {
@@ -295,19 +295,19 @@ export class SpaceClients implements DataClients, WatchedSpace {
    * @param id Removes the space only if its group has this number.
    */
   drop(timeoutMs: number, done: Done, id?: number): void {
-    const { host } = this
-    const byMs = host.clientClock.now() + timeoutMs
-    const cluster = host.cluster()
-    const wasHere = host.directory.find(this.name) !== undefined
+    const { deps } = this
+    const byMs = deps.clientClock.now() + timeoutMs
+    const cluster = deps.cluster()
+    const wasHere = deps.directory.find(this.name) !== undefined
     // The group that is known here may have ended before this call, and been followed by another.
     this.findNewest({ consistency: 'linearizable' }, byMs, group => {
       if (group === undefined || group instanceof HarmonyError) return done(group)
       if (id !== undefined && group.id !== id) return done(undefined)
       // This peer has given up the space to join a room, whose space of this name is another one.
-      if (wasHere && host.cluster() !== cluster) return done(undefined)
+      if (wasHere && deps.cluster() !== cluster) return done(undefined)
       const refusal = group.refusal()
       if (refusal !== undefined) return done(refusal)
-      endSpace(host, this.name, group, byMs, failed => {
+      endSpace(deps, this.name, group, byMs, failed => {
         if (failed === undefined) return done(undefined)
         const message = `${failed.message}. The space may still be dropped: call drop again`
         done(new HarmonyError('TIMEOUT', message, { retryable: true, maybeCommitted: true, cause: failed }))
@@ -316,22 +316,22 @@ export class SpaceClients implements DataClients, WatchedSpace {
   }
 
   whenChanged(run: () => void): Cancel {
-    return this.host.whenChanged(run)
+    return this.deps.whenChanged(run)
   }
 
   unusable(): HarmonyError | undefined {
-    return this.host.unusable()
+    return this.deps.unusable()
   }
 
   private get isAbsent(): boolean {
-    const { directory } = this.host
+    const { directory } = this.deps
     if (!directory.isCurrent) return false
     const row = directory.find(this.name)
-    return row === undefined || this.host.groupOf(row)?.isOver === true
+    return row === undefined || this.deps.groupOf(row)?.isOver === true
   }
 
   private left(byMs: number): number {
-    return Math.max(1, byMs - this.host.clientClock.now())
+    return Math.max(1, byMs - this.deps.clientClock.now())
   }
 
   /**
@@ -344,12 +344,12 @@ export class SpaceClients implements DataClients, WatchedSpace {
     done: (result: T | HarmonyError) => void,
     start: (group: Group | undefined, leftMs: number, next: (result: T | HarmonyError) => void) => void,
   ): void {
-    const byMs = this.host.clientClock.now() + timeoutMs
+    const byMs = this.deps.clientClock.now() + timeoutMs
     const attempt = (): void =>
       this.find(level, byMs, found => {
         if (found instanceof HarmonyError) return done(found)
         start(found, this.left(byMs), result => {
-          if (found?.isOver === true && this.host.clientClock.now() < byMs) attempt()
+          if (found?.isOver === true && this.deps.clientClock.now() < byMs) attempt()
           else done(result)
         })
       })
@@ -364,14 +364,14 @@ export class SpaceClients implements DataClients, WatchedSpace {
 
   /** As the list of spaces says at this level. */
   private findNewest(level: ReadLevel, byMs: number, done: (found: Found) => void): void {
-    const { host } = this
-    host.home.read(
+    const { deps } = this
+    deps.home.read(
       level,
       this.left(byMs),
       () => undefined,
       failed => {
         if (failed instanceof HarmonyError) return done(failed)
-        host.directory.whenCurrent(() => {
+        deps.directory.whenCurrent(() => {
           if (this.isAbsent) done(undefined)
           else this.whenRunning(byMs, done)
         })
@@ -381,13 +381,13 @@ export class SpaceClients implements DataClients, WatchedSpace {
 
   /** The space exists, and its group is about to start here. */
   private whenRunning(byMs: number, done: (found: Found) => void): void {
-    const { clientClock: clock } = this.host
+    const { clientClock: clock } = this.deps
     let stopLooking: Cancel | undefined
     const look = (): void => {
-      const refusal = this.group === undefined ? this.host.refusal() : this.group.refusal()
+      const refusal = this.group === undefined ? this.deps.refusal() : this.group.refusal()
       const found = this.present ?? refusal ?? (this.isAbsent ? undefined : 'starting')
       if (found === 'starting') {
-        stopLooking = this.host.whenChanged(look)
+        stopLooking = this.deps.whenChanged(look)
         return
       }
       cancel()
@@ -420,26 +420,26 @@ export class SpaceClients implements DataClients, WatchedSpace {
       const isLate = found instanceof HarmonyError && found.code === 'TIMEOUT'
       for (const one of waiting) {
         // It was the time of the first one that has run out.
-        if (isLate && one.byMs > Math.max(byMs, this.host.clientClock.now())) this.create(one.byMs, one.done)
+        if (isLate && one.byMs > Math.max(byMs, this.deps.clientClock.now())) this.create(one.byMs, one.done)
         else one.done(found)
       }
     })
   }
 
   private createOnce(byMs: number, done: (found: Group | HarmonyError) => void): void {
-    const { present, host } = this
+    const { present, deps } = this
     if (present !== undefined) return done(present)
-    host.changes.create(this.name, byMs, row => {
+    deps.changes.create(this.name, byMs, row => {
       if (row instanceof HarmonyError) return done(row)
-      const over = host.groupOf(row)
+      const over = deps.groupOf(row)
       // It was dropped, but its row is still there.
       if (over?.isOver === true) {
-        return host.changes.remove(row, over.stateTimestamp, byMs, failed => {
+        return deps.changes.remove(row, over.stateTimestamp, byMs, failed => {
           if (failed === undefined) this.createOnce(byMs, done)
           else done(failed)
         })
       }
-      host.directory.whenCurrent(() =>
+      deps.directory.whenCurrent(() =>
         this.whenRunning(byMs, found => {
           if (found === undefined) this.createOnce(byMs, done)
           else done(found)

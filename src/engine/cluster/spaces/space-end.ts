@@ -12,7 +12,7 @@ import type { SpaceRow } from '../../raft-group/space-rows.ts'
 import { group0 } from '../../recovery/group-replay.ts'
 import type { Group } from '../group.ts'
 import { noSession } from '../peer-types.ts'
-import type { Settlement } from './settlement.ts'
+import type { CoordinatorDriver } from './coordinator-driver.ts'
 import type { Directory } from './space-list.ts'
 import type { DirectoryChanges } from './space-list-changes.ts'
 
@@ -22,11 +22,11 @@ const proposeEveryMs = 200
 const lockMsMax = 500
 const lookEveryMs = 2
 
-export interface SpaceEndHost {
+export interface SpaceEndDeps {
   readonly clientClock: Pick<Clock, 'now' | 'after'>
   readonly directory: Directory
   readonly changes: Pick<DirectoryChanges, 'remove'>
-  readonly settlement: Pick<Settlement, 'freeze'>
+  readonly coordinatorDriver: Pick<CoordinatorDriver, 'freeze'>
   /** Calls back when a space or its group has come or gone, and when the peer stops. */
   whenChanged(run: () => void): Cancel
   /** The group of a space that exists. Undefined while it starts. */
@@ -35,11 +35,11 @@ export interface SpaceEndHost {
 }
 
 /** @param name Encoded. */
-export function endSpace(host: SpaceEndHost, name: Uint8Array, group: Group, byMs: number, done: Done): void {
-  const { clientClock: clock, directory, changes } = host
+export function endSpace(deps: SpaceEndDeps, name: Uint8Array, group: Group, byMs: number, done: Done): void {
+  const { clientClock: clock, directory, changes } = deps
   let isLocking = false
 
-  const propose = (): void => void group.post(noSession, 0, { type: 'dissolve', into: host.cluster() })
+  const propose = (): void => void group.post(noSession, 0, { type: 'dissolve', into: deps.cluster() })
 
   const lock = (): void => {
     isLocking = true
@@ -51,7 +51,7 @@ export function endSpace(host: SpaceEndHost, name: Uint8Array, group: Group, byM
       next(false)
       clock.after(0, propose)
     }
-    host.settlement.freeze(group0, { groups: [group.id], look }, lockMsMax, () => {
+    deps.coordinatorDriver.freeze(group0, { groups: [group.id], look }, lockMsMax, () => {
       isLocking = false
     })
   }
@@ -59,7 +59,7 @@ export function endSpace(host: SpaceEndHost, name: Uint8Array, group: Group, byM
   const step = (): void => {
     const row = directory.find(name)
     // In another cluster, the same number is another group.
-    if (row === undefined || host.groupOf(row) !== group) return done(undefined)
+    if (row === undefined || deps.groupOf(row) !== group) return done(undefined)
     if (group.isOver) return changes.remove(row, group.stateTimestamp, byMs, done)
     if (clock.now() >= byMs) return done(new HarmonyError('TIMEOUT', 'no leader ended the space in time'))
     if (undecidedIn(group) === 0) propose()
@@ -72,11 +72,11 @@ export function endSpace(host: SpaceEndHost, name: Uint8Array, group: Group, byM
       for (const cancel of cancels) cancel()
       done(databaseClosed())
     }
-    const cancels = [clock.after(proposeEveryMs, again, onClosed), host.whenChanged(again)]
+    const cancels = [clock.after(proposeEveryMs, again, onClosed), deps.whenChanged(again)]
   }
   step()
 }
 
 /** Transactions across spaces that this one has to decide, or to hear of. */
 const undecidedIn = ({ replica }: Group): number =>
-  replica === undefined ? 0 : replica.prepared.joined + replica.settlements.open.size
+  replica === undefined ? 0 : replica.prepared.joined + replica.decisionRecords.open.size

@@ -22,7 +22,7 @@ import { noMembers } from '../../recovery/group-replay.ts'
 import type { Clients } from '../clients/clients.ts'
 import type { WriteRequest } from '../clients/writes.ts'
 
-export interface DirectoryChangesHost {
+export interface DirectoryChangesDeps {
   readonly clock: Pick<Clock, 'now'>
   /** Of space 0. */
   readonly home: Pick<Clients, 'read' | 'write'>
@@ -33,10 +33,10 @@ export interface DirectoryChangesHost {
 }
 
 export class DirectoryChanges {
-  private readonly host: DirectoryChangesHost
+  private readonly deps: DirectoryChangesDeps
 
-  constructor(host: DirectoryChangesHost) {
-    this.host = host
+  constructor(deps: DirectoryChangesDeps) {
+    this.deps = deps
   }
 
   /** Errors: TOO_LARGE (too many spaces), VERSION_MISMATCH, CONFLICT, and those of a write. */
@@ -48,11 +48,11 @@ export class DirectoryChanges {
         const message = `there are ${spacesMax} spaces already, the limit; drop one, or keep several things in one space`
         return { is: new HarmonyError('TOO_LARGE', message) }
       }
-      const obstacle = this.host.obstacle()
+      const obstacle = this.deps.obstacle()
       if (obstacle !== undefined) return { is: obstacle }
       const { next: group, floor } = rows
       // The leader fills in the configuration.
-      const row = encodeRow({ group, floor, birth: noMembers })
+      const row = encodeRow({ group, floor, initialConfiguration: noMembers })
       return {
         ops: [
           { type: 'put', key: rowKey(name), value: row },
@@ -73,10 +73,10 @@ export class DirectoryChanges {
     deadlineMs: number,
     done: (result: undefined | HarmonyError) => void,
   ): void {
-    const cluster = this.host.cluster()
+    const cluster = this.deps.cluster()
     this.change(deadlineMs, done, rows => {
       const row = rows.byName.get(keyText(name))
-      if (row?.group !== group || this.host.cluster() !== cluster) return { is: undefined }
+      if (row?.group !== group || this.deps.cluster() !== cluster) return { is: undefined }
       const floor = timestamp(Math.max(rows.floor, through))
       return {
         ops: [
@@ -90,18 +90,18 @@ export class DirectoryChanges {
 
   /** Reads the newest rows and changes them, again and again until no other peer interferes. */
   private change<T>(deadlineMs: number, done: (result: T | HarmonyError) => void, plan: (rows: SpaceRows) => Plan<T>) {
-    const leftMs = (): number => Math.max(1, deadlineMs - this.host.clock.now())
+    const leftMs = (): number => Math.max(1, deadlineMs - this.deps.clock.now())
     const attempt = (consistency: 'linearizable' | 'local'): void =>
-      this.host.home.read({ consistency }, leftMs(), readSpaces, rows => {
+      this.deps.home.read({ consistency }, leftMs(), readSpaces, rows => {
         if (rows instanceof HarmonyError) return done(rows)
         const planned = plan(rows)
         if ('is' in planned) return done(planned.is)
         const checks = [{ key: counterKey, at: rows.at }]
         const request: WriteRequest = { ...planned, checks, idempotencyKey: undefined }
-        this.host.home.write(request, leftMs(), result => {
+        this.deps.home.write(request, leftMs(), result => {
           if ('error' in result) {
             // What was read belongs to data that this peer has given up to join another cluster.
-            if (result.error.code === 'CONFLICT' && this.host.clock.now() < deadlineMs) return attempt('linearizable')
+            if (result.error.code === 'CONFLICT' && this.deps.clock.now() < deadlineMs) return attempt('linearizable')
             return done(result.error)
           }
           const { outcome } = result
@@ -109,7 +109,7 @@ export class DirectoryChanges {
           if (type === 'held') return done(neededAbsent(outcome.by))
           // The next attempt finds what this one wrote.
           if (type === 'committed') return attempt('local')
-          if (type === 'conflict' && this.host.clock.now() < deadlineMs) return attempt('linearizable')
+          if (type === 'conflict' && this.deps.clock.now() < deadlineMs) return attempt('linearizable')
           done(new HarmonyError('TIMEOUT', 'other peers changed the list of spaces at the same time; try again'))
         })
       })

@@ -9,21 +9,21 @@ import { counterKey, noSpaces, readSpaces, type SpaceRow, type SpaceRows } from 
 import type { AppliedWrite } from '../../raft-group/state-machine/apply.ts'
 import type { GroupEngine } from '../../storage/engine.ts'
 
-export interface DirectoryHost {
+export interface DirectoryDeps {
   readonly engine: GroupEngine
   onChange(): void
   damaged(error: HarmonyError): void
 }
 
 export class Directory {
-  private readonly host: DirectoryHost
+  private readonly deps: DirectoryDeps
   private rows: SpaceRows = noSpaces
   /** `overtaken`: the rows have changed since the pending read began, which may have missed it. */
   private state: 'unread' | 'reading' | 'overtaken' | 'current' = 'unread'
   private waiting: (() => void)[] = []
 
-  constructor(host: DirectoryHost) {
-    this.host = host
+  constructor(deps: DirectoryDeps) {
+    this.deps = deps
   }
 
   get spaces(): SpaceRows {
@@ -59,13 +59,13 @@ export class Directory {
 
   private read(): void {
     this.state = 'reading'
-    this.host.engine.read(readSpaces, result => {
+    this.deps.engine.read(readSpaces, result => {
       if (result.ok && this.state === 'overtaken') return this.read()
       this.state = result.ok ? 'current' : 'unread'
       if (result.ok) {
         this.rows = result.value
-        this.host.onChange()
-      } else if (result.error.code !== 'CLOSED') this.host.damaged(result.error)
+        this.deps.onChange()
+      } else if (result.error.code !== 'CLOSED') this.deps.damaged(result.error)
       const { waiting } = this
       this.waiting = []
       for (const run of waiting) run()

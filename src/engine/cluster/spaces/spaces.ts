@@ -25,15 +25,15 @@ import type { Store } from '../../recovery/store.ts'
 import type { GroupEngine } from '../../storage/engine.ts'
 import type { HeldIn } from '../clients/prepared-deadlines.ts'
 import type { WriteRequest, WriteResult } from '../clients/writes.ts'
-import { Group, type SharedHost } from '../group.ts'
+import { Group, type SharedDeps } from '../group.ts'
 import type { Links } from '../network/links.ts'
 import { committedIfSole, isSole, type SpaceStatus } from '../peer-types.ts'
 import { noSpacesBesideWitness, spaceEnded } from '../refusals.ts'
 import type { DepartureKind } from '../voters/departures.ts'
 import { Reconciler } from '../voters/reconciler.ts'
 import { isVacant } from '../voters/voting.ts'
-import { Settlement } from './settlement.ts'
-import { type DataClients, SpaceClients, type SpaceClientsHost } from './space-clients.ts'
+import { CoordinatorDriver } from './coordinator-driver.ts'
+import { type DataClients, SpaceClients, type SpaceClientsDeps } from './space-clients.ts'
 import type { Directory } from './space-list.ts'
 import { DirectoryChanges } from './space-list-changes.ts'
 
@@ -42,7 +42,7 @@ const forgottenMs = 2000
 const removalMs = 5000
 const catchUpMs = 5000
 
-export interface SpacesHost {
+export interface SpacesDeps {
   readonly clock: Clock
   /** For the time limits of clients. */
   readonly clientClock: Clock
@@ -54,7 +54,7 @@ export interface SpacesHost {
   readonly links: Links
   /** The name of a space, for error messages. */
   shown(name: Uint8Array): string
-  readonly shared: SharedHost
+  readonly shared: SharedDeps
   cluster(): ClusterId
   /** A join has just begun, so calls wait for it. */
   isArriving(): boolean
@@ -73,12 +73,12 @@ export interface SpacesHost {
   onInstalled(at: Index): void
 }
 
-export class Spaces implements SpaceClientsHost {
+export class Spaces implements SpaceClientsDeps {
   readonly directory: Directory
   readonly changes: DirectoryChanges
   /** Transactions across spaces that this process commits. */
-  readonly settlement: Settlement
-  private readonly host: SpacesHost
+  readonly coordinatorDriver: CoordinatorDriver
+  private readonly deps: SpacesDeps
   private readonly reconciler: Reconciler
   private readonly running = new Map<GroupId, Group>()
   /** Groups that the store has, but that the directory has not named yet. */
@@ -94,26 +94,26 @@ export class Spaces implements SpaceClientsHost {
   private readonly catchingUp = new Set<Group>()
   private closed: HarmonyError | undefined
 
-  constructor(host: SpacesHost) {
-    this.host = host
-    const { store, home, clock, clientClock, self, links } = host
+  constructor(deps: SpacesDeps) {
+    this.deps = deps
+    const { store, home, clock, clientClock, self, links } = deps
     const isLinked = (id: PeerId): boolean => links.adverts.has(id)
-    this.reconciler = new Reconciler({ clock, self, home, isLinked, departure: () => host.departure() })
+    this.reconciler = new Reconciler({ clock, self, home, isLinked, departure: () => deps.departure() })
     for (const opened of store.groups.opened) this.found.set(opened.restored.group, opened)
-    this.settlement = new Settlement({
+    this.coordinatorDriver = new CoordinatorDriver({
       clock: clientClock,
-      random: host.shared.platform.random,
+      random: deps.shared.platform.random,
       write: (...write) => this.writeIn(...write),
       newest: id => this.groupWith(id)?.stateTimestamp ?? timestamp(0),
       onCommitted: (id, others) => {
         for (const group of others) this.groupWith(group)?.clients.undecided.acknowledge(id)
       },
     })
-    this.directory = host.directory
+    this.directory = deps.directory
     this.changes = new DirectoryChanges({
       clock: clientClock,
       home: home.clients,
-      cluster: () => host.cluster(),
+      cluster: () => deps.cluster(),
       obstacle: () => this.obstacle(),
     })
   }
@@ -130,13 +130,13 @@ export class Spaces implements SpaceClientsHost {
   /** Transactions across spaces that some space still has to hear of, or to decide. */
   get unfinished(): number {
     let count = 0
-    for (const { replica } of [this.host.home, ...this.groups])
-      if (replica !== undefined) count += replica.prepared.joined + replica.settlements.open.size
+    for (const { replica } of [this.deps.home, ...this.groups])
+      if (replica !== undefined) count += replica.prepared.joined + replica.decisionRecords.open.size
     return count
   }
 
   private groupWith(id: GroupId): Group | undefined {
-    const { home } = this.host
+    const { home } = this.deps
     return id === home.id ? home : this.running.get(id)
   }
 
@@ -174,7 +174,7 @@ export class Spaces implements SpaceClientsHost {
     const why = this.groupWith(home)?.refusal()
     if (why?.code !== 'NO_QUORUM') return undefined
     const row = [...this.directory.spaces.byName.values()].find(({ group }) => group === home)
-    const where = row === undefined ? 'the database itself' : `the space ${this.host.shown(row.name)}`
+    const where = row === undefined ? 'the database itself' : `the space ${this.deps.shown(row.name)}`
     const message = `a transaction that writes here has to be decided in ${where}, its home. There, ${why.message}`
     return new HarmonyError('NO_QUORUM', message)
   }
@@ -185,14 +185,14 @@ export class Spaces implements SpaceClientsHost {
   }
 
   get home(): DataClients {
-    return this.host.home.clients
+    return this.deps.home.clients
   }
   get random(): Random {
-    return this.host.shared.platform.random
+    return this.deps.shared.platform.random
   }
 
   get clientClock(): Clock {
-    return this.host.clientClock
+    return this.deps.clientClock
   }
   get revision(): number {
     return this.revisions
@@ -203,7 +203,7 @@ export class Spaces implements SpaceClientsHost {
   }
 
   cluster(): ClusterId {
-    return this.host.cluster()
+    return this.deps.cluster()
   }
 
   unusable(): HarmonyError | undefined {
@@ -211,7 +211,7 @@ export class Spaces implements SpaceClientsHost {
   }
 
   refusal(): HarmonyError | undefined {
-    return this.closed ?? this.host.home.refusal()
+    return this.closed ?? this.deps.home.refusal()
   }
 
   whenChanged(run: () => void): Cancel {
@@ -253,7 +253,7 @@ export class Spaces implements SpaceClientsHost {
 
   /** Whether a group still needs this peer, which is leaving. */
   need(kind: DepartureKind): boolean {
-    const { self } = this.host
+    const { self } = this.deps
     return [...this.groups].some(group => {
       const { replica, isOver } = group
       const status = replica?.status()
@@ -275,9 +275,9 @@ export class Spaces implements SpaceClientsHost {
     if (!this.isFresh && isCurrent && [...spaces.byName.values()].some(row => !this.isHere(row))) this.refresh()
     // Clients that wait for a space learn that there is no quorum.
     if (this.waiting.size > 0 && this.refusal() !== undefined) this.changed()
-    this.settlement.tick()
-    const now = this.host.clock.now()
-    const isActive = this.host.inactive() === undefined
+    this.coordinatorDriver.tick()
+    const now = this.deps.clock.now()
+    const isActive = this.deps.inactive() === undefined
     for (const group of [...this.running.values()]) {
       const { replica, clients } = group
       if (isActive) replica?.tick()
@@ -287,7 +287,7 @@ export class Spaces implements SpaceClientsHost {
       if (replica?.leader !== undefined) this.catchUp(group)
       if (isActive) this.lead(group)
       if (isActive && this.hasNoQuorum(group)) {
-        this.host.failCalls(group)
+        this.deps.failCalls(group)
         // Clients that wait for it learn that it has no quorum.
         if (!group.hasCaughtUp) this.changed()
       }
@@ -296,11 +296,11 @@ export class Spaces implements SpaceClientsHost {
   }
 
   private refusesCalls(group: Group): boolean {
-    return this.hasNoQuorum(group) && !this.host.awaitsAdoption(group)
+    return this.hasNoQuorum(group) && !this.deps.awaitsAdoption(group)
   }
 
   private hasNoQuorum(group: Group): boolean {
-    return group.leader === undefined && !this.host.isArriving() && !group.isElecting
+    return group.leader === undefined && !this.deps.isArriving() && !group.isElecting
   }
 
   /** A space was dropped, and its group executes nothing more (SPACE3). */
@@ -345,7 +345,7 @@ export class Spaces implements SpaceClientsHost {
     const { waiting } = this
     this.waiting = new Set()
     for (const run of waiting) run()
-    this.host.shared.onChange()
+    this.deps.shared.onChange()
   }
 
   /** The directory has changed: starts and removes groups. */
@@ -353,7 +353,7 @@ export class Spaces implements SpaceClientsHost {
     if (this.closed !== undefined) return
     const { byName, next } = this.directory.spaces
     // Peers of version 1 know only one group.
-    if (byName.size > 0) this.host.links.require(2)
+    if (byName.size > 0) this.deps.links.require(2)
     const listed = new Set<GroupId>()
     for (const row of byName.values()) {
       listed.add(row.group)
@@ -369,30 +369,35 @@ export class Spaces implements SpaceClientsHost {
   }
 
   private start(row: SpaceRow): void {
-    const { store, self } = this.host
-    const { group: id, birth } = row
+    const { store, self } = this.deps
+    const { group: id, initialConfiguration } = row
     const known = this.found.get(id)
     this.found.delete(id)
     if (known !== undefined) return this.run(row, known)
     // Nothing can be written now. `Peer.resume` starts it.
-    if (this.host.inactive() !== undefined) return
+    if (this.deps.inactive() !== undefined) return
     if (!this.isFresh) return this.refresh()
     this.starting.add(id)
-    const cluster = this.host.cluster()
-    const isMember = birth.voters.includes(self) || birth.learners.includes(self)
-    store.groups.create(id, cluster, isMember ? birth : { ...birth, voters: [], learners: [] }, created => {
-      // The peer has given up its history meanwhile.
-      if (!this.starting.delete(id) || this.closed !== undefined) return
-      if (!created.ok) return this.host.shared.onFatal(created.error)
-      this.run(row, created.value)
-      this.reconcile()
-    })
+    const cluster = this.deps.cluster()
+    const isMember = initialConfiguration.voters.includes(self) || initialConfiguration.learners.includes(self)
+    store.groups.create(
+      id,
+      cluster,
+      isMember ? initialConfiguration : { ...initialConfiguration, voters: [], learners: [] },
+      created => {
+        // The peer has given up its history meanwhile.
+        if (!this.starting.delete(id) || this.closed !== undefined) return
+        if (!created.ok) return this.deps.shared.onFatal(created.error)
+        this.run(row, created.value)
+        this.reconcile()
+      },
+    )
   }
 
   private refresh(): void {
     if (this.isRefreshing) return
     this.isRefreshing = true
-    const { home } = this.host
+    const { home } = this.deps
     const { replica } = home
     home.clients.reads.barrier(home.stretchedMs(catchUpMs), error => {
       this.isRefreshing = false
@@ -402,10 +407,10 @@ export class Spaces implements SpaceClientsHost {
   }
 
   private run(row: SpaceRow, opened: OpenedGroup): void {
-    const { self } = this.host
+    const { self } = this.deps
     const group = this.makeGroup(row, opened.engine)
     this.running.set(row.group, group)
-    const isActive = this.host.inactive() === undefined
+    const isActive = this.deps.inactive() === undefined
     group.start(isActive ? opened.restored : committedIfSole(opened.restored, self))
     if (!isActive) group.replica?.applyCommitted()
     else if (isSole(opened.restored, self)) group.replica?.campaign()
@@ -413,7 +418,7 @@ export class Spaces implements SpaceClientsHost {
   }
 
   private makeGroup({ group: id, floor }: SpaceRow, engine: GroupEngine): Group {
-    const { shared, inactive, noQuorum, onInstalled } = this.host
+    const { shared, inactive, noQuorum, onInstalled } = this.deps
     // Earlier versions are those of a former space with this name.
     if (engine.applied === 0) engine.restored(floor)
     const group: Group = new Group(
@@ -422,7 +427,7 @@ export class Spaces implements SpaceClientsHost {
       {
         ...shared,
         refusal: () =>
-          inactive() ?? (this.refusesCalls(group) || this.host.isPaused() ? noQuorum(group, false) : undefined),
+          inactive() ?? (this.refusesCalls(group) || this.deps.isPaused() ? noQuorum(group, false) : undefined),
         onProgress: () => {},
         onLeader: leader => {
           if (leader !== undefined) this.catchUp(group)
@@ -444,7 +449,7 @@ export class Spaces implements SpaceClientsHost {
   /** Every member must know spaces before there is one. After that, mesh links need version 2. */
   private obstacle(): HarmonyError | undefined {
     if (this.directory.spaces.byName.size > 0) return undefined
-    const { home, links, self } = this.host
+    const { home, links, self } = this.deps
     const configuration = home.replica?.status().configuration
     if (configuration?.witness?.isLeaving === false) return noSpacesBesideWitness()
     // Release 0.1 is in no room above level 1.
@@ -468,9 +473,9 @@ export class Spaces implements SpaceClientsHost {
       group.end()
       group.clients.close(lost)
     }
-    this.host.shared.checkpoints.remove(id)
-    this.host.store.groups.remove(id, error => {
-      if (error !== undefined && this.closed === undefined) this.host.shared.onFatal(error)
+    this.deps.shared.checkpoints.remove(id)
+    this.deps.store.groups.remove(id, error => {
+      if (error !== undefined && this.closed === undefined) this.deps.shared.onFatal(error)
     })
   }
 
@@ -479,7 +484,7 @@ export class Spaces implements SpaceClientsHost {
    * groups yet, so it asks them again.
    */
   private lead(group: Group): void {
-    const { home, self } = this.host
+    const { home, self } = this.deps
     if (home.leader !== self || group.leader !== undefined) return
     const status = group.replica?.status()
     if (status?.term === 0 && status.role !== 'candidate') group.replica?.campaign()
@@ -500,12 +505,12 @@ export class Spaces implements SpaceClientsHost {
   private finishDrop(group: Group, now: number): void {
     const sinceMs = this.overSinceMs.get(group.id)
     if (sinceMs === undefined) this.overSinceMs.set(group.id, now)
-    else if (now - sinceMs > forgottenMs && this.host.home.leader === this.host.self) {
+    else if (now - sinceMs > forgottenMs && this.deps.home.leader === this.deps.self) {
       this.overSinceMs.set(group.id, now)
       const row = [...this.directory.spaces.byName.values()].find(one => one.group === group.id)
       const { replica } = group
       if (row === undefined || replica === undefined) return
-      this.changes.remove(row, replica.stateTimestamp, this.host.clientClock.now() + removalMs, () => {})
+      this.changes.remove(row, replica.stateTimestamp, this.deps.clientClock.now() + removalMs, () => {})
     }
   }
 }

@@ -33,7 +33,7 @@ const nearBytesMin = 16 * 1024
 /** Larger messages take the bulk lane, so that heartbeats do not wait behind them. */
 export const consensusBytesMax = 1024 * 1024
 
-export interface PackedLinkHost {
+export interface PackedLinkDeps {
   readonly peer: PeerId
   readonly cluster: ClusterId
   readonly recent: RecentValues
@@ -55,19 +55,19 @@ type Receiver =
   | { readonly type: 'dropping'; readonly missed: Missed }
 
 export class PackedLink {
-  readonly host: PackedLinkHost
+  readonly deps: PackedLinkDeps
   private receiver: Receiver = { type: 'open' }
   private ownMisses = 0
   /** The last miss of the other side, and the keys whose stored values it lacks. */
   private other = { round: 0, lacks: new Set<string>() }
 
-  constructor(host: PackedLinkHost) {
-    this.host = host
+  constructor(deps: PackedLinkDeps) {
+    this.deps = deps
   }
 
   /** @param bytes The encoded message. Undefined: it travels as it is. */
   pack(message: PeerMessage, bytes: Uint8Array, distance: Distance): PackingMessage | undefined {
-    const { zlib } = this.host
+    const { zlib } = this.deps
     if (message.type === 'snapshotPiece' && distance === 'far')
       return { type: 'packedPiece', group: message.group, data: packPiece(message.piece, new RowEncoder(), zlib) }
     if (!carriesWrites(message)) return undefined
@@ -80,13 +80,13 @@ export class PackedLink {
     const data = pack(bytes, [...parts, ...this.formerValues(message, puts)], zlib)
     // A smaller delta of these would overtake them, and miss its base, at each attempt.
     const isOvertaken = message.type === 'forward' && bytes.length > consensusBytesMax
-    this.remember(puts, isOvertaken ? '' : this.host.peer)
+    this.remember(puts, isOvertaken ? '' : this.deps.peer)
     return { type: 'packed', group: message.group, data }
   }
 
   /** It does not wait for the disk: a value that is being edited was read a moment ago. */
   private formerValues(message: Carrier, puts: readonly Base[]): Base[] {
-    const { recent, peer, engineOf } = this.host
+    const { recent, peer, engineOf } = this.deps
     const engine = engineOf(message.group)
     const isAhead = message.type === 'raft' && (engine?.applied ?? 0) > message.message.prevIndex
     const stored = (key: Uint8Array): Uint8Array | undefined =>
@@ -99,18 +99,18 @@ export class PackedLink {
   }
 
   receive(message: LinkMessage): void {
-    const { host, receiver } = this
+    const { deps, receiver } = this
     if (receiver.type === 'closed') return
     const isOrdered = message.type === 'packed' || carriesWrites(message)
     if (receiver.type === 'reading' && (isOrdered || message.type !== 'raft')) return void receiver.behind.push(message)
     // A partition may have dropped the first one.
-    if (receiver.type === 'dropping' && isOrdered) return host.send(receiver.missed)
+    if (receiver.type === 'dropping' && isOrdered) return deps.send(receiver.missed)
     switch (message.type) {
       case 'packed':
         return this.unpack(message.group, message.data)
       case 'packedPiece': {
-        const piece = unpackPiece(message.data, new RowDecoder(), host.zlib)
-        return piece ? host.deliver({ type: 'snapshotPiece', group: message.group, piece }) : this.malformed()
+        const piece = unpackPiece(message.data, new RowDecoder(), deps.zlib)
+        return piece ? deps.deliver({ type: 'snapshotPiece', group: message.group, piece }) : this.malformed()
       }
       case 'missed':
         return this.beginAgain(message)
@@ -118,28 +118,28 @@ export class PackedLink {
         if (message.round === this.ownMisses) this.receiver = { type: 'open' }
         return
       default:
-        return host.deliver(message)
+        return deps.deliver(message)
     }
   }
 
   close(): void {
     this.receiver = { type: 'closed' }
-    this.host.recent.forget(this.host.peer)
+    this.deps.recent.forget(this.deps.peer)
   }
 
   private beginAgain({ round, keys }: Missed): void {
-    const { host } = this
-    host.send({ type: 'resumed', round })
+    const { deps } = this
+    deps.send({ type: 'resumed', round })
     if (round === this.other.round) return
     // The same message may miss another base the next time, so the list grows for a while.
     const before = this.other.lacks.size < 2 ** 16 ? this.other.lacks : []
     this.other = { round, lacks: new Set([...before, ...keys.map(keyText)]) }
-    host.recent.forget(host.peer)
-    host.onDropped()
+    deps.recent.forget(deps.peer)
+    deps.onDropped()
   }
 
   private unpack(group: GroupId, data: Uint8Array): void {
-    const { recent, engineOf, zlib } = this.host
+    const { recent, engineOf, zlib } = this.deps
     const opened = openPacked(data, zlib)
     const engine = engineOf(group)
     if (opened === undefined) return this.malformed()
@@ -164,7 +164,7 @@ export class PackedLink {
       readValues(
         engine,
         unknown.map(({ key }) => key),
-        stored => this.host.guarded(() => end(stored)),
+        stored => this.deps.guarded(() => end(stored)),
       )
   }
 
@@ -172,20 +172,20 @@ export class PackedLink {
     const decoded = bytes && decodePeerMessage(bytes)
     if (!decoded?.ok || !carriesWrites(decoded.value.message)) return this.malformed()
     this.remember(longPuts(writesOf(decoded.value.message)))
-    this.host.deliver(decoded.value.message)
+    this.deps.deliver(decoded.value.message)
   }
 
   private miss(keys: readonly Uint8Array[]): void {
     this.receiver = { type: 'dropping', missed: { type: 'missed', round: ++this.ownMisses, keys } }
-    this.host.send(this.receiver.missed)
+    this.deps.send(this.receiver.missed)
   }
 
-  private remember(puts: readonly Base[], link: string = this.host.peer): void {
-    for (const put of puts) this.host.recent.add(put, link)
+  private remember(puts: readonly Base[], link: string = this.deps.peer): void {
+    for (const put of puts) this.deps.recent.add(put, link)
   }
 
   private malformed(): void {
-    this.host.onMalformed(
+    this.deps.onMalformed(
       new HarmonyError('CORRUPT', 'a peer sent a compressed message that is malformed or too large'),
     )
   }

@@ -19,7 +19,7 @@ export function packPiece(piece: SnapshotPiece, encoder: RowEncoder, zlib?: Zlib
   return compress(writer.peek(), zlib)
 }
 
-/** Total. */
+/** Never throws. */
 export function unpackPiece(packed: Uint8Array, decoder: RowDecoder, zlib?: Zlib): SnapshotPiece | undefined {
   const bytes = expand(packed, unpackedBytesMax, zlib)
   const piece = bytes && decodePiece(new ByteReader(bytes))

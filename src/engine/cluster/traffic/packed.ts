@@ -53,7 +53,7 @@ export function pack(bytes: Uint8Array, offered: readonly Base[], zlib?: Zlib): 
   return bases.length > 0 && writer.length > bytes.length ? pack(bytes, [], zlib) : compress(writer.peek(), zlib)
 }
 
-/** Total, as is `unpack`. */
+/** Never throws, nor does `unpack`. */
 export function openPacked(packed: Uint8Array, zlib?: Zlib): Opened | undefined {
   const reader = new ByteReader(expand(packed, unpackedBytesMax, zlib) ?? new Uint8Array(0))
   const count = reader.count(6)

@@ -46,7 +46,7 @@ export interface UploadPolicy {
   onProgress(): void
 }
 
-export interface UploadsHost extends UploadPolicy {
+export interface UploadsDeps extends UploadPolicy {
   readonly clock: Pick<Clock, 'now' | 'wall'>
   readonly engine: Pick<GroupEngine, 'read'>
   barrier(timeoutMs: number, done: Done): void
@@ -78,14 +78,14 @@ const deletes = (keys: readonly Uint8Array[]): WriteOp[] => keys.map(key => ({ t
 const mayBeCommitted = ({ request }: Held): boolean => request.name?.isRepeated === true
 
 export class Uploads {
-  private readonly host: UploadsHost
+  private readonly deps: UploadsDeps
   /** The held writes, in order. Only the first one is past `waiting`. */
   private readonly held = new Set<Held>()
   private heldBytes = 0
   private sweepMs = 0
 
-  constructor(host: UploadsHost) {
-    this.host = host
+  constructor(deps: UploadsDeps) {
+    this.deps = deps
   }
 
   get isIdle(): boolean {
@@ -101,21 +101,21 @@ export class Uploads {
     const bytes = bytesOf(request)
     // Other spaces wait for a phase, with their keys locked.
     if (request.phase !== undefined || !(this.isLarge(bytes) || this.holds(request)))
-      return this.host.submit(request, timeoutMs, done)
+      return this.deps.submit(request, timeoutMs, done)
     if (this.heldBytes + bytes > queuedBytesMax) return done({ error: backlogError(this.held.size, this.heldBytes) })
-    this.held.add({ request, bytes, timeoutMs, done, deadlineMs: this.host.clock.now() + timeoutMs, stage: 'waiting' })
+    this.held.add({ request, bytes, timeoutMs, done, deadlineMs: this.deps.clock.now() + timeoutMs, stage: 'waiting' })
     this.heldBytes += bytes
     this.advance()
   }
 
   tick(): void {
-    const nowMs = this.host.clock.now()
+    const nowMs = this.deps.clock.now()
     if (!this.isIdle) this.failAll(timeoutError, held => held.deadlineMs <= nowMs)
-    if (nowMs < this.sweepMs || !this.isIdle || !this.host.sweeps()) return
+    if (nowMs < this.sweepMs || !this.isIdle || !this.deps.sweeps()) return
     this.sweepMs = nowMs + sweepEveryMs
-    this.host.engine.read(listParts, stored => {
+    this.deps.engine.read(listParts, stored => {
       if (stored.ok)
-        this.discard(abandonedParts(stored.value, this.host.clock.wall(), this.host.isFull()).map(row => row.key))
+        this.discard(abandonedParts(stored.value, this.deps.clock.wall(), this.deps.isFull()).map(row => row.key))
     })
   }
 
@@ -139,7 +139,7 @@ export class Uploads {
   }
 
   private isLarge(bytes: number): boolean {
-    return bytes > stagedBytesMin && this.host.isUseful()
+    return bytes > stagedBytesMin && this.deps.isUseful()
   }
 
   private holds({ name }: WriteRequest): boolean {
@@ -158,7 +158,7 @@ export class Uploads {
   private compare(held: Held): void {
     held.stage = 'planning'
     const keys = longPuts([held.request]).map(({ key }) => key)
-    readValues(this.host.engine, keys, former => {
+    readValues(this.deps.engine, keys, former => {
       if (!this.held.has(held)) return
       const parts = newParts(
         held.request.ops,
@@ -166,12 +166,12 @@ export class Uploads {
       )
       if (parts.length === 0) return this.goWhole(held)
       // Parts of an earlier attempt may be in the log, and not applied yet.
-      this.host.barrier(partTimeoutMs, error => (error === undefined ? this.plan(held, parts) : this.fail(held, error)))
+      this.deps.barrier(partTimeoutMs, error => (error === undefined ? this.plan(held, parts) : this.fail(held, error)))
     })
   }
 
   private plan(held: Held, parts: readonly Part[]): void {
-    const { engine, clock, freeBytes } = this.host
+    const { engine, clock, freeBytes } = this.deps
     engine.read(listParts, stored => {
       if (!stored.ok) return this.fail(held, stored.error)
       if (!this.held.has(held)) return
@@ -184,12 +184,12 @@ export class Uploads {
   }
 
   private send(held: Held, sending: Sending): void {
-    const { host } = this
+    const { deps } = this
     const { missing, total } = sending.plan
-    const sentMs = host.clock.now()
+    const sentMs = deps.clock.now()
     for (const each of this.held)
       if (each.timeoutMs > strictTimeoutMsMax) each.deadlineMs = sentMs + each.timeoutMs + hiddenMs(total)
-    host.onProgress()
+    deps.onProgress()
     // A progress listener may have stopped the upload.
     if (!this.held.has(held)) return
     if (sending.done === total) return this.commit(held, sending.plan)
@@ -197,10 +197,10 @@ export class Uploads {
       const part = missing[sending.next++]!
       const { length } = part.value
       sending.inflight += length
-      host.submit(plain([{ type: 'put', ...part }]), partTimeoutMs, result => {
+      deps.submit(plain([{ type: 'put', ...part }]), partTimeoutMs, result => {
         if (!this.held.has(held)) return
         if ('error' in result) return this.fail(held, result.error)
-        const window = sending.window + (host.clock.now() - sentMs < delayMsMax ? length : -length / 2)
+        const window = sending.window + (deps.clock.now() - sentMs < delayMsMax ? length : -length / 2)
         sending.window = Math.max(windowBytes.min, Math.min(windowBytes.max, window))
         sending.inflight -= length
         sending.done += length
@@ -213,7 +213,7 @@ export class Uploads {
   private commit(held: Held, { keys }: UploadPlan): void {
     const { request } = held
     held.stage = 'committing'
-    this.host.submit({ ...request, ops: [...request.ops, ...deletes(keys)] }, this.leftMs(held), result => {
+    this.deps.submit({ ...request, ops: [...request.ops, ...deletes(keys)] }, this.leftMs(held), result => {
       this.remove(held)
       held.done(result)
       this.advance()
@@ -234,7 +234,7 @@ export class Uploads {
 
   private discard(keys: readonly Uint8Array[]): void {
     // The next sweep tries again.
-    if (keys.length > 0) this.host.submit(plain(deletes(keys)), sweepEveryMs, () => {})
+    if (keys.length > 0) this.deps.submit(plain(deletes(keys)), sweepEveryMs, () => {})
   }
 
   private goWhole(held: Held): void {
@@ -244,16 +244,16 @@ export class Uploads {
 
   private release(held: Held): void {
     this.remove(held)
-    this.host.submit(held.request, this.leftMs(held), held.done)
+    this.deps.submit(held.request, this.leftMs(held), held.done)
   }
 
   private leftMs({ timeoutMs, deadlineMs }: Held): number {
-    return timeoutMs > strictTimeoutMsMax ? timeoutMs : Math.max(1, deadlineMs - this.host.clock.now())
+    return timeoutMs > strictTimeoutMsMax ? timeoutMs : Math.max(1, deadlineMs - this.deps.clock.now())
   }
 
   private remove(held: Held): void {
     this.held.delete(held)
     this.heldBytes -= held.bytes
-    if (typeof held.stage === 'object') this.host.onProgress()
+    if (typeof held.stage === 'object') this.deps.onProgress()
   }
 }

@@ -11,7 +11,7 @@ import { hasWitnessVote, membersOf } from '../../raft/configuration.ts'
 import type { RaftStatus } from '../../raft/types.ts'
 import { stretchedMs } from '../network/margin.ts'
 import type { Order } from '../network/wire.ts'
-import { leaderAt, type VotersHost } from './host.ts'
+import { leaderAt, type VotersDeps } from './deps.ts'
 import { type About, isForServers } from './voting.ts'
 
 const askEveryMs = 200
@@ -27,13 +27,13 @@ interface Pending {
 }
 
 export class AdminRequests {
-  private readonly host: VotersHost
+  private readonly deps: VotersDeps
   private readonly take: (order: Order, id: PeerId) => void
   private pending: Pending[] = []
 
   /** @param take Called if this peer leads. */
-  constructor(host: VotersHost, take: (order: Order, id: PeerId) => void) {
-    this.host = host
+  constructor(deps: VotersDeps, take: (order: Order, id: PeerId) => void) {
+    this.deps = deps
     this.take = take
   }
 
@@ -43,8 +43,8 @@ export class AdminRequests {
    * @param id The member; for a rule, this peer.
    */
   begin(order: Order, id: PeerId, done: Done): void {
-    const about: About = peer => this.host.links.about(peer)
-    const configuration = this.host.replica()?.status().configuration
+    const about: About = peer => this.deps.links.about(peer)
+    const configuration = this.deps.replica()?.status().configuration
     if (
       configuration === undefined ||
       id === configuration.witness?.id ||
@@ -62,19 +62,19 @@ export class AdminRequests {
     }
     if (this.pending.length >= ordersMax)
       return done(new HarmonyError('TIMEOUT', 'too many membership changes are pending'))
-    const byMs = this.host.clock.now() + stretchedMs(this.host.links, configuration.voters, patienceMs)
+    const byMs = this.deps.clock.now() + stretchedMs(this.deps.links, configuration.voters, patienceMs)
     this.pending.push({ order, id, byMs, askedMs: Number.NEGATIVE_INFINITY, done })
     this.tick()
   }
 
   tick(): void {
     if (this.pending.length === 0) return
-    const now = this.host.clock.now()
-    const status = this.host.replica()?.status()
+    const now = this.deps.clock.now()
+    const status = this.deps.replica()?.status()
     const ended: (() => void)[] = []
-    const leader = leaderAt(this.host)
+    const leader = leaderAt(this.deps)
     const isOldLeader =
-      leader !== undefined && leader !== this.host.self && this.host.links.about(leader)?.server === undefined
+      leader !== undefined && leader !== this.deps.self && this.deps.links.about(leader)?.server === undefined
     this.pending = this.pending.filter(one => {
       if (status !== undefined && isSo(status, one)) ended.push(() => one.done(undefined))
       else if (isOldLeader && isRule(one.order)) ended.push(() => one.done(this.oldLeader(leader)))
@@ -103,20 +103,20 @@ export class AdminRequests {
 
   private oldLeader(leader: PeerId): HarmonyError {
     const message = `the leader ${leader} runs an older version without this rule: update it`
-    this.host.links.reportOutdated(leader, 'other', message)
+    this.deps.links.reportOutdated(leader, 'other', message)
     return new HarmonyError('VERSION_MISMATCH', message)
   }
 
   private ask(one: Pending, now: number): void {
-    const leader = leaderAt(this.host)
+    const leader = leaderAt(this.deps)
     if (leader === undefined) return
     one.askedMs = now
     const { order, id } = one
     // Also on the leader: the membership controller acts on a tick, and a sleeping peer has none in
     // time.
-    this.host.replica()?.wake()
-    if (leader === this.host.self) return this.take(order, id)
-    this.host.links.send(leader, { type: 'order', order, id })
+    this.deps.replica()?.wake()
+    if (leader === this.deps.self) return this.take(order, id)
+    this.deps.links.send(leader, { type: 'order', order, id })
   }
 }
 

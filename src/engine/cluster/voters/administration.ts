@@ -8,16 +8,16 @@ import type { GroupEngine } from '../../storage/engine.ts'
 import type { LevelObstacle, MembershipMessage, Order } from '../network/wire.ts'
 import { AdminRequests } from './admin-requests.ts'
 import { type AutopilotPolicy, defaultPolicy } from './autopilot.ts'
-import { type DepartureKind, Departures, type DeparturesHost } from './departures.ts'
-import { leaderAt } from './host.ts'
+import { type DepartureKind, Departures, type DeparturesDeps } from './departures.ts'
+import { leaderAt } from './deps.ts'
 import { LevelGate } from './level-gate.ts'
-import { LevelRequests, type LevelRequestsHost, notRaised } from './level-requests.ts'
-import { type ControllerHost, MembershipController } from './membership-controller.ts'
+import { LevelRequests, type LevelRequestsDeps, notRaised } from './level-requests.ts'
+import { type ControllerDeps, MembershipController } from './membership-controller.ts'
 
-export interface AdministrationHost
-  extends LevelRequestsHost,
-    DeparturesHost,
-    Pick<ControllerHost, 'witnessFacts' | 'votersMin'> {
+export interface AdministrationDeps
+  extends LevelRequestsDeps,
+    DeparturesDeps,
+    Pick<ControllerDeps, 'witnessFacts' | 'votersMin'> {
   /** That of space 0. */
   readonly engine: Pick<GroupEngine, 'read'>
   readonly policy: Partial<AutopilotPolicy> | undefined
@@ -30,33 +30,33 @@ export class Administration {
   readonly orders: AdminRequests
   readonly levels: LevelRequests
   readonly gate: LevelGate
-  private readonly host: AdministrationHost
+  private readonly deps: AdministrationDeps
   private readonly departures: Departures
 
-  constructor(host: AdministrationHost) {
-    this.host = host
-    this.gate = new LevelGate(host, host.engine)
+  constructor(deps: AdministrationDeps) {
+    this.deps = deps
+    this.gate = new LevelGate(deps, deps.engine)
     this.controller = new MembershipController(
       {
-        ...host,
+        ...deps,
         hasOutgrownLink: () => this.gate.hasOutgrownLink(),
         notRaised: (asker, level, voters) => {
-          if (asker === host.self) this.notRaised(level, voters)
-          else if (host.links.about(asker)?.level !== undefined)
-            host.links.send(asker, { type: 'notRaised', level, voters })
+          if (asker === deps.self) this.notRaised(level, voters)
+          else if (deps.links.about(asker)?.level !== undefined)
+            deps.links.send(asker, { type: 'notRaised', level, voters })
         },
       },
-      { ...defaultPolicy, ...host.policy },
+      { ...defaultPolicy, ...deps.policy },
     )
-    this.levels = new LevelRequests(host, level => this.controller.askedForLevel(host.self, level))
-    this.departures = new Departures(host)
-    this.orders = new AdminRequests(host, (order, id) => this.take(order, id))
+    this.levels = new LevelRequests(deps, level => this.controller.askedForLevel(deps.self, level))
+    this.departures = new Departures(deps)
+    this.orders = new AdminRequests(deps, (order, id) => this.take(order, id))
   }
 
   /** Called on every tick. */
   tick(): void {
-    const { links, spaces } = this.host
-    const replica = this.host.replica()
+    const { links, spaces } = this.deps
+    const replica = this.deps.replica()
     if (replica !== undefined && links.open) this.controller.tick(replica, this.departures.kind, spaces.haveFollowed)
     else if (replica !== undefined && !this.levels.isIdle) this.controller.tickOutside(replica, spaces.haveFollowed)
     this.gate.tick()
@@ -69,13 +69,13 @@ export class Administration {
    * In a cell, a creation waits for each newcomer. So the leader does not wait for its next tick.
    */
   heard(from: PeerId): void {
-    const { policy, clock, links, spaces } = this.host
+    const { policy, clock, links, spaces } = this.deps
     this.controller.heard(from)
     if (policy?.keepsVoterCount !== true) return
-    const replica = this.host.replica()
-    if (replica?.leader !== this.host.self || replica.status().configuration.voters.includes(from)) return
+    const replica = this.deps.replica()
+    if (replica?.leader !== this.deps.self || replica.status().configuration.voters.includes(from)) return
     clock.soon(() => {
-      if (links.open && this.host.replica() === replica)
+      if (links.open && this.deps.replica() === replica)
         this.controller.tick(replica, this.departures.kind, spaces.haveFollowed)
     })
   }
@@ -105,14 +105,14 @@ export class Administration {
       case 'departed':
         return this.departures.confirmed()
       case 'order':
-        if (leaderAt(this.host) === this.host.self) this.take(message.order, message.id)
+        if (leaderAt(this.deps) === this.deps.self) this.take(message.order, message.id)
         return
       case 'dismissed':
-        return this.host.dismissed()
+        return this.deps.dismissed()
       case 'raise':
         return this.controller.askedForLevel(from, message.level)
       case 'notRaised':
-        if (from === leaderAt(this.host)) this.notRaised(message.level, message.voters)
+        if (from === leaderAt(this.deps)) this.notRaised(message.level, message.voters)
         return
     }
   }
@@ -123,7 +123,7 @@ export class Administration {
   }
 
   private take(order: Order, id: PeerId): void {
-    if (order === 'remove' && id === this.host.self) this.host.dismissed()
+    if (order === 'remove' && id === this.deps.self) this.deps.dismissed()
     else this.controller.ordered(order, id)
   }
 }

@@ -20,12 +20,12 @@ export function approach(
     return
   }
   const others = current.voters.filter(id => id !== self)
-  const heirs = others.filter(id => change.voters.includes(id))
-  if (heirs.length > 0) {
+  const successors = others.filter(id => change.voters.includes(id))
+  if (successors.length > 0) {
     const match = (id: PeerId): number => progress.find(one => one.id === id)?.match ?? 0
     // Writes wait during a transfer, so it must not go to a peer that cannot answer.
-    const [heir] = heirs.filter(isAlive).sort((a, b) => match(b) - match(a))
-    if (heir !== undefined) replica.transferLeadership(heir)
+    const [successor] = successors.filter(isAlive).sort((a, b) => match(b) - match(a))
+    if (successor !== undefined) replica.transferLeadership(successor)
     return
   }
   // An odd number of voters until then, if another one is there.

@@ -4,7 +4,7 @@
  *
  * SERVERS1  A newcomer creates the room, or enters a cluster without a linked server, only while N
  *       newcomer servers are linked, itself included. An empty one never creates it beside a server
- *       with data (`life/machine.ts`).
+ *       with data (`lifecycle/machine.ts`).
  * SERVERS2  A group with fewer than N votes takes no command but its dissolution. Its leader still
  *       answers the peer's own reads, because spaces need them to get their voters (RECON1).
  * SERVERS3  N votes stay N. A server that closes keeps its vote. One that leaves or is removed
@@ -23,11 +23,11 @@ import type { Servers, Unready } from '../../../base/readiness.ts'
 import type { Configuration } from '../../raft/types.ts'
 import { noMembers } from '../../recovery/group-replay.ts'
 import type { Group } from '../group.ts'
-import { isArriving } from '../life/health.ts'
-import { fullDiskIn, joinIn, serversIn } from '../life/machine.ts'
-import { otherData } from '../life/messages.ts'
+import { isArriving } from '../lifecycle/health.ts'
+import { fullDiskIn, joinIn, serversIn } from '../lifecycle/machine.ts'
+import { otherData } from '../lifecycle/messages.ts'
 import type { Links } from '../network/links.ts'
-import type { PeerHost } from '../peer-host.ts'
+import type { PeerDeps } from '../peer-deps.ts'
 import type { PeerHealth } from '../peer-types.ts'
 import { isReachable, missingVoters, refusalAmong } from '../refusals.ts'
 import type { Spaces } from '../spaces/spaces.ts'
@@ -59,18 +59,18 @@ export const keptVote = (): HarmonyError =>
   )
 
 export class DeclaredServers {
-  private readonly host: PeerHost
+  private readonly deps: PeerDeps
   private readonly parts: Parts
   private lastShown: string | undefined
 
-  constructor(host: PeerHost, parts: Parts) {
-    this.host = host
+  constructor(deps: PeerDeps, parts: Parts) {
+    this.deps = deps
     this.parts = parts
   }
 
   /** 0 without the option. */
   get count(): number {
-    return serversIn(this.host.state()) ?? this.host.declaration()?.count ?? 0
+    return serversIn(this.deps.state()) ?? this.deps.declaration()?.count ?? 0
   }
 
   /** SERVERS2 */
@@ -88,8 +88,8 @@ export class DeclaredServers {
   /** Requests fail at once, because the others have had their time to arrive. */
   get isPaused(): boolean {
     if (this.hasFailed) return this.areMissing
-    const state = this.host.state()
-    return serversIn(state) !== undefined && this.areMissing && !isArriving(state, this.host.clientClock.now())
+    const state = this.deps.state()
+    return serversIn(state) !== undefined && this.areMissing && !isArriving(state, this.deps.clientClock.now())
   }
 
   missingError(maybeCommitted: boolean): HarmonyError {
@@ -125,7 +125,7 @@ export class DeclaredServers {
 
   /** SERVERS6 */
   get hasHungSync(): boolean {
-    const { syncs, clientClock } = this.host
+    const { syncs, clientClock } = this.deps
     if (syncs === undefined) return false
     const { log, pages } = syncs.longestMs(clientClock.now())
     return log >= hungMs || pages >= hungPagesMs
@@ -167,7 +167,7 @@ export class DeclaredServers {
 
   /** SERVERS5 */
   private get hasFailed(): boolean {
-    return this.host.declaration()?.join === 'ended'
+    return this.deps.declaration()?.join === 'ended'
   }
 
   /**
@@ -175,7 +175,7 @@ export class DeclaredServers {
    * rest only chooses the cause that an operator must mend first.
    */
   private unready(health: PeerHealth): Unready | undefined {
-    const state = this.host.state()
+    const state = this.deps.state()
     const { phase } = state
     const isLed = health === 'ok' || health === 'solo'
     const lack = this.lackOfPlace
@@ -199,7 +199,7 @@ export class DeclaredServers {
     if (linked < count && (isAlone || this.areMissing))
       return { type: 'few-servers', linked, hasOwnData: isAlone && home.hasData }
     if (isAlone) {
-      const isInRoom = [...links.adverts.values()].some(({ standing }) => standing === 'member')
+      const isInRoom = [...links.adverts.values()].some(({ status }) => status === 'member')
       return { type: isInRoom || joinIn(state)?.servers?.mayFound !== false ? 'joining' : 'no-room' }
     }
     if (home.leader === undefined) {
@@ -244,7 +244,8 @@ export class DeclaredServers {
     let lack = lackIn(home)
     for (const row of spaces.directory.spaces.byName.values()) {
       const group = spaces.groupOf(row)
-      if (group?.isOver !== true) lack ??= lackIn(group === undefined ? row.birth : configurationOf(group))
+      if (group?.isOver !== true)
+        lack ??= lackIn(group === undefined ? row.initialConfiguration : configurationOf(group))
     }
     return lack
   }

@@ -12,7 +12,7 @@ import type { RaftStatus } from '../../raft/types.ts'
 import type { Replica } from '../../raft-group/replica.ts'
 import { stretchedMs } from '../network/margin.ts'
 import { leaderOf, type Membership } from '../peer-types.ts'
-import type { VotersHost } from './host.ts'
+import type { VotersDeps } from './deps.ts'
 
 /**
  * `hand-over`: stays a voter and only transfers leadership. `demote`: stays as a learner. `remove`:
@@ -28,7 +28,7 @@ const patienceMs: Record<DepartureKind, number> = { 'hand-over': 1000, demote: 1
  */
 const longPatienceMs = 5000
 
-export interface DeparturesHost extends VotersHost {
+export interface DeparturesDeps extends VotersDeps {
   /** Stands still while this process cannot run, because its hand-over does not advance then. */
   readonly awakeClock: Pick<Clock, 'now'>
   /** The other groups of this peer, with the same members. */
@@ -41,13 +41,13 @@ export interface DeparturesHost extends VotersHost {
 }
 
 export class Departures {
-  private readonly host: DeparturesHost
+  private readonly deps: DeparturesDeps
   private current:
     | { readonly kind: DepartureKind; readonly sinceMs: number; askedMs: number; readonly done: () => void }
     | undefined
 
-  constructor(host: DeparturesHost) {
-    this.host = host
+  constructor(deps: DeparturesDeps) {
+    this.deps = deps
   }
 
   /** This peer's own departure, which the autopilot needs while the peer leads. */
@@ -57,7 +57,7 @@ export class Departures {
 
   begin(kind: DepartureKind, done: () => void): void {
     this.finish()
-    this.current = { kind, sinceMs: this.host.awakeClock.now(), askedMs: Number.NEGATIVE_INFINITY, done }
+    this.current = { kind, sinceMs: this.deps.awakeClock.now(), askedMs: Number.NEGATIVE_INFINITY, done }
     this.tick()
   }
 
@@ -68,9 +68,9 @@ export class Departures {
   tick(): void {
     const { current } = this
     if (current === undefined) return
-    const { awakeClock, links } = this.host
+    const { awakeClock, links } = this.deps
     const { kind } = current
-    const status = this.host.replica()?.status()
+    const status = this.deps.replica()?.status()
     const now = awakeClock.now()
     if (status === undefined || this.isOver(kind, status) || now - current.sinceMs >= this.patienceMs(kind, status))
       return this.finish()
@@ -83,15 +83,15 @@ export class Departures {
 
   /** The others no longer need this peer, or cannot take over from it. */
   private isOver(kind: DepartureKind, status: RaftStatus): boolean {
-    const { self, links, spaces } = this.host
+    const { self, links, spaces } = this.deps
     const { configuration, changePending, role } = status
     const { voters, outgoing } = configuration
     // The witness tells the others at once when the leader's connection ends.
     if (isWitnessed(configuration) && kind !== 'remove') return true
     const members = membersOf(configuration)
     // Only a voter can take over leadership.
-    const heirs = kind === 'hand-over' ? voters : members
-    if (!heirs.some(id => id !== self && links.adverts.has(id))) {
+    const successors = kind === 'hand-over' ? voters : members
+    if (!successors.some(id => id !== self && links.adverts.has(id))) {
       // PILOT12. All that may be left to do is to take the vote back from an heir that has gone.
       const mayTakeBack =
         kind !== 'hand-over' && role === 'leader' && members.length > 1 && votersOf(configuration).length <= 2
@@ -107,11 +107,11 @@ export class Departures {
 
   /** An even number of voters is only a step, and spaces follow each change (RECON2). */
   private isChanging({ configuration, changePending }: RaftStatus): boolean {
-    return changePending || configuration.voters.length % 2 === 0 || !this.host.spaces.haveFollowed
+    return changePending || configuration.voters.length % 2 === 0 || !this.deps.spaces.haveFollowed
   }
 
   private patienceMs(kind: DepartureKind, status: RaftStatus): number {
-    const { self, links } = this.host
+    const { self, links } = this.deps
     const isLong = kind === 'demote' && (links.about(self)?.server === true || this.isChanging(status))
     return stretchedMs(links, status.configuration.voters, isLong ? longPatienceMs : patienceMs[kind])
   }

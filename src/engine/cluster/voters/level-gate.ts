@@ -17,7 +17,7 @@ import { membersOf } from '../../raft/configuration.ts'
 import { systemTag } from '../../raft-group/system-rows.ts'
 import type { GroupEngine, View } from '../../storage/engine.ts'
 import { leaderOf } from '../peer-types.ts'
-import type { VotersHost } from './host.ts'
+import type { VotersDeps } from './deps.ts'
 import { supportedLevel } from './raise.ts'
 
 /** Documents, and the rows of drafts and guests. Release 0.1 takes them for damaged keys. */
@@ -33,25 +33,25 @@ function hasLaterRows(view: View): boolean {
 }
 
 export class LevelGate {
-  private readonly host: VotersHost
+  private readonly deps: VotersDeps
   private readonly engine: Pick<GroupEngine, 'read'>
   /** The result of the latest search for `laterRows`. */
   private hasLaterRows = false
 
   /** @param engine The engine of space 0. */
-  constructor(host: VotersHost, engine: Pick<GroupEngine, 'read'>) {
-    this.host = host
+  constructor(deps: VotersDeps, engine: Pick<GroupEngine, 'read'>) {
+    this.deps = deps
     this.engine = engine
   }
 
   /** The level that the build of this peer must support for a link. */
   levelFor(peer: PeerId): number {
-    const { self, links } = this.host
-    const status = this.host.replica()?.status()
+    const { self, links } = this.deps
+    const status = this.deps.replica()?.status()
     if (status === undefined) return firstReleaseLevel
     const members = membersOf(status.configuration)
     // A lone newcomer may yet give up its own history for that of an older room.
-    if (links.about(self)?.standing !== 'member' && members.every(id => id === self)) return firstReleaseLevel
+    if (links.about(self)?.status !== 'member' && members.every(id => id === self)) return firstReleaseLevel
     if (status.level > 1) return status.level
     // A leader without levels admits release 0.1, whatever the other members do.
     const leader = leaderOf(status)
@@ -62,15 +62,15 @@ export class LevelGate {
 
   /** A peer of release 0.1 is linked, and cannot read what the room has. */
   hasOutgrownLink(): boolean {
-    for (const advert of this.host.links.adverts.values())
+    for (const advert of this.deps.links.adverts.values())
       if (supportedLevel(advert) === firstReleaseLevel) return this.isBeyondFirstRelease()
     return false
   }
 
   /** Called on every tick, because the level or the members may have changed. */
   tick(): void {
-    const { links } = this.host
-    const level = this.host.replica()?.status().level ?? 1
+    const { links } = this.deps
+    const level = this.deps.replica()?.status().level ?? 1
     for (const [peer, advert] of links.adverts) {
       const supported = supportedLevel(advert)
       if (supported < level && supported < this.levelFor(peer)) return links.closeOutdated()
@@ -79,7 +79,7 @@ export class LevelGate {
 
   /** If the pages are not in memory, a later call has the answer. */
   private isBeyondFirstRelease(): boolean {
-    if (this.host.replica()?.status().configuration.everyone === true) return true
+    if (this.deps.replica()?.status().configuration.everyone === true) return true
     this.engine.read(hasLaterRows, found => {
       if (found.ok) this.hasLaterRows = found.value
     })

@@ -8,7 +8,7 @@ import type { PeerId } from '../../../base/ids.ts'
 import { buildLevel, levelRefusal, levelTooHigh } from '../../../base/levels.ts'
 import type { Done } from '../../../platform.ts'
 import type { LevelObstacle } from '../network/wire.ts'
-import { leaderAt, type VotersHost } from './host.ts'
+import { leaderAt, type VotersDeps } from './deps.ts'
 
 const askEveryMs = 200
 
@@ -18,7 +18,7 @@ interface Pending {
   readonly done: Done
 }
 
-export interface LevelRequestsHost extends VotersHost {
+export interface LevelRequestsDeps extends VotersDeps {
   /** Why requests that need a quorum are refused. */
   refusal(): HarmonyError | undefined
   /** This peer's history is not that of its room yet, so its level says nothing. */
@@ -26,14 +26,14 @@ export interface LevelRequestsHost extends VotersHost {
 }
 
 export class LevelRequests {
-  private readonly host: LevelRequestsHost
+  private readonly deps: LevelRequestsDeps
   private readonly take: (level: number) => void
   private pending: Pending[] = []
   private askedMs = Number.NEGATIVE_INFINITY
 
   /** @param take Called if this peer leads. */
-  constructor(host: LevelRequestsHost, take: (level: number) => void) {
-    this.host = host
+  constructor(deps: LevelRequestsDeps, take: (level: number) => void) {
+    this.deps = deps
     this.take = take
   }
 
@@ -45,17 +45,17 @@ export class LevelRequests {
   begin(level: number, timeoutMs: number, done: Done): void {
     if (level <= this.reached()) return done(undefined)
     if (level > buildLevel) return done(levelTooHigh(level))
-    const { self, clock } = this.host
-    if (level > this.host.build().levelMax) return done(notRaised(level, [{ id: self, why: 'levelMax' }]))
+    const { self, clock } = this.deps
+    if (level > this.deps.build().levelMax) return done(notRaised(level, [{ id: self, why: 'levelMax' }]))
     this.pending.push({ level, byMs: clock.now() + timeoutMs, done })
     this.tick()
   }
 
   tick(): void {
     if (this.isIdle) return
-    const now = this.host.clock.now()
+    const now = this.deps.clock.now()
     const reached = this.reached()
-    const refusal = this.host.refusal()
+    const refusal = this.deps.refusal()
     this.end(({ level }) => level <= reached, undefined)
     if (refusal !== undefined) return this.failAll(refusal)
     this.end(({ byMs }) => now >= byMs, late)
@@ -65,7 +65,7 @@ export class LevelRequests {
   /** The leader cannot raise the room to this level, and so to no higher one. */
   refused(level: number, voters: readonly LevelObstacle[]): void {
     const error = notRaised(level, voters)
-    for (const { id, why } of voters) if (why === 'old') this.host.links.reportOutdated(id, 'other', error.message)
+    for (const { id, why } of voters) if (why === 'old') this.deps.links.reportOutdated(id, 'other', error.message)
     if (level > 1) this.end(one => one.level >= level, error)
   }
 
@@ -74,16 +74,16 @@ export class LevelRequests {
   }
 
   private reached(): number {
-    return this.host.seeks() ? 1 : (this.host.replica()?.status().level ?? 1)
+    return this.deps.seeks() ? 1 : (this.deps.replica()?.status().level ?? 1)
   }
 
   private ask(now: number): void {
-    const { self, links } = this.host
-    const leader = leaderAt(this.host)
-    if (leader === undefined || this.host.seeks()) return
+    const { self, links } = this.deps
+    const leader = leaderAt(this.deps)
+    if (leader === undefined || this.deps.seeks()) return
     const level = this.pending.reduce((lowest, one) => Math.min(lowest, one.level), buildLevel)
     this.askedMs = now
-    this.host.replica()?.wake()
+    this.deps.replica()?.wake()
     if (leader === self) return this.take(level)
     const said = links.adverts.get(leader)
     if (said?.level !== undefined) links.send(leader, { type: 'raise', level })

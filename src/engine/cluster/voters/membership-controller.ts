@@ -15,7 +15,7 @@ import { hasCaughtUp } from '../peer-types.ts'
 import { approach } from './approach.ts'
 import { type AutopilotPolicy, type ClusterView, type MemberView, planMembership, planSoleVote } from './autopilot.ts'
 import type { DepartureKind } from './departures.ts'
-import type { VotersHost } from './host.ts'
+import type { VotersDeps } from './deps.ts'
 import { type BuildOf, planRaise, type RaiseStep, supportedLevel } from './raise.ts'
 import { Reach } from './reach.ts'
 import { type About, isForServers, isVacant, oddSize, spread, withinDomains } from './voting.ts'
@@ -24,7 +24,7 @@ import { keepingWitness, planDevices, planWitness, type WitnessFacts } from './w
 export const requestValidMs = 1500
 const askersMax = 1024
 
-export interface ControllerHost extends VotersHost {
+export interface ControllerDeps extends VotersDeps {
   /** See `LevelGate`. */
   hasOutgrownLink(): boolean
   /** The declared servers, or 0. */
@@ -35,7 +35,7 @@ export interface ControllerHost extends VotersHost {
 }
 
 export class MembershipController {
-  private readonly host: ControllerHost
+  private readonly deps: ControllerDeps
   private readonly policy: AutopilotPolicy
   private readonly heardMs = new Map<PeerId, number>()
   /** `Links.bulkBytesFrom` each member, at the last look. */
@@ -63,14 +63,14 @@ export class MembershipController {
    */
   private resting: readonly PeerId[] = []
 
-  constructor(host: ControllerHost, policy: AutopilotPolicy) {
-    this.host = host
+  constructor(deps: ControllerDeps, policy: AutopilotPolicy) {
+    this.deps = deps
     this.policy = policy
-    this.reach = new Reach(host.links)
+    this.reach = new Reach(deps.links)
   }
 
   heard(from: PeerId): void {
-    this.heardMs.set(from, this.host.clock.now())
+    this.heardMs.set(from, this.deps.clock.now())
     forgetOldest(this.heardMs)
   }
 
@@ -87,7 +87,7 @@ export class MembershipController {
 
   /** A member that returns with another role asks for it, but not for admission. */
   private noteRole(peer: PeerId): void {
-    const { requestedRole } = this.host.links.about(peer) ?? {}
+    const { requestedRole } = this.deps.links.about(peer) ?? {}
     if (requestedRole === undefined) return
     const former = this.linkedRoles.get(peer) ?? requestedRole
     this.linkedRoles.set(peer, requestedRole)
@@ -99,42 +99,42 @@ export class MembershipController {
   asked(from: PeerId, requestedRole: RequestedRole): void {
     // The peer does not know yet that it was removed.
     if (this.fresh(this.dismissals.get(from))) return
-    this.requestedRoles.set(from, { requestedRole, atMs: this.host.clock.now() })
+    this.requestedRoles.set(from, { requestedRole, atMs: this.deps.clock.now() })
     forgetOldest(this.requestedRoles)
     this.departures.delete(from)
   }
 
   departing(from: PeerId, kind: 'demote' | 'remove'): void {
-    this.departures.set(from, { kind, atMs: this.host.clock.now() })
+    this.departures.set(from, { kind, atMs: this.deps.clock.now() })
     forgetOldest(this.departures)
   }
 
   /** An administrative request. `Administration` handles the leader's own removal. */
   ordered(order: Order, id: PeerId): void {
     if (order === 'everyone' || order === 'servers') {
-      this.rule = { everyone: order === 'everyone', by: id, atMs: this.host.clock.now() }
+      this.rule = { everyone: order === 'everyone', by: id, atMs: this.deps.clock.now() }
       return
     }
     if (order === 'witness' || order === 'noWitness') {
       // SERVERS3
-      if (order === 'witness' && this.host.votersMin() > 0) return
-      this.move = { isWanted: order === 'witness', atMs: this.host.clock.now() }
+      if (order === 'witness' && this.deps.votersMin() > 0) return
+      this.move = { isWanted: order === 'witness', atMs: this.deps.clock.now() }
       return
     }
     if (order === 'promote') return this.asked(id, 'voter')
     this.departing(id, 'remove')
     this.notified.delete(id)
-    this.dismissals.set(id, this.host.clock.now())
+    this.dismissals.set(id, this.deps.clock.now())
     forgetOldest(this.dismissals)
   }
 
   askedForLevel(from: PeerId, level: number): void {
-    this.raises.set(from, { level, atMs: this.host.clock.now() })
+    this.raises.set(from, { level, atMs: this.deps.clock.now() })
     forgetOldest(this.raises)
   }
 
   onElected(): void {
-    this.electedMs = this.host.clock.now()
+    this.electedMs = this.deps.clock.now()
     this.steadySinceMs.clear()
     this.reach.restart()
   }
@@ -145,9 +145,9 @@ export class MembershipController {
     const { configuration } = status
     if (isWitnessed(configuration)) return true
     const { voters, learners } = configuration
-    const about: About = id => this.host.links.about(id)
+    const about: About = id => this.deps.links.about(id)
     const isServer = (id: PeerId): boolean => about(id)?.server === true
-    if (configuration.everyone !== true && isServer(this.host.self) && !voters.some(isServer)) return false
+    if (configuration.everyone !== true && isServer(this.deps.self) && !voters.some(isServer)) return false
     const all = [...voters, ...learners.filter(id => this.requestedRoleOf(id, configuration) !== 'learner')]
     const able = isForServers(configuration, about) ? all.filter(isServer) : all
     const placed = able.map(id => ({ id, domain: about(id)?.domain }))
@@ -165,7 +165,7 @@ export class MembershipController {
     const status = replica.status()
     if (status.role !== 'leader' || status.transferee !== undefined) return
     for (const id of this.resting) this.heard(id)
-    this.resting = status.quiesced ? [...this.host.links.adverts.keys()] : []
+    this.resting = status.quiesced ? [...this.deps.links.adverts.keys()] : []
     if (haveFollowed) this.confirmDeparted(status)
     if (ownDeparture === 'hand-over') {
       replica.transferLeadership()
@@ -184,7 +184,7 @@ export class MembershipController {
     const { witness } = status.configuration
     if (!this.fresh(this.move?.atMs) || this.move?.isWanted === (witness?.isLeaving === false)) this.move = undefined
     if (witness === undefined && this.move === undefined) return false
-    const change = planWitness(status, { ...this.host.witnessFacts(), isWanted: this.move?.isWanted })
+    const change = planWitness(status, { ...this.deps.witnessFacts(), isWanted: this.move?.isWanted })
     return change !== undefined && replica.proposeConfiguration(change).ok
   }
 
@@ -213,7 +213,7 @@ export class MembershipController {
     if (isWitnessed(view.configuration)) return planDevices({ ...view, members }, this.policy)
     // Release 0.1 could not read the new rule.
     const isRuleHeld = level === 1 && step?.type !== 'done' && !everyone
-    const votersMin = this.host.votersMin()
+    const votersMin = this.deps.votersMin()
     return planMembership({ ...view, members, votersMin, everyone: view.everyone && !isRuleHeld }, this.policy)
   }
 
@@ -222,7 +222,7 @@ export class MembershipController {
     for (const [id, { level, atMs }] of this.raises) if (level <= committed || !this.fresh(atMs)) this.raises.delete(id)
     if (this.isEveryoneAsked()) return 1
     if (this.raises.size > 0) return Math.min(...[...this.raises.values()].map(({ level }) => level))
-    return this.host.hasOutgrownLink() ? 1 : undefined
+    return this.deps.hasOutgrownLink() ? 1 : undefined
   }
 
   private isEveryoneAsked(): boolean {
@@ -238,24 +238,24 @@ export class MembershipController {
       askers.push(this.rule.by)
       this.rule = undefined
     }
-    for (const id of askers) this.host.notRaised(id, level, step.voters)
+    for (const id of askers) this.deps.notRaised(id, level, step.voters)
     return step
   }
 
   private readonly buildOf: BuildOf = id => {
     // A witness reads no entry, so it supports every level.
-    if (id === this.host.replica()?.witness?.id) return { level: anyLevel }
-    if (isVacant(id) && this.host.votersMin() > 0) return { level: anyLevel }
-    const said = this.host.links.about(id)
-    return id === this.host.self ? { ...said, ...this.host.build() } : said
+    if (id === this.deps.replica()?.witness?.id) return { level: anyLevel }
+    if (isVacant(id) && this.deps.votersMin() > 0) return { level: anyLevel }
+    const said = this.deps.links.about(id)
+    return id === this.deps.self ? { ...said, ...this.deps.build() } : said
   }
 
   private isPassedOn(replica: Replica, status: RaftStatus): boolean {
-    const heir = this.reach.heir(status, this.host.clock.now())
-    if (heir === undefined) return false
+    const successor = this.reach.successor(status, this.deps.clock.now())
+    if (successor === undefined) return false
     // If the heir does not take over, writes must not wait for it all the time.
     this.reach.restart()
-    return replica.transferLeadership(heir)
+    return replica.transferLeadership(successor)
   }
 
   private confirmDeparted(status: RaftStatus): void {
@@ -266,14 +266,14 @@ export class MembershipController {
         this.notified.delete(id)
       } else if (hasDeparted(status.configuration, id, kind)) {
         const isDismissed = this.fresh(this.dismissals.get(id))
-        this.host.links.send(id, { type: isDismissed ? 'dismissed' : 'departed' })
-        if (isDismissed && this.host.links.adverts.has(id)) this.notified.add(id)
+        this.deps.links.send(id, { type: isDismissed ? 'dismissed' : 'departed' })
+        if (isDismissed && this.deps.links.adverts.has(id)) this.notified.add(id)
       }
     }
   }
 
   private view(status: RaftStatus, ownDeparture: 'no' | 'demote' | 'remove'): ClusterView {
-    const { self, links } = this.host
+    const { self, links } = this.deps
     const isDevice = (id: PeerId): boolean => id !== status.configuration.witness?.id
     const configuration = { ...status.configuration, learners: status.configuration.learners.filter(isDevice) }
     const ids = new Set([...configuration.voters.filter(isDevice), ...configuration.learners])
@@ -281,7 +281,7 @@ export class MembershipController {
     for (const [id, { atMs }] of this.requestedRoles) if (this.fresh(atMs)) ids.add(id)
     const linked = links.adverts
     const progress = new Map(status.progress.map(one => [one.id, one]))
-    const nowMs = this.host.clock.now()
+    const nowMs = this.deps.clock.now()
     const { aliveWithinMs } = this.policy
     for (const id of this.steadySinceMs.keys()) if (!ids.has(id)) this.steadySinceMs.delete(id)
     const members = [...ids].map((id): MemberView => {
@@ -325,7 +325,7 @@ export class MembershipController {
    * learner among three or five voters counts as promoted, until it asks to be a learner again.
    */
   private requestedRoleOf(id: PeerId, { voters }: Configuration): RequestedRole {
-    const { links } = this.host
+    const { links } = this.deps
     const asked = this.requestedRoles.get(id)?.requestedRole ?? 'auto'
     const told = (links.adverts.get(id) ?? links.about(id))?.requestedRole ?? asked
     const isPromoted = told === 'learner' && voters.includes(id) && voters.length > 1 && voters.length % 2 === 1
@@ -334,7 +334,7 @@ export class MembershipController {
 
   /** The answers of a member may wait behind its upload. */
   private hearBytes(from: PeerId): void {
-    const bytes = this.host.links.bulkBytesFrom(from)
+    const bytes = this.deps.links.bulkBytesFrom(from)
     if (bytes > (this.bulkBytes.get(from) ?? bytes)) this.heard(from)
     this.bulkBytes.set(from, bytes)
     forgetOldest(this.bulkBytes)
@@ -351,7 +351,7 @@ export class MembershipController {
   }
 
   private fresh(atMs: number | undefined): boolean {
-    return atMs !== undefined && this.host.clock.now() - atMs <= requestValidMs
+    return atMs !== undefined && this.deps.clock.now() - atMs <= requestValidMs
   }
 }
 

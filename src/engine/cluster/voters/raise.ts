@@ -76,12 +76,12 @@ export function planRaise(
   const sitting = members.filter(({ id }) => kept.includes(id))
   const ready = able.filter(({ caughtUp }) => caughtUp)
   // PILOT10: failure domains without a vote come first.
-  const heirs = spread([...sitting, ...ready], member => sitting.includes(member)).slice(
+  const successors = spread([...sitting, ...ready], member => sitting.includes(member)).slice(
     kept.length,
     kept.length + voterCount,
   )
-  if (heirs.length < voterCount) return { type: 'wait' }
-  const presentVoters = [...kept, ...heirs.map(({ id }) => id)]
+  if (successors.length < voterCount) return { type: 'wait' }
+  const presentVoters = [...kept, ...successors.map(({ id }) => id)]
   // An old leader replaces the other old voters first, so that one of their heirs can lead.
   const next = kept.length === 0 && voterCount > 1 ? [leader, ...presentVoters.slice(1)] : presentVoters
   // PILOT5

@@ -31,7 +31,7 @@ export class Reach {
   }
 
   /** Called on every tick of the leader. Undefined if no voter reaches more peers than this one. */
-  heir({ configuration, progress, lastIndex }: RaftStatus, nowMs: number): PeerId | undefined {
+  successor({ configuration, progress, lastIndex }: RaftStatus, nowMs: number): PeerId | undefined {
     const { links } = this
     const known = this.apartSinceMs
     const now = links.unreached()
@@ -40,10 +40,10 @@ export class Reach {
     const apart = now.filter(id => nowMs - (known.get(id) ?? nowMs) >= apartMs)
     if (apart.length === 0) return undefined
     const near = [...links.adverts.keys()]
-    return progress.find(({ id: heir, active, match }) => {
-      if (!active || !hasCaughtUp(match, lastIndex) || !configuration.voters.includes(heir)) return false
-      const reaches = (id: PeerId): boolean => id === heir || links.neighboursOf(id).has(heir)
-      return near.includes(heir) && apart.some(reaches) && near.every(reaches)
+    return progress.find(({ id: successor, active, match }) => {
+      if (!active || !hasCaughtUp(match, lastIndex) || !configuration.voters.includes(successor)) return false
+      const reaches = (id: PeerId): boolean => id === successor || links.neighboursOf(id).has(successor)
+      return near.includes(successor) && apart.some(reaches) && near.every(reaches)
     })?.id
   }
 }

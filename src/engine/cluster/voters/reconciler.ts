@@ -31,7 +31,7 @@ const outOfTouchMs = 3000
 /** A group without a leader for this long no longer holds up changes of space 0. */
 const lostMsMax = 10_000
 
-export interface ReconcilerHost {
+export interface ReconcilerDeps {
   readonly clock: Pick<Clock, 'now'>
   readonly self: PeerId
   /** Space 0. */
@@ -42,24 +42,24 @@ export interface ReconcilerHost {
 }
 
 export class Reconciler {
-  private readonly host: ReconcilerHost
+  private readonly deps: ReconcilerDeps
   /** Groups that wait for their read in space 0. */
   private readonly asking = new Set<Group>()
   private transferredMs = Number.NEGATIVE_INFINITY
 
-  constructor(host: ReconcilerHost) {
-    this.host = host
+  constructor(deps: ReconcilerDeps) {
+    this.deps = deps
   }
 
   /** Called on every tick for each group but that of space 0. */
   tick(group: Group): void {
-    const { home } = this.host
+    const { home } = this.deps
     const status = group.replica?.status()
     const model = home.replica?.status()
     if (status?.role !== 'leader' || status.transferee !== undefined || model === undefined) return
     const hasFollowed = hasSameMembers(status.configuration, model.configuration)
     // A leader that departs follows first. If its heirs depart too, none of them would ever do so.
-    const handsOver = this.host.departure() !== 'no' && hasFollowed && !status.changePending
+    const handsOver = this.deps.departure() !== 'no' && hasFollowed && !status.changePending
     if (handsOver && group.replica?.transferLeadership() === true) return
     if (this.isOutOfTouch()) return this.giveUp(group)
     if (!hasFollowed && this.mayFollow(status, model)) this.follow(group, status)
@@ -68,9 +68,9 @@ export class Reconciler {
 
   /** Whether these groups have the configuration of space 0 (RECON2). */
   haveFollowed(groups: Iterable<Group>): boolean {
-    const model = this.host.home.replica?.status()
+    const model = this.deps.home.replica?.status()
     for (const { replica, leaderSeenMs } of groups) {
-      if (replica === undefined || this.host.clock.now() - leaderSeenMs > lostMsMax) continue
+      if (replica === undefined || this.deps.clock.now() - leaderSeenMs > lostMsMax) continue
       const status = replica.status()
       if (status.changePending || model === undefined) return false
       if (!hasSameMembers(status.configuration, model.configuration)) return false
@@ -80,13 +80,13 @@ export class Reconciler {
 
   /** PILOT12. Only a sole voter can take back a promotion that is still pending in the group. */
   private mayFollow(status: RaftStatus, model: RaftStatus): boolean {
-    return !model.changePending && (!status.changePending || votesAlone(model.configuration, this.host.self))
+    return !model.changePending && (!status.changePending || votesAlone(model.configuration, this.deps.self))
   }
 
   private follow(group: Group, { term }: RaftStatus): void {
     if (this.asking.has(group)) return
     this.asking.add(group)
-    const { home, self } = this.host
+    const { home, self } = this.deps
     home.clients.reads.barrier(home.stretchedMs(barrierMs), error => {
       this.asking.delete(group)
       const { replica } = group
@@ -97,28 +97,28 @@ export class Reconciler {
       if (status?.role !== 'leader' || status.term !== term || !this.mayFollow(status, model)) return
       const { voters, learners } = model.configuration
       if (hasSameMembers(status.configuration, model.configuration)) return
-      approach(replica, status, { voters, learners }, id => id !== self && this.host.isLinked(id))
+      approach(replica, status, { voters, learners }, id => id !== self && this.deps.isLinked(id))
     })
   }
 
   private isOutOfTouch(): boolean {
-    const { home, clock } = this.host
+    const { home, clock } = this.deps
     return home.leader === undefined && clock.now() - home.leaderSeenMs > home.stretchedMs(outOfTouchMs)
   }
 
   /** RECON4 */
   private giveUp(group: Group): void {
-    const now = this.host.clock.now()
+    const now = this.deps.clock.now()
     if (now - this.transferredMs < transferEveryMs) return
     if (group.replica?.transferLeadership() === true) this.transferredMs = now
   }
 
   /** RECON3 */
   private passOn(group: Group, { configuration, progress, lastIndex, quiesced }: RaftStatus): void {
-    const { home, self, clock } = this.host
+    const { home, self, clock } = this.deps
     const { leader } = home
     if (leader === undefined || leader === self || quiesced || !configuration.voters.includes(leader)) return
-    if (!this.host.isLinked(leader) || clock.now() - this.transferredMs < transferEveryMs) return
+    if (!this.deps.isLinked(leader) || clock.now() - this.transferredMs < transferEveryMs) return
     const match = progress.find(({ id }) => id === leader)?.match ?? 0
     if (!hasCaughtUp(match, lastIndex)) return
     this.transferredMs = clock.now()

@@ -41,10 +41,10 @@ export function planWitness(status: RaftStatus, facts: WitnessFacts): Configurat
   const isMember = isVoter || learners.includes(witness.id)
   if (isWanted === false || (!isVoter && (facts.hasSpaces || finding === 'removed'))) {
     if (!isMember) return none
-    const heirs = isVoter ? [leader] : voters
+    const successors = isVoter ? [leader] : voters
     return {
-      voters: heirs,
-      learners: devices.filter(id => !heirs.includes(id)),
+      voters: successors,
+      learners: devices.filter(id => !successors.includes(id)),
       witness: { ...witness, isLeaving: true },
     }
   }

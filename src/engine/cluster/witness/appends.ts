@@ -31,7 +31,7 @@ export const awaitedBytesMin = 4096
 
 export type Append = Extract<Message, { type: 'append' }>
 
-export interface AppendsHost {
+export interface AppendsDeps {
   readonly replica: Replica
   readonly engine: Pick<GroupEngine, 'read'>
   mayPack(entry: Entry): boolean
@@ -60,7 +60,7 @@ const packedEntry = (entry: Entry, bases: readonly Base[]): Entry => ({
 })
 
 /** Waits only if a value is not in memory. */
-function* storedValues(engine: AppendsHost['engine'], keys: readonly Uint8Array[]): Steps<Values> {
+function* storedValues(engine: AppendsDeps['engine'], keys: readonly Uint8Array[]): Steps<Values> {
   let values: Values | undefined
   let onRead = (): void => {}
   readValues(engine, keys, found => {
@@ -75,15 +75,15 @@ function* storedValues(engine: AppendsHost['engine'], keys: readonly Uint8Array[
 }
 
 export class Appends {
-  private readonly host: AppendsHost
+  private readonly deps: AppendsDeps
   /** The first append is being sent. A reset replaces the list. */
   private queue: Append[] = []
   /** Consecutive entries of one leadership that were sent and are not applied yet. */
   private sent: Sent[] = []
   private term = 0
 
-  constructor(host: AppendsHost) {
-    this.host = host
+  constructor(deps: AppendsDeps) {
+    this.deps = deps
   }
 
   add(append: Append): void {
@@ -101,10 +101,10 @@ export class Appends {
   /** Runs the steps up to their next wait. Drops them after a reset, or if leadership is lost. */
   private run(queue: readonly Append[], steps: Steps): void {
     if (queue !== this.queue) return
-    const { role, term } = this.host.replica.status()
+    const { role, term } = this.deps.replica.status()
     if (role !== 'leader' || term !== this.term) return this.reset()
     const wait = steps.next().value
-    wait?.(() => this.host.guarded(() => this.run(queue, steps)))
+    wait?.(() => this.deps.guarded(() => this.run(queue, steps)))
   }
 
   private *sendAll(): Steps {
@@ -117,7 +117,7 @@ export class Appends {
 
   /** Splits the append where an entry has to wait for the commit of those before it. */
   private *sendOne(append: Append): Steps {
-    const { replica, mayPack, send } = this.host
+    const { replica, mayPack, send } = this.deps
     let prev = { index: append.prevIndex, term: append.prevTerm }
     const ready: Entry[] = []
     const flush = (): void => {
@@ -148,7 +148,7 @@ export class Appends {
    * @param flush Sends the entries before this one, whose commit may need the witness.
    */
   private *basesFor(entry: Entry, flush: () => void): Steps<Base[]> {
-    const { replica, engine, onCopied } = this.host
+    const { replica, engine, onCopied } = this.deps
     const writes = writesIn(entry)
     const partKeys = writes.flatMap(partKeysOf)
     const puts = longPuts(writes)
@@ -179,7 +179,7 @@ export class Appends {
     const text = keyText(key)
     for (let at = this.sent.length - 1; at >= 0; at--) {
       const sent = this.sent[at]!
-      if (sent.entry.index <= this.host.replica.applied) return sent.entry.index
+      if (sent.entry.index <= this.deps.replica.applied) return sent.entry.index
       sent.keys ??= new Set(writesIn(sent.entry).flatMap(({ ops }) => ops.map(op => keyText(op.key))))
       if (sent.keys.has(text)) return sent.entry.index
     }

@@ -19,10 +19,10 @@ import type { Command } from '../../raft-group/state-machine/command.ts'
 import { randomUint32 } from '../../recovery/store.ts'
 import type { GroupEngine } from '../../storage/engine.ts'
 import type { Answer } from '../../witness/wire.ts'
-import type { WitnessView } from '../life/view.ts'
+import type { WitnessView } from '../lifecycle/view.ts'
 import type { ReturnReason } from '../network/wire.ts'
 import type { PeerJoin } from '../peer-types.ts'
-import { type ConnectionHost, WitnessConnection } from './connection.ts'
+import { type ConnectionDeps, WitnessConnection } from './connection.ts'
 import { Deletions } from './deletions.ts'
 import { chooseServer, type Finding, findingOf, manifestIn, pending, succeeds } from './finding.ts'
 import { WitnessKeys } from './keys.ts'
@@ -36,12 +36,12 @@ import {
   maySnapshotWait,
   type Usage,
 } from './quota.ts'
+import { reportOf, type WitnessReport } from './report.ts'
 import { WitnessSession } from './session.ts'
 import { Shrinking } from './shrinking.ts'
-import { type Standing, standingOf } from './standing.ts'
 import { type StartTransfer, type Transfer, type TransferKind, WitnessError } from './transfer.ts'
 
-export interface WitnessClientHost extends Pick<ConnectionHost, 'isReturning' | 'onRemoved' | 'onSealed'> {
+export interface WitnessClientDeps extends Pick<ConnectionDeps, 'isReturning' | 'onRemoved' | 'onSealed'> {
   readonly platform: Platform
   readonly directory: Directory
   readonly engine: Pick<GroupEngine, 'read'>
@@ -68,7 +68,7 @@ export interface WitnessClientHost extends Pick<ConnectionHost, 'isReturning' | 
 export class WitnessClient {
   /** Grows while the witness receives a large message. */
   deliveredFragments = 0
-  private readonly host: WitnessClientHost
+  private readonly deps: WitnessClientDeps
   /** Undefined outside a room, and in one that cannot have a witness. */
   private stay: { readonly connections: readonly WitnessConnection[]; keys(): WitnessKeys } | undefined
   private session: WitnessSession | undefined
@@ -93,15 +93,15 @@ export class WitnessClient {
   private isCut = false
   private reported: string | undefined
 
-  constructor(host: WitnessClientHost) {
-    this.host = host
-    this.shrinking = new Shrinking({ read: (...read) => host.engine.read(...read) })
+  constructor(deps: WitnessClientDeps) {
+    this.deps = deps
+    this.shrinking = new Shrinking({ read: (...read) => deps.engine.read(...read) })
   }
 
   /** Connects to the witnesses, and returns the rendezvous for the mesh. */
   open({ room, secret, rendezvous, mesh }: PeerJoin): readonly Rendezvous[] {
-    if (this.host.startTransfer === undefined || mesh !== undefined || !isGeneratedSecret(secret)) return rendezvous
-    const { platform, self, guarded, replica } = this.host
+    if (this.deps.startTransfer === undefined || mesh !== undefined || !isGeneratedSecret(secret)) return rendezvous
+    const { platform, self, guarded, replica } = this.deps
     const connections: WitnessConnection[] = []
     let derived: WitnessKeys | undefined
     const keys = (): WitnessKeys => {
@@ -114,11 +114,11 @@ export class WitnessClient {
       const connection: WitnessConnection = new WitnessConnection({
         ...{ clock: platform.clock, self, keys },
         isCut: () => this.isCut,
-        isReturning: this.host.isReturning,
-        onRemoved: () => connection === this.server && this.host.onRemoved(),
-        onSealed: () => connection === this.server && this.host.onSealed(),
+        isReturning: this.deps.isReturning,
+        onRemoved: () => connection === this.server && this.deps.onRemoved(),
+        onSealed: () => connection === this.server && this.deps.onSealed(),
         voter: () => this.voter,
-        isNeeded: () => replica()?.witness !== undefined || !this.host.isWorking(),
+        isNeeded: () => replica()?.witness !== undefined || !this.deps.isWorking(),
         isLeading: () => (replica()?.status().role ?? 'follower') !== 'follower',
         onChange: () => guarded(() => this.changed()),
         onAnswer: (from, answer) => guarded(() => this.receive(from, answer)),
@@ -149,36 +149,36 @@ export class WitnessClient {
   }
 
   get server(): WitnessConnection | undefined {
-    return chooseServer(this.stay?.connections ?? [], this.host.replica())
+    return chooseServer(this.stay?.connections ?? [], this.deps.replica())
   }
 
   get finding(): Finding {
     if (this.stay === undefined)
       return {
-        type: this.host.isArriving() ? 'pending' : 'unreachable',
+        type: this.deps.isArriving() ? 'pending' : 'unreachable',
         cause: 'this peer has not joined the room of its witness',
       }
-    const { server, host } = this
+    const { server, deps } = this
     const state = server?.state ?? { type: 'none' }
-    const found = findingOf(state, host.cluster(), host.replica())
+    const found = findingOf(state, deps.cluster(), deps.replica())
     // A copy that was made of this room has no claim to its log.
-    if (found.type === 'vacant' && manifestIn(server!.report) && host.isStranger())
-      return findingOf(state, host.cluster(), undefined)
+    if (found.type === 'vacant' && manifestIn(server!.report) && deps.isStranger())
+      return findingOf(state, deps.cluster(), undefined)
     return found.type === 'vacant' && server!.precedesVoter ? pending : found
   }
 
   /** Undefined in a room without a witness. */
-  get standing(): Standing | undefined {
-    const { session, transfer, host } = this
-    const replica = host.replica()
+  get report(): WitnessReport | undefined {
+    const { session, transfer, deps } = this
+    const replica = deps.replica()
     if (replica === undefined || (replica.witness === undefined && !session?.hasMissedMove)) return undefined
-    return standingOf({
+    return reportOf({
       replica,
-      isForked: replica.cluster !== host.cluster(),
+      isForked: replica.cluster !== deps.cluster(),
       finding: this.finding,
       stage: session?.stage,
       votes: session?.log.votes === true,
-      isFull: replica.leader === host.self ? typeof this.shortage === 'number' : session?.host.report.state.isFull,
+      isFull: replica.leader === deps.self ? typeof this.shortage === 'number' : session?.deps.report.state.isFull,
       isStalled: session?.isStalled === true,
       declined: this.declined,
       isDownloading: transfer?.kind === 'download',
@@ -204,7 +204,7 @@ export class WitnessClient {
     // The witness no longer decides which cluster has the room.
     if (type === 'removed') return undefined
     if (manifest === undefined || (type !== 'own' && type !== 'other')) return { log: undefined }
-    const replica = this.host.replica()
+    const replica = this.deps.replica()
     const own = type === 'other' ? replica?.position() : undefined
     // Whether the log has all commits of this replica is known once they are applied.
     if (own !== undefined && replica!.leader === undefined && own.index < replica!.status().commit)
@@ -222,7 +222,7 @@ export class WitnessClient {
 
   /** Entries and snapshots go to the witness in the formats of level 4. */
   get packs(): boolean {
-    return this.host.compresses() && (this.host.replica()?.status().level ?? 0) >= formatLevels.packedEntry
+    return this.deps.compresses() && (this.deps.replica()?.status().level ?? 0) >= formatLevels.packedEntry
   }
 
   /** The upload progress of the first snapshot. No caller waits for a later one. */
@@ -259,12 +259,12 @@ export class WitnessClient {
   /** Changes while the replica catches up from the witness. */
   get received(): number {
     const { transfer, session } = this
-    return transfer?.kind === 'download' ? transfer.host.connection.arrivals : (session?.pulledEntries ?? 0)
+    return transfer?.kind === 'download' ? transfer.deps.connection.arrivals : (session?.pulledEntries ?? 0)
   }
 
   /** Counts arrivals from the witness. Undefined unless Raft messages can pass to this id. */
   arrivalsFrom(id: PeerId): number | undefined {
-    return this.session?.id === id && this.session.isChecked ? this.session.host.connection.arrivals : undefined
+    return this.session?.id === id && this.session.isChecked ? this.session.deps.connection.arrivals : undefined
   }
 
   send(message: Message): void {
@@ -281,7 +281,7 @@ export class WitnessClient {
 
   /** Why the leader must not append this command now. */
   refusalOf(command: Command): ReturnReason | undefined {
-    const replica = this.host.replica()
+    const replica = this.deps.replica()
     if (replica?.witness === undefined || command.type !== 'writes') return undefined
     const { configuration, lastIndex, commit } = replica.status()
     const votes = hasWitnessVote(configuration)
@@ -316,8 +316,8 @@ export class WitnessClient {
 
   /** Call it after every change of the replica, and on every tick. */
   advance(): void {
-    const { host, server } = this
-    const replica = host.replica()
+    const { deps, server } = this
+    const replica = deps.replica()
     if (
       server?.report === undefined &&
       (this.session ?? this.transfer ?? this.retryMs ?? replica?.witness) === undefined
@@ -336,30 +336,30 @@ export class WitnessClient {
     const { usage, shortage } = this
     if (typeof shortage === 'number' && usage !== undefined && freeBytes(usage) >= shortage) this.setShortage(undefined)
     this.keepTransfer(server, replica, status && this.dueTransfer(type, status))
-    const { code, explanation: message = '' } = this.standing ?? {}
+    const { code, explanation: message = '' } = this.report ?? {}
     const error = code === undefined ? this.unreadable : { code, message }
-    if (error !== undefined && error.message !== this.reported) host.report(new HarmonyError(error.code, error.message))
+    if (error !== undefined && error.message !== this.reported) deps.report(new HarmonyError(error.code, error.message))
     if (error !== undefined || status?.leader !== undefined) this.reported = error?.message
   }
 
   /** A newcomer has no configuration yet, and would not hear why it finds no room. */
   private get unreadable(): HarmonyError | undefined {
     const manifest = this.server?.report?.manifest
-    return manifest instanceof HarmonyError && this.host.replica()?.witness === undefined ? manifest : undefined
+    return manifest instanceof HarmonyError && this.deps.replica()?.witness === undefined ? manifest : undefined
   }
 
   private get voter(): PeerId | undefined {
-    const configuration = this.host.replica()?.status().configuration
+    const configuration = this.deps.replica()?.status().configuration
     return configuration && hasWitnessVote(configuration) ? configuration.witness?.id : undefined
   }
 
   private changed(): void {
     this.advance()
-    if (this.server?.report?.state.log ?? this.host.replica()?.witness) this.host.onChange()
+    if (this.server?.report?.state.log ?? this.deps.replica()?.witness) this.deps.onChange()
   }
 
   private receive(from: WitnessConnection, answer: Answer): void {
-    const session = this.session?.host.connection === from ? this.session : undefined
+    const session = this.session?.deps.connection === from ? this.session : undefined
     const { transfer } = this
     if (answer.type === 'refused' && answer.code === 'QUOTA') this.shortage = 'overflow'
     else if (answer.type === 'alive') this.deliveredFragments++
@@ -369,11 +369,11 @@ export class WitnessClient {
       const { message } = answer
       if (message.type === 'voteReply' && message.granted) this.onElected(session, message)
       session.onRaft(message)
-    } else if ('snapshot' in answer && transfer?.host.connection === from) transfer.receive(answer)
+    } else if ('snapshot' in answer && transfer?.deps.connection === from) transfer.receive(answer)
     this.changed()
   }
 
-  private onElected({ host: { replica, connection, report }, log }: WitnessSession, { term }: Message): void {
+  private onElected({ deps: { replica, connection, report }, log }: WitnessSession, { term }: Message): void {
     if (term !== replica.status().term) return
     if (this.shortage === 'overflow') replica.dropRefused(log.last)
     this.shortage = undefined
@@ -383,58 +383,58 @@ export class WitnessClient {
   private setShortage(shortage: number | 'snapshot' | undefined): void {
     if (shortage === this.shortage) return
     const isFull = typeof shortage === 'number'
-    if (isFull !== (typeof this.shortage === 'number')) this.session?.host.connection.send({ type: 'full', isFull })
+    if (isFull !== (typeof this.shortage === 'number')) this.session?.deps.connection.send({ type: 'full', isFull })
     this.shortage = shortage
-    this.host.onChange()
+    this.deps.onChange()
   }
 
   private get usage(): Usage | undefined {
     if (this.session?.stage !== 'current') return undefined
-    const { report, replica } = this.session.host
+    const { report, replica } = this.session.deps
     const { allowedBytes, reserveBytes } = report.state
     const { dataBytes } = manifestIn(report)!
     return { allowedBytes, reserveBytes, log: this.session.log, dataBytes, growth: replica.dataBytes - dataBytes }
   }
 
   private keepSession(connection: WitnessConnection | undefined, replica: Replica | undefined): void {
-    const { host, session } = this
+    const { deps, session } = this
     const report = connection?.report
     if (session !== undefined) {
-      if (session.host.report === report && session.id === report.state.log?.id && session.host.replica === replica)
+      if (session.deps.report === report && session.id === report.state.log?.id && session.deps.replica === replica)
         return
       session.end()
       this.session = undefined
       this.deletions.reset()
-      host.onLink(undefined)
+      deps.onLink(undefined)
     }
     if (connection === undefined || report === undefined || replica === undefined) return
-    const { clock, random } = host.platform
+    const { clock, random } = deps.platform
     this.session = new WitnessSession({
-      ...{ ...host, clock, connection, report, replica, keys: this.stay!.keys() },
+      ...{ ...deps, clock, connection, report, replica, keys: this.stay!.keys() },
       random: () => randomUint32(random) / 2 ** 32,
       onChange: () => this.changed(),
       onCopied: ({ index }, bytes) => {
         if (this.usage !== undefined && isReplayLong(this.usage, index, bytes)) this.replayEnd = index
       },
       nextSerial: () => ++this.serial,
-      onChecked: () => host.onLink(report.state.log?.id),
+      onChecked: () => deps.onLink(report.state.log?.id),
     })
   }
 
   private dueTransfer(finding: Finding['type'], status: RaftStatus): TransferKind | 'none' | undefined {
-    const { session, usage, host } = this
+    const { session, usage, deps } = this
     const { configuration, role, applied, firstIndex, changePending } = status
     const { witness } = configuration
     if (session?.needsSnapshot) return 'download'
     if (witness === undefined || !membersOf(configuration).includes(witness.id)) return undefined
     // WIT6, WIT7: only a log that has never voted is created, and not by a newcomer to the room.
     if (finding === 'vacant' && !hasWitnessVote(configuration))
-      return role === 'leader' && !changePending && this.host.isWorking() ? 'upload' : 'none'
+      return role === 'leader' && !changePending && this.deps.isWorking() ? 'upload' : 'none'
     if (usage === undefined || session?.id !== witness.id) return undefined
     const { log } = usage
     const isDue = isSnapshotDue(usage, role !== 'leader' || applied >= log.last.index)
-    const { dataBytes } = session.host.replica
-    const waits = this.deletions.delays(isDue, dataBytes, host.platform.clock.now()) && maySnapshotWait(usage)
+    const { dataBytes } = session.deps.replica
+    const waits = this.deletions.delays(isDue, dataBytes, deps.platform.clock.now()) && maySnapshotWait(usage)
     // Without a reserve no leader can commit, so any device frees space.
     const isWanted =
       role === 'leader'
@@ -453,11 +453,11 @@ export class WitnessClient {
     replica: Replica | undefined,
     due: TransferKind | 'none' | undefined,
   ): void {
-    const { host, transfer: former, session } = this
-    const { clock, random } = host.platform
+    const { deps, transfer: former, session } = this
+    const { clock, random } = deps.platform
     const report = connection?.report
     if (former !== undefined) {
-      const isSame = former.host.report === report && former.host.replica === replica
+      const isSame = former.deps.report === report && former.deps.replica === replica
       if (!isSame || due === undefined || (due === 'download') !== (former.kind === 'download')) former.cancel()
       return
     }
@@ -479,10 +479,10 @@ export class WitnessClient {
         if (this.shortage === 'snapshot') this.shortage = undefined
       } else if (error instanceof WitnessError) {
         if (error.code === 'CORRUPT' && session !== undefined) session.stage = error
-      } else if (!isInterrupted && error.code !== 'LOCKED' && !replica.isStopped) host.report(error)
-      host.guarded(() => this.changed())
+      } else if (!isInterrupted && error.code !== 'LOCKED' && !replica.isStopped) deps.report(error)
+      deps.guarded(() => this.changed())
     }
-    const parts = { connection, report, replica, random, directory: host.directory, keys: this.stay!.keys() }
-    this.transfer = host.startTransfer!(due, { ...parts, packs: this.packs }, end)
+    const parts = { connection, report, replica, random, directory: deps.directory, keys: this.stay!.keys() }
+    this.transfer = deps.startTransfer!(due, { ...parts, packs: this.packs }, end)
   }
 }

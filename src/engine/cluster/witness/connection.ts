@@ -41,7 +41,7 @@ export type ConnectionState =
   | { readonly type: 'down' | 'opening'; readonly problem: HarmonyError | undefined }
   | { readonly type: 'open'; readonly report: Report }
 
-export interface ConnectionHost {
+export interface ConnectionDeps {
   readonly clock: Clock
   readonly self: PeerId
   keys(): WitnessKeys
@@ -64,12 +64,12 @@ export class WitnessConnection {
   state: ConnectionState = { type: 'unknown' }
   url: string | undefined
   /** The answer to the last `seal` or `dismiss` on this pipe. */
-  lockout: Answer<'lockout'> | undefined
+  revocation: Answer<'lockout'> | undefined
   /** Counts messages and their fragments. */
   arrivals = 0
   /** By the wall clock. */
   heardMs: number | undefined
-  private readonly host: ConnectionHost
+  private readonly deps: ConnectionDeps
   private readonly backoff = new Backoff(retryPolicy)
   private signaling: RendezvousSession | undefined
   private offer: WitnessOffer | undefined
@@ -79,8 +79,8 @@ export class WitnessConnection {
   /** The retry while it is down, and else the limit for an answer. */
   private cancelTimer: Cancel | undefined
 
-  constructor(host: ConnectionHost) {
-    this.host = host
+  constructor(deps: ConnectionDeps) {
+    this.deps = deps
   }
 
   get report(): Report | undefined {
@@ -88,12 +88,12 @@ export class WitnessConnection {
   }
 
   get isSealed(): boolean {
-    return this.state.type === 'sealed' || this.lockout?.sealedBy !== undefined
+    return this.state.type === 'sealed' || this.revocation?.sealedBy !== undefined
   }
 
   /** The pipe is older than the news that a log votes, so its report may be older than that log. */
   get precedesVoter(): boolean {
-    const voter = this.host.voter()
+    const voter = this.deps.voter()
     return voter !== undefined && voter !== this.voterAtOpening
   }
 
@@ -123,7 +123,7 @@ export class WitnessConnection {
 
   send(request: Request): void {
     if (this.channel === undefined) return
-    if (request.type === 'seal' || request.type === 'dismiss') this.lockout = undefined
+    if (request.type === 'seal' || request.type === 'dismiss') this.revocation = undefined
     this.channel.send(request)
     if (!unanswered.includes(request.type)) this.awaitAnswer()
   }
@@ -131,7 +131,7 @@ export class WitnessConnection {
   /** Call it while more answers are due. */
   awaitAnswer(): void {
     if (this.channel === undefined) return
-    this.cancelTimer ??= this.host.clock.after(silenceMsMax, () => {
+    this.cancelTimer ??= this.deps.clock.after(silenceMsMax, () => {
       this.signaling?.probe?.()
       this.lose('it does not answer')
     })
@@ -144,8 +144,8 @@ export class WitnessConnection {
 
   /** Replaces the pipe. */
   open(): void {
-    const { host, offer, state } = this
-    if (host.isCut())
+    const { deps, offer, state } = this
+    if (deps.isCut())
       return this.enter({ type: 'down', problem: new HarmonyError('NO_QUORUM', 'this peer is cut off') })
     if (offer === undefined) return this.enter({ type: 'none' })
     this.enter({ type: 'opening', problem: 'problem' in state ? state.problem : undefined })
@@ -158,10 +158,10 @@ export class WitnessConnection {
       onClose: reason => this.channel === channel && this.lose(reason),
     })
     this.channel = channel
-    this.voterAtOpening = host.voter()
-    this.openedMs = host.clock.now()
+    this.voterAtOpening = deps.voter()
+    this.openedMs = deps.clock.now()
     channel.listen()
-    this.send(helloOf(host.keys().access, offer.challenge, host.self))
+    this.send(helloOf(deps.keys().access, offer.challenge, deps.self))
   }
 
   /** Call it when `isCut` has changed, or a refusal may be out of date. */
@@ -175,55 +175,55 @@ export class WitnessConnection {
   }
 
   private lose(reason: string, code: HarmonyError['code'] = 'NO_QUORUM'): void {
-    const { clock } = this.host
+    const { clock } = this.deps
     if (this.state.type === 'open' && clock.now() - this.openedMs > retryPolicy.maxMs) this.backoff.reset()
     this.enter({ type: 'down', problem: new HarmonyError(code, reason) })
     if (this.offer !== undefined) this.retryLater()
   }
 
   private retryLater(): void {
-    const { clock, isNeeded } = this.host
+    const { clock, isNeeded } = this.deps
     this.cancelTimer = clock.after(this.backoff.nextMs(), () => (isNeeded() ? this.open() : this.retryLater()))
   }
 
   private enter(state: ConnectionState): void {
     const { channel } = this
     this.channel = undefined
-    this.lockout = undefined
+    this.revocation = undefined
     channel?.close('the device has closed the pipe')
     this.cancelTimer?.()
     this.cancelTimer = undefined
     this.state = state
-    this.host.onChange()
+    this.deps.onChange()
   }
 
   private hear(): void {
     this.arrivals++
-    this.heardMs = this.host.clock.wall()
+    this.heardMs = this.deps.clock.wall()
     this.cancelTimer?.()
     this.cancelTimer = undefined
   }
 
   private receive(answer: Answer): void {
     this.hear()
-    if (answer.type === 'ping') return this.send({ type: 'pong', isLeading: this.host.isLeading() })
+    if (answer.type === 'ping') return this.send({ type: 'pong', isLeading: this.deps.isLeading() })
     if (answer.type === 'refused') this.onRefused(answer)
-    if (answer.type === 'lockout') this.lockout = answer
-    if (answer.type === 'lockout' && this.isSealed) this.host.onSealed()
+    if (answer.type === 'lockout') this.revocation = answer
+    if (answer.type === 'lockout' && this.isSealed) this.deps.onSealed()
     if (answer.type === 'state') this.note(answer)
-    this.host.onAnswer(this, answer)
+    this.deps.onAnswer(this, answer)
   }
 
   private onRefused({ code, message }: Answer<'refused'>): void {
-    const { host } = this
+    const { deps } = this
     if (message === movedMessage) {
       if (this.state.type === 'sealed') return
       this.state = { type: 'sealed' }
-      return host.onSealed()
+      return deps.onSealed()
     }
     if (message === removedMessage) {
-      if (host.isReturning()) return this.send({ type: 'dismiss', device: host.self, isRemoved: false })
-      host.onRemoved()
+      if (deps.isReturning()) return this.send({ type: 'dismiss', device: deps.self, isRemoved: false })
+      deps.onRemoved()
     }
     this.lose(message, code)
   }
@@ -231,7 +231,7 @@ export class WitnessConnection {
   private note(state: Answer<'state'>): void {
     const { report = { state, manifest: undefined, encryptedManifest: undefined } } = this
     const { log } = state
-    const manifest = state.manifest ? decryptManifest(this.host.keys(), state.manifest) : report.manifest
+    const manifest = state.manifest ? decryptManifest(this.deps.keys(), state.manifest) : report.manifest
     const fits =
       manifest instanceof HarmonyError ||
       (manifest?.snapshot === log?.snapshot &&

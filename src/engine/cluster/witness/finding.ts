@@ -7,7 +7,7 @@
 import { HarmonyError } from '../../../base/errors.ts'
 import type { ClusterId } from '../../../base/ids.ts'
 import { hasWitnessVote } from '../../raft/configuration.ts'
-import { electionOf } from '../../raft/drawn-terms.ts'
+import { electionOf } from '../../raft/random-terms.ts'
 import { hasAllCommands, type Position, shareHistory } from '../../raft-group/position.ts'
 import type { Replica } from '../../raft-group/replica.ts'
 import type { Tombstone } from '../../witness/wire.ts'

@@ -30,7 +30,7 @@ import type { StoredEntry } from './keys.ts'
 /** A step ends once it has unpacked this much. */
 const stepBytes = 4 * 1024 * 1024
 
-export interface IntakeHost {
+export interface IntakeDeps {
   readonly clock: Pick<Clock, 'after'>
   readonly replica: Replica
   readonly engine: Pick<GroupEngine, 'read'>
@@ -68,7 +68,7 @@ export function pullProgress(
 }
 
 export class Intake {
-  private readonly host: IntakeHost
+  private readonly deps: IntakeDeps
   private readonly log: Pick<Pulled, 'last' | 'term'>
   /** The values that this pull has unpacked. Later entries may be deltas over them. */
   private readonly recent = new RecentValues()
@@ -81,8 +81,8 @@ export class Intake {
   /** The highest commit index that the entries so far name. */
   private commit = 0
 
-  constructor(host: IntakeHost, log: Pick<Pulled, 'last' | 'term' | 'prev'>, stored: readonly StoredEntry[]) {
-    this.host = host
+  constructor(deps: IntakeDeps, log: Pick<Pulled, 'last' | 'term' | 'prev'>, stored: readonly StoredEntry[]) {
+    this.deps = deps
     this.log = log
     this.prev = log.prev
     this.stored = stored
@@ -90,7 +90,7 @@ export class Intake {
 
   /** Call it once. It schedules the later steps itself. */
   step(): void {
-    const { replica, done } = this.host
+    const { replica, done } = this.deps
     let bytes = 0
     while (this.next < this.stored.length) {
       const entry = this.stored[this.next]!
@@ -112,7 +112,7 @@ export class Intake {
   }
 
   private unpackFromStore(entry: Entry, opened: Opened): void {
-    const { replica, done } = this.host
+    const { replica, done } = this.deps
     const keys = opened.names.map(({ key }) => key)
     this.deliverAndRead(keys, values => {
       // The entry itself may have overwritten its bases by now.
@@ -126,7 +126,7 @@ export class Intake {
 
   /** Delivers what is ready, and reads these keys once the replica has applied all commits. */
   private deliverAndRead(keys: readonly Uint8Array[], then: (values: Values) => void): void {
-    const { replica, engine, clock, resume, done } = this.host
+    const { replica, engine, clock, resume, done } = this.deps
     if (!this.deliver()) return done(false)
     const before = replica.status()
     const onRead = (values: Values): void =>
@@ -145,7 +145,7 @@ export class Intake {
     const { prev, ready: entries } = this
     this.ready = []
     this.prev = entries.at(-1) ?? prev
-    return this.host.replica.pulled({
+    return this.deps.replica.pulled({
       ...this.log,
       prev,
       entries,

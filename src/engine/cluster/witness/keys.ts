@@ -9,7 +9,7 @@
  *   entry                        u8 kind | varint its leader's commit index | data (`appends.ts`)
  *
  * An entry is bound to the term of its predecessor, too. No two leaderships share a term
- * (`raft/drawn-terms.ts`), so the entries are a chain.
+ * (`raft/random-terms.ts`), so the entries are a chain.
  */
 import { xchacha20poly1305 } from '@noble/ciphers/chacha.js'
 import { ByteReader, ByteWriter } from '../../../base/byte-codec.ts'

@@ -14,13 +14,13 @@ import type { Index, PeerId } from '../../../base/ids.ts'
 import { formatLevels } from '../../../base/levels.ts'
 import type { Clock } from '../../../platform.ts'
 import { decodeConfiguration, hasWitnessVote, isWitnessed, votesAlone } from '../../raft/configuration.ts'
-import { electionOf } from '../../raft/drawn-terms.ts'
+import { electionOf } from '../../raft/random-terms.ts'
 import type { LogPoint, Message } from '../../raft/types.ts'
 import type { Progress } from '../../raft-group/part-rows.ts'
 import { hasAllCommands, shareHistory } from '../../raft-group/position.ts'
 import type { Replica } from '../../raft-group/replica.ts'
 import { type Answer, type LogSummary, type Request, retainedBytesMin } from '../../witness/wire.ts'
-import { type Append, Appends, type AppendsHost } from './appends.ts'
+import { type Append, Appends, type AppendsDeps } from './appends.ts'
 import type { Report, WitnessConnection } from './connection.ts'
 import { hasMissedMove, manifestIn } from './finding.ts'
 import { Intake, pullProgress } from './intake.ts'
@@ -42,7 +42,7 @@ const campaignsMax = 20
 const fewEntries = 4
 const replies: readonly Message['type'][] = ['preVoteReply', 'voteReply', 'appendReply', 'heartbeatReply']
 
-export interface SessionHost extends Pick<AppendsHost, 'engine' | 'guarded' | 'onCopied'> {
+export interface SessionDeps extends Pick<AppendsDeps, 'engine' | 'guarded' | 'onCopied'> {
   readonly clock: Clock
   readonly self: PeerId
   readonly connection: WitnessConnection
@@ -72,7 +72,7 @@ class LacksCommitsError extends HarmonyError {
 }
 
 export class WitnessSession {
-  readonly host: SessionHost
+  readonly deps: SessionDeps
   readonly id: PeerId
   stage: 'unchecked' | 'current' | 'behind' | HarmonyError = 'unchecked'
   /** Grows while the replica catches up. */
@@ -96,11 +96,11 @@ export class WitnessSession {
   private deposedBy: number | undefined
   private heartbeat = { atMs: Number.NEGATIVE_INFINITY, context: 0 }
 
-  constructor(host: SessionHost) {
-    this.host = host
+  constructor(deps: SessionDeps) {
+    this.deps = deps
     this.id = this.log.id
     this.appends = new Appends({
-      ...host,
+      ...deps,
       mayPack: entry => this.mayPack(entry),
       send: append => this.sendAppend(append),
     })
@@ -112,7 +112,7 @@ export class WitnessSession {
   }
 
   get log(): LogSummary {
-    return this.host.report.state.log!
+    return this.deps.report.state.log!
   }
 
   get isChecked(): boolean {
@@ -120,12 +120,12 @@ export class WitnessSession {
   }
 
   get hasMissedMove(): boolean {
-    return hasMissedMove(this.host.report, this.host.replica)
+    return hasMissedMove(this.deps.report, this.deps.replica)
   }
 
   /** The removal of this log is committed. An old copy of the witness's files brings it back. */
   get isRemoved(): boolean {
-    const { replica } = this.host
+    const { replica } = this.deps
     const { witness } = replica
     const { changePending, commit } = replica.status()
     if (changePending || this.hasMissedMove) return false
@@ -135,19 +135,19 @@ export class WitnessSession {
 
   /** The witness answers, but lets this device commit nothing. */
   get isStalled(): boolean {
-    return this.campaigns.count > campaignsMax && this.campaigns.commit === this.host.replica.status().commit
+    return this.campaigns.count > campaignsMax && this.campaigns.commit === this.deps.replica.status().commit
   }
 
   /** A leader would send its own snapshot, so that one gets a moment to appear. */
   get needsSnapshot(): boolean {
-    const { replica, clock } = this.host
+    const { replica, clock } = this.deps
     if (this.stage !== 'behind' || replica.leader !== undefined) return false
     return this.source === 'witness' || this.apart === undefined || clock.now() - this.apart.sinceMs > patienceMs / 2
   }
 
   /** Call it after every change, and on every tick. */
   advance(): void {
-    const { replica, report, clock, self, connection } = this.host
+    const { replica, report, clock, self, connection } = this.deps
     const { configuration, term, commit } = replica.status()
     const named = report.state.leader
     const isSoleVoter = isWitnessed(configuration)
@@ -163,7 +163,7 @@ export class WitnessSession {
     const nowMs = clock.now()
     const isLed = replica.leader !== undefined
     if (isLed || named === undefined || named === self) this.apart = undefined
-    else this.apart ??= { sinceMs: nowMs, takeOverMs: nowMs + patienceMs * (1 + this.host.random()) }
+    else this.apart ??= { sinceMs: nowMs, takeOverMs: nowMs + patienceMs * (1 + this.deps.random()) }
     if (this.stage === 'behind' && commit >= this.log.base.index && replica.position() !== undefined) {
       this.stage = 'current'
       this.level = undefined
@@ -191,7 +191,7 @@ export class WitnessSession {
   /** For a message of another device. */
   admits(message: Message): boolean {
     const { type, term, from } = message
-    const { replica, report } = this.host
+    const { replica, report } = this.deps
     const { votes, snapshotBytes, entryBytes, base } = this.log
     // The leader of that log has another history, and its heartbeats would pass for health.
     if (this.stage instanceof LacksCommitsError) return from !== report.state.leader
@@ -215,7 +215,7 @@ export class WitnessSession {
 
   /** Raft tolerates the loss of what is not sent. */
   send(message: Message): void {
-    const { replica, connection } = this.host
+    const { replica, connection } = this.deps
     const { configuration } = replica.status()
     if (!this.isChecked || message.to !== this.id || (this.log.votes && !hasWitnessVote(configuration))) return
     if (message.type === 'append') return this.appends.add(message)
@@ -228,7 +228,7 @@ export class WitnessSession {
    * vote raises the term too, but only a won election leads to an entry of that term.
    */
   onState(): void {
-    const { replica, report, self, onSameId } = this.host
+    const { replica, report, self, onSameId } = this.deps
     const { log, leader } = report.state
     if (log?.id !== this.id || !this.isChecked || !replica.isWitnessed) return
     if (leader === self && replica.leader === self && log.term > replica.status().term) this.deposedBy = log.term
@@ -238,13 +238,13 @@ export class WitnessSession {
   onRaft(message: Message): void {
     const isReply = replies.includes(message.type) && message.from === this.id
     if (message.type === 'appendReply' && !message.ok) this.appends.reset()
-    if (isReply && this.isChecked && this.isPlausible(message.term)) this.host.replica.step(message)
+    if (isReply && this.isChecked && this.isPlausible(message.term)) this.deps.replica.step(message)
   }
 
   onPulled(answer: Answer<'pulled'>): void {
     const { serial, prev, entries } = answer
     const { asked } = this
-    const { replica, report } = this.host
+    const { replica, report } = this.deps
     if (serial === this.tail?.serial) this.tail = answer
     if (asked instanceof Intake || serial !== asked?.serial) return
     // Nothing else vouches for the term of `prev`.
@@ -257,7 +257,7 @@ export class WitnessSession {
       return replica.whenApplied(asked.commit.index, () => {
         const own = replica.position()
         this.asked = undefined
-        this.level = { atMs: this.host.clock.now(), leader: undefined }
+        this.level = { atMs: this.deps.clock.now(), leader: undefined }
         if (own === undefined || manifestIn(report)?.log !== this.id) return
         if (shareHistory(own, position)) this.enter('behind')
         else this.lacks(asked)
@@ -271,7 +271,7 @@ export class WitnessSession {
 
   /** A device that had the lost entries, but not as committed, may append them again. */
   private checkAgain(): void {
-    const { replica, report, clock } = this.host
+    const { replica, report, clock } = this.deps
     if (replica.leader !== undefined && replica.leader === report.state.leader) replica.dropLeader()
     const isDue = this.asked === undefined && clock.now() - this.level!.atMs >= pullEveryMs
     if (isDue && replica.position() !== undefined) this.pull()
@@ -284,10 +284,10 @@ export class WitnessSession {
 
   /** @param through Once this entry is applied, it is known whether the log has all commands. */
   private fork(through: Index): void {
-    const { replica, report } = this.host
+    const { replica, report } = this.deps
     const { position } = manifestIn(report)!
     replica.whenApplied(through, () =>
-      this.host.forked(() => {
+      this.deps.forked(() => {
         const own = replica.position()
         return own?.index === replica.status().lastIndex && (own.at === 0 || hasAllCommands(position, own))
       }),
@@ -298,20 +298,20 @@ export class WitnessSession {
     const before = this.stage instanceof LacksCommitsError ? 'unchecked' : this.stage
     if (before instanceof HarmonyError) return
     this.stage = stage
-    if (before === 'unchecked') this.host.onChecked()
+    if (before === 'unchecked') this.deps.onChecked()
     if (before === 'unchecked' && this.needsSnapshot) this.pullTail()
   }
 
   private pullTail(): void {
     const { base } = this.log
-    this.tail = { type: 'pull', serial: this.host.nextSerial(), commit: base, after: base, wantsEntries: true }
-    this.host.connection.send(this.tail)
+    this.tail = { type: 'pull', serial: this.deps.nextSerial(), commit: base, after: base, wantsEntries: true }
+    this.deps.connection.send(this.tail)
   }
 
   /** The answer may be old, so it may only extend the log. */
   private takeTail(): void {
     const { tail } = this
-    const { replica } = this.host
+    const { replica } = this.deps
     this.tail = undefined
     if (tail === undefined || this.asked !== undefined || replica.leader !== undefined) return
     if (tail.type === 'pull') {
@@ -329,11 +329,11 @@ export class WitnessSession {
   }
 
   private pull(after?: LogPoint): void {
-    const { replica, connection } = this.host
+    const { replica, connection } = this.deps
     const { configuration, commit, lastIndex } = replica.status()
     this.asked = {
       type: 'pull',
-      serial: this.host.nextSerial(),
+      serial: this.deps.nextSerial(),
       commit: replica.pointAt(commit),
       after: after !== undefined && after.index >= commit ? after : replica.pointAt(lastIndex),
       wantsEntries: replica.leader === undefined && !(this.stage instanceof LacksCommitsError),
@@ -356,19 +356,19 @@ export class WitnessSession {
 
   private lacks({ isBinding }: Pull): void {
     this.source = 'any'
-    this.level = { atMs: this.host.clock.now(), leader: undefined }
+    this.level = { atMs: this.deps.clock.now(), leader: undefined }
     if (isBinding) {
       this.stage = new LacksCommitsError()
       return
     }
-    if (this.hasMissedMove) this.fork(this.host.replica.status().commit)
+    if (this.hasMissedMove) this.fork(this.deps.replica.status().commit)
     // While devices vote, the witness may be behind like any follower.
     else this.enter('current')
   }
 
   /** WIT2 */
   private take(prev: LogPoint, stored: Answer<'pulled'>['entries']): void {
-    const { replica, keys, guarded, onChange } = this.host
+    const { replica, keys, guarded, onChange } = this.deps
     const { last, term } = this.log
     const found = keys.decryptEntries({ cluster: replica.cluster, log: this.id }, prev, stored)
     if (found === undefined) {
@@ -397,14 +397,14 @@ export class WitnessSession {
         onChange()
       })
     const log = { prev, last, term: this.isPlausible(term, end) ? term : end.term }
-    const intake = new Intake({ ...this.host, resume, done }, log, found)
+    const intake = new Intake({ ...this.deps, resume, done }, log, found)
     this.downloaded = pullProgress(this.downloaded, this.log, prev, stored)
     this.asked = intake
     intake.step()
   }
 
   private caughtUp(): void {
-    const { replica, report, clock, self } = this.host
+    const { replica, report, clock, self } = this.deps
     const { last, term } = this.log
     this.downloaded = undefined
     this.source = 'any'
@@ -422,31 +422,31 @@ export class WitnessSession {
   }
 
   private get takesOver(): boolean {
-    const { clock, report, isLinked } = this.host
+    const { clock, report, isLinked } = this.deps
     return this.apart !== undefined && clock.now() >= this.apart.takeOverMs && !isLinked(report.state.leader!)
   }
 
   private isPlausible(term: number, authentic?: LogPoint): boolean {
-    const known = Math.max(this.host.replica.status().lastTerm, authentic?.term ?? 0)
+    const known = Math.max(this.deps.replica.status().lastTerm, authentic?.term ?? 0)
     return electionOf(term) <= electionOf(known) + electionsAheadMax
   }
 
   /** A device of 0.4 must meet the level before it meets such an entry. */
   private mayPack({ index }: LogPoint): boolean {
-    const { replica, report, compresses } = this.host
+    const { replica, report, compresses } = this.deps
     const { level, commit } = replica.status()
     return compresses() && ((index > commit ? level : manifestIn(report)?.level) ?? 0) >= formatLevels.packedEntry
   }
 
   private sendAppend(append: Append): void {
-    const { replica, keys, connection } = this.host
+    const { replica, keys, connection } = this.deps
     const prev = { index: append.prevIndex, term: append.prevTerm }
     const entries = keys.encryptEntries({ cluster: replica.cluster, log: this.id }, prev, append.entries, append.commit)
     if (this.isChecked) connection.send({ type: 'raft', votes: replica.isWitnessed, message: { ...append, entries } })
   }
 
   private forWitness(message: Message): Message | undefined {
-    const { clock } = this.host
+    const { clock } = this.deps
     switch (message.type) {
       case 'heartbeat':
         if (message.context <= this.heartbeat.context && clock.now() - this.heartbeat.atMs < heartbeatEveryMs) return

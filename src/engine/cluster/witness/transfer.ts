@@ -12,7 +12,7 @@ export class WitnessError extends HarmonyError {}
 /** `resume`: uploads what the spool has, or removes it. */
 export type TransferKind = 'upload' | 'download' | 'resume'
 
-export interface TransferHost {
+export interface TransferDeps {
   readonly connection: WitnessConnection
   readonly report: Report
   readonly replica: Replica
@@ -24,7 +24,7 @@ export interface TransferHost {
 
 export interface Transfer {
   readonly kind: TransferKind
-  readonly host: TransferHost
+  readonly deps: TransferDeps
   /** How much of the snapshot this device has. */
   readonly bytes: number
   /** How much of it the witness has. Undefined until an upload has begun there. */
@@ -34,4 +34,4 @@ export interface Transfer {
 }
 
 /** It completes after it has returned. Errors: WitnessError, ABORTED, and those of the storage. */
-export type StartTransfer = (kind: TransferKind, host: TransferHost, done: Done) => Transfer
+export type StartTransfer = (kind: TransferKind, deps: TransferDeps, done: Done) => Transfer

@@ -25,7 +25,7 @@ import type { Cancel, Clock, Endpoint, EndpointEvents, Lane, LinkMedium, Transpo
 import type { Trials } from '../trials.ts'
 import { ackWeight, Backlog, messageWeight } from './backlog.ts'
 import { DirectAttempts } from './direct-attempts.ts'
-import { type Carrier, Path, type PathHost, type PathKind } from './path.ts'
+import { type Carrier, Path, type PathDeps, type PathKind } from './path.ts'
 import type { SecurePipe } from './secure-pipe.ts'
 import {
   type Counts,
@@ -45,8 +45,8 @@ const bufferedBytesMax = 16 * 1024 * 1024
  * On a narrow connection the sender of much data needs signs of life before `ackWeight` has
  * arrived.
  */
-const lifeSignMs = 150
-const lifeSignBytes = 4096
+const keepAliveMs = 150
+const keepAliveBytes = 4096
 /** A path is left after this much silence at least, */
 const silenceMsMin = 1000
 /** and this long after another has answered: a peer that was busy answers on both, in any order. */
@@ -91,7 +91,7 @@ interface Sending {
 
 const sending = (): Sending => ({ backlog: new Backlog(), path: undefined, isAnnounced: false, isDrainOwed: false })
 
-export class MovingEndpoint implements Endpoint, PathHost {
+export class MovingEndpoint implements Endpoint, PathDeps {
   readonly binding: Uint8Array
   readonly messageBytesMax = linkMessageBytesMax
   readonly clock: Clock
@@ -322,7 +322,7 @@ export class MovingEndpoint implements Endpoint, PathHost {
     if (isNew) this.received[lane]++
     this.owedBytes += bytes.length
     const isMuch = this.owedBytes + ++this.owedMessages * messageWeight >= ackWeight
-    if (isMuch || (bytes.length >= lifeSignBytes && nowMs - path.sentMs >= lifeSignMs)) {
+    if (isMuch || (bytes.length >= keepAliveBytes && nowMs - path.sentMs >= keepAliveMs)) {
       this.owedBytes = 0
       this.owedMessages = 0
       path.tell('ack')

@@ -6,7 +6,8 @@
  *   <- e, ee
  *
  * The payload of the first message is protected by the pre-shared key alone, and can be replayed.
- * All that follows has fresh keys. Reading is total: it returns undefined for a message that fails.
+ * All that follows has fresh keys. Reading never throws: it returns undefined for a message that
+ * fails.
  */
 import { chacha20poly1305 } from '@noble/ciphers/chacha.js'
 import { hkdf } from '@noble/hashes/hkdf.js'

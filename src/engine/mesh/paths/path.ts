@@ -29,7 +29,7 @@ const roundTripMsMax = 2000
 const replyBytesMax = 32
 const replyMsMax = 100
 
-export interface PathHost {
+export interface PathDeps {
   readonly clock: Clock
   readonly received: Counts
   onSilent(path: Path): void
@@ -48,18 +48,18 @@ export class Path {
   sentMs = 0
   /** Since when an answer is awaited. */
   waitingSinceMs = 0
-  private readonly host: PathHost
+  private readonly deps: PathDeps
   private heardMs = Number.NEGATIVE_INFINITY
   private askedMs = 0
   private unansweredBytes = 0
   private roundTripMs: number | undefined
   private timer: Cancel | undefined
 
-  constructor(kind: PathKind, medium: LinkMedium, carrier: Carrier, host: PathHost) {
+  constructor(kind: PathKind, medium: LinkMedium, carrier: Carrier, deps: PathDeps) {
     this.kind = kind
     this.medium = medium
     this.carrier = carrier
-    this.host = host
+    this.deps = deps
   }
 
   get isUsable(): boolean {
@@ -68,7 +68,7 @@ export class Path {
 
   /** Sends a numbered message. The timer is not moved for each one: it looks when it fires. */
   send(lane: Lane, bytes: Uint8Array): void {
-    const now = this.host.clock.now()
+    const now = this.deps.clock.now()
     this.sentMs = now
     if (this.state === 'calm' && (bytes.length > replyBytesMax || now - this.heardMs > replyMsMax)) this.wait(now)
     this.unansweredBytes += bytes.length
@@ -76,13 +76,13 @@ export class Path {
   }
 
   tell(kind: StatusKind): void {
-    this.sentMs = this.host.clock.now()
-    this.carrier.send('consensus', encodePathMessage({ kind, received: this.host.received }))
+    this.sentMs = this.deps.clock.now()
+    this.carrier.send('consensus', encodePathMessage({ kind, received: this.deps.received }))
   }
 
   /** Tests the path, unless a test is under way. */
   ask(): void {
-    if (this.state === 'calm') this.wait(this.host.clock.now())
+    if (this.state === 'calm') this.wait(this.deps.clock.now())
     if (this.state !== 'waiting') return
     this.state = 'asked'
     this.sendQuestion()
@@ -94,7 +94,7 @@ export class Path {
     this.state = 'unproven'
     this.timer?.()
     const limitMs = unprovenMsMax + 4 * (this.roundTripMs ?? roundTripMsMax)
-    this.timer = this.host.clock.after(limitMs, () => this.host.onExpired(this))
+    this.timer = this.deps.clock.after(limitMs, () => this.deps.onExpired(this))
     this.sendQuestion()
   }
 
@@ -105,7 +105,7 @@ export class Path {
 
   onAnswer(): void {
     const { roundTripMs } = this
-    const sampleMs = Math.min(roundTripMsMax, this.host.clock.now() - this.askedMs)
+    const sampleMs = Math.min(roundTripMsMax, this.deps.clock.now() - this.askedMs)
     // One late answer of a busy peer must not delay the next fallback for long.
     this.roundTripMs =
       roundTripMs === undefined ? sampleMs : (roundTripMs + Math.min(sampleMs, 2 * roundTripMs + patienceMs)) / 2
@@ -121,7 +121,7 @@ export class Path {
   }
 
   private sendQuestion(): void {
-    this.askedMs = this.host.clock.now()
+    this.askedMs = this.deps.clock.now()
     this.tell('ask')
   }
 
@@ -129,7 +129,7 @@ export class Path {
     this.state = 'waiting'
     this.waitingSinceMs = nowMs
     this.unansweredBytes = 0
-    this.timer ??= this.host.clock.after(this.limitMs(), () => this.look())
+    this.timer ??= this.deps.clock.after(this.limitMs(), () => this.look())
   }
 
   private limitMs(): number {
@@ -139,14 +139,14 @@ export class Path {
   }
 
   private look(): void {
-    const { clock } = this.host
+    const { clock } = this.deps
     this.timer = undefined
     if (this.state !== 'waiting' && this.state !== 'asked') return
     const sinceMs = this.state === 'waiting' ? this.waitingSinceMs : this.askedMs
     let leftMs = sinceMs + this.limitMs() - clock.now()
     if (leftMs < 1 && this.state === 'asked') {
       this.state = 'silent'
-      return this.host.onSilent(this)
+      return this.deps.onSilent(this)
     }
     if (leftMs < 1) {
       this.ask()

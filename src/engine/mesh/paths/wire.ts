@@ -14,8 +14,8 @@
  *   6 left     the same. The sender has left the better paths, because they are silent.
  *   7 close    the same. The sender has closed the link.
  *
- * The link's messages and notes are numbered from 0 in each lane, by their order alone. Decoding is
- * total. Unknown kinds from 128 on are skipped, and have no number.
+ * The link's messages and notes are numbered from 0 in each lane, by their order alone. Decoding
+ * never throws. Unknown kinds from 128 on are skipped, and have no number.
  */
 import { ByteReader, ByteWriter } from '../../../base/byte-codec.ts'
 import { crc32c } from '../../../base/checksum.ts'

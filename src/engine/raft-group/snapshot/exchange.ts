@@ -6,23 +6,23 @@ import type { ClusterId, GroupId } from '../../../base/ids.ts'
 import type { Raft } from '../../raft/raft.ts'
 import { heldLogBytesMax } from '../checkpoints.ts'
 import type { GroupLog } from '../group-log.ts'
-import type { ReplicaHost } from '../replica-host.ts'
+import type { ReplicaDeps } from '../replica-deps.ts'
 import type { ApplyMachine } from '../state-machine/apply.ts'
 import { SnapshotInstaller } from './install.ts'
 import { SnapshotSink } from './sink.ts'
 import { SnapshotSource } from './source.ts'
 
-export interface SnapshotExchangeHost {
+export interface SnapshotExchangeDeps {
   readonly group: GroupId
   readonly cluster: ClusterId
   readonly raft: Raft
   readonly log: GroupLog
   readonly machine: ApplyMachine
-  readonly host: ReplicaHost
-  /** As `SnapshotSourceHost`. */
+  readonly deps: ReplicaDeps
+  /** As `SnapshotSourceDeps`. */
   readonly pieceBytesMax: number
   readonly random: () => number
-  /** As `SnapshotInstallerHost`. */
+  /** As `SnapshotInstallerDeps`. */
   stopped(): boolean
   applying(): boolean
   drainCore(): void
@@ -35,9 +35,9 @@ export class SnapshotExchange {
   readonly sink: SnapshotSink
   readonly installer: SnapshotInstaller
 
-  constructor(replica: SnapshotExchangeHost) {
-    const { group, cluster, raft, log, machine, host, random, pieceBytesMax, failed } = replica
-    const { clock, directory, engine, checkpoints } = host
+  constructor(replica: SnapshotExchangeDeps) {
+    const { group, cluster, raft, log, machine, deps, random, pieceBytesMax, failed } = replica
+    const { clock, directory, engine, checkpoints } = deps
     this.source = new SnapshotSource({
       engine,
       clock,
@@ -46,17 +46,17 @@ export class SnapshotExchange {
       describe: () => {
         const { applied, settled } = machine
         if (replica.stopped() || this.installer.active || !settled || applied === 0) return undefined
-        return { base: raft.baseAt(applied), note: machine.note(cluster) }
+        return { base: raft.baseAt(applied), metadata: machine.metadata(cluster) }
       },
       writing: () => raft.commit < raft.status().lastIndex,
-      shortestMs: peer => host.shortestMs?.(peer) ?? 0,
+      shortestMs: peer => deps.shortestMs?.(peer) ?? 0,
       reaches: base => base.index + 1 >= raft.status().firstIndex,
       // While nothing can be committed, perhaps because the receivers have the majority, a newer
       // snapshot would be the same.
       overdue: (base, times) =>
         base.index < machine.applied &&
         log.bytesBehind(base.index) > times * heldLogBytesMax(checkpoints.bytesBetween, engine.status().bytes),
-      send: (to, piece) => host.sendPiece(to, piece),
+      send: (to, piece) => deps.sendPiece(to, piece),
       onFatal: failed,
     })
     this.sink = new SnapshotSink({
@@ -66,11 +66,11 @@ export class SnapshotExchange {
       group,
       cluster,
       wants: base => base.index > raft.status().commit,
-      send: (to, ask) => host.sendAsk(to, ask),
-      bulkBytesFrom: peer => host.bulkBytesFrom(peer),
-      marginMs: peer => host.marginMs(peer),
+      send: (to, ask) => deps.sendAsk(to, ask),
+      bulkBytesFrom: peer => deps.bulkBytesFrom(peer),
+      marginMs: peer => deps.marginMs(peer),
       received: snapshot => this.installer.install(snapshot),
-      refused: problem => host.onRefused(problem),
+      refused: problem => deps.onRefused(problem),
       onFatal: failed,
     })
     this.installer = new SnapshotInstaller({
@@ -83,7 +83,7 @@ export class SnapshotExchange {
       whenIdle: run => checkpoints.whenIdle(run),
       checkpoint: () => checkpoints.make(() => {}),
       release: () => this.sink.end(),
-      replaced: () => host.onReplaced(),
+      replaced: () => deps.onReplaced(),
       installed: () => replica.installed(),
     })
   }

@@ -13,11 +13,11 @@ import type { GroupEngine } from '../../storage/engine.ts'
 import type { Description } from '../checkpoints.ts'
 import type { GroupLog } from '../group-log.ts'
 import type { ApplyMachine } from '../state-machine/apply.ts'
-import { encodeCheckpointNote, type LogBegin } from '../state-machine/checkpoint-note.ts'
+import { encodeCheckpointMetadata, type LogBegin } from '../state-machine/checkpoint-metadata.ts'
 import type { ReceivedSnapshot } from './sink.ts'
 
 /** The parts of a replica that an installation changes, and the callbacks it needs. */
-export interface SnapshotInstallerHost {
+export interface SnapshotInstallerDeps {
   readonly cluster: ClusterId
   readonly raft: Raft
   readonly log: GroupLog
@@ -45,7 +45,7 @@ export interface SnapshotInstallerHost {
 }
 
 export class SnapshotInstaller {
-  private readonly host: SnapshotInstallerHost
+  private readonly deps: SnapshotInstallerDeps
   /** Received while entries were being applied. */
   private waiting: ReceivedSnapshot | undefined
   private running = false
@@ -53,8 +53,8 @@ export class SnapshotInstaller {
   /** The state is that of the snapshot, and waits for its checkpoint. */
   private filled: { readonly base: LogBase; readonly isKnown: boolean; begin?: LogBegin } | undefined
 
-  constructor(host: SnapshotInstallerHost) {
-    this.host = host
+  constructor(deps: SnapshotInstallerDeps) {
+    this.deps = deps
   }
 
   /** The replica's state is incomplete: it must neither apply entries nor serve reads. */
@@ -80,14 +80,14 @@ export class SnapshotInstaller {
    * An earlier checkpoint may have shortened the log since the state was loaded.
    */
   describe(): Description | undefined {
-    const { host, filled } = this
+    const { deps, filled } = this
     if (filled === undefined) return undefined
-    const { cluster, raft, log, machine } = host
+    const { cluster, raft, log, machine } = deps
     const begin = filled.isKnown
-      ? log.beginBehind(index(raft.status().firstIndex - 1), raft, host.areShared())
+      ? log.beginBehind(index(raft.status().firstIndex - 1), raft, deps.areShared())
       : log.beginAnew(filled.base, raft)
     filled.begin = begin
-    return { begin, note: encodeCheckpointNote(begin, machine.note(cluster)) }
+    return { begin, metadata: encodeCheckpointMetadata(begin, machine.metadata(cluster)) }
   }
 
   /** A checkpoint with this beginning has the new state. */
@@ -96,22 +96,22 @@ export class SnapshotInstaller {
   }
 
   install(snapshot: ReceivedSnapshot): void {
-    const { host } = this
-    if (this.running || host.applying()) {
+    const { deps } = this
+    if (this.running || deps.applying()) {
       this.waiting = snapshot
       return
     }
     // A new leader may have sent the entries meanwhile.
-    if (snapshot.base.index <= host.machine.applied) return host.release()
+    if (snapshot.base.index <= deps.machine.applied) return deps.release()
     this.running = true
-    host.begins()
-    host.whenIdle(() => {
-      if (host.stopped()) return
+    deps.begins()
+    deps.whenIdle(() => {
+      if (deps.stopped()) return
       this.loading = true
-      fill(host.machine, host.engine, snapshot, error => {
+      fill(deps.machine, deps.engine, snapshot, error => {
         this.loading = false
-        if (error !== undefined) return host.failed(error)
-        host.replaced()
+        if (error !== undefined) return deps.failed(error)
+        deps.replaced()
         this.checkpoint(snapshot)
       })
     })
@@ -130,27 +130,27 @@ export class SnapshotInstaller {
   }
 
   private checkpoint({ base }: ReceivedSnapshot): void {
-    const { host } = this
+    const { deps } = this
     // Entries that the core still holds go to the log first: one of them may be the last one that
     // the snapshot covers.
-    host.drainCore()
-    if (host.stopped()) return
-    this.filled = { base, isKnown: host.raft.has(base) }
-    host.checkpoint()
+    deps.drainCore()
+    if (deps.stopped()) return
+    this.filled = { base, isKnown: deps.raft.has(base) }
+    deps.checkpoint()
   }
 
   /** The checkpoint is durable. */
   inForce(): void {
-    const { host, filled } = this
-    if (filled?.begin === undefined || host.stopped()) return
+    const { deps, filled } = this
+    if (filled?.begin === undefined || deps.stopped()) return
     const { base, isKnown, begin } = filled
-    host.raft.restore(base)
-    host.machine.idle.forget(begin.base.index)
-    if (!isKnown) host.log.replace(begin)
-    host.release()
+    deps.raft.restore(base)
+    deps.machine.idle.forget(begin.base.index)
+    if (!isKnown) deps.log.replace(begin)
+    deps.release()
     this.filled = undefined
     this.running = false
-    host.installed()
+    deps.installed()
   }
 }
 
@@ -158,12 +158,12 @@ export class SnapshotInstaller {
  * In memory, the old state is gone at once, unless the engine loads the new one beside it. Errors:
  * CORRUPT, those of the storage.
  */
-function fill(machine: ApplyMachine, engine: GroupEngine, { note, next }: ReceivedSnapshot, done: Done): void {
+function fill(machine: ApplyMachine, engine: GroupEngine, { metadata, next }: ReceivedSnapshot, done: Done): void {
   machine.reset()
   repeat(again =>
     next(read => {
       if (!read.ok) done(read.error)
-      else if (read.value === undefined) machine.install(note, done)
+      else if (read.value === undefined) machine.install(metadata, done)
       else engine.load(read.value, error => (error === undefined ? again() : done(error)))
     }),
   )

@@ -27,10 +27,10 @@ import type { ClusterId, GroupId, PeerId } from '../../../base/ids.ts'
 import type { Clock, Completion, Directory, Done, LogFile } from '../../../platform.ts'
 import type { LogBase } from '../../raft/types.ts'
 import type { Change } from '../../storage/engine.ts'
-import { decodeNote, type Note } from '../state-machine/apply-note.ts'
+import { type ApplyMetadata, decodeMetadata } from '../state-machine/apply-metadata.ts'
 import { incomingFile } from './incoming-file.ts'
 import {
-  afterNote,
+  afterMetadata,
   areInOrder,
   isSamePlace,
   piecesMax,
@@ -53,13 +53,13 @@ const aheadBytesMax = 32 * 1024 * 1024
 const keepMs = 4_000
 const refusalMs = 30_000
 /** More than the sessions and idempotency keys of a state machine can take. */
-const noteBytesMax = 512 * 1024 * 1024
+const metadataBytesMax = 512 * 1024 * 1024
 const headBytes = 8
 
 /** A complete snapshot in the file. It can be read once, from its start. */
 export interface ReceivedSnapshot {
   readonly base: LogBase
-  readonly note: Note
+  readonly metadata: ApplyMetadata
   /**
    * Passes undefined at the end. Never completes once the sink was reset, because this peer may
    * have rejoined as a new member by then.
@@ -67,7 +67,7 @@ export interface ReceivedSnapshot {
   next(done: Completion<readonly Change[] | undefined>): void
 }
 
-export interface SnapshotSinkHost {
+export interface SnapshotSinkDeps {
   readonly clock: Clock
   readonly directory: Directory
   readonly group: GroupId
@@ -88,7 +88,7 @@ export interface SnapshotSinkHost {
 }
 
 export class SnapshotSink {
-  private readonly host: SnapshotSinkHost
+  private readonly deps: SnapshotSinkDeps
   /** Undefined: the store is not encrypted. */
   private readonly cipher: Cipher | undefined
   private file: LogFile | undefined
@@ -112,7 +112,7 @@ export class SnapshotSink {
   private patience = patienceMs
   private number = 0
   private base: LogBase | undefined
-  private note: ByteWriter | undefined
+  private metadata: ByteWriter | undefined
   private after: Uint8Array | undefined
   private bytes = 0
   /** The last snapshot, if it was refused. `isRepeated`: so was the one before, from that peer. */
@@ -120,10 +120,10 @@ export class SnapshotSink {
     | { readonly from: PeerId | undefined; readonly atMs: number; readonly isRepeated: boolean }
     | undefined
 
-  constructor(host: SnapshotSinkHost) {
-    this.host = host
+  constructor(deps: SnapshotSinkDeps) {
+    this.deps = deps
     // The file ends with this process, and so do its keys.
-    this.cipher = host.directory.encryption?.keys().cipher('incoming')
+    this.cipher = deps.directory.encryption?.keys().cipher('incoming')
   }
 
   /** Bytes received so far; undefined if no snapshot is being received. */
@@ -133,14 +133,14 @@ export class SnapshotSink {
 
   /** The leader keeps sending invalid snapshots, so what arrives from it is no progress. */
   get isInVain(): boolean {
-    return this.refusal?.isRepeated === true && this.refusal.from === this.host.leader()
+    return this.refusal?.isRepeated === true && this.refusal.from === this.deps.leader()
   }
 
   /** The leader says that this peer needs a snapshot. */
   needed(): void {
-    const { host, refusal } = this
+    const { deps, refusal } = this
     if (this.active || this.stopped) return
-    if (refusal !== undefined && refusal.from === host.leader() && host.clock.now() - refusal.atMs < refusalMs) return
+    if (refusal !== undefined && refusal.from === deps.leader() && deps.clock.now() - refusal.atMs < refusalMs) return
     this.active = true
     this.number = 0
     this.bytes = 0
@@ -151,7 +151,7 @@ export class SnapshotSink {
 
   /** A new link to this peer is up. Messages that were in transit on an older one are lost. */
   linked(peer: PeerId): void {
-    if (!this.active || peer !== this.host.leader()) return
+    if (!this.active || peer !== this.deps.leader()) return
     this.patience = patienceMs
     this.asked = undefined
     this.early = []
@@ -159,15 +159,15 @@ export class SnapshotSink {
   }
 
   tick(): void {
-    const { host, asked } = this
+    const { deps, asked } = this
     if (!this.active) return
     if (this.busy) return this.keep()
-    const leader = host.leader()
+    const leader = deps.leader()
     if (asked !== leader) this.patience = patienceMs
     if (asked === undefined && leader !== undefined) return this.ask()
-    if (leader !== undefined && leader === asked) this.notice(host.bulkBytesFrom(leader))
-    const lineMs = leader !== undefined && leader === asked ? 4 * host.marginMs(leader) : 0
-    if (host.clock.now() - this.waitsSinceMs <= this.patience + lineMs) return this.keep()
+    if (leader !== undefined && leader === asked) this.notice(deps.bulkBytesFrom(leader))
+    const lineMs = leader !== undefined && leader === asked ? 4 * deps.marginMs(leader) : 0
+    if (deps.clock.now() - this.waitsSinceMs <= this.patience + lineMs) return this.keep()
     // The longer interval stays for the next pieces, because they come over the same link.
     if (asked !== undefined) this.patience = Math.min(patienceMsMax, this.patience * 2)
     this.ask()
@@ -177,19 +177,19 @@ export class SnapshotSink {
   private notice(arrivedBytes: number): void {
     const isArriving = arrivedBytes > this.arrivedBytes && arrivedBytes - this.askedAtBytes < aheadBytesMax
     this.arrivedBytes = arrivedBytes
-    if (isArriving) this.waitsSinceMs = this.host.clock.now()
+    if (isArriving) this.waitsSinceMs = this.deps.clock.now()
   }
 
   arrived(piece: SnapshotPiece): void {
-    const { host } = this
+    const { deps } = this
     if (!this.active || this.stopped) return
     if (this.busy) {
       if (this.early.length < piecesMax) this.early.push(piece)
       return
     }
-    if (!host.wants(piece.base)) return this.end()
+    if (!deps.wants(piece.base)) return this.end()
     const first = piece.after === undefined
-    if (piece.snapshot !== this.number ? !first || piece.note === undefined : !isSamePlace(piece.after, this.after))
+    if (piece.snapshot !== this.number ? !first || piece.metadata === undefined : !isSamePlace(piece.after, this.after))
       return
     if (crc32c(piece.rows) !== piece.crc) return this.ask()
     const rows = unpackRows(piece.rows)
@@ -203,10 +203,10 @@ export class SnapshotSink {
         file.truncate(0)
         this.number = piece.snapshot
         this.base = piece.base
-        this.note = new ByteWriter(1024)
+        this.metadata = new ByteWriter(1024)
         this.bytes = 0
       }
-      if (piece.note !== undefined) this.note?.raw(piece.note)
+      if (piece.metadata !== undefined) this.metadata?.raw(piece.metadata)
       const { cipher } = this
       const rowsStored = cipher === undefined ? piece.rows : sealed(cipher, piece.rows, placeBytes(file.end))
       const crc = cipher === undefined ? piece.crc : crc32c(rowsStored)
@@ -214,12 +214,12 @@ export class SnapshotSink {
       file.append(rowsStored)
       whenWritten(file, error => {
         if (session !== this.session) return
-        if (error !== undefined) return host.onFatal(error)
+        if (error !== undefined) return deps.onFatal(error)
         this.bytes += piece.rows.length
-        this.after = rows.at(-1)?.key.slice() ?? afterNote(this.note?.length ?? 0)
+        this.after = rows.at(-1)?.key.slice() ?? afterMetadata(this.metadata?.length ?? 0)
         if (piece.last) return this.finish(file)
         this.busy = false
-        this.ask(this.asked === host.leader())
+        this.ask(this.asked === deps.leader())
         for (const next of this.early.splice(0)) this.arrived(next)
       })
     })
@@ -229,30 +229,30 @@ export class SnapshotSink {
    * What is wrong with the piece; undefined if it can follow the pieces before it. The leader may
    * be broken or hostile.
    */
-  private problemWith({ base, after, last, note }: SnapshotPiece, rows: readonly Change[]): string | undefined {
-    const { note: before } = this
-    const noteBytes = (after === undefined ? 0 : (before?.length ?? 0)) + (note?.length ?? 0)
-    if (noteBytes > noteBytesMax) return `its note has more than ${noteBytesMax} bytes`
+  private problemWith({ base, after, last, metadata }: SnapshotPiece, rows: readonly Change[]): string | undefined {
+    const { metadata: before } = this
+    const metadataBytes = (after === undefined ? 0 : (before?.length ?? 0)) + (metadata?.length ?? 0)
+    if (metadataBytes > metadataBytesMax) return `its note has more than ${metadataBytesMax} bytes`
     if (base.configuration.voters.length === 0) return 'it has no voters'
     if (after !== undefined && !sameBase(base, this.base)) return 'its pieces belong to different snapshots'
     if (!areInOrder(rows, after)) return 'its rows are out of order or malformed'
-    return last || rows.length > 0 || (note?.length ?? 0) > 0 ? undefined : 'a piece is empty but not the last'
+    return last || rows.length > 0 || (metadata?.length ?? 0) > 0 ? undefined : 'a piece is empty but not the last'
   }
 
   private refuse(problem: string): void {
-    const { host, refusal } = this
-    const from = host.leader()
-    this.refusal = { from, atMs: host.clock.now(), isRepeated: refusal !== undefined && refusal.from === from }
+    const { deps, refusal } = this
+    const from = deps.leader()
+    this.refusal = { from, atMs: deps.clock.now(), isRepeated: refusal !== undefined && refusal.from === from }
     this.end()
-    host.refused(problem)
+    deps.refused(problem)
   }
 
   private keep(): void {
-    const { host } = this
-    const leader = host.leader()
-    if (leader === undefined || host.clock.now() - this.sentMs <= keepMs) return
-    this.sentMs = host.clock.now()
-    host.send(leader, stillNeeded(this.number))
+    const { deps } = this
+    const leader = deps.leader()
+    if (leader === undefined || deps.clock.now() - this.sentMs <= keepMs) return
+    this.sentMs = deps.clock.now()
+    deps.send(leader, stillNeeded(this.number))
   }
 
   /** Discards what was received. */
@@ -263,7 +263,7 @@ export class SnapshotSink {
     this.early = []
     this.number = 0
     this.base = undefined
-    this.note = undefined
+    this.metadata = undefined
     this.file?.truncate(0)
     this.file?.sync(() => {})
   }
@@ -271,26 +271,26 @@ export class SnapshotSink {
   stop(): void {
     this.end()
     this.stopped = true
-    this.file?.close(() => this.host.directory.remove(incomingFile(this.host.group), () => {}))
+    this.file?.close(() => this.deps.directory.remove(incomingFile(this.deps.group), () => {}))
     this.file = undefined
   }
 
   /** @param continues See `SnapshotWindow`. */
   private ask(continues = false): void {
-    this.sentMs = this.host.clock.now()
+    this.sentMs = this.deps.clock.now()
     this.waitsSinceMs = this.sentMs
-    const leader = this.host.leader()
+    const leader = this.deps.leader()
     this.asked = leader
     if (leader === undefined) return
-    this.askedAtBytes = this.host.bulkBytesFrom(leader)
+    this.askedAtBytes = this.deps.bulkBytesFrom(leader)
     this.arrivedBytes = this.askedAtBytes
-    const pieces = Math.min(piecesMax, 1 + Math.floor(this.host.marginMs(leader) / pieceEveryMs))
+    const pieces = Math.min(piecesMax, 1 + Math.floor(this.deps.marginMs(leader) / pieceEveryMs))
     const after = this.number === 0 ? undefined : this.after
-    this.host.send(leader, { snapshot: this.number, after, window: { pieces, continues } })
+    this.deps.send(leader, { snapshot: this.number, after, window: { pieces, continues } })
   }
 
   private open(then: (file: LogFile) => void): void {
-    const { file, host } = this
+    const { file, deps } = this
     if (file !== undefined) return then(file)
     // The piece will be requested again.
     const later = (): void => {
@@ -298,7 +298,7 @@ export class SnapshotSink {
     }
     if (this.opening) return later()
     this.opening = true
-    host.directory.openLog(incomingFile(host.group), opened => {
+    deps.directory.openLog(incomingFile(deps.group), opened => {
       this.opening = false
       if (this.stopped) {
         if (opened.ok) opened.value.close(() => {})
@@ -310,24 +310,24 @@ export class SnapshotSink {
       }
       // The file is still open in the replica that this one replaced.
       if (opened.error.code === 'LOCKED') later()
-      else host.onFatal(opened.error)
+      else deps.onFatal(opened.error)
     })
   }
 
   private finish(file: LogFile): void {
-    const { base, note: noteBytes, session } = this
-    if (base === undefined || noteBytes === undefined) return this.end()
-    const note = decodeNote(noteBytes.finish())
-    if (!note.ok) return this.refuse(note.error.message)
-    if (note.value.cluster !== this.host.cluster || note.value.applied !== base.index) {
+    const { base, metadata: metadataBytes, session } = this
+    if (base === undefined || metadataBytes === undefined) return this.end()
+    const metadata = decodeMetadata(metadataBytes.finish())
+    if (!metadata.ok) return this.refuse(metadata.error.message)
+    if (metadata.value.cluster !== this.deps.cluster || metadata.value.applied !== base.index) {
       return this.refuse('its note belongs to another cluster or entry')
     }
     this.refusal = undefined
     let at = 0
     const { end } = file
-    this.host.received({
+    this.deps.received({
       base,
-      note: note.value,
+      metadata: metadata.value,
       next: done => {
         if (at >= end) return done({ ok: true, value: undefined })
         file.read(at, headBytes, head => {

@@ -22,16 +22,16 @@ import type { Cancel, Clock } from '../../../platform.ts'
 import type { LogBase } from '../../raft/types.ts'
 import type { EngineSnapshot, GroupEngine } from '../../storage/engine.ts'
 import {
-  afterNote,
+  afterMetadata,
   isSamePlace,
   isStillNeeded,
-  noteBytesBefore,
+  metadataBytesBefore,
   packRows,
   type SnapshotAsk,
   type SnapshotPiece,
 } from './wire.ts'
 
-export interface SnapshotSourceHost {
+export interface SnapshotSourceDeps {
   readonly engine: GroupEngine
   readonly clock: Clock
   /** Size of one piece, which holds at least one row. */
@@ -42,7 +42,7 @@ export interface SnapshotSourceHost {
    * Describes the current state; undefined while an entry is being applied. `retry` is called after
    * that.
    */
-  describe(): { readonly base: LogBase; readonly note: Uint8Array } | undefined
+  describe(): { readonly base: LogBase; readonly metadata: Uint8Array } | undefined
   /**
    * More log has been written after this entry than `times` the amount that is kept for a
    * snapshot's receivers.
@@ -61,7 +61,7 @@ export interface SnapshotSourceHost {
 interface Held {
   readonly number: number
   readonly base: LogBase
-  readonly note: Uint8Array
+  readonly metadata: Uint8Array
   readonly snapshot: EngineSnapshot
   usedMs: number
 }
@@ -93,7 +93,7 @@ const restMsMin = 10
 const fastRoundTripMs = 25
 
 export class SnapshotSource {
-  private readonly host: SnapshotSourceHost
+  private readonly deps: SnapshotSourceDeps
   private held: Held | undefined
   private taking = false
   /** When the last piece was sent. */
@@ -107,8 +107,8 @@ export class SnapshotSource {
   /** Receivers that wait for a snapshot to be taken. */
   private readonly asking = new Set<PeerId>()
 
-  constructor(host: SnapshotSourceHost) {
-    this.host = host
+  constructor(deps: SnapshotSourceDeps) {
+    this.deps = deps
   }
 
   /** The log must keep the entries after this one for the receivers of the retained snapshot. */
@@ -117,12 +117,12 @@ export class SnapshotSource {
   }
 
   asked(from: PeerId, ask: SnapshotAsk): void {
-    const { held, host } = this
+    const { held, deps } = this
     if (isStillNeeded(ask)) {
-      if (held !== undefined && (ask.snapshot === held.number || ask.snapshot === 0)) held.usedMs = host.clock.now()
+      if (held !== undefined && (ask.snapshot === held.number || ask.snapshot === 0)) held.usedMs = deps.clock.now()
       return
     }
-    if (held !== undefined && (ask.snapshot === held.number || host.reaches(held.base))) {
+    if (held !== undefined && (ask.snapshot === held.number || deps.reaches(held.base))) {
       if (ask.snapshot === held.number) return this.continueTransfer(held, from, ask)
       // The receiver has written a piece of an earlier snapshot. The first of this one is behind
       // it.
@@ -139,10 +139,10 @@ export class SnapshotSource {
   }
 
   tick(): void {
-    const { held, host } = this
+    const { held, deps } = this
     if (held === undefined) return
-    if (host.clock.now() - held.usedMs > heldMs) this.times = 1
-    else if (host.overdue(held.base, this.times)) this.times = Math.min(timesMax, this.times * 2)
+    if (deps.clock.now() - held.usedMs > heldMs) this.times = 1
+    else if (deps.overdue(held.base, this.times)) this.times = Math.min(timesMax, this.times * 2)
     else return
     this.release()
   }
@@ -160,20 +160,20 @@ export class SnapshotSource {
   }
 
   private take(): void {
-    const { engine, clock } = this.host
+    const { engine, clock } = this.deps
     if (this.taking) return
     this.taking = true
     engine.snapshot(taken => {
       this.taking = false
-      if (!taken.ok) return this.host.onFatal(taken.error)
-      const described = this.host.describe()
+      if (!taken.ok) return this.deps.onFatal(taken.error)
+      const described = this.deps.describe()
       if (described === undefined || described.base.index !== taken.value.applied || this.asking.size === 0) {
         return taken.value.release()
       }
       this.release()
       const held = {
         ...described,
-        number: Math.max(1, this.host.random()),
+        number: Math.max(1, this.deps.random()),
         snapshot: taken.value,
         usedMs: clock.now(),
       }
@@ -193,9 +193,9 @@ export class SnapshotSource {
   }
 
   private continueTransfer(held: Held, to: PeerId, { after, window }: SnapshotAsk): void {
-    const { clock } = this.host
-    const isWriting = this.host.writing()
-    const shortestMs = this.host.shortestMs(to)
+    const { clock } = this.deps
+    const isWriting = this.deps.writing()
+    const shortestMs = this.deps.shortestMs(to)
     const isFast = shortestMs > 0 && shortestMs < fastRoundTripMs
     const pieces = isWriting && isFast ? 1 : (window?.pieces ?? 1)
     const known = window?.continues === true ? this.transfers.get(to) : undefined
@@ -217,13 +217,13 @@ export class SnapshotSource {
    */
   private unreadable({ base }: Held, error: HarmonyError): void {
     this.release()
-    if (error.code === 'CORRUPT' && base.configuration.voters.length > 2) this.host.onFatal(error)
+    if (error.code === 'CORRUPT' && base.configuration.voters.length > 2) this.deps.onFatal(error)
   }
 
   private rest(held: Held, transfer: Transfer, ms: number): void {
     transfer.step = 'resting'
     transfer.cancelPause?.()
-    transfer.cancelPause = this.host.clock.after(Math.min(breatherMsMax, ms), () => {
+    transfer.cancelPause = this.deps.clock.after(Math.min(breatherMsMax, ms), () => {
       transfer.step = 'idle'
       this.fill(held, transfer)
     })
@@ -234,7 +234,7 @@ export class SnapshotSource {
     if (transfer.step !== 'idle' || transfer.ends.length >= transfer.pieces) return
     const { number, base, snapshot } = held
     const { to, next: after } = transfer
-    const { pieceBytesMax, clock } = this.host
+    const { pieceBytesMax, clock } = this.deps
     held.usedMs = clock.now()
     transfer.step = 'reading'
     const send = (piece: SnapshotPiece, end: Uint8Array): void => {
@@ -242,24 +242,25 @@ export class SnapshotSource {
       transfer.step = piece.last ? 'over' : 'idle'
       transfer.next = end
       transfer.ends.push(end)
-      this.host.send(to, piece)
+      this.deps.send(to, piece)
       const tookMs = clock.now() - this.gaveMs
       if (piece.last || tookMs < restMsMin) this.fill(held, transfer)
-      else this.rest(held, transfer, this.host.writing() ? 2 * tookMs : restMsMin)
+      else this.rest(held, transfer, this.deps.writing() ? 2 * tookMs : restMsMin)
     }
-    const noteFrom = noteBytesBefore(after)
-    const note = noteFrom === undefined ? undefined : held.note.subarray(noteFrom, noteFrom + pieceBytesMax)
-    if (noteFrom !== undefined && noteFrom + pieceBytesMax < held.note.length) {
+    const metadataFrom = metadataBytesBefore(after)
+    const metadata =
+      metadataFrom === undefined ? undefined : held.metadata.subarray(metadataFrom, metadataFrom + pieceBytesMax)
+    if (metadataFrom !== undefined && metadataFrom + pieceBytesMax < held.metadata.length) {
       const nothing = new Uint8Array(0)
-      const part = { snapshot: number, base, after, note, last: false, rows: nothing, crc: crc32c(nothing) }
-      return send(part, afterNote(noteFrom + pieceBytesMax))
+      const part = { snapshot: number, base, after, metadata, last: false, rows: nothing, crc: crc32c(nothing) }
+      return send(part, afterMetadata(metadataFrom + pieceBytesMax))
     }
-    const behind = noteFrom === undefined ? after : undefined
-    snapshot.read(packRows(behind, pieceBytesMax - (note?.length ?? 0)), packed => {
+    const behind = metadataFrom === undefined ? after : undefined
+    snapshot.read(packRows(behind, pieceBytesMax - (metadata?.length ?? 0)), packed => {
       if (this.held !== held || this.transfers.get(to) !== transfer) return
       if (!packed.ok) return this.unreadable(held, packed.error)
-      const { lastKey = afterNote(held.note.length), ...content } = packed.value
-      send({ snapshot: number, base, after, note, ...content }, lastKey)
+      const { lastKey = afterMetadata(held.metadata.length), ...content } = packed.value
+      send({ snapshot: number, base, after, metadata, ...content }, lastKey)
     })
   }
 }

@@ -10,7 +10,7 @@
  *                                                                in force there
  *           | bool, bytes after: as requested
  *           | bool last
- *           | bool, bytes note: a part of it (`raft-group/state-machine/apply-note.ts`)
+ *           | bool, bytes note: a part of it (`raft-group/state-machine/apply-metadata.ts`)
  *           | u32 CRC-32C of the rows | rows
  *   rows    { bytes key | bytes stored value } to the end
  *
@@ -24,7 +24,7 @@
  * A receiver that is installing a complete snapshot sends `after` 0x00 alone at intervals. It needs
  * no answer; the leader then keeps the snapshot and the log after it.
  *
- * Decoding is total.
+ * Decoding never throws.
  */
 import { ByteReader, ByteWriter } from '../../../base/byte-codec.ts'
 import { compareBytes, keySuccessor } from '../../../base/bytes.ts'
@@ -64,7 +64,7 @@ export interface SnapshotPiece {
   readonly base: LogBase
   readonly after: Uint8Array | undefined
   readonly last: boolean
-  readonly note: Uint8Array | undefined
+  readonly metadata: Uint8Array | undefined
   readonly rows: Uint8Array
   readonly crc: number
 }
@@ -83,11 +83,14 @@ export function decodeAsk(reader: ByteReader): SnapshotAsk {
   return { ...ask, window: { pieces, continues: reader.bool() } }
 }
 
-export function encodePiece(writer: ByteWriter, { snapshot, base, after, last, note, rows, crc }: SnapshotPiece): void {
+export function encodePiece(
+  writer: ByteWriter,
+  { snapshot, base, after, last, metadata, rows, crc }: SnapshotPiece,
+): void {
   writer.varint(snapshot).varint(base.index).varint(base.term).bytes(encodeConfiguration(base.configuration))
   optional(writer, after)
   writer.bool(last)
-  optional(writer, note)
+  optional(writer, metadata)
   writer.u32(crc).raw(rows)
 }
 
@@ -98,11 +101,11 @@ export function decodePiece(reader: ByteReader): SnapshotPiece | undefined {
   const configuration = decodeConfiguration(reader.bytes())
   const after = readOptional(reader)
   const last = reader.bool()
-  const note = readOptional(reader)
+  const metadata = readOptional(reader)
   const crc = reader.u32()
   const rows = reader.rest()
   if (reader.failed || !configuration.ok || snapshot === 0 || at.index === 0 || at.term === 0) return undefined
-  return { snapshot, base: { ...at, configuration: configuration.value }, after, last, note, rows, crc }
+  return { snapshot, base: { ...at, configuration: configuration.value }, after, last, metadata, rows, crc }
 }
 
 /**
@@ -163,10 +166,10 @@ export function areInOrder(rows: readonly Change[], after: Uint8Array | undefine
 }
 
 /** Value of `after` for a receiver that has this many bytes of the note. */
-export const afterNote = (bytes: number): Uint8Array => new ByteWriter(8).u8(0).u32(bytes).finish()
+export const afterMetadata = (bytes: number): Uint8Array => new ByteWriter(8).u8(0).u32(bytes).finish()
 
 /** How many bytes of the note the receiver has; undefined if it has all of it. */
-export function noteBytesBefore(after: Uint8Array | undefined): number | undefined {
+export function metadataBytesBefore(after: Uint8Array | undefined): number | undefined {
   if (after === undefined) return 0
   const reader = new ByteReader(after)
   if (after.length > 0 && reader.u8() !== 0) return undefined

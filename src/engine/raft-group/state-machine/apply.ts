@@ -17,8 +17,8 @@ import type { Change, GroupEngine, Update, View } from '../../storage/engine.ts'
 import { type Marker, markerAt } from '../additions/plain.ts'
 import { isPartKey } from '../part-rows.ts'
 import { StoredValues } from '../versioned.ts'
-import { encodeNote, type Note } from './apply-note.ts'
-import { decodeCheckpointNote } from './checkpoint-note.ts'
+import { type ApplyMetadata, encodeMetadata } from './apply-metadata.ts'
+import { decodeCheckpointMetadata } from './checkpoint-metadata.ts'
 import {
   type CommandHeader,
   decodeCommand,
@@ -32,13 +32,13 @@ import {
   type WriteOp,
   type WritesCommand,
 } from './command.ts'
+import { DecisionRecords, noDecisionRecords } from './decision-records.ts'
 import { type Epoch, type EpochTable, withEpoch } from './epochs.ts'
 import { IdleWrites } from './idle-writes.ts'
 import type { Phase } from './phase.ts'
 import { PhasedWrites } from './phased-writes.ts'
 import { PreparedTransactions } from './prepared.ts'
 import { type Outcome, type Session, Sessions } from './sessions.ts'
-import { noSettlements, Settlements } from './settlements.ts'
 import { ChecksInOrder, lookUp, validate } from './validation.ts'
 
 /** The result of a write. */
@@ -93,8 +93,8 @@ export class ApplyMachine {
   /** As far back as the log goes. */
   readonly idle = new IdleWrites()
   readonly prepared = new PreparedTransactions()
-  readonly settlements = new Settlements()
-  private readonly phases = new PhasedWrites(this.prepared, this.settlements, this.sessions)
+  readonly decisionRecords = new DecisionRecords()
+  private readonly phases = new PhasedWrites(this.prepared, this.decisionRecords, this.sessions)
   private appliedIndex = toIndex(0)
   private lastTimestamp = timestamp(0)
   /**
@@ -116,16 +116,16 @@ export class ApplyMachine {
   constructor(engine: GroupEngine, cluster: ClusterId) {
     this.engine = engine
     this.cluster = cluster
-    if (engine.applied === 0 || engine.note === undefined) return
-    const decoded = decodeCheckpointNote(engine.note)
+    if (engine.applied === 0 || engine.metadata === undefined) return
+    const decoded = decodeCheckpointMetadata(engine.metadata)
     if (!decoded.ok) throw decoded.error
-    const note = decoded.value.machine
-    if (note.cluster !== cluster) {
+    const metadata = decoded.value.machine
+    if (metadata.cluster !== cluster) {
       this.engine.reset()
       return
     }
-    assert(note.applied === engine.applied, `a note of ${note.applied} for a state of ${engine.applied}`)
-    this.restore(note)
+    assert(metadata.applied === engine.applied, `a note of ${metadata.applied} for a state of ${engine.applied}`)
+    this.restore(metadata)
   }
 
   get applied(): Index {
@@ -165,7 +165,7 @@ export class ApplyMachine {
     return this.sessions.lookupKey(idempotencyKey) !== undefined
   }
   private get isInvolved(): boolean {
-    return this.prepared.joined > 0 || this.settlements.open.size > 0
+    return this.prepared.joined > 0 || this.decisionRecords.open.size > 0
   }
   /**
    * Hash of everything applied since the group was founded, and of its outcomes: equal on every
@@ -235,7 +235,7 @@ export class ApplyMachine {
     this.sessions.clear()
     this.idle.import({ behind: toIndex(0), writes: [] })
     this.prepared.clear()
-    this.settlements.import(noSettlements)
+    this.decisionRecords.import(noDecisionRecords)
     this.appliedIndex = toIndex(0)
     this.lastTimestamp = timestamp(0)
     this.settledTimestamp = timestamp(0)
@@ -256,13 +256,13 @@ export class ApplyMachine {
   }
 
   /** The engine was filled with the state of another machine, which this note belongs to. */
-  install(note: Note, done: Done): void {
+  install(metadata: ApplyMetadata, done: Done): void {
     const nothing = { changes: [], result: undefined }
     this.engine.update(
       () => nothing,
-      note.applied,
+      metadata.applied,
       updated => {
-        if (updated.ok) this.restore(note)
+        if (updated.ok) this.restore(metadata)
         done(updated.ok ? undefined : updated.error)
       },
     )
@@ -270,11 +270,11 @@ export class ApplyMachine {
 
   /**
    * Encodes the part of the state that is not in the engine's keys, for a checkpoint between two
-   * entries. Format: `raft-group/state-machine/apply-note.ts`.
+   * entries. Format: `raft-group/state-machine/apply-metadata.ts`.
    */
-  note(cluster: ClusterId): Uint8Array {
+  metadata(cluster: ClusterId): Uint8Array {
     assert(!this.applying, 'a checkpoint in the middle of an entry')
-    return encodeNote({
+    return encodeMetadata({
       cluster,
       applied: this.appliedIndex,
       timestamp: this.lastTimestamp,
@@ -284,24 +284,24 @@ export class ApplyMachine {
       sessions: this.sessions.export(),
       idle: this.idle.export(),
       prepared: this.prepared.export(),
-      settlements: this.settlements.export(),
+      decisionRecords: this.decisionRecords.export(),
       epochs: this.epochTable,
     })
   }
 
-  private restore(note: Note): void {
-    this.appliedIndex = note.applied
-    this.lastTimestamp = note.timestamp
-    this.settledTimestamp = note.timestamp
-    this.engine.restored(note.timestamp)
-    this.everWritten = note.everWritten
-    this.dissolved = note.dissolved
-    this.hash = note.fingerprint
-    this.sessions.import(note.sessions)
-    this.idle.import(note.idle)
-    this.prepared.import(note.prepared)
-    this.settlements.import(note.settlements)
-    this.epochTable = note.epochs ?? { known: [], isDue: note.timestamp === 0 }
+  private restore(metadata: ApplyMetadata): void {
+    this.appliedIndex = metadata.applied
+    this.lastTimestamp = metadata.timestamp
+    this.settledTimestamp = metadata.timestamp
+    this.engine.restored(metadata.timestamp)
+    this.everWritten = metadata.everWritten
+    this.dissolved = metadata.dissolved
+    this.hash = metadata.fingerprint
+    this.sessions.import(metadata.sessions)
+    this.idle.import(metadata.idle)
+    this.prepared.import(metadata.prepared)
+    this.decisionRecords.import(metadata.decisionRecords)
+    this.epochTable = metadata.epochs ?? { known: [], isDue: metadata.timestamp === 0 }
   }
 
   private begin(entry: Entry, { at }: CommandHeader, stamps: number): void {

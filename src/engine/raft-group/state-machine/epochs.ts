@@ -64,7 +64,7 @@ export function writeEpochs(writer: ByteWriter, known: readonly Epoch[]): ByteWr
   return writer
 }
 
-/** Total: any error fails the reader. */
+/** Never throws: any error fails the reader. */
 export function readEpochs(reader: ByteReader): readonly Epoch[] {
   const after = (before: number): number => {
     const sum = before + reader.varint()

@@ -4,19 +4,19 @@
  */
 import type { Timestamp } from '../../../base/ids.ts'
 import type { CommandHeader, Write } from './command.ts'
+import type { DecisionRecords } from './decision-records.ts'
 import { isStored } from './phase.ts'
 import type { PreparedTransactions } from './prepared.ts'
 import type { Outcome, Sessions } from './sessions.ts'
-import type { Settlements } from './settlements.ts'
 
 export class PhasedWrites {
   private readonly prepared: PreparedTransactions
-  private readonly settlements: Settlements
+  private readonly decisionRecords: DecisionRecords
   private readonly sessions: Sessions
 
-  constructor(prepared: PreparedTransactions, settlements: Settlements, sessions: Sessions) {
+  constructor(prepared: PreparedTransactions, decisionRecords: DecisionRecords, sessions: Sessions) {
     this.prepared = prepared
-    this.settlements = settlements
+    this.decisionRecords = decisionRecords
     this.sessions = sessions
   }
 
@@ -33,16 +33,16 @@ export class PhasedWrites {
     if (phase.type === 'join' && phase.held !== undefined) return this.prepared.joinHeld(phase, phase.held, at)
     if (phase.type === 'settle') {
       const { idempotencyKey: key } = write
-      const known = this.settlements.settle(phase, key === undefined ? undefined : this.sessions.lookupKey(key), at)
+      const known = this.decisionRecords.settle(phase, key === undefined ? undefined : this.sessions.lookupKey(key), at)
       const held = phase.commit?.held
       if (known !== undefined || held === undefined) return known
       const refusal = this.prepared.settleHeld(held, write.ops, at)
       // An incomplete command decides nothing: the client sends it again.
-      if (refusal?.type !== 'unready') this.settlements.decide(phase, refusal !== undefined, at)
+      if (refusal?.type !== 'unready') this.decisionRecords.decide(phase, refusal !== undefined, at)
       return refusal ?? { type: 'committed', at }
     }
     if (phase.type !== 'forget') return undefined
-    this.settlements.forget(phase.ids)
+    this.decisionRecords.forget(phase.ids)
     return { type: 'committed', at }
   }
 
@@ -54,7 +54,7 @@ export class PhasedWrites {
     const { phase } = write
     const isFree = phase === undefined && this.prepared.size === 0
     const refusal = conflict ?? (isFree ? undefined : this.prepared.refusal(write))
-    if (phase?.type === 'settle') this.settlements.decide(phase, refusal !== undefined, at)
+    if (phase?.type === 'settle') this.decisionRecords.decide(phase, refusal !== undefined, at)
     else if (refusal === undefined && isStored(phase)) this.prepared.add(write, phase, wallMs)
     return refusal ?? { type: 'committed', at }
   }

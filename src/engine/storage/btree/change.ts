@@ -84,7 +84,7 @@ export class TreeChange extends TreeInsertion {
     const old = pages.cell(base, slot)
     const previous = pages.valueBytes(old)
     const oldRest = pages.restBytes(base, old)
-    const oldChain = this.displace(old)
+    const oldChain = this.supersede(old)
     const at = this.isFewWithout(level, slot) ? this.neighboursOf(level) : undefined
     if (at === undefined) this.removeAlone(level, slot)
     else {
@@ -98,7 +98,7 @@ export class TreeChange extends TreeInsertion {
         this.mergeLeaves(level, at)
       } else if (!this.shareLeaves(level, at)) this.removeAlone(level, slot)
     }
-    if (oldChain !== 0) this.displaceChain(oldChain, previous, oldRest)
+    if (oldChain !== 0) this.supersedeChain(oldChain, previous, oldRest)
     return previous
   }
 

@@ -4,7 +4,7 @@
  */
 
 import type { PageId } from '../buffer-pool/page-source.ts'
-import type { DisplacedSink } from '../mvcc/displaced.ts'
+import type { SupersededSink } from '../mvcc/superseded.ts'
 import type { HashIndex } from './hash-index.ts'
 import type { Chains } from './overflow.ts'
 import type { Pages, RestOrder } from './page.ts'
@@ -20,7 +20,7 @@ export interface ChangedTree extends RestOrder {
   /** Undefined while several threads change the tree. */
   readonly hashIndex?: HashIndex
   /** Takes over the values that changes replace or remove. Undefined without a history. */
-  readonly displaced?: DisplacedSink | undefined
+  readonly superseded?: SupersededSink | undefined
   /** Nothing refers to the chain any more. */
   unlink(first: PageId, total: number): void
 }

@@ -108,7 +108,7 @@ export class TreeInsertion {
       const old = pages.cell(base, slot)
       previous = pages.valueBytes(old)
       oldRest = pages.restBytes(base, old)
-      oldChain = this.displace(old)
+      oldChain = this.supersede(old)
     }
     const begins = exists || pages.comparePrefix(base, key) === 0
     if (begins && pages.gap(base) >= pages.bytesFor(base, cell) + (exists ? 0 : slotBytes)) {
@@ -128,27 +128,27 @@ export class TreeInsertion {
         entries.build(base, 0, entries.count)
       } else this.split(key, value, index)
     }
-    if (oldChain !== 0) this.displaceChain(oldChain, previous, oldRest)
+    if (oldChain !== 0) this.supersedeChain(oldChain, previous, oldRest)
     return previous
   }
 
   /**
    * The value in this cell of a leaf is about to be replaced or removed. Returns its chain, for
-   * `displaceChain` after the change, or 0.
+   * `supersedeChain` after the change, or 0.
    */
-  protected displace(cell: number): PageId {
-    const { pages, displaced } = this.core
+  protected supersede(cell: number): PageId {
+    const { pages, superseded } = this.core
     if (pages.isLong(cell)) return pages.chain(cell)
-    if (displaced !== undefined) {
+    if (superseded !== undefined) {
       const at = pages.inlineValue(cell)
-      displaced.value(pages.bytes, at, at + pages.valueBytes(cell))
+      superseded.value(pages.bytes, at, at + pages.valueBytes(cell))
     }
     return 0 as PageId
   }
 
-  protected displaceChain(first: PageId, valueBytes: number, restBytes: number): void {
+  protected supersedeChain(first: PageId, valueBytes: number, restBytes: number): void {
     const total = valueBytes + restBytes
-    if (this.core.displaced?.chain(first, total, restBytes) !== true) this.core.unlink(first, total)
+    if (this.core.superseded?.chain(first, total, restBytes) !== true) this.core.unlink(first, total)
   }
 
   /** `entries` holds the leaf with the new cell, which is too much for one page. */

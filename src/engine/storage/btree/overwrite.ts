@@ -41,7 +41,7 @@ export function overwrite(
   held.reserve(0)
   held.edit(page, frame)
   const at = pages.inlineValue(cell)
-  if (core.displaced !== undefined) core.displaced.value(pages.bytes, at, at + length)
+  if (core.superseded !== undefined) core.superseded.value(pages.bytes, at, at + length)
   pages.bytes.set(value, at)
   return length
 }

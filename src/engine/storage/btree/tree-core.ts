@@ -7,7 +7,7 @@ import { isHarmonyError } from '../../../base/errors.ts'
 import type { BufferPool } from '../buffer-pool/buffer-pool.ts'
 import type { PageId, PageSource } from '../buffer-pool/page-source.ts'
 import type { ChooseRest } from '../engine.ts'
-import type { Displaced } from '../mvcc/displaced.ts'
+import type { Superseded } from '../mvcc/superseded.ts'
 import { HashIndex } from './hash-index.ts'
 import { emptyHash, finishHash, hashBytes, LeafFilters } from './leaf-filters.ts'
 import { Chains, corrupt } from './overflow.ts'
@@ -53,11 +53,11 @@ export class TreeCore implements RestOrder {
   /** Undefined if there is too little memory for useful filters. */
   readonly filters: LeafFilters | undefined
 
-  readonly displaced: Displaced | undefined
+  readonly superseded: Superseded | undefined
 
-  constructor(pool: BufferPool, source: PageSource, root: PageId, displaced?: Displaced) {
+  constructor(pool: BufferPool, source: PageSource, root: PageId, superseded?: Superseded) {
     this.pool = pool
-    this.displaced = displaced
+    this.superseded = superseded
     const filterBytes = Math.floor((pool.frames * pool.pageBytes) / filterShare)
     this.filters = filterBytes < filterBytesMin ? undefined : new LeafFilters(pool.pageBytes, filterBytes)
     pool.onEvict = this.filters === undefined ? undefined : (page, frame) => this.makeFilter(page, frame)

@@ -1,7 +1,7 @@
 /**
  * The history of a store: versions that commits have displaced, in runs beside the tree.
  *
- *   displaced.ts     the newest ones, in memory
+ *   superseded.ts     the newest ones, in memory
  *   run-builder.ts   sorted rows become a run
  *   run-merge.ts     neighbouring runs become one
  *   run.ts           what the file says of a run
@@ -24,12 +24,12 @@ import type { Clock, Completion } from '../../../platform.ts'
 import { corrupt } from '../btree/overflow.ts'
 import type { TreeCore } from '../btree/tree-core.ts'
 import type { PageId } from '../buffer-pool/page-source.ts'
-import type { Displaced } from './displaced.ts'
-import type { DisplacedChain, DisplacedRows } from './displaced-rows.ts'
 import { PastRows } from './past-rows.ts'
 import { decodeRun, encodeRun, type GroupBounds, over, type Run, type RunContent, withSize } from './run.ts'
 import { RunBuilder } from './run-builder.ts'
 import { RunMerge } from './run-merge.ts'
+import type { Superseded } from './superseded.ts'
+import type { SupersededChain, SupersededRows } from './superseded-rows.ts'
 
 /** Versions in memory become a run when they take this much, at most. */
 const rowBytesMax = 4 * 1024 * 1024
@@ -57,14 +57,14 @@ interface GroupHistory {
 /** The history of a group that began with its log. */
 const begun: GroupHistory = { from: 0, to: 0 }
 
-export interface HistoryHost {
+export interface HistoryDeps {
   readonly clock: Pick<Clock, 'after'>
   /** Runs an operation that may meet page misses (`storage/page-waits.ts`). */
   read<T>(operation: () => T, done: Completion<T>): void
 }
 
 /** Reads the descriptions of runs. Errors: CORRUPT. @throws PageMiss */
-export function readRuns(core: TreeCore, descriptions: readonly DisplacedChain[]): readonly Run[] {
+export function readRuns(core: TreeCore, descriptions: readonly SupersededChain[]): readonly Run[] {
   return descriptions.map(description => {
     const { first, total } = description
     const content = decodeRun(core.chains.read(first, total, total))
@@ -75,8 +75,8 @@ export function readRuns(core: TreeCore, descriptions: readonly DisplacedChain[]
 
 export class HistoryRuns {
   past: PastRows
-  readonly displaced: Displaced
-  private readonly host: HistoryHost
+  readonly superseded: Superseded
+  private readonly deps: HistoryDeps
   private readonly bytesMax: number
   private core: TreeCore
   private runs: readonly Run[]
@@ -89,15 +89,15 @@ export class HistoryRuns {
   private merge: RunMerge | undefined
   private stopped = false
 
-  /** `core` passes what commits displace to `displaced`. */
-  constructor(core: TreeCore, displaced: Displaced, stored: readonly Run[], bytesMax: number, host: HistoryHost) {
+  /** `core` passes what commits displace to `superseded`. */
+  constructor(core: TreeCore, superseded: Superseded, stored: readonly Run[], bytesMax: number, deps: HistoryDeps) {
     this.core = core
-    this.displaced = displaced
+    this.superseded = superseded
     this.runs = stored
     for (const [group, { from, to }] of stored.at(-1)?.groups ?? [])
       if (from !== over) this.groups.set(group, { from, to })
     this.bytesMax = bytesMax
-    this.host = host
+    this.deps = deps
     this.past = this.reading()
   }
 
@@ -150,18 +150,18 @@ export class HistoryRuns {
 
   /** A batch of changes is complete. */
   changed(): void {
-    const { rowBytes, bytes } = this.displaced.rows
+    const { rowBytes, bytes } = this.superseded.rows
     if (rowBytes < rowBytesMax && bytes < this.runBytesMax) return
     this.finishRun()
-    this.building = new RunOfRows(this.core, this.displaced.seal())
+    this.building = new RunOfRows(this.core, this.superseded.seal())
     this.buildInSlices(this.building)
   }
 
   /** Makes runs of everything that is in memory. Call it before a checkpoint. */
   flush(): void {
     this.finishRun()
-    if (!this.displaced.rows.isEmpty) {
-      this.building = new RunOfRows(this.core, this.displaced.seal())
+    if (!this.superseded.rows.isEmpty) {
+      this.building = new RunOfRows(this.core, this.superseded.seal())
       this.finishRun()
     }
     if (this.isOutdated) this.updateNewest()
@@ -186,7 +186,7 @@ export class HistoryRuns {
   }
 
   private buildInSlices(building: RunOfRows): void {
-    this.host.clock.after(0, () => {
+    this.deps.clock.after(0, () => {
       if (building !== this.building) return
       if (building.add(rowsAtOnce)) this.finishRun()
       else this.buildInSlices(building)
@@ -202,27 +202,27 @@ export class HistoryRuns {
     const run = this.describe(builder, { groups: this.boundsOf(rows), chains: rows.keptChains })
     this.isOutdated = false
     this.building = undefined
-    this.displaced.recycle(rows)
+    this.superseded.recycle(rows)
     this.runs = [...this.runs, run]
     this.trim()
     this.mergeSome()
   }
 
   /** What a run with these rows, the newest one, has of each group. */
-  private boundsOf({ lastEnds }: DisplacedRows): Map<number, GroupBounds> {
+  private boundsOf({ lastEnds }: SupersededRows): Map<number, GroupBounds> {
     const bounds = new Map<number, GroupBounds>()
     for (const group of new Set([...this.groups.keys(), ...lastEnds.keys()])) {
       const { from, to: before } = this.groups.get(group) ?? begun
       const to = Math.max(before, lastEnds.get(group) ?? 0)
       bounds.set(group, { from, before, to })
-      if (from === over && !this.displaced.rows.lastEnds.has(group)) this.groups.delete(group)
+      if (from === over && !this.superseded.rows.lastEnds.has(group)) this.groups.delete(group)
       else this.groups.set(group, { from, to })
     }
     return bounds
   }
 
   /** For the metadata of a checkpoint. Undefined: there are no runs. */
-  meta(): readonly DisplacedChain[] | undefined {
+  meta(): readonly SupersededChain[] | undefined {
     assert(
       this.inMemory().every(rows => rows.isEmpty),
       'a checkpoint finds displaced versions that are in no run',
@@ -252,7 +252,7 @@ export class HistoryRuns {
       if (group === 0 || from === over) this.groups.delete(group)
       else this.groups.set(group, { from: Math.max(from, newest), to: newest })
     }
-    this.displaced.seal()
+    this.superseded.seal()
     this.building = undefined
     this.runs = []
   }
@@ -260,7 +260,7 @@ export class HistoryRuns {
   /** All pages were freed. */
   reset(core: TreeCore): void {
     this.core = core
-    this.displaced.seal()
+    this.superseded.seal()
     this.building = undefined
     this.runs = []
     this.merge = undefined
@@ -283,9 +283,9 @@ export class HistoryRuns {
     )
   }
 
-  private inMemory(): readonly DisplacedRows[] {
-    const { building, displaced } = this
-    return building === undefined ? [displaced.rows] : [building.rows, displaced.rows]
+  private inMemory(): readonly SupersededRows[] {
+    const { building, superseded } = this
+    return building === undefined ? [superseded.rows] : [building.rows, superseded.rows]
   }
 
   private describe(builder: RunBuilder, about: Pick<RunContent, 'groups' | 'chains'>): Run {
@@ -331,13 +331,13 @@ export class HistoryRuns {
   }
 
   private continueMerge(merge: RunMerge): void {
-    this.host.clock.after(mergePauseMs, () => {
+    this.deps.clock.after(mergePauseMs, () => {
       if (merge !== this.merge) return
       assert(
         merge.inputs.every(run => this.runs.includes(run)),
         'a merge reads a run that was deleted',
       )
-      this.host.read(
+      this.deps.read(
         // The run may have been deleted during a wait for a page.
         () => merge !== this.merge || merge.step(),
         stepped => {
@@ -390,12 +390,12 @@ function smallestNeighbours(runs: readonly Run[], bytesMax: number): readonly Ru
 
 /** Rows in memory that become a run, some at a time. */
 class RunOfRows {
-  readonly rows: DisplacedRows
+  readonly rows: SupersededRows
   readonly builder: RunBuilder
   private order: Int32Array | undefined
   private at = 0
 
-  constructor(core: TreeCore, rows: DisplacedRows) {
+  constructor(core: TreeCore, rows: SupersededRows) {
     this.rows = rows
     this.builder = new RunBuilder(core.source)
   }

@@ -7,9 +7,9 @@ import { readRange } from '../btree/read.ts'
 import type { TreeCore } from '../btree/tree-core.ts'
 import type { PageId } from '../buffer-pool/page-source.ts'
 import type { PastScan, PastVersion, PastVersions, Row, Visit } from '../engine.ts'
-import { type DisplacedRows, kindInline } from './displaced-rows.ts'
 import { beforeRows, behindRows, endOf, keyOf, rowKey } from './row-key.ts'
 import type { Run } from './run.ts'
+import { kindInline, type SupersededRows } from './superseded-rows.ts'
 
 /** Rows of versions that ended after `before`, and at `to` or before. */
 interface Source {
@@ -26,7 +26,7 @@ export class PastRows implements PastVersions {
   readonly pagesAtOnce: number
   private readonly core: TreeCore
   private readonly runs: () => readonly Run[]
-  private readonly newest: () => readonly DisplacedRows[]
+  private readonly newest: () => readonly SupersededRows[]
   private readonly horizon: (group: number) => number
   private readonly group: number
 
@@ -34,7 +34,7 @@ export class PastRows implements PastVersions {
   constructor(
     core: TreeCore,
     runs: () => readonly Run[],
-    newest: () => readonly DisplacedRows[],
+    newest: () => readonly SupersededRows[],
     horizon: (group: number) => number,
     group = 0,
   ) {

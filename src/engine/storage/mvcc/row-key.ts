@@ -1,5 +1,5 @@
 /**
- * The key of a displaced version in a run or in the sink (`storage/mvcc/displaced.ts`):
+ * The key of a displaced version in a run or in the sink (`storage/mvcc/superseded.ts`):
  *
  *   engine key | 00 | u64 big-endian ~end
  *

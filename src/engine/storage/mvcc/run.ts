@@ -12,7 +12,7 @@
  */
 import { ByteReader, ByteWriter } from '../../../base/byte-codec.ts'
 import type { PageId } from '../buffer-pool/page-source.ts'
-import type { DisplacedChain } from './displaced-rows.ts'
+import type { SupersededChain } from './superseded-rows.ts'
 
 const format = 2
 
@@ -34,12 +34,12 @@ export interface RunContent {
   readonly groups: ReadonlyMap<number, GroupBounds>
   readonly root: PageId
   readonly pages: readonly PageId[]
-  readonly chains: readonly DisplacedChain[]
+  readonly chains: readonly SupersededChain[]
 }
 
 export interface Run extends RunContent {
   /** Where its description is. */
-  readonly description: DisplacedChain
+  readonly description: SupersededChain
   /** All its pages, uncompressed. */
   readonly bytes: number
 }
@@ -55,7 +55,7 @@ export function encodeRun({ groups, root, pages, chains }: RunContent): Uint8Arr
   return writer.finish()
 }
 
-/** Total. Undefined: malformed. */
+/** Never throws. Undefined: malformed. */
 export function decodeRun(bytes: Uint8Array): RunContent | undefined {
   const reader = new ByteReader(bytes)
   if (reader.u8() !== format) return undefined
@@ -65,18 +65,18 @@ export function decodeRun(bytes: Uint8Array): RunContent | undefined {
   const root = reader.u32() as PageId
   const pages: PageId[] = []
   for (let left = reader.count(4); left > 0; left--) pages.push(reader.u32() as PageId)
-  const chains: DisplacedChain[] = []
+  const chains: SupersededChain[] = []
   for (let left = reader.count(8); left > 0; left--) chains.push({ first: reader.u32() as PageId, total: reader.u32() })
   const isOrdered = [...groups.values()].every(({ before, to }) => before <= to)
   const sound = isOrdered && pages.includes(root) && chains.every(({ first, total }) => first > 0 && total > 0)
   return reader.done() && sound ? { groups, root, pages, chains } : undefined
 }
 
-export function withSize(content: RunContent, description: DisplacedChain, pageBytes: number): Run {
+export function withSize(content: RunContent, description: SupersededChain, pageBytes: number): Run {
   let pages = content.pages.length + pagesOf(description, pageBytes)
   for (const chain of content.chains) pages += pagesOf(chain, pageBytes)
   return { ...content, description, bytes: pages * pageBytes }
 }
 
 /** Roughly: index pages of long chains are left out. */
-const pagesOf = ({ total }: DisplacedChain, pageBytes: number): number => Math.ceil(total / (pageBytes - 8))
+const pagesOf = ({ total }: SupersededChain, pageBytes: number): number => Math.ceil(total / (pageBytes - 8))

@@ -6,9 +6,9 @@
 import type { TreeCore } from '../btree/tree-core.ts'
 import { TreeVerification } from '../btree/verify.ts'
 import type { PageId } from '../buffer-pool/page-source.ts'
-import { kindInline } from './displaced-rows.ts'
 import { endOf, groupOfKey } from './row-key.ts'
 import type { Run } from './run.ts'
+import { kindInline } from './superseded-rows.ts'
 
 export interface HistoryReport {
   readonly versions: number

@@ -20,9 +20,9 @@ export function compress(bytes: Uint8Array, into: Uint8Array): number {
 }
 
 /**
- * Total: false unless the input decompresses to exactly `into.length` bytes; the content of `into`
- * is then undefined. Moves four bytes at a time, because a call of `copyWithin` or `set` costs more
- * than most elements have.
+ * Never throws: false unless the input decompresses to exactly `into.length` bytes; the content of
+ * `into` is then undefined. Moves four bytes at a time, because a call of `copyWithin` or `set`
+ * costs more than most elements have.
  */
 export function decompress(bytes: Uint8Array, into: Uint8Array): boolean {
   const { length } = into

@@ -37,7 +37,7 @@ export function sealBlock(block: Uint8Array, { salt, check, cipher }: StoreKeys)
   cipher('superblock').encrypt(block, sealedAt, block.length, block.subarray(0, 12))
 }
 
-/** Total. Undefined: the block was changed by other code than HarmonyDB. */
+/** Never throws. Undefined: the block was changed by other code than HarmonyDB. */
 export function openBlock(block: Uint8Array, encryption: Pick<Encryption, 'keys'>): OpenedBlock | undefined {
   const keys = encryption.keys(copyBytes(block.subarray(saltAt, checkAt)))
   if (keys.check.some((byte, i) => byte !== block[checkAt + i])) return { refusal: otherKey() }

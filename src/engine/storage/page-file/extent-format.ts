@@ -111,8 +111,8 @@ export interface Expected {
 }
 
 /**
- * Total. Returns the content, at most `lengthMax` bytes, as a copy; otherwise the problem, as the
- * end of a sentence.
+ * Never throws. Returns the content, at most `lengthMax` bytes, as a copy; otherwise the problem,
+ * as the end of a sentence.
  */
 export function decodeExtent(
   bytes: Uint8Array,
@@ -127,7 +127,9 @@ export function decodeExtent(
   return unpack(bytes, header, content, codec) ?? content
 }
 
-/** Total. Fills `into` with content of exactly that length; otherwise returns the problem. */
+/**
+ * Never throws. Fills `into` with content of exactly that length; otherwise returns the problem.
+ */
 export function decodeExtentInto(
   bytes: Uint8Array,
   expected: Expected,
@@ -159,7 +161,7 @@ function unpack(bytes: Uint8Array, { method, end }: Header, into: Uint8Array, co
   return undefined
 }
 
-/** Total. What header and checksum show to be wrong with an extent; undefined: nothing. */
+/** Never throws. What header and checksum show to be wrong with an extent; undefined: nothing. */
 export function extentProblem(bytes: Uint8Array, expected: Expected, codec: PageCodec): string | undefined {
   const header = decodeHeader(bytes, expected, codec)
   return typeof header === 'string' ? header : undefined

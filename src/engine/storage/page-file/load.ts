@@ -204,7 +204,7 @@ export function numbered(extents: readonly (Extent | undefined)[]): Numbered[] {
   return extents.flatMap((extent, id) => (extent === undefined ? [] : [{ id, extent }]))
 }
 
-/** Total. */
+/** Never throws. */
 export function decodeRoot(
   bytes: Uint8Array,
   pageBytes: number,

@@ -25,7 +25,7 @@ export interface PageCodec {
    * `compressedBytesMax` bytes.
    */
   compress(content: Uint8Array, into: Uint8Array, at: number): number
-  /** Total. As `decompress` (`compression.ts`), of bytes[from, to). */
+  /** Never throws. As `decompress` (`compression.ts`), of bytes[from, to). */
   decompress(bytes: Uint8Array, from: number, to: number, into: Uint8Array): boolean
 }
 

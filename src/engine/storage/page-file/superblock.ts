@@ -27,7 +27,7 @@
  * 108   4  sector size in bytes, for the two fields above and everywhere in the page store
  * 112  16  cluster of which this peer is a member with others;
  *           zeros: none, or written before this field existed
- * 128   4  the room of the peer's cluster (`cluster/life/home.ts`);
+ * 128   4  the room of the peer's cluster (`cluster/lifecycle/home.ts`);
  *           0: none, or last written by a version that does not know this field
  * 132   1  1: the next field is set; 0: last written by a version that does not know it
  * 133   8  space for past versions in bytes, as f64 (`recovery/history-limit.ts`)
@@ -84,7 +84,7 @@ export interface Superblock extends SuperblockFields {
   readonly countsAsNew?: true
   /** Undefined: 1. */
   readonly level?: number
-  /** The room of the peer's cluster (`cluster/life/home.ts`). Undefined: not known. */
+  /** The room of the peer's cluster (`cluster/lifecycle/home.ts`). Undefined: not known. */
   readonly home?: number
   /** Space for past versions. Undefined: not recorded. */
   readonly historyBytes?: number
@@ -182,7 +182,7 @@ export type DecodedSuperblock =
   /** The key that was given, or its absence, does not fit. */
   | { readonly state: 'refused'; readonly refusal: HarmonyError }
 
-/** Total. Ignores `bytes` after the first 256. */
+/** Never throws. Ignores `bytes` after the first 256. */
 export function decodeSuperblock(bytes: Uint8Array, encryption?: Encryption): DecodedSuperblock {
   if (bytes.length < blockBytes) return { state: 'foreign' }
   const block = bytes.subarray(0, blockBytes)

@@ -76,10 +76,15 @@ export type WalRecord =
       readonly commit: Index
     }
   /**
-   * The group starts over, empty, under this cluster id; `birth` is its first configuration,
-   * encoded (opaque here).
+   * The group starts over, empty, under this cluster id; `initialConfiguration` is its first
+   * configuration, encoded (opaque here).
    */
-  | { readonly type: 'birth'; readonly group: GroupId; readonly cluster: ClusterId; readonly birth: Uint8Array }
+  | {
+      readonly type: 'bootstrap'
+      readonly group: GroupId
+      readonly cluster: ClusterId
+      readonly initialConfiguration: Uint8Array
+    }
   /** The group is gone for good. Nothing follows under its number. */
   | { readonly type: 'removal'; readonly group: GroupId }
 
@@ -137,8 +142,8 @@ export function encodeRecord(writer: ByteWriter, record: WalRecord, at: Lsn, enc
       writer.bool(record.vote !== undefined)
       if (record.vote !== undefined) writer.id128(record.vote)
       break
-    case 'birth':
-      writer.u8(3).varint(record.group).id128(record.cluster).raw(record.birth)
+    case 'bootstrap':
+      writer.u8(3).varint(record.group).id128(record.cluster).raw(record.initialConfiguration)
       break
     case 'removal':
       writer.u8(4).varint(record.group)
@@ -249,7 +254,7 @@ function decodePayload(reader: ByteReader, transient: boolean): WalRecord | unde
     }
     case 3: {
       const cluster = clusterId(reader.id128())
-      return { type: 'birth', group, cluster, birth: copyBytes(reader.rest()) }
+      return { type: 'bootstrap', group, cluster, initialConfiguration: copyBytes(reader.rest()) }
     }
     case 4:
       return { type: 'removal', group }

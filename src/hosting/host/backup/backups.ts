@@ -29,7 +29,7 @@ import {
 } from '../ports.ts'
 import type { OnReplaced } from '../registry.ts'
 import type { BackupStats, VerifiedBackup, VerifyBackupOptions } from '../types.ts'
-import type { BackupHost, BackupSettings } from './backup-host.ts'
+import type { BackupDeps, BackupSettings } from './backup-deps.ts'
 import { addressOf } from './bucket.ts'
 import { CellSettings } from './cell-settings.ts'
 import { CommitLog } from './commit-log.ts'
@@ -111,7 +111,7 @@ export class UnsentAtStop extends HarmonyError {}
 
 export class Backups {
   readonly inCell: CellSettings
-  private readonly host: BackupHost
+  private readonly deps: BackupDeps
   private readonly settings: BackupSettings
   private readonly clock: Clock
   private readonly objectStore: EncryptedObjectStore
@@ -140,11 +140,11 @@ export class Backups {
   private cancelNote: Cancel | undefined
   private reportedMs = Number.NEGATIVE_INFINITY
 
-  constructor(host: BackupHost, settings: BackupSettings) {
-    this.host = host
+  constructor(deps: BackupDeps, settings: BackupSettings) {
+    this.deps = deps
     this.settings = settings
-    this.clock = host.platform.clock
-    this.ownership = new Ownership(host, settings.bucket, {
+    this.clock = deps.platform.clock
+    this.ownership = new Ownership(deps, settings.bucket, {
       onEpoch: async () => {
         await this.markAll()
         for (const damage of this.damaged.all) this.damaged.remove(damage)
@@ -152,14 +152,14 @@ export class Backups {
       onLost: () => this.saveAllAgain('objects that this host has put there'),
       onFenced: error => {
         this.reportedMs = this.clock.now()
-        host.report(error)
+        deps.report(error)
       },
       onError: error => this.report('the backup is behind, and writes go on', error, undefined),
     })
-    this.objectStore = new EncryptedObjectStore(this.ownership.guarded, host.keys.derive('backup'))
+    this.objectStore = new EncryptedObjectStore(this.ownership.guarded, deps.keys.derive('backup'))
     this.limiter = new UploadLimiter(this.clock)
-    this.damaged = new DamagedChains(host)
-    this.highWaterMarks = new HighWaterMarks(host)
+    this.damaged = new DamagedChains(deps)
+    this.highWaterMarks = new HighWaterMarks(deps)
     const shared = { address: addressOf(settings.bucket), key: this.objectStore.key, keepMs: settings.keepMs }
     this.inCell = new CellSettings(shared, {
       clock: this.clock,
@@ -167,10 +167,10 @@ export class Backups {
       onChange: () => {
         for (const uploader of [this.ofRegistry, ...this.uploaders.values()]) uploader?.look()
       },
-      report: error => host.report(error),
+      report: error => deps.report(error),
     })
     this.retention = new Retention(this.clock, this.inCell)
-    this.sweep = new Sweep(host, {
+    this.sweep = new Sweep(deps, {
       objectStore: this.objectStore,
       retention: this.retention,
       checkSleeping: room => this.checkSleeping(room),
@@ -187,33 +187,33 @@ export class Backups {
 
   /** SAVE7. Resolves with whether `restoreAll` must follow. */
   admit(): Promise<boolean> {
-    const { host, settings } = this
-    const retry = retryFor(host, settings.restore === undefined ? 0 : retryMs.first, error => this.waits(error))
-    return admit(host, this.storeWith(retry), settings.restore).catch(error => {
+    const { deps, settings } = this
+    const retry = retryFor(deps, settings.restore === undefined ? 0 : retryMs.first, error => this.waits(error))
+    return admit(deps, this.storeWith(retry), settings.restore).catch(error => {
       // A host of a cell tries again.
-      if (this.host.cell.hosts.length > 1) this.waits(error)
+      if (this.deps.cell.hosts.length > 1) this.waits(error)
       throw error
     })
   }
 
   restoreAll(): Promise<void> {
-    const { host, settings } = this
+    const { deps, settings } = this
     const onRetry = (error: unknown): void => this.waits(error)
-    return restoreAll(host, this.storeWith(retryFor(host, retryMs.cell, onRetry)), settings.restore!, onRetry)
+    return restoreAll(deps, this.storeWith(retryFor(deps, retryMs.cell, onRetry)), settings.restore!, onRetry)
   }
 
   /** Reads what the last run has left. */
   async load(): Promise<void> {
     await this.damaged.load()
     await this.highWaterMarks.load()
-    await this.retention.load(this.host)
+    await this.retention.load(this.deps)
   }
 
   /** Begins to save the registry. @param wasAimed This host has run with the target before. */
   start(wasAimed: boolean): void {
-    this.ofRegistry = this.uploaderOf(registryFolder, this.host.registry.core, undefined, false)
+    this.ofRegistry = this.uploaderOf(registryFolder, this.deps.registry.core, undefined, false)
     if (wasAimed) this.ofRegistry.expectChain()
-    this.ofRegistry.unsentSinceMs = this.host.list.behindSinceMs
+    this.ofRegistry.unsentSinceMs = this.deps.list.behindSinceMs
     this.ownership.start()
     this.noteLater()
     this.expireLater()
@@ -224,7 +224,7 @@ export class Backups {
   async takeOver(): Promise<void> {
     const reportIncomplete = (cause: HarmonyError): void => {
       const message = `some rooms of the former owner may not be found by their names: ${cause.message}`
-      this.host.report(new HarmonyError(cause.code, message, { cause }))
+      this.deps.report(new HarmonyError(cause.code, message, { cause }))
     }
     const { objectStore, clock } = this
     const highWater = await highWaterOfRegistry(objectStore.bucket)
@@ -235,21 +235,21 @@ export class Backups {
     })
     if (saved?.gap !== undefined) reportIncomplete(saved.gap)
     // First, because the next generation of the registry hides this one.
-    if (saved !== undefined) await rememberOthers(this.host, [saved])
+    if (saved !== undefined) await rememberOthers(this.deps, [saved])
     return this.ownership.takeOver()
   }
 
   /** The service of each room. It must stop after all that write. */
   readonly service = (room: AwakeRoom): RoomService => {
     const { id } = room
-    const sinceMs = this.waiting.get(id)?.sinceMs ?? this.host.list.uncheckedSinceMs.get(id)
-    const uploader = this.uploaderOf(roomFolder(id), room.local, room, !this.host.list.isUnsent(id))
+    const sinceMs = this.waiting.get(id)?.sinceMs ?? this.deps.list.uncheckedSinceMs.get(id)
+    const uploader = this.uploaderOf(roomFolder(id), room.local, room, !this.deps.list.isUnsent(id))
     if (sinceMs !== undefined && !uploader.isSaved) uploader.unsentSinceMs = sinceMs
     this.waiting.delete(id)
     this.uploaders.set(id, uploader)
     if (this.doubted.delete(id)) uploader.doubt()
     // Without that row, the next commit reveals an old copy.
-    this.host.list.db.get<Timestamp>(sentKey(id)).then(
+    this.deps.list.db.get<Timestamp>(sentKey(id)).then(
       sent => uploader.expectVersion(sent),
       () => {},
     )
@@ -261,10 +261,10 @@ export class Backups {
     const uploader = this.uploaders.get(id)
     this.uploaders.delete(id)
     if (uploader === undefined) return
-    const { list } = this.host
+    const { list } = this.deps
     this.highWaterMarks.persist(id)
     const { leads, sentThrough } = uploader
-    if (sentThrough !== undefined && this.host.cell.hosts.length === 1)
+    if (sentThrough !== undefined && this.deps.cell.hosts.length === 1)
       list.db.put(sentKey(id), sentThrough).catch(() => {})
     if (leads ? uploader.isSavedWhole : !list.isUnsent(id)) return
     if (why === 'delete') return leads ? this.reportLoss(name) : undefined
@@ -289,7 +289,7 @@ export class Backups {
 
   /** Sends what the room has, and remembers where its objects are. */
   async beforeDelete(name: string): Promise<void> {
-    const { registry } = this.host
+    const { registry } = this.deps
     const row = await registry.get(name)
     if (row?.state !== 'ready') return
     const unsent = await this.sendLast(row)
@@ -304,10 +304,10 @@ export class Backups {
     as: string,
     replaces: boolean,
   ): Promise<{ row: RoomRow; momentMs: number }> {
-    const { host, ownership } = this
-    const retry = retryFor(host, retryMs.room)
+    const { deps, ownership } = this
+    const retry = retryFor(deps, retryMs.room)
     const objectStore = this.storeWith(retry)
-    const present = await host.registry.get(as)
+    const present = await deps.registry.get(as)
     if (!replaces && present?.state === 'ready') {
       const remedy = 'restore under another name, with as (--as), or in its place, with replace (--replace)'
       throw new HarmonyError('EXISTS', `there is a room "${as}" already; ${remedy}`)
@@ -315,7 +315,7 @@ export class Backups {
     const { bucket } = objectStore
     const takeover = await takeoverBefore(bucket, atMs)
     const namedMs = await registryMoment(bucket, takeover, atMs)
-    const { source, isLive } = await retry(() => roomAt({ host, objectStore, ownership, name, atMs: namedMs }))
+    const { source, isLive } = await retry(() => roomAt({ deps, objectStore, ownership, name, atMs: namedMs }))
     const isSaved = isLive && (await retry(() => this.flushUpTo(source, atMs)))
     if (takeover !== undefined) {
       // SAVE15. The local registry has the latest names, and the new owner saves no deleted room.
@@ -330,14 +330,14 @@ export class Backups {
       const replayed = await fillFrom(objectStore, source, atMs, room.local, await this.highWaterMarks.of(source.id))
       if (replayed.gap !== undefined) throw replayed.gap
       momentMs = replayed.momentMs
-      if (replaces) unsent = await retry(async () => this.sendLast(await host.registry.get(as)))
+      if (replaces) unsent = await retry(async () => this.sendLast(await deps.registry.get(as)))
     }
     const onReplaced: OnReplaced = (tx, old) => tx.put(deletedKey(old), deletedOf(old, Math.floor(this.clock.wall())))
     const { limits, labels } = source
     const continues = idForDevices(source)
     const isRollback = as === name && present !== undefined && idForDevices(present) === continues
     try {
-      const row = await host.create(as, {
+      const row = await deps.create(as, {
         ...{ limits, labels, timersPaused: true, fill },
         ...(as === name && { continues }),
         ...(isRollback && { secretOf: present }),
@@ -358,7 +358,7 @@ export class Backups {
       isFenced: () => this.ownership.isFenced,
       damaged: this.damaged,
     }
-    const verification = new Verification(this.host, this.settings, uploads, options)
+    const verification = new Verification(this.deps, this.settings, uploads, options)
     this.verifications.add(verification)
     return verification.run().finally(() => this.verifications.delete(verification))
   }
@@ -395,21 +395,21 @@ export class Backups {
     const what = rooms === 0 ? 'the register' : rooms === 1 ? '1 room' : `${rooms} rooms`
     const since = shownTime(Math.min(oldestOf(all), this.clock.wall()))
     const message = `this host stops with unsent commits: the backup in ${this.objectStore.bucket.place} may lack those of ${what} since ${since}. Keep its directory. Before you restore elsewhere, start it again, and wait until backup_unsent_rooms is 0`
-    this.host.report(new UnsentAtStop(isFenced ? 'LOCKED' : 'TIMEOUT', message))
+    this.deps.report(new UnsentAtStop(isFenced ? 'LOCKED' : 'TIMEOUT', message))
   }
 
   private get expiresObjects(): boolean {
-    return this.host.cell.hosts.length === 1 || new CommitLog(this.host.registry.core).leads
+    return this.deps.cell.hosts.length === 1 || new CommitLog(this.deps.registry.core).leads
   }
 
   private storeWith(retry: Retry): EncryptedObjectStore {
-    return new EncryptedObjectStore(withRetriedReads(this.objectStore.bucket, retry), this.host.keys.derive('backup'))
+    return new EncryptedObjectStore(withRetriedReads(this.objectStore.bucket, retry), this.deps.keys.derive('backup'))
   }
 
   /** @param listed Undefined: the registry. */
   private async addBase(listed: Listed | undefined): Promise<void> {
     if (listed === undefined) return this.ofRegistry?.addBase()
-    const { room, release } = await this.host.attend(listed)
+    const { room, release } = await this.deps.attend(listed)
     // In a cell, only a use keeps the room awake on the other hosts.
     const use = room.hold()
     try {
@@ -426,13 +426,13 @@ export class Backups {
     for (const [id, { waitsSinceMs }] of this.uploaders) if (waitsSinceMs !== undefined) unsent.push([id, waitsSinceMs])
     for (const sinceMs of [this.ownership.inDoubtSinceMs, this.ofRegistry?.waitsSinceMs])
       if (sinceMs !== undefined) unsent.push([undefined, sinceMs])
-    for (const [id, sinceMs] of this.host.list.uncheckedSinceMs)
+    for (const [id, sinceMs] of this.deps.list.uncheckedSinceMs)
       if (!this.uploaders.has(id) && !this.waiting.has(id)) unsent.push([id, sinceMs])
     return unsent
   }
 
   private noteLater(): void {
-    if (!this.host.isOpen) return
+    if (!this.deps.isOpen) return
     this.cancelNote = this.clock.after(noteEveryMs, () => {
       void Promise.allSettled([this.noteLag(noteEveryMs), this.damaged.forgetDeleted()]).then(() => this.noteLater())
     })
@@ -441,18 +441,18 @@ export class Backups {
   /** A failure only lets the lag of the next run begin at its start. */
   private noteLag(lagMsMin: number): Promise<void> {
     const sinceMs = oldestOf(this.unsent())
-    return this.host.list.noteBehind(this.clock.wall() - sinceMs >= lagMsMin ? sinceMs : undefined).catch(() => {})
+    return this.deps.list.noteBehind(this.clock.wall() - sinceMs >= lagMsMin ? sinceMs : undefined).catch(() => {})
   }
 
   private uploaderOf(folder: string, core: LocalCore, room: AwakeRoom | undefined, wasSaved: boolean): Uploader {
-    const { objectStore, limiter, ownership, host } = this
+    const { objectStore, limiter, ownership, deps } = this
     const what = room === undefined ? 'the register' : `the room "${room.name}"`
     return new Uploader({
       ...{ objectStore, limiter, ownership, what, folder, core, wasSaved },
-      random: host.platform.random,
+      random: deps.platform.random,
       // A restore finds a new room only through the registry, so that keeps the default.
       intervalMs: room && this.settings.intervalMs,
-      isAlone: () => host.cell.hosts.length === 1 || this.inCell.uploadsAll,
+      isAlone: () => deps.cell.hosts.length === 1 || this.inCell.uploadsAll,
       hold: () => room?.hold()?.release,
       damage: () => this.damaged.of(room),
       onStored: end => room && this.highWaterMarks.set(room.id, end),
@@ -466,7 +466,7 @@ export class Backups {
   }
 
   private async stopRoom(room: AwakeRoom, uploader: Uploader, why: StopReason): Promise<SleepNote> {
-    const isOwnWork = uploader.leads || (why === 'sleep' && this.host.list.isUnchecked(room.id))
+    const isOwnWork = uploader.leads || (why === 'sleep' && this.deps.list.isUnchecked(room.id))
     // Hosts that close together may have no leader.
     const sends = why === 'close' || (isOwnWork && !(why === 'sleep' && this.limiter.isFailing))
     let isSent = uploader.isSaved
@@ -475,7 +475,7 @@ export class Backups {
         () => true,
         () => false,
       )
-    const { isOpen, cell } = this.host
+    const { isOpen, cell } = this.deps
     if (isSent && !isOpen && cell.hosts.length > 1 && this.damaged.of(room) === undefined) this.handedOver.add(room.id)
     uploader.stop()
     return { isUnsent: !uploader.isSaved }
@@ -486,7 +486,7 @@ export class Backups {
     if (this.marking !== undefined) return this.marking
     const message = `${this.objectStore.bucket.place} lacks ${lost}, so this host saves all rooms again. Earlier moments and deleted rooms may be lost. Check whether that place was emptied, replaced or unmounted`
     const error = new HarmonyError('CORRUPT', message)
-    this.host.report(error)
+    this.deps.report(error)
     for (const verification of this.verifications) verification.onLoss(error)
     this.marking = this.markAll().finally(() => {
       this.marking = undefined
@@ -495,12 +495,12 @@ export class Backups {
   }
 
   private async markAll(): Promise<void> {
-    await this.host.list.fill(this.doubtAll())
+    await this.deps.list.fill(this.doubtAll())
     this.ofRegistry?.doubt()
   }
 
   private async *doubtAll(): AsyncGenerator<Listed> {
-    const { registry, hibernation } = this.host
+    const { registry, hibernation } = this.deps
     for await (const row of registry.rows()) {
       if (row.state !== 'ready') continue
       this.uploaders.get(row.id)?.doubt()
@@ -516,7 +516,7 @@ export class Backups {
     const [folder, what] = [roomFolder(id), `the room "${name}"`]
     const found = await survey(objectStore.bucket, folder)
     if (found?.base === undefined)
-      return this.host.list.isUnsent(id) ? undefined : this.saveAllAgain(`the backup of ${what}`)
+      return this.deps.list.isUnsent(id) ? undefined : this.saveAllAgain(`the backup of ${what}`)
     // The restore may have failed at an object that only earlier moments need.
     const highWater = await this.highWaterMarks.of(id)
     const latest = { atMs: Number.POSITIVE_INFINITY, nowMs: this.clock.wall(), highWater }
@@ -533,7 +533,7 @@ export class Backups {
     await this.ownership.check()
     // The owner records do not cover the uploads since the last one.
     const highWater = await this.highWaterMarks.of(id)
-    if (highWater === undefined || this.host.list.isUnchecked(id)) return
+    if (highWater === undefined || this.deps.list.isUnchecked(id)) return
     const found = await survey(this.objectStore.bucket, roomFolder(id))
     if (found === undefined || isBefore(endOf(found.newest), highWater))
       await this.saveAllAgain(`the backup of the room "${name}"`)
@@ -541,7 +541,7 @@ export class Backups {
 
   /** SAVE8. Marks all rooms if the chain of a saved one is no longer whole. */
   private async checkSleeping({ id, name }: Listed): Promise<void> {
-    const { hibernation, list } = this.host
+    const { hibernation, list } = this.deps
     const isSaved = (): boolean => hibernation.stateOf(id) === 'asleep' && !list.isUnsent(id)
     const highWater = await this.highWaterMarks.of(id)
     // Without a mark, another host may have yet to upload a new room.
@@ -555,7 +555,7 @@ export class Backups {
   /** SAVE14. Returns the name of the room if it may go although commits are unsent. */
   private async sendLast(row: RoomRow | undefined): Promise<string | undefined> {
     if (row?.state !== 'ready') return undefined
-    const { host, clock, objectStore } = this
+    const { deps, clock, objectStore } = this
     // While the bucket is out of reach, a room that has sent everything may still go.
     await within(clock, tailMs.delete, this.checkEnd(row), 'no answer').catch(() => {})
     await this.marking?.catch(() => {})
@@ -565,16 +565,16 @@ export class Backups {
         core = local
         // A follower may not have applied the last commits yet. Without a quorum, it never will.
         const catchUp = async () => local.getMany([filledRow], readDefaults)
-        if (host.cell.hosts.length > 1) await within(clock, tailMs.delete, catchUp(), 'no quorum').catch(() => {})
+        if (deps.cell.hosts.length > 1) await within(clock, tailMs.delete, catchUp(), 'no quorum').catch(() => {})
         // SAVE11: this is the last chance for a new base.
         if (this.damaged.of(row) !== undefined) uploader.doubt()
-        const limitMs = host.space.isFull ? tailMs.delete : stalledMs
+        const limitMs = deps.space.isFull ? tailMs.delete : stalledMs
         await whileProgressing(clock, limitMs, uploader.flush(), () => objectStore.counts.objects, 'no upload ended')
       })
       return undefined
     } catch (cause) {
-      if (!host.isOpen) throw cause
-      if (host.space.isFull || (await this.isUnreadable(core, cause)))
+      if (!deps.isOpen) throw cause
+      if (deps.space.isFull || (await this.isUnreadable(core, cause)))
         // A leader reports the loss when its room closes.
         return this.uploaders.get(row.id)?.leads ? undefined : row.name
       const message = `the room "${row.name}" is kept, because ${objectStore.bucket.place} may lack its newest commits. Try again when the backup works: ${messageOf(cause)}`
@@ -614,10 +614,10 @@ export class Backups {
 
   /** Does nothing for a room that sleeps with nothing to send. */
   private async withUploader(room: Listed, run: (uploader: Uploader, room: AwakeRoom) => Promise<void>): Promise<void> {
-    const { host } = this
-    const isUnsent = this.waiting.has(room.id) || host.list.isUnsent(room.id) || this.damaged.of(room) !== undefined
-    if (!isUnsent && host.hibernation.stateOf(room.id) === 'asleep') return
-    const attended = await host.attend(room)
+    const { deps } = this
+    const isUnsent = this.waiting.has(room.id) || deps.list.isUnsent(room.id) || this.damaged.of(room) !== undefined
+    if (!isUnsent && deps.hibernation.stateOf(room.id) === 'asleep') return
+    const attended = await deps.attend(room)
     // Only the end of a use lets a room go to sleep again.
     attended.room.hold()?.release()
     try {
@@ -631,12 +631,12 @@ export class Backups {
   /** The waiting rooms that this host has to send. Forgets those that a leader has sent. */
   private due(): Waiting[] {
     const nowMs = this.clock.now()
-    for (const id of this.waiting.keys()) if (!this.host.list.isUnsent(id)) this.waiting.delete(id)
+    for (const id of this.waiting.keys()) if (!this.deps.list.isUnsent(id)) this.waiting.delete(id)
     return [...this.waiting.values()].filter(({ dueMs }) => dueMs <= nowMs)
   }
 
   private retryLater(retries: number): void {
-    if (this.waiting.size > 0 && this.host.isOpen)
+    if (this.waiting.size > 0 && this.deps.isOpen)
       this.cancelRetry ??= this.clock.after(backoffMs(retryPolicy, retries), () => void this.retry(retries))
   }
 
@@ -670,12 +670,12 @@ export class Backups {
     const periodMs = Math.min(dayMs, keepMs)
     if (formerMs !== undefined && Math.floor(formerMs / periodMs) === Math.floor(nowMs / periodMs)) return
     this.deleting
-      .run(async () => (this.host.isOpen ? prune(this.objectStore, folder, this.retention.horizon()) : undefined))
+      .run(async () => (this.deps.isOpen ? prune(this.objectStore, folder, this.retention.horizon()) : undefined))
       .catch(error => this.report('old objects of the backup were not deleted', error, room))
   }
 
   private expireLater(): void {
-    if (!this.host.isOpen) return
+    if (!this.deps.isOpen) return
     const everyMs = Math.min(hourMs, Math.max(retryPolicy.minMs, this.settings.keepMs))
     this.cancelExpiry = this.clock.after(everyMs, () => {
       this.expire()
@@ -686,7 +686,7 @@ export class Backups {
 
   /** Erases the backups of rooms that were deleted before the time that is kept. */
   private async expire(): Promise<void> {
-    const { registry } = this.host
+    const { registry } = this.deps
     const { bucket } = this.objectStore
     if (!this.expiresObjects) return
     const horizon = this.retention.horizon()
@@ -702,7 +702,7 @@ export class Backups {
       // The row is written before the deletion, which may have failed.
       const exists = (await registry.get(room.name))?.id === room.id
       if (!exists) await this.deleting.run(() => erase(bucket, roomFolder(room.id)))
-      if (!exists) await this.host.list.db.delete(sentKey(room.id))
+      if (!exists) await this.deps.list.db.delete(sentKey(room.id))
       if (!exists) await this.highWaterMarks.forget(room.id)
       await registry.db.delete(deletedKey(room))
     }
@@ -714,7 +714,7 @@ export class Backups {
 
   private reportLoss(name: string): void {
     const message = `the room was deleted before its newest commits reached ${this.objectStore.bucket.place}`
-    this.host.report(new HarmonyError('TIMEOUT', message), name)
+    this.deps.report(new HarmonyError('TIMEOUT', message), name)
   }
 
   /** All rooms fail alike, so the operator gets one error a minute. */
@@ -723,6 +723,6 @@ export class Backups {
     if (isHarmonyError(cause, 'CLOSED') || nowMs - this.reportedMs < reportEveryMs) return
     this.reportedMs = nowMs
     const code = isHarmonyError(cause) ? cause.code : 'TIMEOUT'
-    this.host.report(new HarmonyError(code, `${what}: ${messageOf(cause)}`, { cause }), room)
+    this.deps.report(new HarmonyError(code, `${what}: ${messageOf(cause)}`, { cause }), room)
   }
 }

@@ -20,7 +20,7 @@ export interface SharedSettings {
 /** `unknown`: a host of release 0.4 or older does not tell. */
 export type ToldSettings = SharedSettings | 'none' | 'unknown'
 
-interface CellSettingsHost {
+interface CellSettingsDeps {
   readonly clock: Clock
   /** How many directories have an owner record in the bucket. Undefined: that is not known. */
   directories(): number | undefined
@@ -37,7 +37,7 @@ export class CellSettings {
   readonly own: SharedSettings
   /** A leader may save its room elsewhere, or not at all. */
   uploadsAll = false
-  private readonly host: CellSettingsHost
+  private readonly deps: CellSettingsDeps
   /** By the address of the host. */
   private readonly linked = new Map<string, ToldSettings>()
   /** Also of hosts that are away, so that their restart expires nothing. */
@@ -46,9 +46,9 @@ export class CellSettings {
   private reports = new Map<string, number>()
   private cancelLook: Cancel | undefined
 
-  constructor(own: SharedSettings, host: CellSettingsHost) {
+  constructor(own: SharedSettings, deps: CellSettingsDeps) {
     this.own = own
-    this.host = host
+    this.deps = deps
   }
 
   get keepMs(): number {
@@ -61,7 +61,7 @@ export class CellSettings {
     else this.linked.set(other, told)
     if (typeof told === 'object') this.retentions.set(other, told.keepMs)
     this.uploadsAll = [...this.linked.values()].some(one => typeof one !== 'object' || one.address !== this.own.address)
-    this.host.onChange()
+    this.deps.onChange()
     this.look()
   }
 
@@ -70,14 +70,14 @@ export class CellSettings {
   }
 
   private look(): void {
-    const { clock } = this.host
+    const { clock } = this.deps
     const nowMs = clock.now()
     const former = this.reports
     this.reports = new Map()
     for (const [difference, delayMs] of this.differences()) {
       const dueMs = former.get(difference) ?? nowMs + delayMs
       this.reports.set(difference, dueMs > nowMs ? dueMs : nowMs + reportEveryMs)
-      if (dueMs <= nowMs) this.host.report(invalid(`the hosts of this cell differ in their backup: ${difference}`))
+      if (dueMs <= nowMs) this.deps.report(invalid(`the hosts of this cell differ in their backup: ${difference}`))
     }
     this.stop()
     if (this.linked.size > 0) this.cancelLook = clock.after(lookEveryMs, () => this.look())
@@ -98,7 +98,7 @@ export class CellSettings {
       if (told.key !== key)
         yield [`${other} has another first host key, so a restore needs both. Put the same one first`, quietMs.key]
     }
-    if (!this.uploadsAll && (this.host.directories() ?? Number.POSITIVE_INFINITY) <= this.linked.size)
+    if (!this.uploadsAll && (this.deps.directories() ?? Number.POSITIVE_INFINITY) <= this.linked.size)
       yield [`not all of them write to ${address}. Check that all reach the same storage by that name`, quietMs.owners]
   }
 }

@@ -7,7 +7,7 @@
  */
 import { HarmonyError, isHarmonyError } from '../../../base/errors.ts'
 import type { Listed } from '../local-list.ts'
-import type { BackupHost } from './backup-host.ts'
+import type { BackupDeps } from './backup-deps.ts'
 import { MissingKey } from './encrypted-object-store.ts'
 import { folderOf } from './names.ts'
 
@@ -25,15 +25,15 @@ export const isDamage = (error: unknown): error is HarmonyError =>
   isHarmonyError(error, 'CORRUPT') || isHarmonyError(error, 'ABSENT') || error instanceof MissingKey
 
 export class DamagedChains {
-  private readonly host: BackupHost
+  private readonly deps: BackupDeps
   private readonly byFolder = new Map<string, Damage>()
 
-  constructor(host: BackupHost) {
-    this.host = host
+  constructor(deps: BackupDeps) {
+    this.deps = deps
   }
 
   async load(): Promise<void> {
-    for await (const { value } of this.host.list.db.scan<Damage>({ prefix }))
+    for await (const { value } of this.deps.list.db.scan<Damage>({ prefix }))
       this.byFolder.set(folderOf(value.room), value)
   }
 
@@ -46,13 +46,13 @@ export class DamagedChains {
   }
 
   async add(room: Listed | undefined, cause: HarmonyError): Promise<void> {
-    const { host } = this
-    const sinceMs = this.of(room)?.sinceMs ?? host.platform.clock.wall()
+    const { deps } = this
+    const sinceMs = this.of(room)?.sinceMs ?? deps.platform.clock.wall()
     const damage = { room: room && { id: room.id, name: room.name }, sinceMs }
     this.byFolder.set(folderOf(room), damage)
     const remedy = 'If the running rooms are right, save them again with "harmonydb rooms take-over-backup"'
-    host.report(new HarmonyError('CORRUPT', `${cause.message}. ${remedy} (host.takeOverBackup())`), room?.name)
-    await host.list.db.put([...prefix, folderOf(room)], damage).catch(error => host.report(error))
+    deps.report(new HarmonyError('CORRUPT', `${cause.message}. ${remedy} (host.takeOverBackup())`), room?.name)
+    await deps.list.db.put([...prefix, folderOf(room)], damage).catch(error => deps.report(error))
   }
 
   /** @param damage As it was when the repair began. A later finding stays. */
@@ -60,12 +60,12 @@ export class DamagedChains {
     if (damage === undefined || this.of(damage.room) !== damage) return
     this.byFolder.delete(folderOf(damage.room))
     // A row that stays costs one more base.
-    this.host.list.db.delete([...prefix, folderOf(damage.room)]).catch(() => {})
+    this.deps.list.db.delete([...prefix, folderOf(damage.room)]).catch(() => {})
   }
 
   /** Any host of the cell may have deleted a room. */
   async forgetDeleted(): Promise<void> {
     for (const damage of this.all)
-      if (damage.room && !(await this.host.registry.find(damage.room, { consistency: 'local' }))) this.remove(damage)
+      if (damage.room && !(await this.deps.registry.find(damage.room, { consistency: 'local' }))) this.remove(damage)
   }
 }

@@ -16,7 +16,7 @@ import { hexEncode } from '../../../base/hex.ts'
 import { randomBytes } from '../../../base/random.ts'
 import { decodeText } from '../../../base/text.ts'
 import type { Random } from '../../../platform.ts'
-import type { BackupHost } from './backup-host.ts'
+import type { BackupDeps } from './backup-deps.ts'
 import type { Bucket } from './bucket.ts'
 import { endOf, type HighWaterMark, isBefore, newestFirst, parseName, registryFolder, roomFolder } from './names.ts'
 import { epochKey } from './registry-rows.ts'
@@ -118,7 +118,7 @@ export async function highWaterOfRegistry(bucket: Bucket): Promise<HighWaterMark
 
 /** An epoch that supersedes all that the bucket has. It begins when the registry has it. */
 export async function nextEpoch(
-  { registry, platform }: BackupHost,
+  { registry, platform }: BackupDeps,
   bucket: Bucket,
   cause: 'restore' | 'takeover',
 ): Promise<Epoch> {

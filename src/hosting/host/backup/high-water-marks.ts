@@ -6,7 +6,7 @@
  */
 import type { Op } from '../../../api/types.ts'
 import type { Cancel } from '../../../platform.ts'
-import type { BackupHost } from './backup-host.ts'
+import type { BackupDeps } from './backup-deps.ts'
 import { type HighWaterMark, isBefore } from './names.ts'
 import { highWaterKey, highWaterPrefix } from './registry-rows.ts'
 import { Places } from './waits.ts'
@@ -22,18 +22,18 @@ interface Pending {
 }
 
 export class HighWaterMarks {
-  private readonly host: BackupHost
+  private readonly deps: BackupDeps
   /** By room id: those that the registry may lack. */
   private readonly pending = new Map<string, Pending>()
   private readonly turns = new Places(1)
   private planned: Cancel | undefined
 
-  constructor(host: BackupHost) {
-    this.host = host
+  constructor(deps: BackupDeps) {
+    this.deps = deps
   }
 
   async load(): Promise<void> {
-    for await (const { key, value } of this.host.list.db.scan<Pending>({ prefix: highWaterPrefix }))
+    for await (const { key, value } of this.deps.list.db.scan<Pending>({ prefix: highWaterPrefix }))
       this.pending.set(key.at(-1) as string, value)
     this.publishLater()
   }
@@ -60,13 +60,13 @@ export class HighWaterMarks {
   /** For a room that goes to sleep. After a crash, only the awake ones find their marks again. */
   persist(id: string): void {
     const mark = this.pending.get(id)
-    if (mark !== undefined) this.host.list.db.put(highWaterKey(id), mark).catch(() => {})
+    if (mark !== undefined) this.deps.list.db.put(highWaterKey(id), mark).catch(() => {})
   }
 
   /** The backup of the room is erased. */
   async forget(id: string): Promise<void> {
     this.pending.delete(id)
-    for (const { db } of [this.host.list, this.host.registry]) await db.delete(highWaterKey(id))
+    for (const { db } of [this.deps.list, this.deps.registry]) await db.delete(highWaterKey(id))
   }
 
   /** Writes the pending marks to the registry. After a failure, it tries again later. */
@@ -81,7 +81,7 @@ export class HighWaterMarks {
   }
 
   private async write(marks: readonly [string, Pending][]): Promise<void> {
-    const { registry, list } = this.host
+    const { registry, list } = this.deps
     const ops: Op[] = []
     for (const [id, { mark, lowers }] of marks) {
       // The next leader of the room may have published its mark first.
@@ -96,11 +96,11 @@ export class HighWaterMarks {
   }
 
   private published(id: string): Promise<HighWaterMark | undefined> {
-    return this.host.registry.db.get<HighWaterMark>(highWaterKey(id), { consistency: 'local' })
+    return this.deps.registry.db.get<HighWaterMark>(highWaterKey(id), { consistency: 'local' })
   }
 
   private publishLater(): void {
-    if (this.pending.size > 0 && this.host.isOpen)
-      this.planned ??= this.host.platform.clock.after(publishAfterMs, () => void this.publish())
+    if (this.pending.size > 0 && this.deps.isOpen)
+      this.planned ??= this.deps.platform.clock.after(publishAfterMs, () => void this.publish())
   }
 }

@@ -17,7 +17,7 @@ import { HarmonyError } from '../../../base/errors.ts'
 import { encodeText } from '../../../base/text.ts'
 import type { Cancel, Clock } from '../../../platform.ts'
 import { hostClosed } from '../hibernation.ts'
-import type { BackupHost } from './backup-host.ts'
+import type { BackupDeps } from './backup-deps.ts'
 import { addressOf, type Bucket } from './bucket.ts'
 import { CommitLog } from './commit-log.ts'
 import {
@@ -86,7 +86,7 @@ export class Ownership {
   readonly guarded: Bucket
   /** The number of the cell's epoch. Valid after `confirmed`. */
   epoch = 0
-  private readonly host: BackupHost
+  private readonly deps: BackupDeps
   private readonly bucket: Bucket
   private readonly events: OwnershipEvents
   private readonly clock: Clock
@@ -100,11 +100,11 @@ export class Ownership {
   private registryChanges: string | undefined
   private poll: { readonly atMs: number; readonly cancel: Cancel } | 'stopped' | undefined
 
-  constructor(host: BackupHost, bucket: Bucket, events: OwnershipEvents) {
-    this.host = host
+  constructor(deps: BackupDeps, bucket: Bucket, events: OwnershipEvents) {
+    this.deps = deps
     this.bucket = bucket
     this.events = events
-    this.clock = host.platform.clock
+    this.clock = deps.platform.clock
     this.state = { is: 'unconfirmed', sinceMs: this.clock.wall() }
     this.guarded = {
       place: bucket.place,
@@ -136,7 +136,7 @@ export class Ownership {
   }
 
   start(): void {
-    const sinceMs = this.host.list.behindSinceMs
+    const sinceMs = this.deps.list.behindSinceMs
     if (sinceMs !== undefined) this.state = { is: 'unconfirmed', sinceMs }
     this.check().catch(this.events.onError)
   }
@@ -179,8 +179,8 @@ export class Ownership {
 
   /** Resolves when the bucket has the record, and all rooms are marked. */
   async takeOver(): Promise<void> {
-    const { registry } = this.host
-    const epoch = await nextEpoch(this.host, this.bucket, 'takeover')
+    const { registry } = this.deps
+    const epoch = await nextEpoch(this.deps, this.bucket, 'takeover')
     await registry.surely(() => registry.db.put(epochKey, epoch))
     await this.turns.run(() => this.compare(false, epoch))
   }
@@ -215,7 +215,7 @@ export class Ownership {
     if (typeof this.poll === 'object') this.poll.cancel()
     this.poll = undefined
     try {
-      const { db } = this.host.registry
+      const { db } = this.deps.registry
       const epoch = begun ?? (await db.get<Epoch>(epochKey, { consistency: 'local' }))
       await this.compareIn(epoch ?? (await this.latestEpoch()), renews)
     } finally {
@@ -232,7 +232,7 @@ export class Ownership {
     }
     if (state.is === 'fenced' && state.epochId === epoch.id) return refuseUnlessEnded(state.reason)
     if (epoch.fenced?.address === address) return refuseUnlessEnded(epoch.fenced.reason)
-    const { claim: record, stored } = (await this.host.list.db.get<LocalRow>(localKey)) ?? {}
+    const { claim: record, stored } = (await this.deps.list.db.get<LocalRow>(localKey)) ?? {}
     const listedMs = this.clock.now()
     const sequences = stored?.renewed === undefined ? [] : [stored.renewed]
     const isIdle = state.is === 'owner' && !renews && this.uploadsSinceRecord === 0
@@ -277,7 +277,7 @@ export class Ownership {
 
   /** Returns the sequence number of the last record that a list shows. */
   private async putRecord(epoch: Epoch, former: OwnerRecord | undefined, stored: LocalRow['stored']): Promise<number> {
-    const { list, platform } = this.host
+    const { list, platform } = this.deps
     const sequence = (former?.sequence ?? 0) + 1
     const hostId = former?.hostId ?? newId(platform.random)
     const takeover = epoch.takenOverMs !== undefined && { takenOverMs: epoch.takenOverMs }
@@ -311,15 +311,15 @@ export class Ownership {
   private async isForeign(epoch: Epoch): Promise<boolean> {
     const { value: newest } = await newestFirst(this.bucket, registryFolder).next()
     if (newest === undefined || newest.generation.number < epoch.number) return false
-    return newest.generation.cluster !== new CommitLog(this.host.registry.core).cluster
+    return newest.generation.cluster !== new CommitLog(this.deps.registry.core).cluster
   }
 
   /** Asks the leader of the registry. The first epoch of a cell supersedes none. */
   private latestEpoch(): Promise<Epoch> {
-    return this.host.registry.db.transaction(async tx => {
+    return this.deps.registry.db.transaction(async tx => {
       const found = await tx.get<Epoch>(epochKey)
       if (found !== undefined) return found
-      const first = { number: 0, id: newId(this.host.platform.random), supersedes: [] }
+      const first = { number: 0, id: newId(this.deps.platform.random), supersedes: [] }
       tx.put(epochKey, first)
       return first
     })
@@ -337,7 +337,7 @@ export class Ownership {
     this.pollWithin(pollMs.fenced, false)
     const fenced = { address: addressOf(this.bucket), reason }
     if (!wasFenced || epoch.fenced === undefined) {
-      await this.host.registry.db.transaction(async tx => {
+      await this.deps.registry.db.transaction(async tx => {
         if ((await tx.get<Epoch>(epochKey))?.id === epoch.id) tx.put(epochKey, { ...epoch, fenced })
       })
     }

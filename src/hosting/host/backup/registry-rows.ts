@@ -18,7 +18,7 @@ import { decodeValue } from '../../../kv/encoding/value-decode.ts'
 import type { CoreOp } from '../../../kv/ports/ports.ts'
 import type { RoomRow } from '../ports.ts'
 import { usedVersionsKey } from '../used-versions.ts'
-import type { BackupHost } from './backup-host.ts'
+import type { BackupDeps } from './backup-deps.ts'
 import type { EncryptedObjectStore } from './encrypted-object-store.ts'
 import { type HighWaterMark, registryFolder } from './names.ts'
 import { type Replayed, replay } from './replay.ts'
@@ -57,7 +57,7 @@ export const deletedOf = (
   ({ name, id, limits, labels, createdMs, deletedMs, ...(continues !== undefined && { continues }) }) satisfies Deleted
 
 /** Lets a restore find the objects of a room after its deletion, and lets them expire. */
-export async function noteDeletion(registry: BackupHost['registry'], row: RoomRow): Promise<void> {
+export async function noteDeletion(registry: BackupDeps['registry'], row: RoomRow): Promise<void> {
   await registry.surely(() => registry.db.put(deletedKey(row), deletedOf(row, Math.floor(registry.core.clock.wall()))))
 }
 
@@ -138,7 +138,7 @@ const batchRows = 1000
  * @param saved The newest last.
  */
 export async function rememberOthers(
-  { registry, platform }: BackupHost,
+  { registry, platform }: BackupDeps,
   saved: readonly SavedRegistry[],
 ): Promise<void> {
   const nowMs = Math.floor(platform.clock.wall())

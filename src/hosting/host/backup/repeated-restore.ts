@@ -5,7 +5,7 @@
  *       first time.
  */
 import { HarmonyError } from '../../../base/errors.ts'
-import type { BackupHost } from './backup-host.ts'
+import type { BackupDeps } from './backup-deps.ts'
 import type { Bucket } from './bucket.ts'
 import { shownTime } from './commit-times.ts'
 import { ownerRecordsIn } from './epochs.ts'
@@ -17,7 +17,7 @@ const listsAtOnce = 16
 
 /** @param newest The registry at the latest moment. @throws EXISTS */
 export async function checkRepetition(
-  host: BackupHost,
+  deps: BackupDeps,
   bucket: Bucket,
   newest: SavedRegistry,
   atMs: number,
@@ -40,5 +40,5 @@ export async function checkRepetition(
   })
   // The first base of a restored room may include commits, which its name does not tell.
   const message = `${repeated}, and this restore gives up any newer commits. Remove --at (restore.at) afterwards`
-  host.report(new HarmonyError('EXISTS', message))
+  deps.report(new HarmonyError('EXISTS', message))
 }

@@ -5,7 +5,7 @@
  */
 import { invalid } from '../../../kv/options/options.ts'
 import type { Clock } from '../../../platform.ts'
-import type { BackupHost } from './backup-host.ts'
+import type { BackupDeps } from './backup-deps.ts'
 import { shownTime } from './commit-times.ts'
 import { type Deleted, type RetentionRow, retentionKey } from './registry-rows.ts'
 
@@ -34,8 +34,8 @@ export class Retention {
   }
 
   /** A shorter retention may be a setting that was left out, so it waits for a grace period. */
-  async load(host: BackupHost): Promise<void> {
-    const { db } = host.registry
+  async load(deps: BackupDeps): Promise<void> {
+    const { db } = deps.registry
     const { keepMs } = this.wanted
     const wallMs = Math.floor(this.clock.wall())
     this.row = await db.get<RetentionRow>(retentionKey, { consistency: 'local' })
@@ -48,7 +48,7 @@ export class Retention {
     }
     if (formerMs <= keepMs) return
     const message = `the backup has kept ${shownDays(formerMs)}, and now keeps ${shownDays(keepMs)}. Older moments are deleted from ${shownTime(this.row.former!.untilMs)} on. To keep them, start with the former backup.keepDays`
-    host.report(invalid(message))
+    deps.report(invalid(message))
   }
 
   private formerAt(wallMs: number): number {

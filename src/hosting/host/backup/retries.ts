@@ -3,7 +3,7 @@ import { backoffMs } from '../../../base/backoff.ts'
 import { isHarmonyError } from '../../../base/errors.ts'
 import { pause } from '../../../kv/clocks/pause.ts'
 import { hostClosed } from '../hibernation.ts'
-import type { BackupHost } from './backup-host.ts'
+import type { BackupDeps } from './backup-deps.ts'
 import type { Bucket } from './bucket.ts'
 
 export type Retry = <T>(attempt: () => Promise<T>) => Promise<T>
@@ -11,11 +11,11 @@ export type Retry = <T>(attempt: () => Promise<T>) => Promise<T>
 const retryPolicy = { minMs: 250, maxMs: 4000 }
 
 /** Repeats an attempt that fails with TIMEOUT, until it has failed for `limitMs`. */
-export function retryFor(host: BackupHost, limitMs: number, onRetry?: (error: unknown) => void): Retry {
-  const { clock } = host.platform
+export function retryFor(deps: BackupDeps, limitMs: number, onRetry?: (error: unknown) => void): Retry {
+  const { clock } = deps.platform
   return async attempt => {
     const endMs = clock.now() + limitMs
-    for (let failures = 0; host.isOpen; failures++) {
+    for (let failures = 0; deps.isOpen; failures++) {
       try {
         return await attempt()
       } catch (error) {

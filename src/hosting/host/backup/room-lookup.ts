@@ -6,7 +6,7 @@
  */
 import { HarmonyError, isHarmonyError } from '../../../base/errors.ts'
 import type { RoomRow } from '../ports.ts'
-import type { BackupHost } from './backup-host.ts'
+import type { BackupDeps } from './backup-deps.ts'
 import type { Bucket } from './bucket.ts'
 import { CommitLog } from './commit-log.ts'
 import { skewMsMax } from './commit-times.ts'
@@ -20,7 +20,7 @@ import { survey } from './survey.ts'
 type Source = RoomRow | Deleted
 
 interface Lookup {
-  readonly host: BackupHost
+  readonly deps: BackupDeps
   readonly objectStore: EncryptedObjectStore
   readonly ownership: Ownership
   readonly name: string
@@ -34,21 +34,21 @@ const latest = Number.POSITIVE_INFINITY
  * @throws ABSENT; LOCKED for the latest moment on a fenced host; as `replay`.
  */
 export async function roomAt(lookup: Lookup): Promise<{ source: Source; isLive: boolean }> {
-  const { host, objectStore, name, atMs } = lookup
+  const { deps, objectStore, name, atMs } = lookup
   const saved = (await isOwnMoment(lookup)) ? undefined : await savedRoom(lookup)
-  const row = await host.registry.get(name)
+  const row = await deps.registry.get(name)
   const live = row?.state === 'ready' ? row : undefined
-  const rows = await host.registry.db.scan<Deleted>({ prefix: [...deletedPrefix, name] }).toArray()
+  const rows = await deps.registry.db.scan<Deleted>({ prefix: [...deletedPrefix, name] }).toArray()
   const known = [...rows.map(({ value }) => value).filter(({ id }) => id !== live?.id), ...(live ? [live] : [])]
   const source =
     saved === undefined
-      ? await nearest(objectStore.bucket, known, atMs, host.platform.clock.wall())
+      ? await nearest(objectStore.bucket, known, atMs, deps.platform.clock.wall())
       : (known.find(({ id }) => id === saved.id) ?? saved)
   if (source !== undefined) return { source, isLive: source === live }
   throw new HarmonyError('ABSENT', `there is no room "${name}", and no deleted one of this name has a backup`)
 }
 
-async function isOwnMoment({ host, objectStore, ownership, atMs }: Lookup): Promise<boolean> {
+async function isOwnMoment({ deps, objectStore, ownership, atMs }: Lookup): Promise<boolean> {
   try {
     await ownership.check()
   } catch (error) {
@@ -57,7 +57,7 @@ async function isOwnMoment({ host, objectStore, ownership, atMs }: Lookup): Prom
     return false
   }
   if (atMs === latest) return true
-  const { cluster } = new CommitLog(host.registry.core)
+  const { cluster } = new CommitLog(deps.registry.core)
   let own: Generation | undefined
   for await (const { generation, timeMs } of newestFirst(objectStore.bucket, registryFolder)) {
     own ??= { folder: registryFolder, cluster, number: Math.max(generation.number, ownership.epoch) }
@@ -67,8 +67,8 @@ async function isOwnMoment({ host, objectStore, ownership, atMs }: Lookup): Prom
   return !ownership.isFenced
 }
 
-async function savedRoom({ host, objectStore, name, atMs }: Lookup): Promise<Source | undefined> {
-  const nowMs = host.platform.clock.wall()
+async function savedRoom({ deps, objectStore, name, atMs }: Lookup): Promise<Source | undefined> {
+  const nowMs = deps.platform.clock.wall()
   const highWater = await highWaterOfRegistry(objectStore.bucket)
   const saved = await savedRegistry(objectStore, atMs, nowMs, highWater).catch(error => {
     // An idle room keeps older moments than the registry does.

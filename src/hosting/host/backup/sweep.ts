@@ -7,7 +7,7 @@
 import { isHarmonyError } from '../../../base/errors.ts'
 import type { Cancel } from '../../../platform.ts'
 import type { Listed } from '../local-list.ts'
-import type { BackupHost } from './backup-host.ts'
+import type { BackupDeps } from './backup-deps.ts'
 import type { EncryptedObjectStore } from './encrypted-object-store.ts'
 import { folderOf } from './names.ts'
 import { prune } from './prune.ts'
@@ -33,20 +33,20 @@ const recordEveryMs = 60 * 60_000
 const pauseMs = { min: 250, usual: 10_000, failed: 10 * 60_000 } as const
 
 export class Sweep {
-  private readonly host: BackupHost
+  private readonly deps: BackupDeps
   private readonly parts: SweepParts
   /** By the wall clock: when the last sweep of this process began. */
   private lastMs = 0
   private cancelLook: Cancel | undefined
 
-  constructor(host: BackupHost, parts: SweepParts) {
-    this.host = host
+  constructor(deps: BackupDeps, parts: SweepParts) {
+    this.deps = deps
     this.parts = parts
   }
 
   /** Sweeps once in each grace period, until the host closes. */
   async run(): Promise<void> {
-    const { host, parts } = this
+    const { deps, parts } = this
     let waitMs: number = pauseMs.usual
     try {
       if (parts.isResponsible()) await this.sweepIfDue()
@@ -55,7 +55,7 @@ export class Sweep {
       waitMs = pauseMs.failed
     }
     waitMs = Math.max(pauseMs.min, Math.min(waitMs, parts.retention.horizon().graceMs))
-    if (host.isOpen) this.cancelLook = host.platform.clock.after(waitMs, () => void this.run())
+    if (deps.isOpen) this.cancelLook = deps.platform.clock.after(waitMs, () => void this.run())
   }
 
   stop(): void {
@@ -63,7 +63,7 @@ export class Sweep {
   }
 
   private async sweepIfDue(): Promise<void> {
-    const { registry } = this.host
+    const { registry } = this.deps
     const { wallMs, graceMs } = this.parts.retention.horizon()
     // A registry that cannot be read reports that itself.
     const sweptMs = (await registry.db.get<number>(sweptKey, { consistency: 'local' }).catch(() => wallMs)) ?? 0

@@ -23,7 +23,7 @@ import { readDefaults } from '../../../kv/options/options.ts'
 import type { Backend, CoreSnapshot } from '../../../kv/ports/ports.ts'
 import { onlyOf } from '../../../kv/rows/own-row.ts'
 import type { Cancel, Random } from '../../../platform.ts'
-import { intervalMsDefault } from './backup-host.ts'
+import { intervalMsDefault } from './backup-deps.ts'
 import { uploadBase } from './base.ts'
 import { encodeCommits } from './changes.ts'
 import { CommitLog, type LogSource } from './commit-log.ts'
@@ -45,7 +45,7 @@ const retryMsMax = 8000
 const changesBytesMax = 8 * 1024 * 1024
 const locally = { ...readDefaults, consistency: 'local' } as const
 
-export interface UploaderHost {
+export interface UploaderDeps {
   readonly objectStore: EncryptedObjectStore
   readonly limiter: UploadLimiter
   readonly random: Random
@@ -97,7 +97,7 @@ const isStored = ({ base, last }: Chain): boolean => base !== undefined && last 
 export class Uploader {
   /** By the wall clock: since when a commit waits for this host to upload it. */
   unsentSinceMs: number | undefined
-  private readonly host: UploaderHost
+  private readonly deps: UploaderDeps
   private readonly log: CommitLog
   private readonly steps = new Places(1)
   private readonly unsubscribe: () => void
@@ -112,12 +112,12 @@ export class Uploader {
   private failures = 0
   private stopped: { readonly led: boolean } | undefined
 
-  constructor(host: UploaderHost) {
-    this.host = host
-    this.log = new CommitLog(host.core)
+  constructor(deps: UploaderDeps) {
+    this.deps = deps
+    this.log = new CommitLog(deps.core)
     this.place = this.log.atStart
-    this.known = host.wasSaved && this.place > 0 ? 'trusted' : 'unknown'
-    this.unsubscribe = host.core.subscribe(() => this.look(), true)
+    this.known = deps.wasSaved && this.place > 0 ? 'trusted' : 'unknown'
+    this.unsubscribe = deps.core.subscribe(() => this.look(), true)
   }
 
   /** True if the bucket has every entry that is applied here. */
@@ -133,7 +133,7 @@ export class Uploader {
   /** As `unsentSinceMs`, with the commits that the core has not announced yet. */
   get waitsSinceMs(): number | undefined {
     if (this.stopped !== undefined || !this.leads) return this.unsentSinceMs
-    const nowMs = this.host.core.clock.wall()
+    const nowMs = this.deps.core.clock.wall()
     // The clock may have gone back.
     return this.isSaved ? undefined : Math.min(this.unsentSinceMs ?? nowMs, nowMs)
   }
@@ -145,7 +145,7 @@ export class Uploader {
 
   /** Whether this host does the uploads. After `stop`: whether it did then. */
   get leads(): boolean {
-    return this.stopped?.led ?? (this.host.isAlone() || this.log.leads)
+    return this.stopped?.led ?? (this.deps.isAlone() || this.log.leads)
   }
 
   /** Uploads all that is applied now, without pauses. Rejects at the first failure. */
@@ -200,7 +200,7 @@ export class Uploader {
 
   /** Whether the current key alone can restore the end of the chain. */
   private isRestorable({ base }: Chain): boolean {
-    return base?.key === this.host.objectStore.key
+    return base?.key === this.deps.objectStore.key
   }
 
   private get mustAsk(): boolean {
@@ -208,13 +208,13 @@ export class Uploader {
   }
 
   private get needsBase(): boolean {
-    return typeof this.known === 'object' && this.base === undefined && isBaseDue(this.known, this.host.objectStore.key)
+    return typeof this.known === 'object' && this.base === undefined && isBaseDue(this.known, this.deps.objectStore.key)
   }
 
   /** Plans the next step, if one is due. */
   look(): void {
     if (this.stopped !== undefined) return
-    const { clock } = this.host.core
+    const { clock } = this.deps.core
     this.unsentSinceMs = this.waitsSinceMs
     if (this.planned !== undefined) return
     if (!this.leads) {
@@ -229,7 +229,7 @@ export class Uploader {
   }
 
   private async takePlannedStep(): Promise<void> {
-    const { limiter, core } = this.host
+    const { limiter, core } = this.deps
     await this.steps.run(async () => {
       if (!this.leads || core.clock.now() < this.notBeforeMs) return
       if (limiter.admits()) await this.step().catch(() => {})
@@ -243,9 +243,9 @@ export class Uploader {
     try {
       this.assertRuns()
       if (!addsBase && (await this.skipsAll())) return
-      await this.host.limiter.run(async reserve => {
+      await this.deps.limiter.run(async reserve => {
         this.assertRuns()
-        await this.host.ownership.confirmed()
+        await this.deps.ownership.confirmed()
         await this.check()
         await this.send(typeof this.known === 'object' ? this.known : await this.resume(), reserve, addsBase)
       })
@@ -268,17 +268,17 @@ export class Uploader {
   private async check(): Promise<void> {
     const { known } = this
     if (typeof known !== 'object' || !isStored(known)) return
-    if (!this.needsBase && this.host.core.clock.now() < this.askedMs + checkEveryMs) return
+    if (!this.needsBase && this.deps.core.clock.now() < this.askedMs + checkEveryMs) return
     const found = await this.ask()
     if (found !== undefined && !isSameGeneration(found.newest.generation, known.generation)) this.known = 'unknown'
   }
 
   /** SAVE8. Compares the bucket with what it must have. */
   private async ask(): Promise<Survey | undefined> {
-    const { known, host } = this
+    const { known, deps } = this
     const isWhole = known === 'trusted' || (typeof known === 'object' && isStored(known))
     const last = typeof known === 'object' ? known.last : 0
-    const found = await survey(host.objectStore.bucket, host.folder, host.objectStore.key)
+    const found = await survey(deps.objectStore.bucket, deps.folder, deps.objectStore.key)
     this.assertRuns()
     const isLost = isWhole ? found?.base === undefined || found.newest.last < last : known === 'begun' && !found?.base
     const generation = found?.newest.generation
@@ -287,22 +287,22 @@ export class Uploader {
       (generation.cluster !== this.log.cluster ||
         (typeof known === 'object' && generation.number > known.generation.number))
     // Another host's owner record may explain the loss.
-    if (isLost) await host.ownership.check()
+    if (isLost) await deps.ownership.check()
     // After a `doubt` meanwhile, the loss is known.
     if (isLost && !isReplaced && this.known !== 'unknown') {
-      await host.onLost()
+      await deps.onLost()
       this.assertRuns()
       this.known = 'unknown'
     }
-    this.askedMs = host.core.clock.now()
+    this.askedMs = deps.core.clock.now()
     return found
   }
 
   private async resume(): Promise<Chain> {
     for (;;) {
-      const { epoch } = this.host.ownership
+      const { epoch } = this.deps.ownership
       const chain = await this.resumeIn(epoch)
-      if (epoch === this.host.ownership.epoch) return chain
+      if (epoch === this.deps.ownership.epoch) return chain
       this.known = 'unknown'
     }
   }
@@ -310,7 +310,7 @@ export class Uploader {
   /** Asks the bucket where the chain ends, and finds that place in the log. */
   private async resumeIn(epoch: number): Promise<Chain> {
     const { log } = this
-    const { objectStore, folder, core } = this.host
+    const { objectStore, folder, core } = this.deps
     const found = await this.ask()
     const { cluster } = log
     if (found === undefined) {
@@ -330,7 +330,7 @@ export class Uploader {
       // Only the time of a base contradicts the log then, and a clock may have gone back.
       if (newest.kind !== 'changes' && last <= log.version)
         return this.beginAnew({ folder, number: generation.number + 1, cluster })
-      return this.fence(epoch, `it has commits that ${this.host.what} lacks, whose directory is an older copy`)
+      return this.fence(epoch, `it has commits that ${this.deps.what} lacks, whose directory is an older copy`)
     }
     const place = await log.find(last)
     return place === undefined
@@ -341,14 +341,14 @@ export class Uploader {
   /** OWNER1. Goes on only if the cell has begun another epoch meanwhile. */
   private async fence(epoch: number, reason: string): Promise<Chain> {
     this.known = 'unknown'
-    await this.host.ownership.fence(epoch, reason)
+    await this.deps.ownership.fence(epoch, reason)
     return this.resume()
   }
 
   /** False if the room has lost commits that the bucket has, as on a disk from an older copy. */
   private async isOwnPast({ kind, last, timeMs }: Saved): Promise<boolean> {
     const { log } = this
-    if (last > log.version) await this.host.core.getMany([filledRow], readDefaults)
+    if (last > log.version) await this.deps.core.getMany([filledRow], readDefaults)
     if (last > log.version) return false
     let place = last > 0 ? await log.find(timestamp(last - 1)) : undefined
     while (place !== undefined) {
@@ -386,9 +386,9 @@ export class Uploader {
 
   /** Uploads the next changes, and then starts a base if one is due. */
   private async send(chain: Chain, reserve: Reserve, addsBase = false): Promise<void> {
-    const { core, objectStore } = this.host
+    const { core, objectStore } = this.deps
     const begunMs = core.clock.wall()
-    const damage = this.host.damage?.()
+    const damage = this.deps.damage?.()
     if (damage !== undefined && this.base === undefined) chain.base = undefined
     const isExtra = addsBase && !this.needsBase && this.base === undefined && chain.objects > 0
     let snapshot =
@@ -401,7 +401,7 @@ export class Uploader {
       const newest = commits.at(-1)
       if (newest !== undefined) this.unsentSinceMs = Math.min(this.unsentSinceMs ?? begunMs, commits[0]!.wallMs)
       if (chain.phase === 'surveyed' && (newest !== undefined || snapshot !== undefined)) {
-        await this.host.ownership.renew()
+        await this.deps.ownership.renew()
         chain.phase = 'announced'
         if (this.known !== chain) return
       }
@@ -421,7 +421,7 @@ export class Uploader {
         this.log.release(through)
       }
       this.place = through
-      if (isStored(chain) && !isFull) this.host.onStored?.(endOf(chain))
+      if (isStored(chain) && !isFull) this.deps.onStored?.(endOf(chain))
       if (this.isRestorable(chain)) this.unsentSinceMs = this.isSaved ? undefined : isFull ? chain.timeMs : begunMs
       const version = snapshot && parseVersion(snapshot.version)
       if (snapshot === undefined || version === undefined || (isFull && chain.last < version)) return
@@ -443,19 +443,19 @@ export class Uploader {
     timeMs: number,
     damage: Damage | undefined,
   ): void {
-    const { host } = this
-    const { objectStore, limiter, core } = host
+    const { deps } = this
+    const { objectStore, limiter, core } = deps
     assert(this.base === undefined, 'a room uploads one base at a time')
     assert(chain.phase === 'announced', 'OWNER3: a base follows an owner record')
     const id = new Uint8Array(4)
-    host.random.fill(id)
+    deps.random.fill(id)
     const named = { generation: chain.generation, last, timeMs, key: objectStore.key, id: hexEncode(id) }
     const { base: former, bytes, objects } = chain
     let release: (() => void) | undefined
     const onPart = (part: number): void => {
       this.assertRuns()
       // The first part does not keep the room awake, or a failing bucket would prevent its sleep.
-      if (part === 1) release = host.hold()
+      if (part === 1) release = deps.hold()
     }
     this.pace('base')
     const upload = async (): Promise<void> => {
@@ -466,8 +466,8 @@ export class Uploader {
         chain.bytes -= bytes
         chain.objects -= objects
         if (this.stopped !== undefined) return
-        if (this.known === chain) host.onStored?.(endOf(chain))
-        host.onBase(former?.timeMs, damage)
+        if (this.known === chain) deps.onStored?.(endOf(chain))
+        deps.onBase(former?.timeMs, damage)
       } catch (error) {
         this.failed(error)
         throw error
@@ -483,17 +483,17 @@ export class Uploader {
 
   /** Accounts for one object. A base does not double a long interval. */
   private pace(kind: 'changes' | 'base'): void {
-    const { intervalMs = intervalMsDefault } = this.host
+    const { intervalMs = intervalMsDefault } = this.deps
     const baseMs = Math.min(intervalMs, objectEveryMs)
     const pauseMs = kind === 'base' ? baseMs : intervalMs
-    const nowMs = this.host.core.clock.now()
+    const nowMs = this.deps.core.clock.now()
     this.notBeforeMs = Math.min(Math.max(this.notBeforeMs, nowMs) + pauseMs, nowMs + intervalMs + baseMs)
   }
 
   private failed(error: unknown): void {
     this.notBeforeMs =
-      this.host.core.clock.now() + backoffMs({ minMs: objectEveryMs, maxMs: retryMsMax }, this.failures++)
-    if (this.stopped === undefined && !isHarmonyError(error, 'CLOSED')) this.host.onError(error)
+      this.deps.core.clock.now() + backoffMs({ minMs: objectEveryMs, maxMs: retryMsMax }, this.failures++)
+    if (this.stopped === undefined && !isHarmonyError(error, 'CLOSED')) this.deps.onError(error)
   }
 
   private assertRuns(): void {

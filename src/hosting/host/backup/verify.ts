@@ -17,7 +17,7 @@ import type { RoomRow } from '../ports.ts'
 import { roomNameOf } from '../room-options.ts'
 import { noRoom } from '../rooms.ts'
 import type { VerifiedBackup, VerifyBackupOptions } from '../types.ts'
-import { type BackupHost, type BackupSettings, intervalMsDefault } from './backup-host.ts'
+import { type BackupDeps, type BackupSettings, intervalMsDefault } from './backup-deps.ts'
 import { CommitLog } from './commit-log.ts'
 import { shownTime } from './commit-times.ts'
 import { Comparison } from './comparison.ts'
@@ -49,7 +49,7 @@ interface Store {
 }
 
 export class Verification {
-  private readonly host: BackupHost
+  private readonly deps: BackupDeps
   private readonly uploads: Uploads
   private readonly options: VerifyBackupOptions
   private readonly objectStore: EncryptedObjectStore
@@ -58,32 +58,32 @@ export class Verification {
   private readonly problems: VerifiedBackup['problems'][number][] = []
 
   /** @throws VALIDATION */
-  constructor(host: BackupHost, settings: BackupSettings, uploads: Uploads, given?: VerifyBackupOptions) {
+  constructor(deps: BackupDeps, settings: BackupSettings, uploads: Uploads, given?: VerifyBackupOptions) {
     const { rooms, onProgress } = optionsOf(given, { rooms: 1, onProgress: 1 })
     if (rooms !== undefined && !Array.isArray(rooms))
       throw invalid(`rooms must be a list of names, not ${shown(rooms)}`)
     if (onProgress !== undefined && typeof onProgress !== 'function')
       throw invalid(`onProgress must be a function, not ${shown(onProgress)}`)
-    this.host = host
+    this.deps = deps
     this.uploads = uploads
     this.options = { rooms: rooms && [...new Set(rooms.map(name => roomNameOf(name)))], onProgress }
-    this.objectStore = new EncryptedObjectStore(settings.bucket, host.keys.derive('backup').slice(0, 1))
+    this.objectStore = new EncryptedObjectStore(settings.bucket, deps.keys.derive('backup').slice(0, 1))
     this.waitMsMax = (settings.intervalMs ?? intervalMsDefault) + uploadMsMax
   }
 
   async run(): Promise<VerifiedBackup> {
-    const { host, progress } = this
+    const { deps, progress } = this
     const names = await this.roomNames()
     progress.total = names.length
     this.advance(0)
-    const registry = { row: undefined, what: 'the register', folder: registryFolder, core: host.registry.core }
+    const registry = { row: undefined, what: 'the register', folder: registryFolder, core: deps.registry.core }
     await this.verify(registry).catch(error => {
       // Without the bucket or a quorum, every room would fail alike.
       if (isTransient(error)) throw error
       this.note(error, undefined)
     })
     // Most places for awake rooms are left to users.
-    await forEachOf(names, Math.min(roomsAtOnce, Math.ceil(host.limits.awakeMax / 4)), async name => {
+    await forEachOf(names, Math.min(roomsAtOnce, Math.ceil(deps.limits.awakeMax / 4)), async name => {
       if (await this.verifyNamed(name)) progress.done++
       else progress.total--
       this.advance(0)
@@ -99,7 +99,7 @@ export class Verification {
   }
 
   private async roomNames(): Promise<readonly string[]> {
-    const { registry, changes } = this.host
+    const { registry, changes } = this.deps
     const { rooms } = this.options
     for (const name of rooms ?? []) if ((await changes.readyRow(name)) === undefined) throw noRoom(name)
     if (rooms !== undefined) return rooms
@@ -110,7 +110,7 @@ export class Verification {
 
   /** Returns false if the room was deleted meanwhile. */
   private async verifyNamed(name: string): Promise<boolean> {
-    const { registry } = this.host
+    const { registry } = this.deps
     const row = await registry.get(name)
     if (row?.state !== 'ready') return false
     try {
@@ -124,10 +124,10 @@ export class Verification {
   }
 
   private async verifyRoom(row: RoomRow): Promise<void> {
-    const { host } = this
+    const { deps } = this
     const { id, name } = row
-    const wasAsleep = host.hibernation.stateOf(id) === 'asleep'
-    const { room, release } = await host.attend(row)
+    const wasAsleep = deps.hibernation.stateOf(id) === 'asleep'
+    const { room, release } = await deps.attend(row)
     // In a cell, only a use keeps the room awake on the other hosts.
     const use = room.hold()
     try {
@@ -135,7 +135,7 @@ export class Verification {
     } finally {
       use?.release()
       release()
-      if (wasAsleep && host.cell.hosts.length === 1) room.sleep()
+      if (wasAsleep && deps.cell.hosts.length === 1) room.sleep()
     }
   }
 
@@ -226,7 +226,7 @@ export class Verification {
   }
 
   private advance(rows: number): void {
-    if (!this.host.isOpen) throw hostClosed()
+    if (!this.deps.isOpen) throw hostClosed()
     this.progress.rows += rows
     this.options.onProgress?.({ ...this.progress })
   }

@@ -15,7 +15,7 @@ import { isTransient } from '../../sync/protocol/errors.ts'
 import { hostClosed } from '../hibernation.ts'
 import type { RoomRow } from '../ports.ts'
 import { usedVersionsKey } from '../used-versions.ts'
-import type { BackupHost } from './backup-host.ts'
+import type { BackupDeps } from './backup-deps.ts'
 import { CommitLog } from './commit-log.ts'
 import { shownTime } from './commit-times.ts'
 import { type EncryptedObjectStore, MissingKey } from './encrypted-object-store.ts'
@@ -64,12 +64,12 @@ const stillPaused = (): HarmonyError =>
   )
 
 /** In place of `admit`, for a host without a backup. @throws EXISTS */
-export async function admitWithoutBackup(host: BackupHost): Promise<false> {
-  const [restoring, place] = await host.registry.db.getMany([restoringKey, placeKey])
+export async function admitWithoutBackup(deps: BackupDeps): Promise<false> {
+  const [restoring, place] = await deps.registry.db.getMany([restoringKey, placeKey])
   if (restoring !== undefined) throw unfinishedRestore()
   if (place !== undefined) {
     const message = `these rooms have a backup in ${place}, but this host saves no commit there. Start it with the option backup (--backup)`
-    host.report(invalid(message))
+    deps.report(invalid(message))
   }
   return false
 }
@@ -79,11 +79,11 @@ export async function admitWithoutBackup(host: BackupHost): Promise<false> {
  * @throws EXISTS, ABSENT, and the errors of the bucket.
  */
 export async function admit(
-  host: BackupHost,
+  deps: BackupDeps,
   objectStore: EncryptedObjectStore,
   requested: WholeRestore | undefined,
 ): Promise<boolean> {
-  const { db, core } = host.registry
+  const { db, core } = deps.registry
   const { place } = objectStore.bucket
   const former = await db.get<string>(placeKey)
   const isKnown = former === place
@@ -124,7 +124,7 @@ export async function admit(
   })
   if (former !== undefined && !isKnown) {
     const message = `the backup has moved from ${former} to ${place}. This host neither updates nor expires the former one. If that is a mistake, start it with the former backup (--backup)`
-    host.report(invalid(message))
+    deps.report(invalid(message))
   }
   return mustRestore
 }
@@ -134,20 +134,20 @@ export async function admit(
  * @throws CORRUPT (a gap), EXISTS, ABSENT, UNAUTHORIZED, CLOSED, and the errors of the bucket.
  */
 export async function restoreAll(
-  host: BackupHost,
+  deps: BackupDeps,
   objectStore: EncryptedObjectStore,
   requested: WholeRestore,
   onRetry: (error: unknown) => void,
 ): Promise<void> {
-  const isAlone = host.cell.hosts.length === 1
-  const { db, core } = host.registry
+  const isAlone = deps.cell.hosts.length === 1
+  const { db, core } = deps.registry
   const log = new CommitLog(core)
   for (;;) {
-    if (!host.isOpen) throw hostClosed()
+    if (!deps.isOpen) throw hostClosed()
     try {
       if ((await db.get(restoringKey)) === undefined) return
       if (isAlone || log.leads) {
-        await work(host, objectStore, requested)
+        await work(deps, objectStore, requested)
         continue
       }
     } catch (error) {
@@ -155,20 +155,20 @@ export async function restoreAll(
       if (isAlone || !(isTransient(error) || isHarmonyError(error, 'COMMIT_UNKNOWN'))) throw error
       onRetry(error)
     }
-    await pause(host.platform.clock, pollMs)
+    await pause(deps.platform.clock, pollMs)
   }
 }
 
-async function work(host: BackupHost, objectStore: EncryptedObjectStore, requested: WholeRestore): Promise<void> {
-  const { registry, changes } = host
+async function work(deps: BackupDeps, objectStore: EncryptedObjectStore, requested: WholeRestore): Promise<void> {
+  const { registry, changes } = deps
   const { db } = registry
-  const gap = await gapAfterTakeover(objectStore, requested.atMs, host.platform.clock.wall())
+  const gap = await gapAfterTakeover(objectStore, requested.atMs, deps.platform.clock.wall())
   if (gap !== undefined && !requested.isPartial) throw withAdvice([gap])
-  if (gap !== undefined) host.report(gap)
+  if (gap !== undefined) deps.report(gap)
   const highWater = await highWaterOfRegistry(objectStore.bucket)
-  const saved = await savedRegistry(objectStore, requested.atMs, host.platform.clock.wall(), highWater)
+  const saved = await savedRegistry(objectStore, requested.atMs, deps.platform.clock.wall(), highWater)
   if (saved.gap !== undefined && !requested.isPartial) throw withAdvice([saved.gap])
-  if (saved.gap !== undefined) host.report(saved.gap)
+  if (saved.gap !== undefined) deps.report(saved.gap)
   const begun = await db.get(restoringKey)
   if (begun === undefined) return
   if (begun !== requested.atMs) {
@@ -177,38 +177,38 @@ async function work(host: BackupHost, objectStore: EncryptedObjectStore, request
   }
   const newest =
     requested.atMs === latest ? saved : await savedRegistry(objectStore, latest).catch(unlessDamaged(saved))
-  await checkRepetition(host, objectStore.bucket, newest, requested.atMs)
+  await checkRepetition(deps, objectStore.bucket, newest, requested.atMs)
   const problems: HarmonyError[] = []
   const rooms = saved.rooms.filter(({ state }) => state === 'ready')
   await forEachOf(rooms, roomsAtOnce, async row => {
-    const problem = await restoreRoom(host, objectStore, requested, row, newest.highWaterMarks.get(row.id))
+    const problem = await restoreRoom(deps, objectStore, requested, row, newest.highWaterMarks.get(row.id))
     if (problem === undefined) return
     const isYoung =
       problem.code === 'ABSENT' &&
       !saved.highWaterMarks.has(row.id) &&
       Math.abs(saved.momentMs - row.createdMs) < youngMs
     if (!requested.isPartial && !isYoung) problems.push(problem)
-    else host.report(new HarmonyError(problem.code, `this room is left out: ${problem.message}`), row.name)
+    else deps.report(new HarmonyError(problem.code, `this room is left out: ${problem.message}`), row.name)
   })
   if (problems.length > 0) throw withAdvice(problems)
   await (saved.usedVersions === undefined ? db.delete(usedVersionsKey) : db.put(usedVersionsKey, saved.usedVersions))
-  if (await db.get(pausingKey)) await pauseAll(host)
-  else if (saved.wasPaused && rooms.some(row => row.timersPaused)) host.report(stillPaused())
+  if (await db.get(pausingKey)) await pauseAll(deps)
+  else if (saved.wasPaused && rooms.some(row => row.timersPaused)) deps.report(stillPaused())
   if (newest.retention !== undefined) await db.put(retentionKey, newest.retention)
-  await rememberOthers(host, [saved, newest])
+  await rememberOthers(deps, [saved, newest])
   // After an earlier moment, the newest objects hold a history that this cell has given up.
   const cause = requested.atMs === latest ? 'restore' : 'takeover'
   await db.batch([
     { type: 'put', key: placeKey, value: objectStore.bucket.place },
-    { type: 'put', key: epochKey, value: await nextEpoch(host, objectStore.bucket, cause) },
+    { type: 'put', key: epochKey, value: await nextEpoch(deps, objectStore.bucket, cause) },
     { type: 'put', key: restoredKey, value: requested.atMs },
     { type: 'put', key: momentsKey, value: newest.restoredMoments },
-    { type: 'put', key: sweptKey, value: Math.floor(host.platform.clock.wall()) },
+    { type: 'put', key: sweptKey, value: Math.floor(deps.platform.clock.wall()) },
     { type: 'delete', key: restoringKey },
   ])
 }
 
-const pauseAll = ({ registry }: BackupHost): Promise<void> =>
+const pauseAll = ({ registry }: BackupDeps): Promise<void> =>
   forEachOf(registry.rows(), roomsAtOnce, async ({ name }) => {
     await registry.change(name, row => ({ ...row, timersPaused: true }))
   })
@@ -225,13 +225,13 @@ async function gapAfterTakeover(objectStore: EncryptedObjectStore, atMs: number,
 
 /** Returns why the backup does not have the room. */
 async function restoreRoom(
-  host: BackupHost,
+  deps: BackupDeps,
   objectStore: EncryptedObjectStore,
   requested: WholeRestore,
   row: RoomRow,
   highWater: HighWaterMark | undefined,
 ) {
-  const { registry, changes } = host
+  const { registry, changes } = deps
   const { name, limits, labels, creator, timersPaused, continues } = row
   if ((await changes.readyRow(name)) !== undefined || (await registry.db.get(restoringKey)) !== requested.atMs) return
   let problem: HarmonyError | undefined
@@ -248,7 +248,7 @@ async function restoreRoom(
           throw error
         })
         if (gap === undefined) return
-        if (requested.isPartial) return host.report(gap, name)
+        if (requested.isPartial) return deps.report(gap, name)
         problem = gap
         throw gap
       },

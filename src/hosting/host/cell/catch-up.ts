@@ -9,7 +9,7 @@ import { backoffMs } from '../../../base/backoff.ts'
 import type { Cancel, Clock } from '../../../platform.ts'
 import { LimitError } from '../../sync/protocol/errors.ts'
 
-export interface CatchUpHost {
+export interface CatchUpDeps {
   readonly clock: Clock
   readonly awakeMax: number
   /** Resolves once this host has the room's data, and a vote in it. */
@@ -31,7 +31,7 @@ const failuresMax = 3
 const pauseMs = (failures: number): number => backoffMs({ minMs: 250, maxMs: 60_000, factor: 4 }, failures)
 
 export class CatchUp {
-  private readonly host: CatchUpHost
+  private readonly deps: CatchUpDeps
   private readonly rooms = new Map<string, Behind>()
   private readonly awake = new Set<string>()
   private readonly asleep = new Set<string>()
@@ -39,8 +39,8 @@ export class CatchUp {
   private running = 0
   private givenUp = 0
 
-  constructor(host: CatchUpHost) {
-    this.host = host
+  constructor(deps: CatchUpDeps) {
+    this.deps = deps
   }
 
   get size(): number {
@@ -92,7 +92,7 @@ export class CatchUp {
   }
 
   private next(): void {
-    while (this.state === 'working' && this.running < Math.min(runningMax, this.host.awakeMax)) {
+    while (this.state === 'working' && this.running < Math.min(runningMax, this.deps.awakeMax)) {
       const queue = this.awake.size > 0 ? this.awake : this.asleep
       const [id] = queue
       if (id === undefined) return
@@ -106,7 +106,7 @@ export class CatchUp {
     room.state = 'running'
     this.running++
     try {
-      await this.host.work(id, room.name)
+      await this.deps.work(id, room.name)
       this.rooms.delete(id)
       if (room.failures >= failuresMax) this.givenUp--
     } catch (error) {
@@ -119,12 +119,12 @@ export class CatchUp {
     assert(this.givenUp >= 0 && this.givenUp <= this.rooms.size, 'only rooms that are behind count as given up')
     this.running--
     this.next()
-    this.host.onProgress()
+    this.deps.onProgress()
   }
 
   private pauseAll(): void {
     if (this.state !== 'working') return
-    const cancelPause = this.host.clock.after(fullPauseMs, () => {
+    const cancelPause = this.deps.clock.after(fullPauseMs, () => {
       this.state = 'working'
       this.next()
     })
@@ -132,7 +132,7 @@ export class CatchUp {
   }
 
   private pause(id: string, { name, failures }: Behind, error: unknown): void {
-    const cancelPause = this.host.clock.after(pauseMs(failures), () => {
+    const cancelPause = this.deps.clock.after(pauseMs(failures), () => {
       room.state = 'queued'
       this.asleep.add(id)
       this.next()
@@ -141,6 +141,6 @@ export class CatchUp {
     this.rooms.set(id, room)
     if (room.failures !== failuresMax) return
     this.givenUp++
-    this.host.onFailed(error, name)
+    this.deps.onFailed(error, name)
   }
 }

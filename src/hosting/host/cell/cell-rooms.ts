@@ -22,7 +22,7 @@ import type { AwakeRoom, Hold, StopReason, Use } from '../ports.ts'
 import type { MuxConnection } from './mux-connection.ts'
 import type { Closed, News } from './wire.ts'
 
-export interface CellRoomsHost {
+export interface CellRoomsDeps {
   readonly clock: Clock
   readonly muxes: ReadonlyMap<string, MuxConnection>
   readonly list: Pick<LocalList, 'isUnsent' | 'isUnchecked' | 'noteUnsent'>
@@ -63,15 +63,15 @@ const unsureMs = 30_000
 const never = Number.POSITIVE_INFINITY
 
 export class CellRooms {
-  private readonly host: CellRoomsHost
+  private readonly deps: CellRoomsDeps
   private readonly open = new Map<string, Open>()
   private readonly wanted = new Map<string, Wanted>()
   /** Awake, and idle on all linked hosts; or not held, and open on no other. */
   private readonly drowsy = new Set<Open>()
   private cancelLook: Cancel | undefined
 
-  constructor(host: CellRoomsHost) {
-    this.host = host
+  constructor(deps: CellRoomsDeps) {
+    this.deps = deps
   }
 
   isOpen(id: string): boolean {
@@ -127,9 +127,9 @@ export class CellRooms {
     const { role, applied = 0, lastIndex } = core?.peer.progress().raft ?? {}
     const isSleep = why === 'sleep' && role === 'leader' && applied === lastIndex
     const { word } = room ?? {}
-    const leadersAtMs = isSleep ? never : word?.version === applied ? word.wakeAtMs : this.host.clock.wall() + unsureMs
+    const leadersAtMs = isSleep ? never : word?.version === applied ? word.wakeAtMs : this.deps.clock.wall() + unsureMs
     const wakeAtMs = Math.min(ownAtMs, why === 'close' ? 0 : leadersAtMs)
-    const { list } = this.host
+    const { list } = this.deps
     if (word?.version === applied && !list.isUnchecked(id)) list.noteUnsent(id, word.isUnsent)
     const isUnsent = list.isUnsent(id)
     const closed: Closed = { type: 'closed', room: id, name, version: applied, isSleep, wakeAtMs, isUnsent }
@@ -178,7 +178,7 @@ export class CellRooms {
   }
 
   private tell(news: News): void {
-    for (const mux of this.host.muxes.values()) mux.send(news)
+    for (const mux of this.deps.muxes.values()) mux.send(news)
   }
 
   private say(room: Open, use: Use): void {
@@ -192,7 +192,7 @@ export class CellRooms {
     const others = [...(this.wanted.get(room.id)?.uses.values() ?? [])]
     if (use === 'idle' ? others.every(other => other === 'idle') : use === 'recent' && others.length === 0) {
       this.drowsy.add(room)
-      this.cancelLook ??= this.host.clock.after(lookMs, () => this.look())
+      this.cancelLook ??= this.deps.clock.after(lookMs, () => this.look())
     } else {
       this.drowsy.delete(room)
       room.leaderless = 0
@@ -208,7 +208,7 @@ export class CellRooms {
       const isDone = room.use === 'idle' && raft.role === 'leader' && raft.quiesced
       if (isDone || room.leaderless > leaderlessLooksMax) awake.sleep()
     }
-    this.cancelLook = this.drowsy.size > 0 ? this.host.clock.after(lookMs, () => this.look()) : undefined
+    this.cancelLook = this.drowsy.size > 0 ? this.deps.clock.after(lookMs, () => this.look()) : undefined
   }
 
   /** Holds the room for as long as another host does. */
@@ -220,12 +220,12 @@ export class CellRooms {
     if (![...uses.values()].includes('held')) {
       this.release(wanted)
       if (uses.size === 0) this.wanted.delete(id)
-    } else if (attendance === 'none' && (room !== undefined || !this.host.isDeferred(id))) this.attend(wanted)
+    } else if (attendance === 'none' && (room !== undefined || !this.deps.isDeferred(id))) this.attend(wanted)
   }
 
   private attend(wanted: Wanted): void {
     wanted.attendance = 'asking'
-    this.host.attend(wanted).then(
+    this.deps.attend(wanted).then(
       hold => {
         wanted.attendance = hold
         this.follow(wanted)
@@ -240,7 +240,7 @@ export class CellRooms {
   }
 
   private pause(wanted: Wanted): void {
-    wanted.attendance = this.host.clock.after(attendPauseMs, () => {
+    wanted.attendance = this.deps.clock.after(attendPauseMs, () => {
       wanted.attendance = 'none'
       this.follow(wanted)
     })

@@ -157,8 +157,8 @@ export class CellOfThree implements Cell {
       await peers.join(core, room.id, isMember)
       await peers.caughtUp(core, async () => {
         if (room.row.state === 'deleting') throw noRoom(room.name)
-        const empty = channels.peersOf(room.id).filter(peer => peer?.advert.standing === 'newcomer')
-        if (empty.length < 2 || core.peer.links.about(core.peer.id)?.standing !== 'newcomer') return
+        const empty = channels.peersOf(room.id).filter(peer => peer?.advert.status === 'newcomer')
+        if (empty.length < 2 || core.peer.links.about(core.peer.id)?.status !== 'newcomer') return
         // The other hosts must find that out, too, before this peer is gone.
         await peers.pause(2 * checkEveryMs)
         throw lostRoom(this.host.platform.disk, room, 'is missing or damaged, and so are those of the other hosts')

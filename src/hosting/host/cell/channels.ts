@@ -258,4 +258,4 @@ class Channel implements Mesh {
 }
 
 const isSameAdvert = (a: Advert, b: Advert): boolean =>
-  a.cluster === b.cluster && a.standing === b.standing && a.hasData === b.hasData
+  a.cluster === b.cluster && a.status === b.status && a.hasData === b.hasData

@@ -19,7 +19,7 @@ const silentMs = 3000
 const peerOptions: Partial<LocalCoreOptions> = {
   // A multiplexed connection tells of a lost leader sooner than a timeout could. Groups quiesce
   // after 0.3 s, so that the multiplexed connection's heartbeat serves nearly all of them.
-  limits: { isHasty: true, electionTicks: 12, heartbeatTicks: 3, idleTicks: 3 },
+  limits: { hasFastElections: true, electionTicks: 12, heartbeatTicks: 3, idleTicks: 3 },
   // Calls outlast a change of the leader. Ticks of quiet rooms would be most of a host's work.
   timing: { noQuorumAfterMs: 4000, tickMs: 100, settleMs: 400 },
   // A member without a link counts as silent for longer than `aliveWithinMs`. So the new peer of a
@@ -36,7 +36,7 @@ const lookMs = 20
 /** How often `caughtUp` calls its check while there is no leader. */
 export const checkEveryMs = 200
 
-export interface PeersHost {
+export interface PeersDeps {
   readonly platform: HostPlatform
   readonly channels: Channels
   isOpen(): boolean
@@ -45,23 +45,23 @@ export interface PeersHost {
 }
 
 export class HostedPeers {
-  private readonly host: PeersHost
+  private readonly deps: PeersDeps
 
-  constructor(host: PeersHost) {
-    this.host = host
+  constructor(deps: PeersDeps) {
+    this.deps = deps
   }
 
   /** A store that is too damaged to name its cluster is set aside, and an empty one follows. */
   async open(store: string): Promise<LocalCore> {
-    const { platform, report } = this.host
+    const { platform, report } = this.deps
     const open = async (): Promise<LocalCore> => platform.openCore(store, await platform.disk.open(store), peerOptions)
     try {
       const core = await open()
-      if (core.wasDamaged) this.host.countCorruption()
+      if (core.wasDamaged) this.deps.countCorruption()
       return core
     } catch (cause) {
       if (!isHarmonyError(cause, 'CORRUPT')) throw cause
-      this.host.countCorruption()
+      this.deps.countCorruption()
       const path = await platform.disk.setAside(store)
       const message = `${cause.message} The damaged files are kept in ${path}, and the other hosts send the data again`
       report(new HarmonyError('CORRUPT', message, { cause }))
@@ -84,7 +84,7 @@ export class HostedPeers {
    */
   join(core: LocalCore, room: string, isMember: boolean): Promise<void> {
     return core.joinAsPeer({
-      ...{ room, secret: '', rendezvous: [], mesh: this.host.channels.meshOf(room) },
+      ...{ room, secret: '', rendezvous: [], mesh: this.deps.channels.meshOf(room) },
       ...{ requestedRole: 'auto', server: true, onConflict: 'fail', background: true },
       bootstrap: isMember ? 'settled' : false,
     })
@@ -124,12 +124,12 @@ export class HostedPeers {
 
   /** @throws CLOSED */
   async pause(ms: number): Promise<void> {
-    await pause(this.host.platform.clock, ms)
-    if (!this.host.isOpen()) throw hostClosed()
+    await pause(this.deps.platform.clock, ms)
+    if (!this.deps.isOpen()) throw hostClosed()
   }
 
   private async until(core: LocalCore, isDone: () => boolean | Promise<boolean>): Promise<void> {
-    const { clock } = this.host.platform
+    const { clock } = this.deps.platform
     let last = { progress: '', atMs: 0 }
     while (!(await isDone())) {
       const { raft, receivedBytes } = core.peer.progress()

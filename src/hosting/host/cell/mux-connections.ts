@@ -29,7 +29,7 @@ import { decodeAnswer, decodeHello, encodeAnswer, encodeHello, type Hello, muxVe
 /** Opens a connection to the host at this address. Messages wait until it is open. */
 export type Dial = (address: string, events: SocketEvents) => CellSocket
 
-export interface MuxHost extends MuxEvents {
+export interface MuxDeps extends MuxEvents {
   readonly clock: Clock
   readonly random: Random
   /** Sorted, with the own one. */
@@ -95,7 +95,7 @@ export class MuxConnections {
   /** The own address, once it is known. */
   self: string | undefined
   readonly linked = new Map<string, MuxConnection>()
-  private readonly host: MuxHost
+  private readonly deps: MuxDeps
   private readonly run: string
   /** Addresses at which another process has answered. */
   private readonly others = new Set<string>()
@@ -107,14 +107,14 @@ export class MuxConnections {
   private moved: { readonly address: string; readonly replaces: string } | undefined
   private isClosed = false
 
-  constructor(host: MuxHost) {
-    this.host = host
-    this.run = randomId(host.random)
+  constructor(deps: MuxDeps) {
+    this.deps = deps
+    this.run = randomId(deps.random)
   }
 
   /** Dials every address that should be dialled, and ends the pauses. */
   dialAll(): void {
-    for (const address of this.host.addresses) {
+    for (const address of this.deps.addresses) {
       const dial = this.dials.get(address)
       if (dial instanceof Greeting) continue
       dial?.()
@@ -124,7 +124,7 @@ export class MuxConnections {
 
   accept(socket: CellSocket): SocketEvents {
     const forget = (): void => void this.strangers.delete(greeting)
-    const greeting: Greeting = new Greeting(this.host.clock, () => socket, forget)
+    const greeting: Greeting = new Greeting(this.deps.clock, () => socket, forget)
     const [oldest] = this.strangers.add(greeting)
     if (this.isClosed || this.strangers.size > strangersMax) oldest?.fail('')
     if (!this.isClosed) greeting.expect(bytes => this.answer(greeting, bytes))
@@ -139,19 +139,19 @@ export class MuxConnections {
   }
 
   private dial(to: string, failures: number): void {
-    const { self, run, host } = this
-    const { clock, random, keys, addresses } = host
+    const { self, run, deps } = this
+    const { clock, random, keys, addresses } = deps
     this.dials.delete(to)
     if (this.isClosed || this.linked.has(to) || (self === undefined ? this.others.has(to) : to === self)) return
     const hello = encodeHello({ version: muxVersion, run, from: self ?? '', to, addresses })
     const psk = keys[failures % keys.length]!
     const initiation = initiate({ prologue, psk }, randomBytes(random, noiseKeyBytes), hello)
     const retry = (reason: string): void => {
-      if (failures === failuresUntold && to !== this.moved?.replaces) host.report(unreachable(to, reason))
+      if (failures === failuresUntold && to !== this.moved?.replaces) deps.report(unreachable(to, reason))
       const again = (): void => this.dial(to, failures + 1)
       this.dials.set(to, clock.after(retryMs(failures), again))
     }
-    const greeting = new Greeting(clock, events => host.dial(to, events), retry)
+    const greeting = new Greeting(clock, events => deps.dial(to, events), retry)
     this.dials.set(to, greeting)
     greeting.socket.send(initiation.message)
     greeting.expect(bytes => {
@@ -168,14 +168,14 @@ export class MuxConnections {
       if (self !== undefined) return this.link(to, greeting, seals)
       greeting.finish()
       if (answer.run !== run) this.others.add(to)
-      const left = answer.run === run ? [to] : host.addresses.filter(address => !this.others.has(address))
+      const left = answer.run === run ? [to] : deps.addresses.filter(address => !this.others.has(address))
       if (left.length === 1) this.self ??= left[0]
       if (this.self !== undefined) this.dialAll()
     })
   }
 
   private answer(greeting: Greeting, bytes: Uint8Array): void {
-    const { keys, random, addresses } = this.host
+    const { keys, random, addresses } = this.deps
     const invitation = keys.map(psk => respond({ prologue, psk }, bytes)).find(one => one !== undefined)
     const hello = invitation && decodeHello(invitation.payload)
     const reply = encodeAnswer({ version: muxVersion, run: this.run, addresses })
@@ -196,14 +196,14 @@ export class MuxConnections {
 
   /** MUX8. The listed address in whose place the sender's list has the sender. */
   private replacedBy({ from, addresses }: Hello): string | undefined {
-    if (from === '' || this.host.addresses.includes(from)) return undefined
-    const lacking = this.host.addresses.filter(address => !addresses.includes(address))
+    if (from === '' || this.deps.addresses.includes(from)) return undefined
+    const lacking = this.deps.addresses.filter(address => !addresses.includes(address))
     return lacking.length === 1 ? lacking[0] : undefined
   }
 
   private admits(hello: Hello): boolean {
     const { from, to } = hello
-    const { addresses } = this.host
+    const { addresses } = this.deps
     const unlisted = [to, from].find(address => address !== '' && !addresses.includes(address))
     if (unlisted !== undefined) {
       this.tell(`another host lists ${unlisted} in its cell, and this one does not`)
@@ -220,31 +220,31 @@ export class MuxConnections {
 
   private tell(problem: string): void {
     const message = `${problem}. Give all hosts the same list, with an address of its own for each`
-    if (!this.told.has(problem)) this.host.report(new HarmonyError('VALIDATION', message))
+    if (!this.told.has(problem)) this.deps.report(new HarmonyError('VALIDATION', message))
     this.told.add(problem)
   }
 
   private link(address: string, greeting: Greeting, seals: Seals, replaces?: string): void {
-    const { host } = this
+    const { deps } = this
     this.linked.get(address)?.end('it has connected again')
     if (this.moved?.replaces === address) this.linked.get(this.moved.address)?.end(`${address} has connected`)
     if (replaces !== undefined) this.moved = { address, replaces }
-    const mux = new MuxConnection(address, greeting.socket, seals, host.clock, {
-      onNews: host.onNews,
-      onData: host.onData,
+    const mux = new MuxConnection(address, greeting.socket, seals, deps.clock, {
+      onNews: deps.onNews,
+      onData: deps.onData,
       onEnd: (_, reason) => {
         this.linked.delete(address)
         if (replaces !== undefined) this.moved = undefined
-        host.onEnd(mux, reason)
+        deps.onEnd(mux, reason)
         if (this.isClosed || replaces !== undefined || this.dials.has(address)) return
         const again = (): void => this.dial(address, 0)
-        this.dials.set(address, host.clock.after(retryMs(1), again))
+        this.dials.set(address, deps.clock.after(retryMs(1), again))
       },
     })
     greeting.finish(mux)
     assert(!this.linked.has(address), 'MUX7: two hosts have one connection')
     this.linked.set(address, mux)
-    host.onLinked(mux)
+    deps.onLinked(mux)
   }
 }
 

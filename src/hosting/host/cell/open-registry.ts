@@ -16,7 +16,7 @@ import type { HostedPeers } from './hosted-peers.ts'
 /** In place of a room's id. */
 const registryRoom = '0'.repeat(32)
 
-export interface RegistryHost {
+export interface RegistryDeps {
   readonly peers: HostedPeers
   readonly channels: Channels
   /** This host has the first address. */
@@ -31,16 +31,16 @@ const lookMs = 50
 /**
  * Waits without a limit for the other hosts. @throws CLOSED, CORRUPT, and errors of the storage.
  */
-export async function openRegistry(host: RegistryHost): Promise<LocalCore> {
-  const { peers } = host
+export async function openRegistry(deps: RegistryDeps): Promise<LocalCore> {
+  const { peers } = deps
   const core = await peers.open('register')
   const stopReports = core.events(event => {
-    if (event.type === 'error') host.report(event.error)
+    if (event.type === 'error') deps.report(event.error)
   })
   try {
     const isMember = await peers.isMember(core)
     await peers.join(core, registryRoom, isMember)
-    if (!isMember && (await isToFound(host, core))) {
+    if (!isMember && (await isToFound(deps, core))) {
       await core.leave()
       await peers.join(core, registryRoom, true)
     }
@@ -62,18 +62,18 @@ export async function openRegistry(host: RegistryHost): Promise<LocalCore> {
 }
 
 /** Resolves with false once another host has a registry. */
-async function isToFound(host: RegistryHost, core: LocalCore): Promise<boolean> {
-  for (; ; await host.peers.pause(lookMs)) {
-    const others = host.channels.peersOf(registryRoom).flatMap(peer => peer?.advert ?? [])
-    if (core.peer.summary().hasData || others.some(other => other.standing === 'member' || other.hasData)) return false
-    const haveRooms = host.haveRooms()
+async function isToFound(deps: RegistryDeps, core: LocalCore): Promise<boolean> {
+  for (; ; await deps.peers.pause(lookMs)) {
+    const others = deps.channels.peersOf(registryRoom).flatMap(peer => peer?.advert ?? [])
+    if (core.peer.summary().hasData || others.some(other => other.status === 'member' || other.hasData)) return false
+    const haveRooms = deps.haveRooms()
     if (others.length < 2 || haveRooms.length < 3) continue
     if (haveRooms.includes(true)) {
       // The other hosts can come to this verdict only while this one's peer is open.
-      await host.peers.pause(10 * lookMs)
+      await deps.peers.pause(10 * lookMs)
       const message = `there are directories of rooms, but no host of the cell has the register. Put it back on two hosts, start all in empty directories, or on one host ${howToRebuild}`
       throw new HarmonyError('CORRUPT', message)
     }
-    if (host.isFirst()) return true
+    if (deps.isFirst()) return true
   }
 }

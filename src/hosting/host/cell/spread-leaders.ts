@@ -22,13 +22,13 @@ export function spreadLeaders(rooms: Iterable<AwakeRoom>, hosts: Iterable<string
   }
   const [fewest] = [...counts].sort((a, b) => a[1] - b[1])
   if (fewest === undefined) return
-  const [heir, led] = fewest
+  const [successor, led] = fewest
   // Chance alone makes smaller differences.
   if (own.length <= 1.5 * led + 4) return
   let left = Math.min(transfersMax, Math.floor((own.length - led) / 3))
   for (const { id: room, local } of own) {
     const { progress, configuration, lastIndex } = local.peer.progress().raft
-    const to = progress.find(({ id }) => channels.hostOf(room, id) === heir)
+    const to = progress.find(({ id }) => channels.hostOf(room, id) === successor)
     if (to === undefined || !configuration.voters.includes(to.id) || !hasCaughtUp(to.match, lastIndex)) continue
     if (left-- === 0) return
     local.peer.transferLeadership(to.id, () => {})

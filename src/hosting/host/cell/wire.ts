@@ -1,5 +1,5 @@
 /**
- * What two hosts of a cell send to each other, as bytes. Decoding is total.
+ * What two hosts of a cell send to each other, as bytes. Decoding never throws.
  *
  *   hello, answer   the payloads of the Noise handshake (`mux-connections.ts`)
  *     hello         u8 version | id128 run | text from ('': not known yet) | text to | list
@@ -151,9 +151,9 @@ function writeHead(writer: ByteWriter, frame: Frame): ByteWriter {
     case 'use':
       return writer.id128(frame.room).text(frame.name).u8(uses.indexOf(frame.use))
     case 'peer': {
-      const { cluster, standing, hasData, level = 1, levelMax = level } = frame.advert
+      const { cluster, status, hasData, level = 1, levelMax = level } = frame.advert
       writer.id128(frame.room).varint(frame.channel).id128(frame.peer).id128(cluster)
-      writer.bool(standing === 'member').bool(hasData)
+      writer.bool(status === 'member').bool(hasData)
       writer.u16(level).u16(levelMax).varint(frame.linked.length)
       for (const id of frame.linked) writer.id128(id)
       return frame.features === undefined ? writer : writer.varint(frame.features)
@@ -207,7 +207,7 @@ function readFrame(type: Frame['type'], reader: ByteReader): Frame {
         ...{ type, room: reader.id128(), channel: reader.varint(), peer: peerId(reader.id128()) },
         advert: {
           ...{ kind: 'node', server: true, cluster: clusterId(reader.id128()) },
-          standing: reader.bool() ? 'member' : 'newcomer',
+          status: reader.bool() ? 'member' : 'newcomer',
           ...{ hasData: reader.bool(), level: reader.u16(), levelMax: reader.u16() },
         },
         linked: Array.from({ length: reader.count(16) }, () => peerId(reader.id128())),

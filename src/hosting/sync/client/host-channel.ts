@@ -15,7 +15,7 @@
 import { decodeArgument, encodeArgument } from '../../../app/drafts/format/arguments.ts'
 import { decodeBuiltIn, hasBase, parseBuiltIn } from '../../../app/drafts/format/built-in.ts'
 import { limitOf } from '../../../app/drafts/format/refusal.ts'
-import type { Commit, Outcome } from '../../../app/drafts/life/state.ts'
+import type { Commit, Outcome } from '../../../app/drafts/lifecycle/state.ts'
 import {
   type Batch,
   type Delivery,

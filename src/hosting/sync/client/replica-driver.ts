@@ -8,7 +8,7 @@
 import { databaseClosed, HarmonyError, isHarmonyError } from '../../../base/errors.ts'
 import type { Clock } from '../../../platform.ts'
 import type { OnConflict } from '../replica/own-data.ts'
-import type { Replica, ReplicaHost } from '../replica/replica.ts'
+import type { Replica, ReplicaDeps } from '../replica/replica.ts'
 import type { Admission } from '../replica/replica-layout.ts'
 import type { ReplicaView } from '../replica/replica-view.ts'
 import type { Conflict, HostLink } from './host-link.ts'
@@ -31,7 +31,7 @@ export interface Device {
   /** Whether `noteReplica` has been called, also by an earlier process. */
   hasReplica(): Promise<boolean>
   noteReplica(): Promise<void>
-  open(host: ReplicaHost): Promise<Replica>
+  open(deps: ReplicaDeps): Promise<Replica>
   /** Called when a part of the first state, of a merge or of a transfer is done. */
   onProgress?(): void
 }

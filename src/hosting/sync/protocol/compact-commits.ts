@@ -47,7 +47,7 @@ export function encodeCommits(commits: readonly CompactCommit[], through: number
   return writer.finish()
 }
 
-/** Total. Undefined if the body is malformed, or past a limit. */
+/** Never throws. Undefined if the body is malformed, or past a limit. */
 export function decodeCommits(body: Uint8Array, through: number): CompactCommit[] | undefined {
   const reader = new ByteReader(body)
   const varints = (length: number): number[] => {

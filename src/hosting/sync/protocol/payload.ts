@@ -23,7 +23,7 @@ export function toPayload(bytes: Uint8Array, compresses: boolean): Uint8Array {
   return smaller.length < bytes.length ? concatBytes(Uint8Array.of(1), smaller) : concatBytes(Uint8Array.of(0), bytes)
 }
 
-/** Total. Undefined if it is malformed, or stands for more than `bytesMax`. */
+/** Never throws. Undefined if it is malformed, or stands for more than `bytesMax`. */
 export function fromPayload(payload: Uint8Array, bytesMax: number): Uint8Array | undefined {
   const rest = payload.subarray(1)
   if (payload[0] === 1) return expand(rest, bytesMax)
@@ -45,7 +45,7 @@ export function encodeManifest(parts: readonly Part[]): Uint8Array {
   return writer.finish()
 }
 
-/** Total. Undefined if it is malformed, or lists more than `bytesMax`. */
+/** Never throws. Undefined if it is malformed, or lists more than `bytesMax`. */
 export function decodeManifest(manifest: Uint8Array, bytesMax: number): ListedPart[] | undefined {
   const reader = new ByteReader(manifest)
   const parts: ListedPart[] = []

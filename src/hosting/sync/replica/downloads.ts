@@ -25,7 +25,7 @@ import {
 import { decodeManifest, fromPayload, isPart, type ListedPart } from '../protocol/payload.ts'
 import { type Side, sideOf, versionBytes } from './replica-layout.ts'
 import { locally, type Owned, type StoredReplica } from './stored-replica.ts'
-import type { SenderHost } from './upload-sender.ts'
+import type { SenderDeps } from './upload-sender.ts'
 
 /** Neighbouring parts, which one request fetches. */
 interface Run {
@@ -44,7 +44,7 @@ export const undecodable = (): HarmonyError =>
   )
 
 export class Downloads {
-  private readonly host: SenderHost
+  private readonly deps: SenderDeps
   private readonly stored: StoredReplica
   /** Large writes of this tab, whose values will come back in their commits. */
   private echoes: Uint8Array[] = []
@@ -54,8 +54,8 @@ export class Downloads {
   private dataBytes = 0
   private storesParts = true
 
-  constructor(host: SenderHost, stored: StoredReplica) {
-    this.host = host
+  constructor(deps: SenderDeps, stored: StoredReplica) {
+    this.deps = deps
     this.stored = stored
   }
 
@@ -66,7 +66,7 @@ export class Downloads {
   }
 
   expectEcho(write: Uint8Array): void {
-    if (write.length >= offeredValueBytesMin && this.host.link.compresses)
+    if (write.length >= offeredValueBytesMin && this.deps.link.compresses)
       this.echoes = [...this.echoes, write].slice(-echoesMax)
   }
 
@@ -119,7 +119,7 @@ export class Downloads {
     this.storesParts = true
     if (this.offered === undefined) return
     this.offered = undefined
-    this.host.onProgress()
+    this.deps.onProgress()
     await this.stored.clear(this.stored.state as Owned, this.side.parts)
   }
 
@@ -145,7 +145,7 @@ export class Downloads {
     const runs = runsOf(listed, known)
     const offered = { done: totalLength(listed) - totalLength(runs), total: totalLength(listed), filled: this.filled }
     this.offered = offered
-    this.host.onProgress()
+    this.deps.onProgress()
     const writes: Promise<unknown>[] = []
     const fetchNext = async (): Promise<void> => {
       for (let run = runs.shift(); run !== undefined; run = runs.shift()) {
@@ -158,7 +158,7 @@ export class Downloads {
               .catch(() => {}),
           )
         offered.done += run.length
-        this.host.onProgress()
+        this.deps.onProgress()
       }
     }
     try {
@@ -172,7 +172,7 @@ export class Downloads {
 
   /** Adds the parts to `known`, and returns their rows. */
   private async fetch({ from, length, parts }: Run, known: Map<string, Uint8Array>, connectionId: number) {
-    const { payload } = await this.host.link.ask('fetched', number => ({ type: 'fetch', number, from, length }), {
+    const { payload } = await this.deps.link.ask('fetched', number => ({ type: 'fetch', number, from, length }), {
       connectionId,
     })
     const bytes = fromPayload(payload, length)

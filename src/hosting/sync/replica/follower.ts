@@ -36,7 +36,7 @@ const trimmedAfterSteps = 256
 /** Transient errors: retry without an error event. */
 const interruptions: readonly ErrorCode[] = ['SNAPSHOT_TOO_OLD', 'TIMEOUT', 'NO_QUORUM', 'CLOSED', 'COMMIT_UNKNOWN']
 
-export interface FollowerHost {
+export interface FollowerDeps {
   readonly link: HostLink
   /** The version that a caller waits for; 0 if none does. */
   wanted(): number
@@ -56,7 +56,7 @@ export class Follower {
   problem: HarmonyError | undefined
   private readonly stored: StoredReplica
   private readonly owner: Owner
-  private readonly host: FollowerHost
+  private readonly deps: FollowerDeps
   private readonly requests: ChangeRequests
   private readonly downloads: Downloads
   /** Answers in a row that have not brought what a caller waits for. */
@@ -68,12 +68,12 @@ export class Follower {
   private isRunning = false
   private isOver = false
 
-  constructor(stored: StoredReplica, owner: Owner, host: FollowerHost, downloads: Downloads) {
+  constructor(stored: StoredReplica, owner: Owner, deps: FollowerDeps, downloads: Downloads) {
     this.stored = stored
     this.owner = owner
-    this.host = host
+    this.deps = deps
     this.downloads = downloads
-    this.requests = new ChangeRequests(host.link, downloads)
+    this.requests = new ChangeRequests(deps.link, downloads)
   }
 
   /** Call it when the connection has changed, or what callers wait for. */
@@ -96,11 +96,11 @@ export class Follower {
   }
 
   private get isBehind(): boolean {
-    return this.host.wanted() > this.stored.state.version
+    return this.deps.wanted() > this.stored.state.version
   }
 
   private get connection(): MemberConnection | undefined {
-    const { host, connectionId, state } = this.host.link
+    const { host, connectionId, state } = this.deps.link
     const history = isFollowing(state) ? host?.about?.history : undefined
     const isOwn = !this.isOver && isSameOwner(this.owner, this.stored.state.head?.owner)
     return isOwn && history !== undefined ? { connectionId, history, version: host!.version } : undefined
@@ -130,7 +130,7 @@ export class Follower {
   private fail(error: HarmonyError): void {
     const isNew = error.code !== this.problem?.code
     this.problem = error
-    if (isNew && this.fault !== undefined) this.host.report(error)
+    if (isNew && this.fault !== undefined) this.deps.report(error)
   }
 
   private async step(connection: MemberConnection, state: Owned): Promise<void> {
@@ -138,7 +138,7 @@ export class Follower {
     const { filling, history } = state.head
     const fork = forkOf(state.head)
     // Another tab has found it. The next connection of this one gets the same verdict, or lifts it.
-    if (fork?.state === 'undecided') return this.host.link.reconnect()
+    if (fork?.state === 'undecided') return this.deps.link.reconnect()
     if (fork === undefined && filling === undefined && history === connection.history)
       return this.follow(connection, state)
     if (this.isSecond) await this.pause(courtesyMs.page)
@@ -151,7 +151,7 @@ export class Follower {
 
   private async follow(connection: MemberConnection, state: Owned): Promise<void> {
     const { stored } = this
-    const { ancestry } = this.host.link.seen
+    const { ancestry } = this.deps.link.seen
     if (state.ancestry === undefined && ancestry !== undefined && state.version <= connection.version)
       await stored.addAncestry(state, ancestry)
     if (!(await this.tidy(state))) return void (await stored.refresh())
@@ -164,7 +164,7 @@ export class Follower {
     // Another tab may have brought commits from another history since this connection was checked.
     const isNews = changes === undefined || changes.version > now.version
     const verdict = isNews ? await this.compare(connection, now, changes?.version) : undefined
-    if (verdict === 'forked') return this.host.link.reconnect()
+    if (verdict === 'forked') return this.deps.link.reconnect()
     if (changes === undefined || verdict === 'forgotten') {
       // The gap may be behind what another tab has applied.
       if (now.version === state.version) this.isSecond = !(await this.begin(connection, now))
@@ -188,7 +188,7 @@ export class Follower {
 
   /** @param version One that the host has reached. @throws As `HostLink.ask`. */
   private async compare(connection: MemberConnection, position: Position, version = connection.version) {
-    const { type } = await this.host.link.seen.compare(position, version)
+    const { type } = await this.deps.link.seen.compare(position, version)
     if (this.connection?.connectionId === connection.connectionId) return type
     throw new HarmonyError('TIMEOUT', 'the connection to the host was lost')
   }
@@ -244,7 +244,7 @@ export class Follower {
   }
 
   private async page({ connectionId }: MemberConnection, after: Uint8Array | undefined) {
-    const { link } = this.host
+    const { link } = this.deps
     this.requests.reset()
     const page = await link.ask(undefined, number => ({ type: 'rows', number, after }), { connectionId })
     if (page.type !== 'rows' && page.type !== 'compact') throw wrongAnswer()

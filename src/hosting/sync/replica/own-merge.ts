@@ -58,7 +58,7 @@ const limitedMs = 100
 const noSpaces: Refusal = { code: 'FORBIDDEN', message: 'members with a login cannot write to spaces' }
 const noTimers: Refusal = { code: 'FORBIDDEN', message: 'members with a login schedule timers only through calls' }
 
-export interface OwnMergeHost extends MergeWork {
+export interface OwnMergeDeps extends MergeWork {
   /** The store of the device. */
   readonly local: ReplicaStore
   readonly stored: StoredReplica
@@ -78,37 +78,37 @@ type Verdict = readonly [Item, Refusal | undefined]
  * Goes through the data until all are settled. Several tabs may do that at the same time.
  * @throws The errors of a transaction. Another call goes on from there.
  */
-export async function mergeOwnData(host: OwnMergeHost): Promise<void> {
-  const { local, stored } = host
-  await settleSending(host)
+export async function mergeOwnData(deps: OwnMergeDeps): Promise<void> {
+  const { local, stored } = deps
+  await settleSending(deps)
   let final = new Map<string, Refusal>()
   for (;;) {
     const staged = (await stored.refresh()).head?.staged?.[0]
     if (staged === undefined && !(await isMergingIn(local))) return
     // Receipts keep the room from repeating the effects that follow. Each pass returns them,
     // because the host may have gone back again.
-    if (staged !== undefined) await returnSealed(host, staged, sealedReceipts)
-    const merge = staged === undefined ? undefined : await compare(host, staged)
+    if (staged !== undefined) await returnSealed(deps, staged, sealedReceipts)
+    const merge = staged === undefined ? undefined : await compare(deps, staged)
     await withSpace(merge, async () => {
       const snapshot = await local.snapshot({ ...readDefaults, isWhole: true })
       const main = { name: new Uint8Array(), core: local, snapshot }
       const states =
         staged === undefined ? await takeStates(main, local, readDefaults) : [{ ...main, prefix: stagedPrefix(staged) }]
-      const pass = new Pass(host, states, final, merge)
+      const pass = new Pass(deps, states, final, merge)
       await pass.run().finally(() => releaseStates(states))
       const hasDeleted = merge !== undefined && pass.deferred.size > 0 && (await repeatDeletions(merge))
       // Deferred refusals become final once a pass changes nothing.
       final = pass.hasAdded || hasDeleted ? new Map() : pass.deferred
       if (pass.hasSeenItems) return
       // Only the catalog and empty spaces are left.
-      await (staged === undefined ? discardOwnData(local) : finish(host, staged, merge))
+      await (staged === undefined ? discardOwnData(local) : finish(deps, staged, merge))
     })
   }
 }
 
 /** Finds the fork point anew, because the host may have gone back again. */
-async function compare(host: OwnMergeHost, generation: number): Promise<MemberMerge | undefined> {
-  const { local, core, link, stored } = host
+async function compare(deps: OwnMergeDeps, generation: number): Promise<MemberMerge | undefined> {
+  const { local, core, link, stored } = deps
   const former = new StagedState(local, generation)
   const branch = await former.branch()
   if (branch === undefined) return undefined
@@ -117,9 +117,9 @@ async function compare(host: OwnMergeHost, generation: number): Promise<MemberMe
   const hasNotes = branch.hasNotes && link.last?.about?.notes === true
   if (hasNotes !== branch.hasNotes) await former.amend({ ...branch, hasNotes })
   const from = (shared: number): MemberMerge => ({
-    ...{ ...host, former, timeline, lacking: former.lacking },
+    ...{ ...deps, former, timeline, lacking: former.lacking },
     fork: { ...branch, hasNotes, space: new Uint8Array(), shared: [shared] },
-    isRefusal: error => isAboutItems(host, error),
+    isRefusal: error => isAboutItems(deps, error),
   })
   const history = branch.histories[0]!
   // After this commit, the epoch of the fork has ended, unless the host has resumed with its old
@@ -135,18 +135,18 @@ async function compare(host: OwnMergeHost, generation: number): Promise<MemberMe
   return from(Math.min(branch.shared, forkPoint(history, historyUpTo(ended, version))))
 }
 
-async function finish(host: OwnMergeHost, generation: number, merge: MemberMerge | undefined): Promise<void> {
-  const { local, stored } = host
+async function finish(deps: OwnMergeDeps, generation: number, merge: MemberMerge | undefined): Promise<void> {
+  const { local, stored } = deps
   const report = (conflict: MergeBatch) => writeRow(local, conflictOp(conflict))
   // After another fork, the room may have lost rows that this merge had added.
   const isComplete = (await stored.refresh()).head?.generation === generation + 1
   if (merge !== undefined) await (isComplete ? finishBranch : repeatDeletions)(merge, report)
-  await returnSealed(host, generation, sealedTimers)
+  await returnSealed(deps, generation, sealedTimers)
   await dropStaged(stored, generation)
 }
 
 /** A user who has lost the right to write keeps the data for a later merge. */
-const isAboutItems = ({ core }: OwnMergeHost, error: unknown): error is HarmonyError =>
+const isAboutItems = ({ core }: OwnMergeDeps, error: unknown): error is HarmonyError =>
   core.statusSnapshot().cluster.access === 'member' && (isRefusal(error) || isHarmonyError(error, 'FORBIDDEN'))
 
 const conflictOp = (conflict: MergeBatch): CoreOp => ({
@@ -156,8 +156,8 @@ const conflictOp = (conflict: MergeBatch): CoreOp => ({
 })
 
 /** REPL7. The host ignores a row that it has taken before. */
-async function returnSealed(host: OwnMergeHost, generation: number, { from, to }: typeof sealedTimers): Promise<void> {
-  const { local, db, core, onProgress } = host
+async function returnSealed(deps: OwnMergeDeps, generation: number, { from, to }: typeof sealedTimers): Promise<void> {
+  const { local, db, core, onProgress } = deps
   const call = (db.call as Readonly<Record<string, (args: unknown) => Promise<unknown>>>)[returnCall]!
   const prefix = stagedPrefix(generation)
   const range = { from: concatBytes(prefix, from), to: concatBytes(prefix, to) }
@@ -177,7 +177,7 @@ async function returnSealed(host: OwnMergeHost, generation: number, { from, to }
     })
     if (from === sealedTimers.from && foreign !== 0) {
       const message = `a merge cannot return ${foreign} of its timers, because the room was restored or created anew, or its host is outdated; schedule them again`
-      host.onEvent?.({ type: 'error', error: new HarmonyError('REFUSED', message) })
+      deps.onEvent?.({ type: 'error', error: new HarmonyError('REFUSED', message) })
     }
     if (from === sealedTimers.from) await local.write({ ...unconditional, ops })
     range.from = keySuccessor(ops.at(-1)!.key)
@@ -188,7 +188,7 @@ async function returnSealed(host: OwnMergeHost, generation: number, { from, to }
 /**
  * OWN2. The host answers a repeated key before it looks at conditions, and this one never holds.
  */
-async function settleSending({ local, core }: OwnMergeHost): Promise<void> {
+async function settleSending({ local, core }: OwnMergeDeps): Promise<void> {
   const sending = nextRow(new EntryReader(await local.getMany([sendingRow], readDefaults))).value as Sending | undefined
   if (sending === undefined) return
   const { idempotencyKey, keys, version } = sending
@@ -211,7 +211,7 @@ class Pass {
   hasAdded = false
   /** The refusals of items to retry in the next pass, by the text of their keys in the store. */
   readonly deferred = new Map<string, Refusal>()
-  private readonly host: OwnMergeHost
+  private readonly deps: OwnMergeDeps
   private readonly states: readonly (OwnState & SavedState)[]
   private readonly final: ReadonlyMap<string, Refusal>
   private readonly merge: MemberMerge | undefined
@@ -219,13 +219,13 @@ class Pass {
 
   /** @param final Refusals that become conflicts without another attempt. */
   constructor(
-    host: OwnMergeHost,
+    deps: OwnMergeDeps,
     states: readonly (OwnState & SavedState)[],
     final: ReadonlyMap<string, Refusal>,
     merge: MemberMerge | undefined,
   ) {
     this.merge = merge
-    this.host = host
+    this.deps = deps
     this.states = states
     this.final = final
   }
@@ -251,7 +251,7 @@ class Pass {
 
   /** The host refuses a write as a whole. If no other order helps, the halves are tried. */
   private async add(batch: MergeBatch): Promise<void> {
-    const { core, onProgress } = this.host
+    const { core, onProgress } = this.deps
     const { items } = batch
     let verdicts: readonly Verdict[] | undefined
     const order = new Reordering(items)
@@ -261,7 +261,7 @@ class Pass {
         verdicts = await this.send({ ...batch, items: order.items }, sent)
       } catch (error) {
         if (limitOf(error) === 'writesPerSecond') await pause(core.clock, limitedMs)
-        else if (!isAboutItems(this.host, error) && !(isFullRoom(error) && this.host.givesWay)) throw error
+        else if (!isAboutItems(this.deps, error) && !(isFullRoom(error) && this.deps.givesWay)) throw error
         else if (items.length === 1) verdicts = [[items[0]!, error]]
         else if (!order.advance(sent, error)) {
           await this.add({ ...batch, items: items.slice(0, items.length >> 1) })
@@ -282,14 +282,14 @@ class Pass {
 
   /** @param sent Receives the items that the write has. */
   private async send(batch: MergeBatch, sent: Item[]): Promise<readonly Verdict[]> {
-    const { db, local } = this.host
+    const { db, local } = this.deps
     const version = this.versionOf(this.states[0]!)
     // The version of a write of the store: no other attempt has it, in any tab.
     const ticket = await local.write({ ops: [{ type: 'delete', key: sendingRow }], ...unconditional })
     const idempotencyKey = `merge ${local.statusSnapshot().cluster.self} ${ticket.version}`
     const tx = await outsideScope(() => db.begin({ timeoutMs, idempotencyKey }))
     try {
-      const outcomes = await addItems(tx as unknown as Part, batch, this.host, this.merge?.fork)
+      const outcomes = await addItems(tx as unknown as Part, batch, this.deps, this.merge?.fork)
       if (this.merge !== undefined) assertSameRoom(this.merge)
       sent.push(...batch.items.filter((_, at) => outcomes[at]!.isAdded))
       const keys = sent.map(item => this.keyOf(batch, item))
@@ -309,7 +309,7 @@ class Pass {
 
   /** OWN1 */
   private async settle(batch: MergeBatch, verdicts: readonly Verdict[]): Promise<void> {
-    const { local } = this.host
+    const { local } = this.deps
     const refused = verdicts.flatMap(([item, refusal]) => (refusal === undefined ? [] : item))
     if (this.merge !== undefined) await noteRefusals(this.merge, { ...batch, items: refused })
     const state = this.states.find(({ name }) => name === batch.space)!

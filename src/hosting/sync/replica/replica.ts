@@ -13,7 +13,7 @@ import type { Cancel } from '../../../platform.ts'
 import type { Host } from '../client/machine.ts'
 import type { Verdict } from '../protocol/ancestry.ts'
 import { timelineOf } from '../protocol/history-fingerprint.ts'
-import { Follower, type FollowerHost } from './follower.ts'
+import { Follower, type FollowerDeps } from './follower.ts'
 import { forkConflict, noteVerdict, settleFork } from './forks.ts'
 import { type OnConflict, settleOwnData } from './own-data.ts'
 import { conflictAfter, conflictRow, isMergingIn, writeRow } from './own-rows.ts'
@@ -30,7 +30,7 @@ const backoff = { minMs: 200, maxMs: 200 } as const
 /** The store is a peer of its own. Its role and its health are not those of the member. */
 export const isForApp = ({ type }: DatabaseEvent): boolean => type !== 'role' && type !== 'health' && type !== 'member'
 
-export interface ReplicaHost extends FollowerHost {
+export interface ReplicaDeps extends FollowerDeps {
   /** The replica has changed, here or in another tab. */
   onChange(): void
 }
@@ -51,23 +51,23 @@ export class Replica {
   private ownData: 'unchecked' | 'merging' | 'settled' = 'unchecked'
   /** The last generation of which this tab has told its app. */
   private emittedFor: number | undefined
-  private readonly host: ReplicaHost
+  private readonly deps: ReplicaDeps
   private isClosed = false
   private unfollow: Cancel | undefined
 
-  private constructor(local: ReplicaStore, host: ReplicaHost) {
+  private constructor(local: ReplicaStore, deps: ReplicaDeps) {
     this.local = local
-    this.host = host
+    this.deps = deps
     this.stored = new StoredReplica(local, () => this.changed())
     this.transfers = new Transfers(
-      { link: host.link, clock: local.clock, onProgress: () => host.onChange() },
+      { link: deps.link, clock: local.clock, onProgress: () => deps.onChange() },
       this.stored,
     )
   }
 
   /** Closes the store if it fails. @throws The errors of the store. */
-  static async open(local: ReplicaStore, host: ReplicaHost): Promise<Replica> {
-    const replica = new Replica(local, host)
+  static async open(local: ReplicaStore, deps: ReplicaDeps): Promise<Replica> {
+    const replica = new Replica(local, deps)
     await Promise.all([replica.stored.refresh(), replica.lookAtMerge('unchecked')]).catch(async error => {
       await local.close().catch(() => {})
       throw error
@@ -99,7 +99,7 @@ export class Replica {
       throw error
     })
     await this.lookAtMerge('settled')
-    this.host.onChange()
+    this.deps.onChange()
   }
 
   /**
@@ -116,7 +116,7 @@ export class Replica {
     const { head, ...state } = this.stored.state
     if (head?.history === undefined || (head.owner.room !== room && head.admission.address !== address))
       return undefined
-    const { seen } = this.host.link
+    const { seen } = this.deps.link
     const registration = about?.registration && head.admission.registration
     let verdict: Verdict | undefined
     if (head.history === about?.history) verdict = await seen.compare(state, version)
@@ -135,7 +135,7 @@ export class Replica {
     if (head?.formerState === undefined || head.history !== undefined || head.admission.address !== address) return
     const isLost =
       head.formerState.history !== about?.history ||
-      (await this.host.link.seen.compare(head.formerState, version)).type === 'forked'
+      (await this.deps.link.seen.compare(head.formerState, version)).type === 'forked'
     if (isLost && !head.owesEvent)
       await this.stored.amend(({ generation }) => (generation === head.generation ? { owesEvent: true } : undefined))
   }
@@ -176,9 +176,9 @@ export class Replica {
   /** @throws As `mergeOwnData`. */
   async merge(core: Backend, work: MergeWork): Promise<void> {
     const { mergeOwnData } = await loadOwnMerge()
-    await mergeOwnData({ ...work, core, local: this.local, stored: this.stored, link: this.host.link })
+    await mergeOwnData({ ...work, core, local: this.local, stored: this.stored, link: this.deps.link })
     await this.lookAtMerge(this.ownData === 'unchecked' ? 'unchecked' : 'settled')
-    this.host.onChange()
+    this.deps.onChange()
   }
 
   conflictAfter(name: string | undefined): Promise<CoreConflicts | undefined> {
@@ -197,7 +197,7 @@ export class Replica {
   use(owner: Owner): void {
     if (this.isClosed) return
     this.owner = owner
-    this.follower = new Follower(this.stored, owner, this.host, this.transfers.downloads)
+    this.follower = new Follower(this.stored, owner, this.deps, this.transfers.downloads)
     this.changed()
   }
 
@@ -222,13 +222,13 @@ export class Replica {
     const { head } = this.stored.state
     if (head?.history === undefined || this.owner === undefined || this.isTaken) this.view = undefined
     else this.view = this.viewOf(head, head.history)
-    this.host.onChange()
+    this.deps.onChange()
   }
 
   /** A view has the timeline of the link only while its versions may be conditions at the host. */
   private viewOf(head: Head, history: string): ReplicaView {
     const { view: former, fork } = this
-    const { seen } = this.host.link
+    const { seen } = this.deps.link
     const timeline = (): string => seen.timelineOf(timelineOf(history))
     // Another tab has replaced a forked replica before this one heard of the fork.
     if (former?.timeline === timeline() && former.forks !== (head.forks ?? 0)) seen.fork()
@@ -243,7 +243,7 @@ export class Replica {
     const onError = (error: unknown): void => {
       if (!isHarmonyError(error, 'VERSION_MISMATCH')) return
       this.unfollow?.()
-      this.host.report(error)
+      this.deps.report(error)
     }
     this.unfollow = follow(this.local, { ranges: stateRanges, backoff, load, apply: load, onError })
   }

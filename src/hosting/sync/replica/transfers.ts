@@ -3,23 +3,23 @@ import type { ClusterStatus } from '../../../api/types.ts'
 import type { OutgoingWrite } from '../client/pending-requests.ts'
 import { Downloads } from './downloads.ts'
 import type { StoredReplica } from './stored-replica.ts'
-import { type SenderHost, UploadSender } from './upload-sender.ts'
+import { type SenderDeps, UploadSender } from './upload-sender.ts'
 
 export class Transfers {
   readonly downloads: Downloads
-  private readonly host: SenderHost
+  private readonly deps: SenderDeps
   /** By `isDraft`. */
   private readonly senders = new Map<boolean, UploadSender>()
 
-  constructor(host: SenderHost, stored: StoredReplica) {
-    this.host = host
-    this.downloads = new Downloads(host, stored)
+  constructor(deps: SenderDeps, stored: StoredReplica) {
+    this.deps = deps
+    this.downloads = new Downloads(deps, stored)
   }
 
   get status(): ClusterStatus['transfers'] {
     const up = { done: 0, total: 0 }
     for (const { connectionId, progress } of this.senders.values()) {
-      if (!this.host.link.isOnline(connectionId)) continue
+      if (!this.deps.link.isOnline(connectionId)) continue
       up.done += progress.done
       up.total += progress.total
     }
@@ -29,10 +29,10 @@ export class Transfers {
 
   /** The connection must be online, and have `About.compact`. */
   send(write: OutgoingWrite): void {
-    const { host, senders } = this
+    const { deps, senders } = this
     const { isDraft } = write
-    if (senders.get(isDraft)?.connectionId !== host.link.connectionId)
-      senders.set(isDraft, new UploadSender(host, isDraft))
+    if (senders.get(isDraft)?.connectionId !== deps.link.connectionId)
+      senders.set(isDraft, new UploadSender(deps, isDraft))
     this.downloads.expectEcho(write.bytes)
     senders.get(isDraft)!.send(write)
   }

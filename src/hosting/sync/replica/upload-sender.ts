@@ -13,7 +13,7 @@ import { streamOfWrites } from '../client/transport.ts'
 import { deltaBytesMin, encodeManifest, toPayload, writeBase } from '../protocol/payload.ts'
 import { encodeRequest } from '../protocol/requests.ts'
 
-export interface SenderHost {
+export interface SenderDeps {
   readonly link: HostLink
   readonly clock: Pick<Clock, 'now'>
   onProgress(): void
@@ -26,22 +26,22 @@ export class UploadSender {
   readonly connectionId: number
   /** The progress of large writes, since the last time that none was under way. */
   readonly progress = { done: 0, total: 0 }
-  private readonly host: SenderHost
+  private readonly deps: SenderDeps
   private readonly isDraft: boolean
   /** The writes behind an upload whose missing parts are not known yet. */
   private waiting: OutgoingWrite[] | undefined
   private previous: { readonly bytes: Uint8Array; readonly isBase: boolean; readonly atMs: number } | undefined
   private uploads = 0
 
-  constructor(host: SenderHost, isDraft: boolean) {
-    this.host = host
+  constructor(deps: SenderDeps, isDraft: boolean) {
+    this.deps = deps
     this.isDraft = isDraft
-    this.connectionId = host.link.connectionId
+    this.connectionId = deps.link.connectionId
   }
 
   send(write: OutgoingWrite): void {
     if (this.waiting !== undefined) return void this.waiting.push(write)
-    const { link, clock } = this.host
+    const { link, clock } = this.deps
     const { isDraft, previous } = this
     const { bytes, onLeft } = write
     const { compresses } = link
@@ -62,7 +62,7 @@ export class UploadSender {
 
   private async upload({ bytes, decided, onLeft }: OutgoingWrite, isBase: boolean): Promise<void> {
     const { isDraft, connectionId } = this
-    const { link } = this.host
+    const { link } = this.deps
     const [parts, serial] = [partsOf(bytes), ++this.uploads]
     const manifest = encodeManifest(parts)
     const waiting: OutgoingWrite[] = []
@@ -94,7 +94,7 @@ export class UploadSender {
 
   /** The next connection gets all unanswered writes again. */
   private giveUp(): void {
-    if (this.host.link.isOnline(this.connectionId)) this.host.link.reconnect()
+    if (this.deps.link.isOnline(this.connectionId)) this.deps.link.reconnect()
   }
 
   private advance(done: number, total: number): void {
@@ -102,10 +102,10 @@ export class UploadSender {
     progress.done += done
     progress.total += total
     if (progress.done === progress.total) progress.done = progress.total = 0
-    this.host.onProgress()
+    this.deps.onProgress()
   }
 
   private transmit(bytes: Uint8Array, onLeft: OutgoingWrite['onLeft']): void {
-    this.host.link.send(bytes, streamOfWrites(this.isDraft), true, onLeft)
+    this.deps.link.send(bytes, streamOfWrites(this.isDraft), true, onLeft)
   }
 }

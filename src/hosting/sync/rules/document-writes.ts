@@ -62,7 +62,7 @@ interface Reference {
   readonly target: Uint8Array
 }
 
-export interface DocumentWritesHost {
+export interface DocumentWritesDeps {
   readonly documents: HostDocuments | undefined
   readonly report: (error: unknown) => void
 }
@@ -77,7 +77,7 @@ const notYet = new Error('this document is not validated yet; the rule will run 
 export class DocumentWrites {
   /** How often rules have asked for a document that was not known to be valid. */
   missed = 0
-  private readonly host: DocumentWritesHost
+  private readonly deps: DocumentWritesDeps
   private readonly tx: CoreTransaction
   private readonly pause: () => Promise<void>
   private readonly ops: DocumentOp[] = []
@@ -88,8 +88,8 @@ export class DocumentWrites {
   private unmigrated: ForGuest | undefined
 
   /** @param pause Is awaited before each step that runs code of the app. */
-  constructor(host: DocumentWritesHost, tx: CoreTransaction, pause: () => Promise<void>) {
-    this.host = host
+  constructor(deps: DocumentWritesDeps, tx: CoreTransaction, pause: () => Promise<void>) {
+    this.deps = deps
     this.tx = tx
     this.pause = pause
   }
@@ -101,7 +101,7 @@ export class DocumentWrites {
   async take(rows: readonly CoreOp[], { taken, seen }: Found, isMember: boolean): Promise<void> {
     for (const row of rows) {
       if (!isRow(row.key) || isCatalog(row.key)) continue
-      const owner = this.host.documents?.ownerOf(row.key)
+      const owner = this.deps.documents?.ownerOf(row.key)
       if (owner === undefined)
         throw refusal(
           'FORBIDDEN',
@@ -125,7 +125,7 @@ export class DocumentWrites {
   }
 
   get definitions(): readonly Definition[] {
-    return this.host.documents?.definitions ?? []
+    return this.deps.documents?.definitions ?? []
   }
 
   /** The operations as they were sent, in the order of `changes`. */
@@ -264,7 +264,7 @@ export class DocumentWrites {
 
   /** Whether the reference's target exists after this write, and these rights let it be read. */
   async isReadable({ to, target }: Reference, rights: ReadRights): Promise<boolean> {
-    const prefix = this.host.documents?.prefixOf(to)
+    const prefix = this.deps.documents?.prefixOf(to)
     if (prefix === undefined) return false
     const key = concatBytes(prefix, target)
     const op = this.last.get(keyText(key))
@@ -322,7 +322,7 @@ export class DocumentWrites {
       return refusal('INVALID_KEY', `the ${key} of this document is not that of its row`)
     } catch (error) {
       if (isAboutDocument(error)) return new ForGuest(error)
-      this.host.report(new RuleCrash(`the schema of "${name}" has failed`, error))
+      this.deps.report(new RuleCrash(`the schema of "${name}" has failed`, error))
       return refusal('VALIDATION', `the schema of "${name}" has failed on this document`)
     }
   }

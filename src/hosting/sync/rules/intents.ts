@@ -49,7 +49,7 @@ const queryLimits = { bytes: 16 * 1024, rows: 2 * batchOpsMax, bytesRead: 16 * 1
 /** The documents may be large. */
 const keysAtOnce = 100
 
-interface IntentHost {
+interface IntentDeps {
   readonly documents: HostDocuments | undefined
   readonly limits: GuestLimits
 }
@@ -80,8 +80,8 @@ export const isNoWrite = (error: unknown): boolean =>
   error instanceof ForGuest && detailsOf(error.error).intent !== undefined
 
 /** @throws ForGuest, with ABSENT for a query without a match, and the errors of the database. */
-export async function writeOfIntent(host: IntentHost, run: Run, request: WriteRequest): Promise<Resolved> {
-  const resolved = await resolve(host, run, request).catch(error => {
+export async function writeOfIntent(deps: IntentDeps, run: Run, request: WriteRequest): Promise<Resolved> {
+  const resolved = await resolve(deps, run, request).catch(error => {
     // K32. A guest may send anything, and the app's schema may throw anything.
     const reason = error instanceof ForGuest ? error.error : error
     throw isTransient(reason) && (!isHarmonyError(reason, 'CONFLICT') || reason.retryable) ? error : declined()
@@ -91,7 +91,7 @@ export async function writeOfIntent(host: IntentHost, run: Run, request: WriteRe
   return resolved
 }
 
-async function resolve({ documents, limits }: IntentHost, run: Run, request: WriteRequest): Promise<Resolved> {
+async function resolve({ documents, limits }: IntentDeps, run: Run, request: WriteRequest): Promise<Resolved> {
   const { tx, rights, pause } = run
   const intent = decodeArgument(request.intent!) as Intent
   const { collection, terms, steps, query } = intent

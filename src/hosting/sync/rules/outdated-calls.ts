@@ -4,7 +4,7 @@ import { refusalOfMutator } from '../../../app/collections/migrations/kept-mutat
 import type { Definition } from '../../../app/collections/schema/definitions.ts'
 import { HarmonyError } from '../../../base/errors.ts'
 import { ForGuest } from '../protocol/errors.ts'
-import type { RulesHost } from './rules.ts'
+import type { RulesDeps } from './rules.ts'
 import { printOnce } from './warn-once.ts'
 
 /**
@@ -12,12 +12,12 @@ import { printOnce } from './warn-once.ts'
  * @throws ForGuest with VERSION_MISMATCH
  */
 export function admitDirectCall(
-  host: Pick<RulesHost, 'rules' | 'print'>,
+  deps: Pick<RulesDeps, 'rules' | 'print'>,
   definitions: readonly Definition[],
   name: string,
   fields: Uint8Array | undefined,
 ): void {
-  const { outdatedCalls, calls = {} } = host.rules
+  const { outdatedCalls, calls = {} } = deps.rules
   if (outdatedCalls === 'run' || fields === undefined || !refusalOfMutator(definitions, name, fields)) return
   if (outdatedCalls === 'refuse') {
     const message = `this page is older than a migration whose keepMutators does not name "${name}", so the call has not run; reload the page`
@@ -26,7 +26,7 @@ export function admitDirectCall(
   // Any other name is the guest's own text, and nothing runs for it.
   if (Object.hasOwn(calls, name))
     printOnce(
-      host,
+      deps,
       `an outdated page has called "${name}", which keepMutators of a later migration does not name. The call runs, although its argument may mean something else now. In defineRules, set outdatedCalls: 'refuse', or 'run' to allow this`,
     )
 }

@@ -10,7 +10,7 @@ import { GuessingJudge } from './legacy/write-judge.ts'
 import { RuleCrash } from './rule-crash.ts'
 import type { RuleReader, RuleRun } from './rule-reader.ts'
 import type { RuledWrite, WriteJudge } from './ruled-write.ts'
-import type { Rules, RulesHost } from './rules.ts'
+import type { Rules, RulesDeps } from './rules.ts'
 import { crashOf, isEngineError } from './strict/errors.ts'
 import { assertPrefixes } from './strict/prefixes.ts'
 import { runCall, runIn, runRule } from './strict/runs.ts'
@@ -23,14 +23,14 @@ export type PrefixCheck = (given: readonly unknown[], who: Who) => void
 
 export interface Policy {
   /** @throws What the rule throws, TypeError for a lookup, and ForGuest if the rule is slow. */
-  runRule<R extends RuleReader>(host: RulesHost, who: Who, reader: R, rule: RuleRun<R>): Promise<unknown>
+  runRule<R extends RuleReader>(deps: RulesDeps, who: Who, reader: R, rule: RuleRun<R>): Promise<unknown>
   /** Says what the write rules of one attempt get, and when they run again. */
   judgeWrite(write: RuledWrite): WriteJudge
   /** @throws What the call throws, and TypeError for a lookup, even if the call has caught that. */
-  runCall(host: RulesHost, who: Who, call: CallRun): Promise<unknown>
+  runCall(deps: RulesDeps, who: Who, call: CallRun): Promise<unknown>
   /** Runs a job or `setUp`. @throws As `runCall`. */
   runIn(tx: Transaction, code: () => unknown): unknown
-  prefixCheckFor(host: RulesHost): PrefixCheck
+  prefixCheckFor(deps: RulesDeps): PrefixCheck
   /** Whether a test fails for this error of the app's code. Others may be meant. */
   isBug(error: unknown, message: string): boolean
   /** The report of a call's error. Undefined if the caller may read `reason`, its message. */
@@ -46,10 +46,10 @@ const legacy: Policy = {
   judgeWrite: write => new GuessingJudge(write),
   runCall: runGuardedCall,
   runIn: (_, code) => code(),
-  prefixCheckFor(host) {
+  prefixCheckFor(deps) {
     let hasWarned = false
     return (given, who) => {
-      if (!hasWarned) hasWarned = warnIfFlat(host, who, given)
+      if (!hasWarned) hasWarned = warnIfFlat(deps, who, given)
     }
   },
   isBug: tellsOfSystem,

@@ -11,7 +11,7 @@ import { invalid, shown } from '../../../kv/options/options.ts'
 import { ForGuest, isTransient } from '../protocol/errors.ts'
 import { policyOf } from './policy.ts'
 import { ReadRights } from './read-rights.ts'
-import { failedRights, noRights, type ReadRuleHost, unknownRights } from './read-rule.ts'
+import { failedRights, noRights, type ReadRuleDeps, unknownRights } from './read-rule.ts'
 import { RuleCrash } from './rule-crash.ts'
 import { RuleReader } from './rule-reader.ts'
 
@@ -28,23 +28,23 @@ export class PresenceRights extends ReadRights {
 }
 
 export class PresenceRule {
-  private readonly host: ReadRuleHost
+  private readonly deps: ReadRuleDeps
   private readonly access: 'member' | 'guest'
 
-  constructor(host: ReadRuleHost, access: 'member' | 'guest') {
-    this.host = host
+  constructor(deps: ReadRuleDeps, access: 'member' | 'guest') {
+    this.deps = deps
     this.access = access
   }
 
   /** @param isRetry The rule has failed on the same data before, and that was reported. */
   async run(who: Who, state: Reader, isRetry = false): Promise<ReadRights> {
-    const { rules, limits, report, collectionsIn } = this.host
+    const { rules, limits, report, collectionsIn } = this.deps
     const { presence } = rules
     const orDefault = (verdict: unknown = this.access === 'member'): unknown => verdict
     try {
       if (typeof presence !== 'function') return this.rightsOf(who, orDefault(presence))
       const reader = new RuleReader(state, limits.ruleReads, collectionsIn)
-      const verdict = await policyOf(rules).runRule(this.host, who, reader, {
+      const verdict = await policyOf(rules).runRule(this.deps, who, reader, {
         kind: 'presence',
         name: 'presence',
         source: presence,

@@ -14,7 +14,7 @@ import { type Policy, type PrefixCheck, policyOf } from './policy.ts'
 import { ReadRights } from './read-rights.ts'
 import { RuleCrash } from './rule-crash.ts'
 import { type CollectionsIn, RuleReader } from './rule-reader.ts'
-import { accessIn, type RulesHost } from './rules.ts'
+import { accessIn, type RulesDeps } from './rules.ts'
 
 export const noRights = new ReadRights([])
 
@@ -51,7 +51,7 @@ export const failedRights = new ReadRights([])
 /** False if the rule has not returned these rights. Another run in the same state may work. */
 export const isSettled = (rights: ReadRights): boolean => !(rights instanceof UnknownRights) && rights !== failedRights
 
-export interface ReadRuleHost extends RulesHost {
+export interface ReadRuleDeps extends RulesDeps {
   readonly documents: HostDocuments | undefined
   readonly collectionsIn?: CollectionsIn
 }
@@ -62,21 +62,21 @@ function rethrowDamage(error: unknown): undefined {
 }
 
 export class ReadRule {
-  private readonly host: ReadRuleHost
+  private readonly deps: ReadRuleDeps
   private readonly ofMembers: ReadRights
   private readonly policy: Policy
   private readonly checkPrefixes: PrefixCheck
 
-  constructor(host: ReadRuleHost) {
-    this.host = host
-    this.policy = policyOf(host.rules)
-    this.checkPrefixes = this.policy.prefixCheckFor(host)
-    this.ofMembers = new MemberRights(host.documents)
+  constructor(deps: ReadRuleDeps) {
+    this.deps = deps
+    this.policy = policyOf(deps.rules)
+    this.checkPrefixes = this.policy.prefixCheckFor(deps)
+    this.ofMembers = new MemberRights(deps.documents)
   }
 
   /** @param isRetry The rule has failed on the same data before, and that was reported. */
   async run(who: Who, state: Reader, isRetry = false): Promise<ReadRights> {
-    const { rules, limits, documents, report, collectionsIn } = this.host
+    const { rules, limits, documents, report, collectionsIn } = this.deps
     const rule = accessIn(rules) ?? 'guest'
     const access = typeof rule === 'string' ? rule : await this.access(who, state, isRetry).catch(rethrowDamage)
     if (access !== 'guest')
@@ -84,7 +84,7 @@ export class ReadRule {
     if (rules.read === undefined) return noRights
     try {
       const reader = new RuleReader(state, limits.ruleReads, collectionsIn)
-      const given = await this.policy.runRule(this.host, who, reader, {
+      const given = await this.policy.runRule(this.deps, who, reader, {
         kind: 'read',
         name: 'read',
         source: rules.read,
@@ -119,11 +119,11 @@ export class ReadRule {
   }
 
   private async access(who: Who, state: Reader, isRetry: boolean): Promise<Access> {
-    const { rules, limits, report, collectionsIn } = this.host
+    const { rules, limits, report, collectionsIn } = this.deps
     if (typeof rules.access !== 'function') return rules.access ?? 'guest'
     try {
       const reader = new RuleReader(state, limits.ruleReads, collectionsIn)
-      const access = await this.policy.runRule(this.host, who, reader, {
+      const access = await this.policy.runRule(this.deps, who, reader, {
         kind: 'access',
         name: 'access',
         source: rules.access,

@@ -19,7 +19,7 @@ import { ForGuest, isTransient } from '../protocol/errors.ts'
 import type { DocumentWrites } from './document-writes.ts'
 import { RuleCrash } from './rule-crash.ts'
 import type { RuleReader } from './rule-reader.ts'
-import { type Change, membersWriteOf, type RulesHost, type WriteRule } from './rules.ts'
+import { type Change, membersWriteOf, type RulesDeps, type WriteRule } from './rules.ts'
 
 export interface NamedRule {
   readonly name: string
@@ -90,14 +90,14 @@ export interface WriteJudge {
 export interface RunOptions {
   /** Whether the rule has looked at a document that is not validated yet. */
   readonly isEarly?: (() => boolean) | undefined
-  readonly report?: RulesHost['report']
+  readonly report?: RulesDeps['report']
 }
 
 /** Stands for the result of a rule that has thrown. */
 const failed = Symbol('failed')
 
 export class RuledWrite {
-  readonly host: RulesHost
+  readonly deps: RulesDeps
   readonly write: Write
   readonly documents: DocumentWrites | undefined
   /** First the keys, then the documents. */
@@ -106,8 +106,8 @@ export class RuledWrite {
   private readonly rules: readonly NamedRule[]
   private written: ReadonlyMap<string, RuledOp> | undefined
 
-  constructor(host: RulesHost, rules: readonly NamedRule[], write: Write, documents?: DocumentWrites) {
-    this.host = host
+  constructor(deps: RulesDeps, rules: readonly NamedRule[], write: Write, documents?: DocumentWrites) {
+    this.deps = deps
     this.rules = rules
     this.write = write
     this.documents = documents
@@ -116,7 +116,7 @@ export class RuledWrite {
 
   /** All runs that share a reader share this limit. */
   get readsMax(): number {
-    return this.host.limits.ruleReads * this.changes.length
+    return this.deps.limits.ruleReads * this.changes.length
   }
 
   /** `read.after`: the value that the key has after the write. */
@@ -134,7 +134,7 @@ export class RuledWrite {
     position: number,
     reader: RuleReader,
     run: (rule: NamedRule) => Promise<unknown>,
-    { isEarly, report = this.host.report }: RunOptions = {},
+    { isEarly, report = this.deps.report }: RunOptions = {},
   ): Promise<Decision> {
     const { isMember, ops, pause } = this.write
     const change = this.changes[position]
@@ -145,7 +145,7 @@ export class RuledWrite {
       bytes === undefined ? rule.collection === collection : prefix?.every((byte, at) => bytes[at] === byte),
     )
     const about = collection === undefined ? { key } : { key, collection }
-    if (named === undefined && isMember && membersWriteOf(this.host.rules) === 'allow')
+    if (named === undefined && isMember && membersWriteOf(this.deps.rules) === 'allow')
       return { ...about, allowed: true, rule: undefined, reason: undefined, reads: [] }
     if (named === undefined)
       return { ...about, allowed: false, rule: undefined, reason: 'there is no rule for this key', reads: [] }
@@ -159,11 +159,11 @@ export class RuledWrite {
   }
 
   /** @throws The error, if the rule has not decided. */
-  private failureOf(error: unknown, name: string, report: RulesHost['report']): typeof failed {
+  private failureOf(error: unknown, name: string, report: RulesDeps['report']): typeof failed {
     // The state has expired, or there is no leader.
     if (isTransient(error) || isPermanentDamage(error)) throw error
     if (error instanceof ForGuest) {
-      this.host.report(error)
+      this.deps.report(error)
       throw error
     }
     report(new RuleCrash(`the rule "${name}" has thrown`, error))

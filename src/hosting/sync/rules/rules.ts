@@ -207,7 +207,7 @@ export interface Rules {
 }
 
 /** The rules, and what it takes to run their functions. */
-export interface RulesHost {
+export interface RulesDeps {
   readonly rules: Rules
   readonly limits: GuestLimits
   readonly clock: Pick<Clock, 'now' | 'after'>

@@ -1,15 +1,15 @@
 /** Warns the operator once about a function of the rules. All rooms of a host share its rules. */
-import type { RulesHost } from './rules.ts'
+import type { RulesDeps } from './rules.ts'
 
 const warned = new WeakMap<object, Set<string>>()
 
 /** @param topic Of several warnings with the same topic, only the first is reported. */
-export function warnOnce({ rules, report }: RulesHost, text: string, topic = text): void {
+export function warnOnce({ rules, report }: RulesDeps, text: string, topic = text): void {
   if (isFirst(rules, topic)) report(new Error(`WARNING: ${text}`))
 }
 
 /** For what also happens to correct code, and so must not reach `onError`. */
-export function printOnce({ rules, print }: Pick<RulesHost, 'rules' | 'print'>, text: string): void {
+export function printOnce({ rules, print }: Pick<RulesDeps, 'rules' | 'print'>, text: string): void {
   if (isFirst(rules, text)) print?.(text)
 }
 

@@ -21,15 +21,15 @@ import {
   type Write,
   type WriteJudge,
 } from './ruled-write.ts'
-import { prefixBytes, type RulesHost } from './rules.ts'
+import { prefixBytes, type RulesDeps } from './rules.ts'
 
 export class WriteRules {
   private readonly rules: readonly NamedRule[]
-  private readonly host: RulesHost
+  private readonly deps: RulesDeps
 
-  constructor(host: RulesHost) {
-    this.host = host
-    this.rules = Object.entries(host.rules.write ?? {})
+  constructor(deps: RulesDeps) {
+    this.deps = deps
+    this.rules = Object.entries(deps.rules.write ?? {})
       .map(([name, rule]) => ({
         name,
         rule,
@@ -97,7 +97,7 @@ export class WriteRules {
   }
 
   private judgeOf(write: Write, documents?: DocumentWrites): WriteJudge {
-    return policyOf(this.host.rules).judgeWrite(new RuledWrite(this.host, this.rules, write, documents))
+    return policyOf(this.deps.rules).judgeWrite(new RuledWrite(this.deps, this.rules, write, documents))
   }
 }
 

@@ -1,7 +1,7 @@
 /** The host's side of D30: it tells what a mutator has inserted, and the page refuses the edits. */
 
 import { encodeId, prefixBytes } from '../../../app/collections/format/layout.ts'
-import { asPrediction, type Inserted, insertedOf, mayBeDisplaced } from '../../../app/drafts/life/predictions.ts'
+import { asPrediction, type Inserted, insertedOf, mayBeDisplaced } from '../../../app/drafts/lifecycle/predictions.ts'
 import { HarmonyError } from '../../../base/errors.ts'
 import { keyText } from '../../../base/key-map.ts'
 import type { Insert } from '../../../kv/database/transaction/defaults.ts'

@@ -24,9 +24,9 @@ import { deltaBytesMin, encodeManifest, toPayload } from '../protocol/payload.ts
 import { replicatedRanges } from '../protocol/replicated-rows.ts'
 import type { ValueTable } from '../protocol/value-table.ts'
 import type { Lane } from './guest-queue.ts'
-import { Held, type HeldHost } from './held.ts'
+import { Held, type HeldDeps } from './held.ts'
 
-export interface CompactHost extends HeldHost {
+export interface CompactDeps extends HeldDeps {
   readonly compresses: boolean
   readonly bytesBurst: number
   /** Values and deltas that were sent lately, of all rooms. */
@@ -47,16 +47,16 @@ const wholeBytesMax = 4 * stagedBytesMin
 
 export class CompactAnswers {
   readonly compresses: boolean
-  private readonly host: CompactHost
+  private readonly deps: CompactDeps
   /** By key, the version of the large value that the replica has after `through`. */
   private readonly bases = new Map<string, number>()
   private through: number | undefined
   private readonly offer: Held<{ readonly body: Uint8Array; readonly fetchedTo: number }>
 
-  constructor(host: CompactHost) {
-    this.host = host
-    this.compresses = host.compresses
-    this.offer = new Held(host)
+  constructor(deps: CompactDeps) {
+    this.deps = deps
+    this.compresses = deps.compresses
+    this.offer = new Held(deps)
   }
 
   page({ version, last, entries }: Answer & { readonly type: 'rows' }): Promise<Compact> {
@@ -66,7 +66,7 @@ export class CompactAnswers {
       rows.push({ version: reader.timestamp(), ops: [{ type: 'put', key: reader.key(), value }] })
     }
     this.through = undefined
-    const dataBytes = this.host.dataBytes()
+    const dataBytes = this.deps.dataBytes()
     return this.encode(entries.bytes.length, () => ({
       type: 'compact',
       version,
@@ -108,9 +108,9 @@ export class CompactAnswers {
 
   /** Much work waits for the turn of this user. */
   private async encode(bytes: number, work: () => Compact): Promise<Compact> {
-    this.host.charge(bytes)
+    this.deps.charge(bytes)
     if (bytes < queuedBytesMin) return work()
-    return new Promise(resolve => this.host.queue.add(() => resolve((async () => work())())))
+    return new Promise(resolve => this.deps.queue.add(() => resolve((async () => work())())))
   }
 
   /** @param similarBytesMin Above this, a payload with a large value becomes an offer, too. */
@@ -122,7 +122,7 @@ export class CompactAnswers {
     const bytes = body.length > wholeBytesMax ? body : toPayload(body, compresses)
     if (bytes.length <= (keys.length > 0 ? similarBytesMin : stagedBytesMin)) return { bytes, offer: undefined }
     this.offer.set({ body, fetchedTo: 0 }, body.length)
-    const fitting = Math.floor(this.host.bytesBurst / partBytesMax / 2)
+    const fitting = Math.floor(this.deps.bytesBurst / partBytesMax / 2)
     const window = Math.min(fetchesAhead.max, Math.max(fetchesAhead.min, fitting))
     return { bytes: encodeManifest(partsOf(body, downloadParts)), offer: { window, keys } }
   }
@@ -147,7 +147,7 @@ export class CompactAnswers {
   }
 
   private cached(name: string, make: () => Uint8Array | undefined): Uint8Array | undefined {
-    const { recent, scope } = this.host
+    const { recent, scope } = this.deps
     const known = recent.use(`${scope} ${name}`)
     const bytes = known ?? make()
     if (bytes !== undefined && known === undefined) recent.add(`${scope} ${name}`, bytes)

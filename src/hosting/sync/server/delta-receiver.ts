@@ -5,7 +5,7 @@ import { copyBytes } from '../../../base/bytes.ts'
 import { applyDelta } from '../../../base/compression/delta.ts'
 import { draftBase, restoredBytesMax } from '../protocol/draft-deltas.ts'
 import type { UploadRequest } from '../protocol/requests.ts'
-import { Held, type HeldHost } from './held.ts'
+import { Held, type HeldDeps } from './held.ts'
 
 /** The clock of a guest may run faster than the host's. */
 const leeway = 2
@@ -16,8 +16,8 @@ export class DeltaReceiver {
   private readonly sinceMs: number
   private restoredBytes = 0
 
-  constructor(host: HeldHost, messageBytes: number, nowMs: number) {
-    this.base = new Held(host)
+  constructor(deps: HeldDeps, messageBytes: number, nowMs: number) {
+    this.base = new Held(deps)
     this.bytesMax = Math.min(draftBase.bytesMax, messageBytes)
     this.sinceMs = nowMs
   }

@@ -22,7 +22,7 @@ import type { CallRequest } from '../protocol/requests.ts'
 import type { DryRun } from '../rules/call-run.ts'
 import { inTime } from '../rules/in-time.ts'
 import { type Policy, policyOf } from '../rules/policy.ts'
-import type { RulesHost } from '../rules/rules.ts'
+import type { RulesDeps } from '../rules/rules.ts'
 import { noArgument } from '../rules/strict/no-argument.ts'
 import { timerShareOf } from './fair/tenants.ts'
 
@@ -39,15 +39,15 @@ const slowCallsMax = 1_000
 
 export class GuestCalls {
   private readonly calls: ReadonlyMap<string, Call>
-  private readonly host: RulesHost
+  private readonly deps: RulesDeps
   private readonly policy: Policy
   /** Drafts that wait because their function was too slow: how often, and since when. */
   private readonly slow = new Map<string, { readonly times: number; readonly sinceMs: number }>()
 
-  constructor(host: RulesHost) {
-    this.host = host
-    this.policy = policyOf(host.rules)
-    this.calls = new Map(Object.entries((host.rules.calls ?? {}) as Readonly<Record<string, Call>>))
+  constructor(deps: RulesDeps) {
+    this.deps = deps
+    this.policy = policyOf(deps.rules)
+    this.calls = new Map(Object.entries((deps.rules.calls ?? {}) as Readonly<Record<string, Call>>))
   }
 
   has(name: string): boolean {
@@ -76,7 +76,7 @@ export class GuestCalls {
       )
     tx.defaults.author = author
     tx.defaults.timerShare = timerShareOf(who.id)
-    const result = await this.policy.runCall(this.host, who, {
+    const result = await this.policy.runCall(this.deps, who, {
       what: `the function "${name}"`,
       source: typeof call === 'function' ? call : call.run,
       tx,
@@ -97,7 +97,7 @@ export class GuestCalls {
       // A mutator may end with any expression: the drafts of 0.2 had no results.
       const isOptional = typeof call === 'function' || this.policy.dropsResult(cause)
       if (isOptional && direct === undefined) return new Uint8Array(0)
-      this.host.report(cause)
+      this.deps.report(cause)
       throw error instanceof ForGuest ? error : new ForGuest(new HarmonyError('REFUSED', `${name} has failed`))
     }
   }
@@ -122,27 +122,27 @@ export class GuestCalls {
       })
       return running
     }
-    const { ruleMs } = this.host.limits
-    const endMs = this.host.clock.now() + ruleMs
+    const { ruleMs } = this.deps.limits
+    const endMs = this.deps.clock.now() + ruleMs
     // `GuestWrites` then repeats the call with the lower limit.
     const largeAndLate = () =>
       new HarmonyError('TIMEOUT', `${what} writes over ${batchOpsMax} keys, and exceeds ruleMs`)
     try {
-      const result = await inTime(this.host.clock, ruleMs, what, run)
+      const result = await inTime(this.deps.clock, ruleMs, what, run)
       // No timer fires while the function computes.
-      if (this.host.clock.now() > endMs && tx.parts.some(({ writes }) => writes.size > batchOpsMax))
+      if (this.deps.clock.now() > endMs && tx.parts.some(({ writes }) => writes.size > batchOpsMax))
         throw largeAndLate()
       this.slow.delete(draft)
       return result
     } catch (error) {
       if (hasEnded || isHarmonyError(error, 'CLOSED')) throw error
       if (tx.isLarge) throw largeAndLate()
-      this.host.report(error)
+      this.deps.report(error)
       // After the rollback, the function's database calls fail. If it hangs on something else, or
       // is always slow, all drafts behind this one would wait too.
       await tx.rollback()
-      const isHanging = await hangs(this.host.clock, running)
-      const nowMs = this.host.clock.now()
+      const isHanging = await hangs(this.deps.clock, running)
+      const nowMs = this.deps.clock.now()
       const { times, sinceMs } = this.slow.get(draft) ?? { times: 0, sinceMs: nowMs }
       if (this.slow.size >= slowCallsMax) this.slow.clear()
       this.slow.set(draft, { times: times + 1, sinceMs })
@@ -158,7 +158,7 @@ export class GuestCalls {
     if (reason === undefined) return undefined
     const crash = this.policy.crashOf(`the function "${name}"`, error, reason)
     if (crash === undefined) return new ForGuest(withReason(refusedBy(codeOf(error), reason), ownMessageOf(error)))
-    this.host.report(crash)
+    this.deps.report(crash)
     return new ForGuest(new HarmonyError('REFUSED', `${name} has failed`))
   }
 }

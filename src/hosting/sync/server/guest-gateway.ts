@@ -65,7 +65,7 @@ export class GuestGateway {
   readonly writing: { readonly places: FairSemaphore; readonly load: FairSemaphore }
   readonly admissions: Admissions
   readonly requestCounts: RequestCounts
-  /** As `CompactHost.recent`. */
+  /** As `CompactDeps.recent`. */
   readonly recent: ValueTable<string, Uint8Array>
   /** Counts the rooms that have used this gateway. */
   rooms = 0

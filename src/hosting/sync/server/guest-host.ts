@@ -40,9 +40,9 @@ import { Quotas } from './quotas.ts'
 import { ReadBarrier } from './read-barrier.ts'
 import { RulesGuard } from './rules-guard.ts'
 import { SealedRows } from './sealed-rows.ts'
-import type { SessionHost } from './session-requests.ts'
+import type { SessionDeps } from './session-requests.ts'
 import { SharedWatches } from './shared-watches.ts'
-import { StagedParts, type StagingHost } from './staged-parts.ts'
+import { StagedParts, type StagingDeps } from './staged-parts.ts'
 import type { Destination, Entrant, GuestConnection, GuestLink, Inside, OpenRoom, Registration } from './way-in.ts'
 import { WriteTurns } from './write-turns.ts'
 
@@ -77,13 +77,13 @@ export interface GuestRoomOptions {
   readonly roomId?: string
   readonly registration?: Registration
   readonly commitBudget?: CommitBudget | undefined
-  readonly mayShareCommits?: SessionHost['mayShareCommits']
-  readonly freeBytes?: StagingHost['freeBytes']
+  readonly mayShareCommits?: SessionDeps['mayShareCommits']
+  readonly freeBytes?: StagingDeps['freeBytes']
   /** The room's secret. It must be a generated one. */
   readonly secret: string
   /** Receives what guests are not told: errors of rules, and of the database. */
   readonly report: (error: unknown) => void
-  /** As `RulesHost.print`. */
+  /** As `RulesDeps.print`. */
   readonly print?: ((warning: string) => void) | undefined
 }
 
@@ -95,12 +95,12 @@ export class GuestHost implements OpenRoom {
   /** This room, for callers that have its guest key. */
   readonly destination: Destination
   readonly limits: GuestLimits
-  private readonly host: Omit<SessionHost, 'tenant' | 'queue' | 'memory'>
-  private readonly laneOf: (tenant: Tenant) => SessionHost['queue']
+  private readonly deps: Omit<SessionDeps, 'tenant' | 'queue' | 'memory'>
+  private readonly laneOf: (tenant: Tenant) => SessionDeps['queue']
   /** Separate from the quotas of sockets, so rendering a page costs its user's tabs nothing. */
   private readonly localQuotas = once(() => {
     const { rules, limits, memberLimits } = this.gateway
-    const counted = (limits: GuestLimits) => ({ limits, quotas: new Quotas(this.host.clock, limits) })
+    const counted = (limits: GuestLimits) => ({ limits, quotas: new Quotas(this.deps.clock, limits) })
     const members = counted(localLimitsOf(memberLimits, rules.members?.limits))
     return { ...counted(localLimitsOf(limits, rules.guests?.limits)), members }
   })
@@ -162,7 +162,7 @@ export class GuestHost implements OpenRoom {
           'rules take no consistency: they read one snapshot. Leave that option out',
         ) ?? {}
     const staged = new StagedParts({ core, report, limits: gateway.memberLimits, freeBytes: options.freeBytes })
-    this.host = {
+    this.deps = {
       ...ofRules,
       clock: core.clock,
       db,
@@ -213,7 +213,7 @@ export class GuestHost implements OpenRoom {
 
   /** Whether the rules of this host are those of the room. */
   get isAdmitting(): boolean {
-    return this.admitsTo !== undefined && this.admitsTo.timeline === this.host.core.timeline?.()
+    return this.admitsTo !== undefined && this.admitsTo.timeline === this.deps.core.timeline?.()
   }
 
   /**
@@ -238,7 +238,7 @@ export class GuestHost implements OpenRoom {
       throw this.guard.damage ?? notAdmitting()
     }
     const { tenant } = entrant
-    const host = { ...this.host, tenant, queue: this.laneOf(tenant), memory: this.gateway.memory.accountOf(tenant) }
+    const host = { ...this.deps, tenant, queue: this.laneOf(tenant), memory: this.gateway.memory.accountOf(tenant) }
     if (entrant.isLocal) Object.assign(host, this.localQuotas())
     const session: GuestSession = new GuestSession(host, link, entrant, () => {
       this.sessions.delete(session)
@@ -264,7 +264,7 @@ export class GuestHost implements OpenRoom {
    * Meanwhile, hosts with older rules serve them better. A long build must not lock them out.
    */
   private async untilBuilt(documents: HostDocuments): Promise<void> {
-    const { clock, core } = this.host
+    const { clock, core } = this.deps
     const untilMs = clock.now() + buildMs
     try {
       while (!this.isClosed && clock.now() < untilMs) {
@@ -292,7 +292,7 @@ export class GuestHost implements OpenRoom {
    */
   private keepBuilding(documents: HostDocuments): void {
     if (this.isClosed) return
-    this.cancelResume = this.host.clock.after(resumeMs, () => {
+    this.cancelResume = this.deps.clock.after(resumeMs, () => {
       if (!documents.isBuilt && !documents.isBuildStuck()) this.keepBuilding(documents)
     })
   }
@@ -309,7 +309,7 @@ export class GuestHost implements OpenRoom {
       } catch (error) {
         if (!isHarmonyError(error, 'VERSION_MISMATCH')) throw error
         // Guests whose page is as old as this host are told to reload it.
-        if (!this.outdated.has(name)) this.host.report(error)
+        if (!this.outdated.has(name)) this.deps.report(error)
         this.outdated.add(name)
       }
     }
@@ -317,7 +317,7 @@ export class GuestHost implements OpenRoom {
 
   private async endBlocked(): Promise<void> {
     const guests = [...this.sessions].map(session => ({ ...session.admitted, session }))
-    const { core, blockedTokens } = this.host
+    const { core, blockedTokens } = this.deps
     const blocked = await blockedOf(core, guests)
     for (const { session } of blocked) session.expel()
     for (const guest of blocked) blockedTokens.add(guest)

@@ -34,7 +34,7 @@ import { type Admitted, admission } from './blocked-guests.ts'
 import { type Exclusion, exclusionOf } from './exclusion.ts'
 import type { Lane } from './guest-queue.ts'
 import { RightsWatch } from './rights-watch.ts'
-import { type Session, type SessionHost, SessionRequests } from './session-requests.ts'
+import { type Session, type SessionDeps, SessionRequests } from './session-requests.ts'
 import { SessionTransport } from './session-transport.ts'
 import { TokenExpiry } from './token-expiry.ts'
 import type { Entrant, GuestLink, Inside } from './way-in.ts'
@@ -64,7 +64,7 @@ export class GuestSession implements Inside, Session {
   /** As the newest token has them. Strict rules get others (ENTRY2). */
   claims: Who['claims']
   private readonly entrant: Entrant
-  private readonly host: SessionHost
+  private readonly deps: SessionDeps
   private readonly onEnd: () => void
   /** The timeline of the data that this guest reads. */
   private readonly timeline: string | undefined
@@ -77,22 +77,22 @@ export class GuestSession implements Inside, Session {
   private toldEpoch: string | undefined
 
   /** @param onEnd Called once. */
-  constructor(host: SessionHost, link: GuestLink, entrant: Entrant, onEnd: () => void) {
-    const { core, clock } = host
-    assertEntered(host.rules, entrant.who)
+  constructor(deps: SessionDeps, link: GuestLink, entrant: Entrant, onEnd: () => void) {
+    const { core, clock } = deps
+    assertEntered(deps.rules, entrant.who)
     this.claims = entrant.signed?.who.claims ?? {}
-    this.host = host
-    this.transport = new SessionTransport(link, clock, host.memory)
-    this.lane = host.queue
+    this.deps = deps
+    this.transport = new SessionTransport(link, clock, deps.memory)
+    this.lane = deps.queue
     this.entrant = entrant
     this.onEnd = onEnd
     this.timeline = core.timeline?.()
     this.admitted = { id: entrant.who.id, issuedMs: entrant.signed?.issuedMs ?? 0 }
     const turn = () => {
       const { requests } = this.state
-      return requests && turnOfReadRule(requests.host, requests.quota.busy)
+      return requests && turnOfReadRule(requests.deps, requests.quota.busy)
     }
-    this.rights = new RightsWatch(host, entrant.who, () => this.onRights(), turn)
+    this.rights = new RightsWatch(deps, entrant.who, () => this.onRights(), turn)
     const ask = entrant.requested.renewal ? () => this.send({ type: 'expiring' }) : undefined
     this.expiry = new TokenExpiry(clock, { ask, end: () => this.end() })
     this.cancelDeadline = clock.after(admissionMs, () => this.end())
@@ -114,7 +114,7 @@ export class GuestSession implements Inside, Session {
 
   /** True if the peer's timeline has changed since this session began. */
   get isFormer(): boolean {
-    return this.host.core.timeline?.() !== this.timeline
+    return this.deps.core.timeline?.() !== this.timeline
   }
 
   onMessage(frame: Uint8Array): void {
@@ -123,7 +123,7 @@ export class GuestSession implements Inside, Session {
     const message = this.transport.receive(frame)
     if (message === 'malformed') this.end()
     else if (type === 'draining') this.endIfDrained()
-    else if (message !== undefined) requests.onMessage(message, this.host.clock.now())
+    else if (message !== undefined) requests.onMessage(message, this.deps.clock.now())
   }
 
   answer(number: number, answer: () => Answer, hasData: boolean): void {
@@ -138,7 +138,7 @@ export class GuestSession implements Inside, Session {
     const signed = renewed?.signed
     if (renewed === undefined || signed?.who.id !== who.id)
       throw new ForGuest(new HarmonyError('UNAUTHORIZED', 'the token of another user needs a new connection'))
-    if ((await admission(this.host.core, { id: who.id, issuedMs: signed.issuedMs })) === undefined) throw blockedGuest()
+    if ((await admission(this.deps.core, { id: who.id, issuedMs: signed.issuedMs })) === undefined) throw blockedGuest()
     if (this.state.type !== 'open') return
     // A block has to refuse all tokens of this connection.
     this.admitted = { ...this.admitted, issuedMs: Math.max(this.admitted.issuedMs, signed.issuedMs) }
@@ -154,7 +154,7 @@ export class GuestSession implements Inside, Session {
   }
 
   refuse(error: unknown): void {
-    this.send(refusedMessage(error, this.host.report))
+    this.send(refusedMessage(error, this.deps.report))
     this.end()
   }
 
@@ -186,11 +186,11 @@ export class GuestSession implements Inside, Session {
   }
 
   private async admit(): Promise<void> {
-    const { host, entrant, rights } = this
-    const { core, rules } = host
+    const { deps, entrant, rights } = this
+    const { core, rules } = deps
     const { who, signed } = entrant
     await rights.start()
-    const registration = this.entrant.requested.ancestry ? await this.host.registration?.text() : undefined
+    const registration = this.entrant.requested.ancestry ? await this.deps.registration?.text() : undefined
     const { name, version } = await core.snapshot(readDefaults)
     core.release(name)
     const admitted = await admission(core, this.admitted)
@@ -200,11 +200,11 @@ export class GuestSession implements Inside, Session {
     const { access } = rights.current
     if (access === undefined) throw accessUnknown()
     if (access === false) throw new ForGuest(noAccess(who.id))
-    const requests = new SessionRequests(host, this, { entrant, admitted, access, rights })
+    const requests = new SessionRequests(deps, this, { entrant, admitted, access, rights })
     this.become({ type: 'open', requests })
     this.endWhenIdle()
     if (signed !== undefined) this.expiry.set(signed.expiresMs)
-    const about = host.about()
+    const about = deps.about()
     // The handshake has checked the requested id. A restored room has two ids.
     const { roomId = about.roomId } = this.entrant.requested
     this.send({
@@ -214,7 +214,7 @@ export class GuestSession implements Inside, Session {
       version: parseVersion(version) ?? 0,
       rules: rules.version,
       rights: rights.fingerprint,
-      messageBytes: Math.floor(requests.host.limits.messageBytes),
+      messageBytes: Math.floor(requests.deps.limits.messageBytes),
       about:
         this.entrant.version >= 2
           ? {
@@ -222,7 +222,7 @@ export class GuestSession implements Inside, Session {
               roomId,
               fields: true,
               records: true,
-              ...(entrant.requested.pipelining && { writeWindow: writeWindowOf(requests.host.limits), intents: true }),
+              ...(entrant.requested.pipelining && { writeWindow: writeWindowOf(requests.deps.limits), intents: true }),
               renewal: entrant.requested.renewal,
               ...(entrant.requested.live && { live: true }),
               ...(entrant.requested.chunks && { chunks: true }),
@@ -235,7 +235,7 @@ export class GuestSession implements Inside, Session {
   }
 
   private onRights(): void {
-    const { state, rights, host } = this
+    const { state, rights, deps } = this
     state.requests?.checkWatches()
     if (state.type !== 'open' || this.state !== state) return
     const { requests } = state
@@ -249,9 +249,9 @@ export class GuestSession implements Inside, Session {
       this.endWhenIdle()
       this.endIfDrained()
     }
-    this.cancelDeadline = host.clock.after(leavingMs, leave)
+    this.cancelDeadline = deps.clock.after(leavingMs, leave)
     // The user's own write may have changed its access. The commits before it must still be sent.
-    void requests.drained().then(() => host.clock.after(0, leave))
+    void requests.drained().then(() => deps.clock.after(0, leave))
   }
 
   private endIfDrained(): void {
@@ -262,7 +262,7 @@ export class GuestSession implements Inside, Session {
 
   private unlessExcluded(send: () => void): void {
     if (this.state.type === 'closed') return
-    const { core, inForce, blockedTokens, report } = this.host
+    const { core, inForce, blockedTokens, report } = this.deps
     const guest = this.admitted
     const act = (exclusion: Exclusion): void => {
       if (exclusion === undefined) return send()
@@ -290,7 +290,7 @@ export class GuestSession implements Inside, Session {
     if (message.type === 'welcome') this.entrant.endConnect?.('ok')
     else if (message.type === 'refused') this.entrant.endConnect?.(message.code, message.details)
     const { requests } = this.state
-    const { limits, clock } = requests?.host ?? this.host
+    const { limits, clock } = requests?.deps ?? this.deps
     const bytes = this.transport.send(negotiated(message, this.entrant.requested))
     // `CompactAnswers` has counted these, as they would be without compression.
     const isCounted =
@@ -300,7 +300,7 @@ export class GuestSession implements Inside, Session {
   }
 
   private tellAncestry(): void {
-    const epochs = this.entrant.requested.ancestry ? this.host.core.epochs?.() : undefined
+    const epochs = this.entrant.requested.ancestry ? this.deps.core.epochs?.() : undefined
     const newest = epochs?.at(-1)?.id ?? ''
     if (epochs === undefined || newest === this.toldEpoch) return
     this.toldEpoch = newest
@@ -308,7 +308,7 @@ export class GuestSession implements Inside, Session {
   }
 
   private endWhenIdle(): void {
-    const { clock } = this.host
+    const { clock } = this.deps
     const { silentMs } = this.transport
     if (silentMs >= idleMs) return this.end()
     this.cancelDeadline = clock.after(idleMs - silentMs, () => this.endWhenIdle())

@@ -33,7 +33,7 @@ type Reply = (commits: Uint8Array | { readonly error: unknown }) => void
 /** Commits, packed if many guests get the same. */
 type Found = Uint8Array | readonly CoreBatch[]
 
-export interface WatchesHost {
+export interface WatchesDeps {
   readonly core: { readonly clock: Pick<Clock, 'now' | 'after'> }
   readonly watches: SharedWatches
   readonly queue: Pick<GuestQueue, 'add' | 'paceMs'>
@@ -71,7 +71,7 @@ const idle = {
 }
 
 export class GuestWatches {
-  private readonly host: WatchesHost
+  private readonly deps: WatchesDeps
   /** How long the guest has to wait, because it has received much. */
   private readonly debtMs: () => number
   private readonly watches = new Map<number, Watched>()
@@ -80,8 +80,8 @@ export class GuestWatches {
   private next = 1
   private isOver = false
 
-  constructor(host: WatchesHost, debtMs: () => number) {
-    this.host = host
+  constructor(deps: WatchesDeps, debtMs: () => number) {
+    this.deps = deps
     this.debtMs = debtMs
   }
 
@@ -109,7 +109,7 @@ export class GuestWatches {
       const isOfRows = ranges.some(({ from }) => from !== undefined && isRow(from))
       const documents = isOfRows ? allowed.documents : undefined
       const all = documents?.watched(ranges) ?? ranges
-      const shared = await this.host.watches.open(watermark ? [watermark.range, ...all] : all, since)
+      const shared = await this.deps.watches.open(watermark ? [watermark.range, ...all] : all, since)
       const watch = this.next++
       this.watches.set(watch, { ...idle, shared, ranges, rights, allowed, fingerprint, documents, watermark })
       if (this.isOver) this.end(watch)
@@ -130,7 +130,7 @@ export class GuestWatches {
       watched.reply = commits => {
         watched.reply = undefined
         watched.isProgressRequested = false
-        watched.answeredMs = this.host.core.clock.now()
+        watched.answeredMs = this.deps.core.clock.now()
         reply(commits)
         // The guest starts another one, if it still wants to know.
         if (!(commits instanceof Uint8Array)) this.end(watch)
@@ -145,15 +145,15 @@ export class GuestWatches {
    * packed once.
    */
   private schedule(watched: Watched): void {
-    const { clock } = this.host.core
-    const { paceMs } = this.host.queue
+    const { clock } = this.deps.core
+    const { paceMs } = this.deps.queue
     const nowMs = clock.now()
     // A guest that requests progress gets its commits earlier, but no more bytes.
     const turnMs = watched.isProgressRequested ? 0 : (Math.floor(watched.answeredMs / paceMs) + 1) * paceMs
     const pauseMs = Math.min(Math.max(turnMs - nowMs, this.debtMs()), pauseMsMax)
     watched.wake = undefined
     if (pauseMs < 1 || watched.end !== undefined || watched.isOver) {
-      this.host.queue.add(() => this.deliver(watched))
+      this.deps.queue.add(() => this.deliver(watched))
       return
     }
     const cancel = clock.after(pauseMs, () => this.schedule(watched))
@@ -184,7 +184,7 @@ export class GuestWatches {
         else if (found.length > 0 || watched.isProgressRequested) watched.reply?.(packBatches(found))
         else {
           // Nothing in these commits was for this guest.
-          watched.answeredMs = this.host.core.clock.now()
+          watched.answeredMs = this.deps.core.clock.now()
           this.schedule(watched)
         }
       },

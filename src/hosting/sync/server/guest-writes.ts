@@ -13,7 +13,7 @@ import { AuthorFields } from '../../../app/collections/drafted/author-fields.ts'
 import { refusalOfMutator } from '../../../app/collections/migrations/kept-mutators.ts'
 import { parseBuiltIn } from '../../../app/drafts/format/built-in.ts'
 import { refusedBy } from '../../../app/drafts/format/refusal.ts'
-import type { Inserted } from '../../../app/drafts/life/predictions.ts'
+import type { Inserted } from '../../../app/drafts/lifecycle/predictions.ts'
 import { assert } from '../../../base/assert.ts'
 import { outsideScope } from '../../../base/async-context.ts'
 import { backoffMs } from '../../../base/backoff.ts'
@@ -38,14 +38,14 @@ import { isRow } from '../protocol/rows.ts'
 import { GuestAdditions, refusedAddition, sumOfWrite } from '../rules/additions.ts'
 import { checkConditions } from '../rules/conditions.ts'
 import { restoring } from '../rules/document-rights.ts'
-import { DocumentWrites, type DocumentWritesHost } from '../rules/document-writes.ts'
+import { DocumentWrites, type DocumentWritesDeps } from '../rules/document-writes.ts'
 import { asRefusal, type Drafted, writeOfDraft } from '../rules/drafted-writes.ts'
 import { writeOfIntent } from '../rules/intents.ts'
 import type { GuestLimits } from '../rules/limits.ts'
 import { admitDirectCall } from '../rules/outdated-calls.ts'
 import { failedRights, noRights, type ReadRule } from '../rules/read-rule.ts'
 import type { Write } from '../rules/ruled-write.ts'
-import { hasMembers, type RulesHost } from '../rules/rules.ts'
+import { hasMembers, type RulesDeps } from '../rules/rules.ts'
 import { concealed } from '../rules/total-refusals.ts'
 import { printOnce } from '../rules/warn-once.ts'
 import type { WriteRules } from '../rules/write-rules.ts'
@@ -62,11 +62,11 @@ import type { WriteOrder } from './quotas.ts'
 import type { RightsWatch } from './rights-watch.ts'
 import type { SealedRows } from './sealed-rows.ts'
 import type { WriteAnswer } from './stored-outcomes.ts'
-import { WorkTime, type WorkTimeHost } from './work-time.ts'
+import { WorkTime, type WorkTimeDeps } from './work-time.ts'
 import { type Author, type PendingWrite, type Unacknowledged, WriteLedger } from './write-ledger.ts'
 import { footprintOf, type Turn, type WriteTurns } from './write-turns.ts'
 
-export interface WritesHost extends DocumentWritesHost, WorkTimeHost, Pick<RulesHost, 'rules' | 'print'> {
+export interface WritesDeps extends DocumentWritesDeps, WorkTimeDeps, Pick<RulesDeps, 'rules' | 'print'> {
   readonly db: Pick<Database, 'begin'>
   /** The core under `db`. */
   readonly core: Pick<Data, 'timeline' | 'getMany'>
@@ -149,7 +149,7 @@ const lostToRead =
   'a draft was refused for good while the rule "read" was failing for its guest. To let drafts wait until such a bug is fixed, also run that function in "access"'
 
 export class GuestWrites {
-  private readonly host: WritesHost
+  private readonly deps: WritesDeps
   private readonly writer: Writer
   /** The timeline of the data that the guest knows. */
   private readonly timeline: string | undefined
@@ -160,12 +160,12 @@ export class GuestWrites {
   /** The encoded fields that the page declares. */
   private fields: Uint8Array | undefined
 
-  constructor(host: WritesHost, writer: Writer) {
-    this.host = host
+  constructor(deps: WritesDeps, writer: Writer) {
+    this.deps = deps
     this.writer = writer
     this.order = writer.order ?? { last: Promise.resolve(), pending: 0 }
-    this.time = new WorkTime(host, writer.busy)
-    this.timeline = host.core.timeline?.()
+    this.time = new WorkTime(deps, writer.busy)
+    this.timeline = deps.core.timeline?.()
   }
 
   /** Resolves when the writes so far have an outcome. */
@@ -189,7 +189,7 @@ export class GuestWrites {
    * @throws The error of `first`.
    */
   execute(first: PendingWrite, backlog?: Backlog): Promise<readonly WriteAnswer[]> {
-    const { writing, tenant } = this.host
+    const { writing, tenant } = this.deps
     const contest: Contest = { lost: new LostConflicts(), turn: undefined }
     const run = () => this.withRetries(first, backlog, contest).finally(() => endTurn(contest))
     return this.inOrder(() => whileDecoded(writing.load, tenant, first.request, run))
@@ -217,13 +217,13 @@ export class GuestWrites {
       return refusal
     }
     return this.inOrder(() => this.inTransaction(writeMs, store)).catch(error =>
-      errorAnswer(error instanceof ForGuest ? error : undecided(), this.host.report),
+      errorAnswer(error instanceof ForGuest ? error : undecided(), this.deps.report),
     )
   }
 
   /** The commits of a connection change the same row, so they run one after the other. */
   private inOrder<T>(work: () => Promise<T>): Promise<T> {
-    const { writing, limits, tenant } = this.host
+    const { writing, limits, tenant } = this.deps
     const [what, max] = this.writer.order === undefined ? ['connection', pendingMax] : ['caller', limits.writesInFlight]
     if (this.order.pending >= max)
       return Promise.reject(overLimit('writesInFlight', `a ${what} has at most ${max} writes at a time`))
@@ -246,7 +246,7 @@ export class GuestWrites {
     backlog: Backlog | undefined,
     contest: Contest,
   ): Promise<readonly WriteAnswer[]> {
-    const { clock, writing, queue, mayShareCommits } = this.host
+    const { clock, writing, queue, mayShareCommits } = this.deps
     const { request } = first
     let endMs = clock.now() + writeMs
     let size: Attempt['size'] = 'any'
@@ -303,12 +303,12 @@ export class GuestWrites {
       return new ForGuest(tooLargeCommit('this write does not fit into one commit of the host'))
     return (
       (isDraft(request) ? undefined : refusedAddition(error, this.writer.protocol ?? 1)) ??
-      (request.type === 'call' ? this.host.calls.refusalOf(error, request.name) : undefined)
+      (request.type === 'call' ? this.deps.calls.refusalOf(error, request.name) : undefined)
     )
   }
 
   private async inTransaction<T>(timeoutMs: number, work: (tx: CoreTransaction) => Promise<T>): Promise<T> {
-    const tx = (await outsideScope(() => this.host.db.begin({ timeoutMs }))) as unknown as CoreTransaction
+    const tx = (await outsideScope(() => this.deps.db.begin({ timeoutMs }))) as unknown as CoreTransaction
     tx.writes.allowLarge()
     try {
       // A schema that never returns must not keep its place among the writes of all guests.
@@ -320,16 +320,16 @@ export class GuestWrites {
   }
 
   private async ledgerOf(tx: CoreTransaction, write: PendingWrite): Promise<WriteLedger> {
-    const ledger = await WriteLedger.read(tx, this.host, this.writer, write)
+    const ledger = await WriteLedger.read(tx, this.deps, this.writer, write)
     // The write's conditions mean nothing in the room that the peer has joined since.
-    if (this.host.core.timeline?.() !== this.timeline) throw new ForGuest(restoring())
+    if (this.deps.core.timeline?.() !== this.timeline) throw new ForGuest(restoring())
     return ledger
   }
 
   private async commit(tx: CoreTransaction, attempt: Attempt): Promise<readonly WriteAnswer[]> {
     const [first] = attempt.writes
     const { request } = first
-    const endMs = this.host.clock.now() + groupLimits.ms
+    const endMs = this.deps.clock.now() + groupLimits.ms
     const ledger = await this.ledgerOf(tx, first)
     const earlier = await ledger.earlier(first)
     if (earlier !== undefined) return [earlier]
@@ -339,11 +339,11 @@ export class GuestWrites {
     attempt.contest.latest = { tx, phase: 'committing' }
     const own = ledger.addWrite(first, ran)
     const others = attempt.backlog?.at(1) === undefined ? [] : await this.fillGroup(tx, ledger, attempt, endMs)
-    await this.host.turns.together()
+    await this.deps.turns.together()
     ledger.store(attempt.backlog)
     const { additions = [] } = tx.writes
     const { contest } = attempt
-    const { turns } = this.host.writing
+    const { turns } = this.deps.writing
     if (contest.turn === undefined) {
       contest.turn = turns.take(footprintOf(tx))
       if (contest.turn.due !== undefined) throw behindOthers()
@@ -355,7 +355,7 @@ export class GuestWrites {
         contest.turn = turns.take(footprintOf(tx, ran.scanned))
       }
       const sent = request.type !== 'write' ? [] : isIntent(request) ? tx.writes.ops : request.ops
-      const write = { additions, sent, rights: noRights, documents: this.host.documents }
+      const write = { additions, sent, rights: noRights, documents: this.deps.documents }
       if (concealed(error, write) === error) throw error
       // The amount is that at the commit, so the rights must be as new.
       throw concealed(error, { ...write, rights: await this.writer.rights.latest().catch(() => noRights) })
@@ -370,7 +370,7 @@ export class GuestWrites {
 
   /** Adds writes of the backlog to the attempt. Their answers hold only if `tx` commits. */
   private async fillGroup(tx: CoreTransaction, ledger: WriteLedger, attempt: Attempt, endMs: number) {
-    const { clock, report } = this.host
+    const { clock, report } = this.deps
     const { rights, busy } = this.writer
     const { writes, writesMax, backlog } = attempt
     const answers: WriteAnswer[] = []
@@ -412,7 +412,7 @@ export class GuestWrites {
     const { request } = write
     ledger.assertMayRun(write)
     backlog?.admit(write)
-    if (request.type === 'write' && hasLongValue(request, this.host.limits)) throw tooLong(this.host.limits)
+    if (request.type === 'write' && hasLongValue(request, this.deps.limits)) throw tooLong(this.deps.limits)
     const called = await this.time.measured(tx, () => this.apply(tx, request, ledger))
     // The commit would report these errors, but for the whole group.
     await tx.finishDocuments()
@@ -431,12 +431,12 @@ export class GuestWrites {
     request: WriteRequest | CallRequest,
     ledger: WriteLedger,
   ): Promise<Called | undefined> {
-    const { rules, readRule } = this.host
+    const { rules, readRule } = this.deps
     const isMember = hasMembers(rules) && (await readRule.admits(this.writer.who, tx)) === 'member'
     if (request.type === 'write' && isIntent(request)) return this.applyIntent(tx, request, isMember)
     if (request.type === 'write') return void (await this.applyChecked(tx, request, isMember))
-    if (isMember && request.name === returnCall) return { result: await this.host.sealed.takeBack(tx, request) }
-    const builtIn = isDraft(request) && !this.host.calls.has(request.name) ? parseBuiltIn(request.name) : undefined
+    if (isMember && request.name === returnCall) return { result: await this.deps.sealed.takeBack(tx, request) }
+    const builtIn = isDraft(request) && !this.deps.calls.has(request.name) ? parseBuiltIn(request.name) : undefined
     if (builtIn !== undefined) return this.applyBuiltIn(tx, { ...builtIn, request }, ledger, isMember)
     if (isDraft(request)) this.recordDraft(tx, request, ledger)
     return this.call(tx, request)
@@ -448,7 +448,7 @@ export class GuestWrites {
     ledger: WriteLedger,
     isMember: boolean,
   ): Promise<undefined> {
-    const { documents, limits } = this.host
+    const { documents, limits } = this.deps
     const { request } = drafted
     if (request.record !== undefined) await assertPrediction(request, ledger)
     const numbering = documents?.numbering
@@ -462,16 +462,16 @@ export class GuestWrites {
     } catch (error) {
       // The draft cannot wait: `read` may throw until a later draft of this user has run.
       const isForbidden = error instanceof ForGuest && error.error.code === 'FORBIDDEN'
-      if (isForbidden && rights === failedRights && needsRights(this.host, drafted)) printOnce(this.host, lostToRead)
+      if (isForbidden && rights === failedRights && needsRights(this.deps, drafted)) printOnce(this.deps, lostToRead)
       throw error
     }
   }
 
   private async applyIntent(tx: CoreTransaction, request: WriteRequest, isMember: boolean): Promise<Called> {
-    const { documents, limits } = this.host
+    const { documents, limits } = this.deps
     const numbering = documents?.numbering
     const rights = await this.writer.rights.in(tx.reads.version!, tx)
-    const resolving = writeOfIntent(this.host, { tx, rights, pause: this.time.pause }, request)
+    const resolving = writeOfIntent(this.deps, { tx, rights, pause: this.time.pause }, request)
     const { write, scanned, result } = await resolving.finally(() => {
       // A refusal, too, may be about documents that are forbidden to the guest.
       if (documents?.numbering !== numbering) throw new ForGuest(restoring())
@@ -483,7 +483,7 @@ export class GuestWrites {
 
   /** Runs a function of the rules. */
   private async call(tx: CoreTransaction, request: CallRequest): Promise<Called> {
-    const { documents, calls } = this.host
+    const { documents, calls } = this.deps
     const ofAuthor = recordOf(request)?.fields
     const fields = ofAuthor instanceof Uint8Array ? ofAuthor : this.fields
     const definitions = documents?.definitions ?? []
@@ -491,7 +491,7 @@ export class GuestWrites {
       // A page without collections declares nothing.
       const refusal = refusalOfMutator(definitions, request.name, ofAuthor ? (fields ?? new Uint8Array()) : undefined)
       if (refusal !== undefined) throw new ForGuest(refusedBy(refusal.code, refusal.message))
-    } else admitDirectCall(this.host, definitions, request.name, fields)
+    } else admitDirectCall(this.deps, definitions, request.name, fields)
     const kind = !isDraft(request) ? 'direct call' : ofAuthor ? 'draft' : 'unsigned draft'
     const author = AuthorFields.of(definitions, fields, kind)
     // Only a draft has been on a screen with ids of its own.
@@ -507,7 +507,7 @@ export class GuestWrites {
   }
 
   private async callerIn(tx: CoreTransaction): Promise<Caller> {
-    const { documents, readRule, core } = this.host
+    const { documents, readRule, core } = this.deps
     const { who, rights } = this.writer
     const read = async () => {
       const isInput = rights.inputsAt(tx.reads.version!)
@@ -521,12 +521,12 @@ export class GuestWrites {
 
   /** For a draft that must not run twice. Only a member can merge its effect back into the room. */
   private recordDraft(tx: CoreTransaction, request: CallRequest, ledger: WriteLedger): void {
-    if (!hasMembers(this.host.rules)) return
-    this.host.sealed.recordDraft(tx, this.writer.visitor, request, ledger.watermarkWith(request.serial))
+    if (!hasMembers(this.deps.rules)) return
+    this.deps.sealed.recordDraft(tx, this.writer.visitor, request, ledger.watermarkWith(request.serial))
   }
 
   private async applyChecked(tx: CoreTransaction, request: WriteRequest, isMember: boolean): Promise<void> {
-    const { documents } = this.host
+    const { documents } = this.deps
     if (documents === undefined || !concernsRows(request)) return this.applyWrite(tx, request, isMember)
     const { numbering } = documents
     const from = await documents.rightFrom(keys => tx.entriesOf(keys, readDefaults, undefined))
@@ -542,7 +542,7 @@ export class GuestWrites {
 
   private async applyWrite(tx: CoreTransaction, request: WriteRequest, isMember: boolean): Promise<void> {
     const { who } = this.writer
-    const { documents, writeRules, readRule } = this.host
+    const { documents, writeRules, readRule } = this.deps
     const pause = this.time.pauseOfWrite(tx)
     const { additions } = request
     if (additions !== undefined) await this.additions.admit(tx, additions, await readRule.decided(who, tx))
@@ -552,7 +552,7 @@ export class GuestWrites {
     // U13: conditions tell of the state of this transaction.
     const rights = hasConditions ? await this.writer.rights.in(tx.reads.version!, tx) : noRights
     const found = await checkConditions(tx, request, rights, documents)
-    const changed = new DocumentWrites(this.host, tx, pause)
+    const changed = new DocumentWrites(this.deps, tx, pause)
     await changed.take(
       request.ops.filter(({ key }) => !isNote(key)),
       found,
@@ -578,7 +578,7 @@ export class GuestWrites {
 }
 
 /** A guest may insert what it cannot read. */
-const needsRights = ({ rules }: WritesHost, { write, collection }: Drafted): boolean =>
+const needsRights = ({ rules }: WritesDeps, { write, collection }: Drafted): boolean =>
   write !== 'insert' ||
   Object.values(rules.write ?? {}).some(rule => rule.collection === collection && rule.readableReferences)
 

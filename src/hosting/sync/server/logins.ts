@@ -41,7 +41,7 @@ export interface SignedIn {
 const toleranceMs = 60_000
 const subLengthMax = 256
 
-export interface LoginsHost {
+export interface LoginsDeps {
   readonly rules: Rules
   /** From `keysOfInvitations`. */
   readonly inviteKeys: () => TokenKeys | Promise<TokenKeys>
@@ -58,17 +58,17 @@ export const keysOfInvitations = (publicKey: Uint8Array): TokenKeys => ({
 /**
  * @throws ForGuest with UNAUTHORIZED, or with a retryable TIMEOUT during an outage of the login.
  */
-export async function signedIn(token: string, host: LoginsHost): Promise<SignedIn> {
+export async function signedIn(token: string, deps: LoginsDeps): Promise<SignedIn> {
   try {
-    return await heldBy(token, host)
+    return await heldBy(token, deps)
   } catch (error) {
     if (error instanceof ForGuest) throw error
-    host.report(error)
+    deps.report(error)
     throw isOutage(error) ? unavailable() : refused('it could not be checked')
   }
 }
 
-async function heldBy(token: string, { rules, inviteKeys, tokens, clock }: LoginsHost): Promise<SignedIn> {
+async function heldBy(token: string, { rules, inviteKeys, tokens, clock }: LoginsDeps): Promise<SignedIn> {
   if (rules.authenticate !== undefined) {
     const { sub, claims = {}, expiresMs } = await rules.authenticate(token)
     // Without its time, a token of a blocked user is never accepted again.

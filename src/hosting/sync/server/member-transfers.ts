@@ -2,18 +2,18 @@
 import type { Clock } from '../../../platform.ts'
 import type { UploadRequest } from '../protocol/requests.ts'
 import type { GuestLimits } from '../rules/limits.ts'
-import { CompactAnswers, type CompactHost } from './compact-answers.ts'
+import { CompactAnswers, type CompactDeps } from './compact-answers.ts'
 import type { Quota } from './quotas.ts'
-import { type ReceiverHost, UploadReceiver } from './upload-receiver.ts'
+import { type ReceiverDeps, UploadReceiver } from './upload-receiver.ts'
 
-export interface TransfersHost
-  extends Pick<CompactHost, 'memory' | 'queue' | 'recent' | 'dataBytes'>,
-    Pick<ReceiverHost, 'staged'> {
+export interface TransfersDeps
+  extends Pick<CompactDeps, 'memory' | 'queue' | 'recent' | 'dataBytes'>,
+    Pick<ReceiverDeps, 'staged'> {
   readonly clock: Pick<Clock, 'now' | 'after'>
   readonly limits: GuestLimits
 }
 
-type Member = Pick<ReceiverHost, 'user' | 'answer' | 'onWrite'> & Pick<CompactHost, 'compresses' | 'scope'>
+type Member = Pick<ReceiverDeps, 'user' | 'answer' | 'onWrite'> & Pick<CompactDeps, 'compresses' | 'scope'>
 
 export class MemberTransfers {
   readonly answers: CompactAnswers
@@ -21,7 +21,7 @@ export class MemberTransfers {
   private readonly drafts: UploadReceiver
 
   constructor(
-    { clock, limits, memory, queue, recent, dataBytes, staged }: TransfersHost,
+    { clock, limits, memory, queue, recent, dataBytes, staged }: TransfersDeps,
     quota: Quota,
     member: Member,
   ) {

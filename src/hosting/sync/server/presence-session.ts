@@ -30,12 +30,12 @@ import { ForGuest, overLimit } from '../protocol/errors.ts'
 import { presenceIdOf } from '../protocol/presence-id.ts'
 import { PresenceRights, PresenceRule } from '../rules/presence-rule.ts'
 import type { ReadRights } from '../rules/read-rights.ts'
-import { isSettled, type ReadRuleHost, undecided } from '../rules/read-rule.ts'
+import { isSettled, type ReadRuleDeps, undecided } from '../rules/read-rule.ts'
 import type { Exclusion } from './exclusion.ts'
 import type { ReadBarrier } from './read-barrier.ts'
-import { type RightsHost, RightsWatch } from './rights-watch.ts'
+import { type RightsDeps, RightsWatch } from './rights-watch.ts'
 
-export interface PresenceSessionHost extends ReadRuleHost, Pick<RightsHost, 'room'> {
+export interface PresenceSessionDeps extends ReadRuleDeps, Pick<RightsDeps, 'room'> {
   readonly core: Data & Presences
   readonly barrier: ReadBarrier
 }
@@ -70,7 +70,7 @@ const pauseMsMax = 3_000
 export const presenceRequestsPerSecond = 1000 / sayEveryMs + 1000 / flushEveryMs
 
 export class PresenceSession {
-  private readonly host: PresenceSessionHost
+  private readonly deps: PresenceSessionDeps
   private readonly guest: PresenceGuest
   private readonly id: string
   private readonly rights: RightsWatch
@@ -83,17 +83,17 @@ export class PresenceSession {
   private isListening = false
   private listensAtMs = 0
 
-  constructor(host: PresenceSessionHost, guest: PresenceGuest) {
-    const nowMs = host.clock.now()
-    this.host = host
+  constructor(deps: PresenceSessionDeps, guest: PresenceGuest) {
+    const nowMs = deps.clock.now()
+    this.deps = deps
     this.guest = guest
     this.id = presenceIdOf(guest.key)
     this.states = new Budget(messagesBurst, (slack * 1000) / sayEveryMs, nowMs)
     this.messages = new Budget(slack * messagesBurst, slack * messagesPerSecond, nowMs)
-    const readRule = new PresenceRule(host, guest.access)
+    const readRule = new PresenceRule(deps, guest.access)
     // With other claims, the tab finds its session gone, and takes a new one.
     const onChange = (): void => this.tell(this.rights.current instanceof PresenceRights ? lost : left)
-    this.rights = new RightsWatch({ ...host, readRule }, guest.who, onChange, guest.turn)
+    this.rights = new RightsWatch({ ...deps, readRule }, guest.who, onChange, guest.turn)
     this.started = this.rights.start('local').then(
       () => {
         if (this.phase === 'starting') this.phase = 'open'
@@ -133,7 +133,7 @@ export class PresenceSession {
   }
 
   private async say({ messages }: Say, bytes: Uint8Array): Promise<Answer> {
-    const nowMs = this.host.clock.now()
+    const nowMs = this.deps.clock.now()
     if (!this.states.take(nowMs) || (messages.length > 0 && this.messages.waitMs(nowMs) > 0))
       throw overLimit('presence', `a tab sends ${messagesPerSecond} messages a second, and ${1000 / sayEveryMs} states`)
     if (this.saying.length >= sayingMax)
@@ -149,7 +149,7 @@ export class PresenceSession {
   }
 
   private async listen(bytes: Uint8Array): Promise<Answer> {
-    const { clock, limits } = this.host
+    const { clock, limits } = this.deps
     this.isListening = true
     try {
       const waitMs = this.listensAtMs - clock.now()
@@ -169,7 +169,7 @@ export class PresenceSession {
   private async pass(request: Uint8Array): Promise<Answer & { readonly type: 'presence' }> {
     if (this.phase === 'starting') await this.started
     const { who } = this.allowed()
-    const bytes = await this.host.core.presence?.(this.id, request, who).catch(error => {
+    const bytes = await this.deps.core.presence?.(this.id, request, who).catch(error => {
       throw isHarmonyError(error, 'TOO_LARGE') ? new ForGuest(error) : error
     })
     return { type: 'presence', bytes: bytes ?? noBytes }
@@ -178,7 +178,7 @@ export class PresenceSession {
   /** PRESENCE11 */
   private async catchUp(): Promise<void> {
     if (this.phase === 'starting') await this.started
-    const version = await this.host.barrier.version()
+    const version = await this.deps.barrier.version()
     await Promise.all([this.rights.reach(version), this.guest.rights.reach(version)])
     if ((await this.guest.exclusion()) !== undefined) throw ending()
   }
@@ -194,7 +194,7 @@ export class PresenceSession {
   }
 
   private tell(request: Uint8Array): void {
-    if (this.phase === 'open') this.host.core.presence?.(this.id, request).catch(() => {})
+    if (this.phase === 'open') this.deps.core.presence?.(this.id, request).catch(() => {})
   }
 }
 

@@ -40,7 +40,7 @@ import type { Rules } from '../rules/rules.ts'
 import { rulesRow } from './guest-rows.ts'
 import { RightsHistory, type Span, unchangedSince } from './rights-history.ts'
 
-export interface RightsHost {
+export interface RightsDeps {
   readonly core: Data
   readonly rules: Pick<Rules, 'version'>
   readonly readRule: Pick<ReadRule, 'run' | 'decided'>
@@ -70,7 +70,7 @@ interface Waiter {
 }
 
 export class RightsWatch {
-  private readonly host: RightsHost
+  private readonly deps: RightsDeps
   private readonly who: Who
   private readonly onChange: () => void
   private readonly turn: () => Promise<void> | undefined
@@ -89,8 +89,8 @@ export class RightsWatch {
   private known: { readonly rights: ReadRights; readonly fingerprint: number } | undefined
 
   /** @param turn Is awaited before each run of the rule but the first. */
-  constructor(host: RightsHost, who: Who, onChange: () => void, turn: () => Promise<void> | undefined) {
-    this.host = host
+  constructor(deps: RightsDeps, who: Who, onChange: () => void, turn: () => Promise<void> | undefined) {
+    this.deps = deps
     this.who = who
     this.onChange = onChange
     this.turn = turn
@@ -111,7 +111,7 @@ export class RightsWatch {
   get fingerprint(): number {
     const { current, changes } = this
     if (this.known?.rights !== current) {
-      const rights = this.keyed('harmonydb guest rights v1', this.host.rules.version, changes, current.text)
+      const rights = this.keyed('harmonydb guest rights v1', this.deps.rules.version, changes, current.text)
       const first = (digest: string, bytes: number): number => Number.parseInt(digest.slice(0, 2 * bytes), 16)
       this.known = { rights: current, fingerprint: fingerprintOf(first(rights, 4), first(this.dataHistory, 2)) }
     }
@@ -120,11 +120,11 @@ export class RightsWatch {
 
   /** Stands for the history of the data (`About.history`). */
   get dataHistory(): string {
-    return this.keyed('harmonydb guest history v1', clusterIn(this.host.core.timeline?.()))
+    return this.keyed('harmonydb guest history v1', clusterIn(this.deps.core.timeline?.()))
   }
 
   private keyed(...parts: readonly unknown[]): string {
-    return hexEncode(hmac(sha256, this.host.room.seed, encodeText(JSON.stringify(parts))), 0, 16)
+    return hexEncode(hmac(sha256, this.deps.room.seed, encodeText(JSON.stringify(parts))), 0, 16)
   }
 
   /** @param state `local` needs no quorum. */
@@ -181,7 +181,7 @@ export class RightsWatch {
    */
   async latest(state: 'newest' | 'local' = 'newest'): Promise<ReadRights> {
     if (this.history.newest.to !== forever)
-      await this.reach(await latestVersion(this.host.core, state === 'local' ? local : readDefaults))
+      await this.reach(await latestVersion(this.deps.core, state === 'local' ? local : readDefaults))
     return this.current
   }
 
@@ -189,7 +189,7 @@ export class RightsWatch {
   async lookBack(version: number): Promise<void> {
     const { first } = this
     if (first === undefined || version >= first.span.from) return
-    const since = await unchangedSince(this.host.core, first.ranges, version, first.span.from)
+    const since = await unchangedSince(this.deps.core, first.ranges, version, first.span.from)
     first.span.from = Math.min(first.span.from, since)
     if (since > version) this.first = undefined
   }
@@ -204,7 +204,7 @@ export class RightsWatch {
     const known = this.during(at, at)
     if (known !== undefined) return known
     await this.turn()
-    return this.host.readRule.decided(this.who, state)
+    return this.deps.readRule.decided(this.who, state)
   }
 
   /**
@@ -225,7 +225,7 @@ export class RightsWatch {
   }
 
   private async follow(first: Run): Promise<void> {
-    const { clock } = this.host.core
+    const { clock } = this.deps.core
     let last: Run | undefined = first
     while (!this.isOver && this.history.newest.to !== forever) {
       try {
@@ -245,7 +245,7 @@ export class RightsWatch {
 
   /** Extends the newest rights over the commits that leave alone what the rule has read. */
   private async untilChanged({ version, rights, ranges }: Run): Promise<'changed' | 'retry'> {
-    const { core } = this.host
+    const { core } = this.deps
     const watch = await core.watch({ ranges, since: versionOf(version as never), timeoutMs: timeoutMsDefault })
     assert(this.watch === undefined, 'one watch at a time follows the reads of a rule')
     this.watch = watch
@@ -280,7 +280,7 @@ export class RightsWatch {
   private async renew(isRetry: boolean): Promise<Run> {
     const { history, current } = this
     const run = await this.run(local, isRetry)
-    const from = await unchangedSince(this.host.core, run.ranges, history.newest.to, run.version)
+    const from = await unchangedSince(this.deps.core, run.ranges, history.newest.to, run.version)
     const { rights } = run
     this.ranges = run.ranges
     this.lastRunAt = run.version
@@ -295,7 +295,7 @@ export class RightsWatch {
   }
 
   private async run(options: CoreReadOptions, isRetry = false): Promise<Run> {
-    const { core, readRule } = this.host
+    const { core, readRule } = this.deps
     const { name, version } = await core.snapshot(options)
     const state = new RecordedState({ core, documents: undefined }, { name })
     const rights = await readRule.run(this.who, state, isRetry).finally(() => {

@@ -29,24 +29,24 @@ import type { MemoryAccount } from './fair/message-memory.ts'
 import type { Lane } from './guest-queue.ts'
 import { GuestReads } from './guest-reads.ts'
 import { GuestWatches } from './guest-watches.ts'
-import { GuestWrites, type WritesHost } from './guest-writes.ts'
-import { MemberTransfers, type TransfersHost } from './member-transfers.ts'
-import { PresenceSession, type PresenceSessionHost, presenceRequestsPerSecond } from './presence-session.ts'
+import { GuestWrites, type WritesDeps } from './guest-writes.ts'
+import { MemberTransfers, type TransfersDeps } from './member-transfers.ts'
+import { PresenceSession, type PresenceSessionDeps, presenceRequestsPerSecond } from './presence-session.ts'
 import type { Quota, Quotas } from './quotas.ts'
 import { ReplicaFeed } from './replica-feed.ts'
-import type { RightsHost, RightsWatch } from './rights-watch.ts'
+import type { RightsDeps, RightsWatch } from './rights-watch.ts'
 import type { SessionTransport } from './session-transport.ts'
 import type { SharedWatches } from './shared-watches.ts'
 import { WatchedWatermark } from './watched-watermark.ts'
 import type { Entrant, Registration } from './way-in.ts'
 import { turnOfReadRule } from './work-time.ts'
-import { type StreamHost, WriteStream } from './write-stream.ts'
+import { type StreamDeps, WriteStream } from './write-stream.ts'
 
-export interface SessionHost
-  extends Omit<RightsHost, 'rules' | 'readRule'>,
-    Pick<PresenceSessionHost, 'collectionsIn' | 'barrier'>,
-    Pick<TransfersHost, 'recent' | 'dataBytes' | 'staged'>,
-    Omit<WritesHost, 'db' | 'clock' | 'queue' | 'rules'> {
+export interface SessionDeps
+  extends Omit<RightsDeps, 'rules' | 'readRule'>,
+    Pick<PresenceSessionDeps, 'collectionsIn' | 'barrier'>,
+    Pick<TransfersDeps, 'recent' | 'dataBytes' | 'staged'>,
+    Omit<WritesDeps, 'db' | 'clock' | 'queue' | 'rules'> {
   readonly rules: Rules
   readonly db: Database
   readonly core: Data
@@ -60,7 +60,7 @@ export interface SessionHost
   readonly registration?: Registration | undefined
   readonly quotas: Quotas
   /** The limits and quotas that apply to members instead. */
-  readonly members: Pick<SessionHost, 'limits' | 'quotas'>
+  readonly members: Pick<SessionDeps, 'limits' | 'quotas'>
   /** Blocked guests whose rows may not refuse their tokens yet. */
   readonly blockedTokens: Set<Admitted>
   readonly memory: MemoryAccount
@@ -136,7 +136,7 @@ type Executed = GuestRequest & {
 
 export class SessionRequests {
   /** The room's host, with the limits of this user. */
-  readonly host: SessionHost
+  readonly deps: SessionDeps
   readonly access: 'member' | 'guest'
   readonly quota: Quota
   /** Undefined for a guest, and for a page before 0.5. */
@@ -160,11 +160,11 @@ export class SessionRequests {
   /** The counted requests without an answer, by their numbers. */
   private readonly unanswered = new Map<number, EndRequest>()
 
-  constructor(room: SessionHost, session: Session, { entrant, admitted, access, rights }: Admission) {
-    const host = access === 'member' ? { ...room, ...room.members } : room
-    const { core, clock, limits } = host
+  constructor(room: SessionDeps, session: Session, { entrant, admitted, access, rights }: Admission) {
+    const deps = access === 'member' ? { ...room, ...room.members } : room
+    const { core, clock, limits } = deps
     const { who, visitor, run, account } = entrant
-    this.host = host
+    this.deps = deps
     this.session = session
     this.entrant = entrant
     this.access = access
@@ -173,11 +173,11 @@ export class SessionRequests {
     this.flood = this.floodBudget(0)
     // The two messages of the handshake.
     this.flood.spend(clock.now(), 2)
-    this.reads = new GuestReads(core, limits, host.memory, host.documents)
-    this.watches = new GuestWatches(host, () => this.commitsWaitMs())
-    this.quota = host.quotas.join(account ?? who.id, this)
+    this.reads = new GuestReads(core, limits, deps.memory, deps.documents)
+    this.watches = new GuestWatches(deps, () => this.commitsWaitMs())
+    this.quota = deps.quotas.join(account ?? who.id, this)
     this.reads.states.countIn(this.quota.snapshots, session.transport.timeouts)
-    this.writes = new GuestWrites(host, {
+    this.writes = new GuestWrites(deps, {
       ...admitted,
       who,
       visitor,
@@ -189,12 +189,12 @@ export class SessionRequests {
       busy: this.quota.busy,
     })
     if (access === 'guest' && entrant.requested.compress && limits.memoryBytes >= deltaMemoryBytesMin)
-      this.deltas = new DeltaReceiver(host, limits.messageBytes, clock.now())
+      this.deltas = new DeltaReceiver(deps, limits.messageBytes, clock.now())
     if (access !== 'member' || !entrant.requested.compact) return
-    this.transfers = new MemberTransfers(host, this.quota, {
+    this.transfers = new MemberTransfers(deps, this.quota, {
       user: who.id,
       compresses: entrant.requested.compress === true,
-      scope: `${host.roomNumber} ${core.timeline?.()}`,
+      scope: `${deps.roomNumber} ${core.timeline?.()}`,
       answer: (number, answer) => this.answer(number, answer),
       onWrite: (message, after) => {
         if (after !== undefined) this.writes.waitFor(after)
@@ -216,7 +216,7 @@ export class SessionRequests {
   }
 
   onMessage(bytes: Uint8Array, nowMs: number): void {
-    if (bytes.length > this.host.limits.messageBytes) return this.end()
+    if (bytes.length > this.deps.limits.messageBytes) return this.end()
     // An upload or an offer bounds the number of its parts.
     const isPart = bytes[0] === requests.part.type || bytes[0] === requests.fetch.type
     if (isPart || this.flood.take(nowMs)) return this.dispatch(bytes, nowMs)
@@ -225,7 +225,7 @@ export class SessionRequests {
   }
 
   private onRestored(write: Uint8Array | undefined): void {
-    if (write?.[0] === pipelinedType) this.dispatch(write, this.host.clock.now())
+    if (write?.[0] === pipelinedType) this.dispatch(write, this.deps.clock.now())
     else this.end()
   }
 
@@ -279,13 +279,13 @@ export class SessionRequests {
     const kind = countedKinds[request.type]
     // A call over HTTP is counted as a whole.
     if (kind !== undefined && 'number' in request && this.entrant.account === undefined)
-      this.unanswered.set(request.number, this.host.requestCounts.begin(kind))
+      this.unanswered.set(request.number, this.deps.requestCounts.begin(kind))
   }
 
   /** @param beside Requests a second that have limits of their own. */
   private floodBudget(beside: number): Budget {
-    const { requestsBurst, requestsPerSecond } = this.host.limits
-    const nowMs = this.host.clock.now()
+    const { requestsBurst, requestsPerSecond } = this.deps.limits
+    const nowMs = this.deps.clock.now()
     return new Budget((requestsBurst + beside) * floodFactor, requestsPerSecond * floodFactor + 2 * beside, nowMs)
   }
 
@@ -337,7 +337,7 @@ export class SessionRequests {
           const answer: Answer =
             commits instanceof Uint8Array
               ? { type: 'commits', batches: commits }
-              : errorAnswer(commits.error, this.host.report)
+              : errorAnswer(commits.error, this.deps.report)
           this.answer(request.number, answer)
         })
         // No client asks twice.
@@ -359,10 +359,10 @@ export class SessionRequests {
     const known = this.streams.get(kind)
     if (known?.run === run) return known
     if (known?.isIdle === false) return void this.end()
-    const { clock, limits, memory, report } = this.host
+    const { clock, limits, memory, report } = this.deps
     const { writes, sent } = this.quota
     const budgets = kind === 'drafts' ? [writes, sent] : [writes, sent, this.quota.requests]
-    const host: StreamHost = {
+    const deps: StreamDeps = {
       clock,
       memory,
       report,
@@ -379,22 +379,22 @@ export class SessionRequests {
       answer: (number, answer) => this.answer(number, answer),
       end: () => this.end(),
     }
-    return this.streams.set(kind, new WriteStream(host, run)).get(kind)
+    return this.streams.set(kind, new WriteStream(deps, run)).get(kind)
   }
 
   private onPresence({ number, key, request }: GuestRequest & { readonly type: 'presence' }): void {
-    const { host, access, entrant } = this
+    const { deps, access, entrant } = this
     // The user's access has changed. Its next connection gets the answer.
     if (this.session.isLeaving) return
-    const turn = () => turnOfReadRule(host, this.quota.busy)
+    const turn = () => turnOfReadRule(deps, this.quota.busy)
     if (this.presenceSession === undefined) this.flood = this.floodBudget(presenceRequestsPerSecond)
-    this.presenceSession ??= new PresenceSession(host, {
+    this.presenceSession ??= new PresenceSession(deps, {
       who: entrant.who,
       access,
       key,
       turn,
       rights: this.rights,
-      exclusion: () => exclusionOf(host.core, this.session.admitted, host.inForce),
+      exclusion: () => exclusionOf(deps.core, this.session.admitted, deps.inForce),
       end: () => this.end(),
     })
     const answer = this.presenceSession.answer(key, request)
@@ -424,24 +424,24 @@ export class SessionRequests {
       case 'moreChanges':
         if (this.access !== 'member') throw new ForGuest(new HarmonyError('FORBIDDEN', 'only members have a copy'))
         this.feed ??= new ReplicaFeed(
-          this.host.core,
+          this.deps.core,
           rights,
           this.entrant.visitor,
-          this.entrant.requested.ancestry ? this.host.sealed : undefined,
+          this.entrant.requested.ancestry ? this.deps.sealed : undefined,
           this.transfers?.answers,
         )
         return this.feed.answer(request)
       case 'renew':
         return this.renew(request.token)
       case 'latest':
-        return { type: 'latest', version: await latestVersion(this.host.core) }
+        return { type: 'latest', version: await latestVersion(this.deps.core) }
       case 'compare': {
-        const { core } = this.host
+        const { core } = this.deps
         const version = await latestVersion(core)
         return { type: 'compared', version, ancestry: ancestryFor(core.epochs?.() ?? [], request.ancestry) }
       }
       case 'wasLost':
-        return { type: 'lost', isLost: (await this.host.registration?.isLost(request.registration)) === true }
+        return { type: 'lost', isLost: (await this.deps.registration?.isLost(request.registration)) === true }
       case 'done':
         return this.reads.done(request, this.entrant.visitor, this.entrant.requested)
     }
@@ -453,32 +453,32 @@ export class SessionRequests {
     const { key, ranges } = requested.live ? splitWatermark(request.ranges) : { key: undefined, ...request }
     const watermark = key && new WatchedWatermark(key, visitor)
     await rights.allow({ ...request, ranges })
-    const { watches } = this.host.limits
+    const { watches } = this.deps.limits
     if (this.quota.held('watches') >= watches)
       throw overLimit('watches', `a guest has at most ${watches} watches at a time`)
     return { type: 'watching', ...(await this.watches.start(ranges, request.since, rights, watermark)) }
   }
 
   private get isCongested(): boolean {
-    return this.session.transport.isCongested(this.host.limits.bytesBurst)
+    return this.session.transport.isCongested(this.deps.limits.bytesBurst)
   }
 
   private bytesOverload(): ForGuest | undefined {
-    const { core, limits } = this.host
+    const { core, limits } = this.deps
     if (this.quota.sent.waitMs(core.clock.now()) === 0 && !this.isCongested) return undefined
     return overLimit('bytesPerSecond', `a guest receives ${limits.bytesPerSecond} bytes a second`)
   }
 
   private writeOverload(nowMs: number): ForGuest | undefined {
-    const { writesPerSecond, writesBurst } = this.host.limits
+    const { writesPerSecond, writesBurst } = this.deps.limits
     if (this.quota.writes.take(nowMs)) return undefined
-    this.host.requestCounts.refusals.writesPerSecond++
+    this.deps.requestCounts.refusals.writesPerSecond++
     return overLimit('writesPerSecond', `a guest has ${writesPerSecond} writes a second, ${writesBurst} in a burst`)
   }
 
-  /** @param isPaced As in `StreamHost.overload`. */
+  /** @param isPaced As in `StreamDeps.overload`. */
   private overload(request: GuestRequest, nowMs: number, isPaced = false): ForGuest | undefined {
-    const { limits, memory } = this.host
+    const { limits, memory } = this.deps
     const { requestsPerSecond, requestsBurst } = limits
     const quota = this.quota
     const lookups = lookupsOf(request)
@@ -502,21 +502,21 @@ export class SessionRequests {
   private answerWith(number: number, answer: Promise<Answer>): void {
     this.inFlight++
     answer
-      .catch(error => errorAnswer(error, this.host.report))
+      .catch(error => errorAnswer(error, this.deps.report))
       .then(result => {
         this.inFlight--
         this.answer(number, result)
       })
       .catch(error => {
         // A bug ends this guest's connection instead of crashing the host.
-        this.host.report(error)
+        this.deps.report(error)
         this.end()
       })
   }
 
   /** No right outlasts the token that has given it. Other rights take a new connection. */
   private async renew(token: Uint8Array): Promise<Answer> {
-    if (!this.renewals.take(this.host.clock.now()))
+    if (!this.renewals.take(this.deps.clock.now()))
       throw overLimit('renewals', `a connection renews its token ${renewals.perSecond} times a second`)
     await this.session.renew(decodeText(token) ?? '', () => this.rightsHold())
     return { type: 'renewed', claims: this.session.claims }
@@ -528,7 +528,7 @@ export class SessionRequests {
     const limited = (): Answer => {
       // Reads that came at once have all passed the limit before the first answer was counted.
       const refusal = ofReads.includes(answer.type) ? this.bytesOverload() : undefined
-      const sent = refusal === undefined ? answer : errorAnswer(refusal, this.host.report)
+      const sent = refusal === undefined ? answer : errorAnswer(refusal, this.deps.report)
       const error = sent.type === 'error' ? sent : undefined
       this.unanswered.get(number)?.(error?.code ?? 'ok', error?.details)
       this.unanswered.delete(number)
@@ -539,7 +539,7 @@ export class SessionRequests {
 
   /** Requests are refused above the same limits. */
   private commitsWaitMs(): number {
-    const { core, memory } = this.host
+    const { core, memory } = this.deps
     const waitMs = this.quota.sent.waitMs(core.clock.now())
     return memory.isExhausted() || this.isCongested ? Math.max(waitMs, crowdedMs) : waitMs
   }

@@ -45,7 +45,7 @@ const listingRow = (user: string): Uint8Array => concatBytes(listings.from, enco
 const partRow = (user: string, name: string): Uint8Array =>
   concatBytes(listings.to, encodeText(user), Uint8Array.of(0), keyOfText(name))
 
-export interface StagingHost {
+export interface StagingDeps {
   readonly core: Data
   readonly limits: Pick<GuestLimits, 'messageBytes' | 'bytesPerDay'>
   /** What the room may still take. Default: anything. */
@@ -55,11 +55,11 @@ export interface StagingHost {
 
 /** `load`, `store` and `delete` of one user run in their order, and never reject. */
 export class StagedParts {
-  private readonly host: StagingHost
+  private readonly deps: StagingDeps
   private readonly last = new Map<string, Promise<void>>()
 
-  constructor(host: StagingHost) {
-    this.host = host
+  constructor(deps: StagingDeps) {
+    this.deps = deps
   }
 
   async load(user: string, names: ReadonlySet<string>): Promise<ReadonlyMap<string, Uint8Array>> {
@@ -68,7 +68,7 @@ export class StagedParts {
       const wanted = parts.filter(({ name }) => names.has(name))
       if (wanted.length === 0) return
       const rows = new EntryReader(
-        await this.host.core.getMany(
+        await this.deps.core.getMany(
           wanted.map(({ name }) => partRow(user, name)),
           readDefaults,
         ),
@@ -83,7 +83,7 @@ export class StagedParts {
 
   /** Evicts the oldest parts for these. */
   store(user: string, given: ReadonlyMap<string, Uint8Array>): Promise<void> {
-    const { core, limits, freeBytes } = this.host
+    const { core, limits, freeBytes } = this.deps
     return this.inOrder(user, async stored => {
       const day = dayOf(core.clock.wall())
       const known = new Set(stored.parts.map(({ name }) => name))
@@ -115,7 +115,7 @@ export class StagedParts {
 
   /** Deletes the parts that are more than a week old. @throws The errors of reads. */
   async expire(today: number): Promise<void> {
-    for await (const page of pagesOf(this.host.core, listings, listingsAtOnce, true))
+    for await (const page of pagesOf(this.deps.core, listings, listingsAtOnce, true))
       for (const key of keysOf(page))
         await this.delete(
           decodeText(key.subarray(listings.from.length)) ?? '',
@@ -129,7 +129,7 @@ export class StagedParts {
     if (gone.length + puts.length === 0) return
     const key = listingRow(user)
     const deletes = gone.map(({ name }): CoreOp => ({ type: 'delete', key: partRow(user, name) }))
-    await this.host.core.write({
+    await this.deps.core.write({
       ops: [...puts, ...deletes, { type: 'put', key, value: encodeValue({ day, bytes, parts }) }],
       checks: [{ key, at: stored.at }],
       idempotencyKey: undefined,
@@ -138,7 +138,7 @@ export class StagedParts {
   }
 
   private inOrder(user: string, work: (stored: Stored) => Promise<void>): Promise<void> {
-    const { core, report } = this.host
+    const { core, report } = this.deps
     const done: Promise<void> = (this.last.get(user) ?? Promise.resolve())
       .then(async () => {
         const { value, at } = nextRow(new EntryReader(await core.getMany([listingRow(user)], readDefaults)))

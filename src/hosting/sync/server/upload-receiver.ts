@@ -11,10 +11,10 @@ import type { Cancel } from '../../../platform.ts'
 import type { Answer } from '../protocol/answers.ts'
 import { decodeManifest, fromPayload, isPart, type ListedPart, writeBase } from '../protocol/payload.ts'
 import type { UploadRequest } from '../protocol/requests.ts'
-import { Held, type HeldHost } from './held.ts'
+import { Held, type HeldDeps } from './held.ts'
 import type { StagedParts } from './staged-parts.ts'
 
-export interface ReceiverHost extends HeldHost {
+export interface ReceiverDeps extends HeldDeps {
   readonly user: string
   readonly messageBytes: number
   readonly staged: Pick<StagedParts, 'load' | 'store' | 'delete'>
@@ -38,15 +38,15 @@ interface Upload {
 const storeAfterMs = 250
 
 export class UploadReceiver {
-  private readonly host: ReceiverHost
+  private readonly deps: ReceiverDeps
   private readonly base: Held<Uint8Array>
   private readonly upload: Held<Upload>
   private cancelStore: Cancel | undefined
 
-  constructor(host: ReceiverHost) {
-    this.host = host
-    this.base = new Held(host)
-    this.upload = new Held(host)
+  constructor(deps: ReceiverDeps) {
+    this.deps = deps
+    this.base = new Held(deps)
+    this.upload = new Held(deps)
   }
 
   /** Returns false if the connection has to end. */
@@ -72,23 +72,23 @@ export class UploadReceiver {
   }
 
   private onPacked({ isDelta, isBase, payload }: UploadRequest & { readonly type: 'packed' }): boolean {
-    const { messageBytes } = this.host
+    const { messageBytes } = this.deps
     const base = this.base.value
     const bytes = fromPayload(payload, messageBytes)
     const message = isDelta ? bytes && base && applyDelta(base, bytes, messageBytes) : bytes
     if (message === undefined) return false
-    this.host.charge(Math.max(0, message.length - payload.length))
+    this.deps.charge(Math.max(0, message.length - payload.length))
     return this.deliver(message, isBase)
   }
 
   private begin({ number, isBase, manifest }: UploadRequest & { readonly type: 'upload' }): boolean {
-    const { host } = this
+    const { deps } = this
     const former = this.upload.value
-    const listed = decodeManifest(manifest, host.messageBytes)
+    const listed = decodeManifest(manifest, deps.messageBytes)
     if (listed === undefined || (former !== undefined && former.missing?.length !== 0)) return false
     const upload: Upload = { listed, parts: new Map(), missing: undefined, isBase }
     this.upload.set(upload, totalLength(listed))
-    void host.staged.load(host.user, new Set(listed.map(({ name }) => name))).then(stored => {
+    void deps.staged.load(deps.user, new Set(listed.map(({ name }) => name))).then(stored => {
       if (this.upload.value !== upload) return
       const flags = listed.map(({ name, length }, position) => {
         const known = former?.parts.get(name) ?? stored.get(name)
@@ -98,14 +98,14 @@ export class UploadReceiver {
         return 0
       })
       upload.missing = listed.filter((_, position) => flags[position] === 1)
-      host.charge(this.hold(upload))
-      host.answer(number, { type: 'missing', flags: Uint8Array.from(flags) })
+      deps.charge(this.hold(upload))
+      deps.answer(number, { type: 'missing', flags: Uint8Array.from(flags) })
     })
     return true
   }
 
   private onPart({ number, payload }: UploadRequest & { readonly type: 'part' }): boolean {
-    const { host } = this
+    const { deps } = this
     const upload = this.upload.value
     const next = upload?.missing?.pop()
     if (upload === undefined || next === undefined) return false
@@ -115,16 +115,16 @@ export class UploadReceiver {
     // A view would retain the whole buffer of the socket.
     parts.set(next.name, copyBytes(bytes))
     this.hold(upload)
-    host.charge(Math.max(0, bytes.length - payload.length))
-    host.answer(number, { type: 'pong' })
+    deps.charge(Math.max(0, bytes.length - payload.length))
+    deps.answer(number, { type: 'pong' })
     if (this.upload.value !== upload) return false
     if (missing?.length !== 0) {
-      this.cancelStore ??= host.clock.after(storeAfterMs, () => this.store())
+      this.cancelStore ??= deps.clock.after(storeAfterMs, () => this.store())
       return true
     }
     this.stopTimer()
     // First, so that the parts do not count against the room's size beside their write.
-    const deleted = host.staged.delete(host.user, ({ name }) => parts.has(name))
+    const deleted = deps.staged.delete(deps.user, ({ name }) => parts.has(name))
     return this.deliver(concatAll(listed.map(({ name }) => parts.get(name)!)), upload.isBase, deleted)
   }
 
@@ -132,7 +132,7 @@ export class UploadReceiver {
     if (isBase && message.length > writeBase.bytesMax) return false
     if (isBase) this.base.set(copyBytes(message), message.length)
     else this.base.set(undefined)
-    this.host.onWrite(message, after)
+    this.deps.onWrite(message, after)
     return true
   }
 
@@ -144,7 +144,7 @@ export class UploadReceiver {
   }
 
   private store(): void {
-    const { staged, user } = this.host
+    const { staged, user } = this.deps
     this.stopTimer()
     const parts = this.upload.value?.parts
     if (parts?.size) void staged.store(user, parts)

@@ -14,7 +14,7 @@ import type { OwnTurns } from './own-turns.ts'
 /** A write that would have to wait longer is refused. */
 const waitMsMax = 3_000
 
-export interface WorkTimeHost {
+export interface WorkTimeDeps {
   readonly clock: Pick<Clock, 'now' | 'after'>
   readonly limits: GuestLimits
   readonly turns: OwnTurns
@@ -22,7 +22,7 @@ export interface WorkTimeHost {
 }
 
 export class WorkTime {
-  private readonly host: WorkTimeHost
+  private readonly deps: WorkTimeDeps
   private readonly budget: Budget
   /** Undefined outside of its turns. */
   private turnEndMs: number | undefined
@@ -30,14 +30,14 @@ export class WorkTime {
   /** Ordinary writes fit into `turnMs`, and only `writesPerSecond` limits them. */
   private freeMs = 0
 
-  constructor(host: WorkTimeHost, budget: Budget) {
-    this.host = host
+  constructor(deps: WorkTimeDeps, budget: Budget) {
+    this.deps = deps
     this.budget = budget
   }
 
   /** Waits until the guest has time left. @throws TIMEOUT */
   async available(): Promise<void> {
-    const { clock, limits } = this.host
+    const { clock, limits } = this.deps
     const waitMs = this.budget.waitMs(clock.now())
     if (waitMs > waitMsMax)
       throw overLimit('busyMsPerSecond', `the host works ${limits.busyMsPerSecond} ms a second for one guest`)
@@ -46,7 +46,7 @@ export class WorkTime {
 
   /** Runs the work in turns of its own, also after reads of the transaction that had to wait. */
   async measured<T>({ reads }: CoreTransaction, work: () => Promise<T>): Promise<T> {
-    const { clock, limits } = this.host
+    const { clock, limits } = this.deps
     // The writes of a group share a turn. Those before this one have stayed within their free time.
     await this.pause()
     const usedMs = this.turnEndMs === undefined ? 0 : clock.now() - this.turnEndMs + limits.turnMs
@@ -57,7 +57,7 @@ export class WorkTime {
 
   /** Call it between the steps of the work: others go first if the turn is used up. */
   readonly pause = async (): Promise<void> => {
-    if (this.turnEndMs === undefined || this.host.clock.now() >= this.turnEndMs) await this.turn()
+    if (this.turnEndMs === undefined || this.deps.clock.now() >= this.turnEndMs) await this.turn()
   }
 
   /**
@@ -65,7 +65,7 @@ export class WorkTime {
    * out otherwise, and apps fall back to batches only on TOO_LARGE.
    */
   pauseOfWrite({ writes }: CoreTransaction): () => Promise<void> {
-    const { clock, limits } = this.host
+    const { clock, limits } = this.deps
     const endMs = clock.now() + limits.ruleMs
     return () => {
       if (writes.size <= batchOpsMax || clock.now() <= endMs) return this.pause()
@@ -75,7 +75,7 @@ export class WorkTime {
   }
 
   private turn(): Promise<void> {
-    const { clock, limits, turns, tenant } = this.host
+    const { clock, limits, turns, tenant } = this.deps
     const charge = (tookMs: number): void => {
       this.turnEndMs = undefined
       this.budget.spend(clock.now(), Math.max(0, tookMs - this.freeMs))
@@ -93,7 +93,7 @@ export class WorkTime {
  * Resolves at the beginning of a turn for the rule `read`. A guest without time left waits first.
  * It is not refused, because commits of others make the rule run, too.
  */
-export async function turnOfReadRule({ clock, limits, turns, tenant }: WorkTimeHost, budget: Budget): Promise<void> {
+export async function turnOfReadRule({ clock, limits, turns, tenant }: WorkTimeDeps, budget: Budget): Promise<void> {
   const waitMs = Math.min(budget.waitMs(clock.now()), waitMsMax)
   if (waitMs > 0) await pause(clock, waitMs)
   await turns.take(tenant, tookMs => budget.spend(clock.now(), Math.max(0, tookMs - limits.turnMs)))

@@ -4,7 +4,7 @@
  */
 
 import type { Who } from '../../../api/types.ts'
-import type { Inserted } from '../../../app/drafts/life/predictions.ts'
+import type { Inserted } from '../../../app/drafts/lifecycle/predictions.ts'
 import { assert } from '../../../base/assert.ts'
 import { HarmonyError } from '../../../base/errors.ts'
 import { blockedRow } from '../../../kv/database/cluster/guest-access.ts'
@@ -65,7 +65,7 @@ export interface Unacknowledged {
   readonly refusals: readonly StoredOutcome[]
 }
 
-export interface LedgerHost {
+export interface LedgerDeps {
   readonly clock: Pick<Clock, 'wall'>
   readonly limits: GuestLimits
   /** The rules that are in force on this host. */
@@ -91,7 +91,7 @@ export class WriteLedger {
   /** Undefined if the host remembers no write of this run. */
   readonly tab: VisitorTab | undefined
   private readonly tx: CoreTransaction
-  private readonly host: LedgerHost
+  private readonly deps: LedgerDeps
   private readonly author: Author
   private readonly run: string
   private readonly rules: RulesInForce | undefined
@@ -107,18 +107,18 @@ export class WriteLedger {
   /** The serial of the last write that takes effect with this commit. */
   private serial: number | undefined
 
-  static async read(tx: CoreTransaction, host: LedgerHost, author: Author, { request }: PendingWrite) {
+  static async read(tx: CoreTransaction, deps: LedgerDeps, author: Author, { request }: PendingWrite) {
     const keys = [rulesRow, blockedRow(author.who.id), visitorRow(author.visitor), quotaRow(author)]
     const rows = new EntryReader(await tx.entriesOf(keys, readDefaults, undefined))
-    return new WriteLedger(tx, host, author, request.type === 'call' ? request.run : author.run, rows)
+    return new WriteLedger(tx, deps, author, request.type === 'call' ? request.run : author.run, rows)
   }
 
-  private constructor(tx: CoreTransaction, host: LedgerHost, author: Author, run: string, rows: EntryReader) {
+  private constructor(tx: CoreTransaction, deps: LedgerDeps, author: Author, run: string, rows: EntryReader) {
     this.tx = tx
-    this.host = host
+    this.deps = deps
     this.author = author
     this.run = run
-    this.day = dayOf(host.clock.wall())
+    this.day = dayOf(deps.clock.wall())
     const [rules, blocked, own, quota] = [nextRow(rows), nextRow(rows), nextRow(rows), nextRow(rows)]
     this.rules = rules.value as RulesInForce | undefined
     this.isBlocked = isBlockedBy(blocked.value, author)
@@ -163,7 +163,7 @@ export class WriteLedger {
   /** @throws ForGuest */
   assertMayRun(write: PendingWrite): void {
     const { rules: now, tab } = this
-    const { inForce } = this.host
+    const { inForce } = this.deps
     const { serial, startVersion } = write.request
     if (now?.version !== inForce.version || now.hash !== inForce.hash)
       throw new ForGuest(new HarmonyError('NO_QUORUM', 'this host has other rules than the room; retry at another one'))
@@ -175,7 +175,7 @@ export class WriteLedger {
   /** @throws ForGuest above the quota, without a change. */
   addWrite({ request }: PendingWrite, { result, inserted, changedBytes }: Executed): WriteAnswer {
     const { tx, day } = this
-    const { limits } = this.host
+    const { limits } = this.deps
     const { who, visitor, account } = this.author
     const used = this.usedRow(request)
     const call = request.type === 'call' ? new CallResult(request, who.id, visitor) : undefined
@@ -221,7 +221,7 @@ export class WriteLedger {
     assert(serial !== undefined || tab !== undefined, 'the record of a tab begins with a write')
     const watermark = serial === undefined || serial < (tab?.serial ?? 0) ? tab! : { run, serial, at: 0 }
     const acknowledged = Math.max(open?.acknowledged ?? 0, tab?.acknowledged ?? 0)
-    const max = open === undefined ? 0 : 2 * writeWindowOf(this.host.limits)
+    const max = open === undefined ? 0 : 2 * writeWindowOf(this.deps.limits)
     // D26: a row below the highest acknowledgement is that of a copy which sends in a gap. The
     // other copy must not acknowledge it.
     const upTo = open?.acknowledged ?? 0

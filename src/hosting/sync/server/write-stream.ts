@@ -20,7 +20,7 @@ import type { Backlog, GuestWrites } from './guest-writes.ts'
 import { type StoredOutcome, storedOutcome, type WriteAnswer } from './stored-outcomes.ts'
 import type { PendingWrite } from './write-ledger.ts'
 
-export interface StreamHost {
+export interface StreamDeps {
   readonly clock: Pick<Clock, 'now' | 'after'>
   readonly writes: Pick<GuestWrites, 'execute' | 'storeRefusal'>
   readonly memory: MemoryAccount
@@ -56,7 +56,7 @@ export class WriteStream implements Backlog {
   readonly run: string
   acknowledged = 0
   refusals: readonly StoredOutcome[] = []
-  private readonly host: StreamHost
+  private readonly deps: StreamDeps
   private readonly queue: Queued[] = []
   /** A write that runs again counts once. */
   private readonly counted = new WeakSet<PendingWrite>()
@@ -65,8 +65,8 @@ export class WriteStream implements Backlog {
   private state: 'idle' | 'running' | 'closed' = 'idle'
   private sleeper: { readonly isDue: () => boolean; readonly wake: () => void } | undefined
 
-  constructor(host: StreamHost, run: string) {
-    this.host = host
+  constructor(deps: StreamDeps, run: string) {
+    this.deps = deps
     this.run = run
   }
 
@@ -76,16 +76,16 @@ export class WriteStream implements Backlog {
 
   /** @param bytes The size of the write's message. */
   add(request: PendingWrite['request'], sequence: Sequence, bytes: number): void {
-    const { host, queue } = this
-    if (queue.length >= 2 * host.window.writes || this.bytes > 2 * host.window.bytes) return host.end()
-    const deadlineMs = isDraft(request) ? Number.POSITIVE_INFINITY : host.clock.now() + (sequence.maxWaitMs ?? 0)
+    const { deps, queue } = this
+    if (queue.length >= 2 * deps.window.writes || this.bytes > 2 * deps.window.bytes) return deps.end()
+    const deadlineMs = isDraft(request) ? Number.POSITIVE_INFINITY : deps.clock.now() + (sequence.maxWaitMs ?? 0)
     queue.push({ request, sequence, bytes, deadlineMs, mayBeCommitted: false })
     this.hold(bytes)
     this.acknowledge(sequence.acknowledged)
     if (this.state !== 'idle') return
     this.work().catch(error => {
-      host.report(error)
-      host.end()
+      deps.report(error)
+      deps.end()
     })
   }
 
@@ -97,7 +97,7 @@ export class WriteStream implements Backlog {
   /** The drafts behind this refusal go back, as they do behind an undecided draft. */
   recall(serial: number): void {
     if (serial <= this.acknowledged) return
-    this.last = { serial, answer: errorAnswer(unacknowledged(), this.host.report) }
+    this.last = { serial, answer: errorAnswer(unacknowledged(), this.deps.report) }
     if (this.sleeper?.isDue()) this.sleeper.wake()
   }
 
@@ -113,13 +113,13 @@ export class WriteStream implements Backlog {
     const [before, write] = [this.queue[position - 1], this.queue[position]]
     if (before === undefined || write === undefined || write.request.serial <= before.request.serial) return undefined
     if (!isDraft(write.request)) return this.pacingMs(write) ? undefined : write
-    const isPaced = !this.counted.has(write) && this.host.waitMs() > 0
+    const isPaced = !this.counted.has(write) && this.deps.waitMs() > 0
     return write.sequence.predecessor === before.request.serial && !isPaced ? write : undefined
   }
 
   admit(write: Queued): void {
     if (this.counted.has(write)) return
-    const limit = this.host.overload(write.request, this.pacingMs(write) !== undefined)
+    const limit = this.deps.overload(write.request, this.pacingMs(write) !== undefined)
     if (limit !== undefined) throw limit
     this.counted.add(write)
   }
@@ -127,8 +127,8 @@ export class WriteStream implements Backlog {
   /** How long until the write's turn. Undefined if the write may not wait that long. */
   private pacingMs(write: Queued): number | undefined {
     if (this.counted.has(write)) return 0
-    const waitMs = this.host.waitMs()
-    return waitMs <= Math.min(pacingMsMax, write.deadlineMs - this.host.clock.now()) ? waitMs : undefined
+    const waitMs = this.deps.waitMs()
+    return waitMs <= Math.min(pacingMsMax, write.deadlineMs - this.deps.clock.now()) ? waitMs : undefined
   }
 
   private async work(): Promise<void> {
@@ -141,32 +141,32 @@ export class WriteStream implements Backlog {
 
   /** Returns the answers for the first writes of the queue. */
   private async decide(first: Queued): Promise<readonly WriteAnswer[]> {
-    const { host } = this
+    const { deps } = this
     const obstacle = isDraft(first.request) ? await this.awaitTurn(first) : undefined
     if (obstacle !== undefined) return [obstacle]
     const waitMs = this.pacingMs(first)
     if (waitMs) await this.sleep(Math.ceil(waitMs), () => false)
     if (this.state === 'closed') return []
     try {
-      return await host.writes.execute(first, this)
+      return await deps.writes.execute(first, this)
     } catch (error) {
       // The page may write the rows now. The refusal of a repetition is stored, so that is a write.
-      if (isIntent(first.request) && isNoWrite(error) && !first.sequence.isRepeated) host.refund()
-      const answer = errorAnswer(error, host.report)
+      if (isIntent(first.request) && isNoWrite(error) && !first.sequence.isRepeated) deps.refund()
+      const answer = errorAnswer(error, deps.report)
       const isFinal = isDraft(first.request) ? refusesDraft(answer) : !answer.retryable
-      return [first.sequence.isRepeated && isFinal ? await host.writes.storeRefusal(first, answer, this) : answer]
+      return [first.sequence.isRepeated && isFinal ? await deps.writes.storeRefusal(first, answer, this) : answer]
     }
   }
 
   /** ORDER1. Returns the error that keeps the draft from running. */
   private async awaitTurn(draft: Queued): Promise<WriteAnswer | undefined> {
-    const { host, last } = this
+    const { deps, last } = this
     const { predecessor } = draft.sequence
     const isNext = (): boolean =>
       predecessor <= this.acknowledged || (last?.serial === predecessor && last.answer.type === 'written')
     if (!isNext() && last !== undefined && last.serial <= predecessor && isUndecided(last.answer)) return last.answer
     if (!isNext()) await this.sleep(acknowledgementMs, () => isNext() || this.last !== last)
-    if (!isNext()) return errorAnswer(unacknowledged(), host.report)
+    if (!isNext()) return errorAnswer(unacknowledged(), deps.report)
     return undefined
   }
 
@@ -177,17 +177,17 @@ export class WriteStream implements Backlog {
     this.hold(-write.bytes)
     this.last = { serial: request.serial, answer }
     const isOpen = isDraft(request) ? isUndecided(answer) : answer.type === 'error' && answer.retryable
-    if (write.mayBeCommitted && isOpen) return this.host.end()
+    if (write.mayBeCommitted && isOpen) return this.deps.end()
     if (!isDraft(request) && answer.type === 'error') {
-      const open = this.refusals.filter(([serial]) => serial > this.acknowledged).slice(-this.host.window.writes)
+      const open = this.refusals.filter(([serial]) => serial > this.acknowledged).slice(-this.deps.window.writes)
       this.refusals = [...open, storedOutcome(request.serial, answer)]
     }
-    this.host.answer(request.number, answer)
+    this.deps.answer(request.number, answer)
   }
 
   private hold(bytes: number): void {
     this.bytes += bytes
-    this.host.memory.add(bytes)
+    this.deps.memory.add(bytes)
   }
 
   private sleep(ms: number, isDue: () => boolean): Promise<void> {
@@ -198,7 +198,7 @@ export class WriteStream implements Backlog {
         this.sleeper = undefined
         resolve()
       }
-      const cancel = this.host.clock.after(ms, wake, wake)
+      const cancel = this.deps.clock.after(ms, wake, wake)
       this.sleeper = { isDue, wake }
     })
   }

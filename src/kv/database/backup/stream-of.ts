@@ -8,7 +8,7 @@ interface Controller {
   close(): void
 }
 
-interface Host {
+interface Deps {
   readonly ReadableStream: new (source: {
     pull(controller: Controller): Promise<void>
     cancel(): void
@@ -24,7 +24,7 @@ export interface Chunked {
 /** Asks for a chunk when the reader of the stream has room for it. */
 export function streamOf(opening: Promise<Chunked>): ReadableStream<Uint8Array> {
   const end = (): void => void opening.then(chunks => chunks.end()).catch(() => {})
-  return new (globalThis as unknown as Host).ReadableStream({
+  return new (globalThis as unknown as Deps).ReadableStream({
     async pull(controller) {
       try {
         const { done, value } = await (await opening).next()

@@ -78,7 +78,7 @@ export interface Frames {
     | undefined
 }
 
-export interface LiveHost extends Pick<ReadSource, 'ended'> {
+export interface LiveDeps extends Pick<ReadSource, 'ended'> {
   readonly core: Data
   /** Only in a database with drafts. */
   readonly frames?: Frames
@@ -89,7 +89,7 @@ export interface LiveHost extends Pick<ReadSource, 'ended'> {
 }
 
 /** Returns a promise if the layer has to be loaded first. */
-export type StartLive = (host: LiveHost) => LivePage | Promise<LivePage>
+export type StartLive = (deps: LiveDeps) => LivePage | Promise<LivePage>
 
 /**
  * Writes, and waits until the live results of this handle show it: what is awaited is visible. A
@@ -128,7 +128,8 @@ const loadAgainMs = 5000
 
 export class LiveQueryRegistry {
   private readonly start: StartLive
-  readonly host: LiveHost
+  /** The devtools read it by this name, and may be of another release. */
+  readonly host: LiveDeps
   private readonly inUse: Set<LiveQueryRegistry>
   readonly byId = new Map<string, LiveResult>()
   private page: LivePage | undefined
@@ -139,11 +140,11 @@ export class LiveQueryRegistry {
   private untilLoaded: Promise<unknown> | undefined
 
   /** @param inUse Shared by all spaces of a database. Has this registry while it has results. */
-  constructor(host: Omit<LiveHost, 'drop'>, start: StartLive, inUse: Set<LiveQueryRegistry>) {
+  constructor(deps: Omit<LiveDeps, 'drop'>, start: StartLive, inUse: Set<LiveQueryRegistry>) {
     this.inUse = inUse
     this.start = start
     this.host = {
-      ...host,
+      ...deps,
       drop: result => {
         if (this.byId.get(result.id) === result) this.byId.delete(result.id)
         if (this.byId.size === 0) inUse.delete(this)

@@ -15,7 +15,7 @@
  * Text that does not begin with `[` is a string. A value is JSON, or a plain string if it cannot be
  * mistaken for JSON.
  *
- * Decoding is total: any text gives a value, INVALID_KEY or INVALID_VALUE. Depth is limited,
+ * Decoding never throws: any text gives a value, INVALID_KEY or INVALID_VALUE. Depth is limited,
  * nothing is evaluated, and `__proto__` is an ordinary name.
  */
 

@@ -2,7 +2,8 @@
  * The commit of a transaction that has touched several spaces. Between spaces there is no common
  * state to read, so these transactions are checked at the end, whatever they did:
  *
- * - With writes, every space validates what was read there (`cluster/spaces/settlement.ts`).
+ * - With writes, every space validates what was read there
+ *   (`cluster/spaces/coordinator-driver.ts`).
  * - Without writes, each space is asked, after the last read, whether everything that was read is
  *   still current. So there was one moment at which all of it was. Where others write all the time
  *   there is no such moment, so the next attempt makes one (`CrossSpace.moment`) and reads that.

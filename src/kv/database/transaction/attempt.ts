@@ -48,7 +48,7 @@ export interface SpaceSnapshot {
 }
 
 /** Shared by all transactions of a database. */
-export interface AttemptHost {
+export interface AttemptDeps {
   readonly core: Data
   readonly deadlines: Deadlines
   /** The object that users have: the database, or one of its spaces. */

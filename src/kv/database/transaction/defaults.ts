@@ -24,7 +24,7 @@ export interface Write extends Digests {
 /** The value from which a page and its host derive the same id. */
 export type Seed = number | string
 
-export interface DrawnId {
+export interface GeneratedId {
   /** Empty if only an earlier run had this id. */
   readonly path: Path
   /** A host is told only the seed. */
@@ -50,12 +50,12 @@ export interface FilledDefaults extends Write {
   /** The id of the document. */
   readonly key?: unknown
   /** In a draft: the random ids among the values. */
-  readonly ids?: readonly DrawnId[] | undefined
+  readonly ids?: readonly GeneratedId[] | undefined
   /** If the seed of its key is a position: `parts`, as the schema has put those fields out. */
   readonly shown?: readonly number[] | undefined
 }
 
-export const idsOf = ({ ids, fields }: FilledDefaults): readonly DrawnId[] =>
+export const idsOf = ({ ids, fields }: FilledDefaults): readonly GeneratedId[] =>
   ids ?? fields.map(([path, value]) => ({ path, value }))
 
 /** The document of an insert or a put. */
@@ -77,7 +77,7 @@ export interface DraftWrite {
    * Returns what replaces a random id, if page and host can derive it.
    * @param place Tells it from the other ids of the draft. Undefined for the id of the document.
    */
-  derive(drawn: unknown, place: string | undefined, inherited: Seed | undefined): Omit<DrawnId, 'path'> | undefined
+  derive(drawn: unknown, place: string | undefined, inherited: Seed | undefined): Omit<GeneratedId, 'path'> | undefined
 }
 
 /** Finds the values that a run of a mutator loses, although its author has declared them (D29). */

@@ -50,7 +50,7 @@ import { writeVisibly } from '../live/live-query-registry.ts'
 import { type SpaceRef, spaceRefOf } from '../space-ref.ts'
 import { writeInOrder } from '../writes/blob-writes.ts'
 import { commitAcross, type DonePart, prepareAcross, prepareInOrder, readIn } from './across-spaces.ts'
-import type { Attempt, AttemptHost, AttemptOptions, SpaceSnapshot } from './attempt.ts'
+import type { Attempt, AttemptDeps, AttemptOptions, SpaceSnapshot } from './attempt.ts'
 import type { Touched } from './contended-keys.ts'
 import { endsOfWrittenRanges } from './contended-ranges.ts'
 import type { Expiring } from './deadlines.ts'
@@ -64,7 +64,7 @@ import { TransactionReads } from './transaction-reads.ts'
 /** Thousands are created each second, so parts that few transactions need are created on demand. */
 export class CoreTransaction extends TransactionPart implements OpenTransaction, Expiring, WholeTransaction {
   private readonly core: Data
-  private readonly host: AttemptHost
+  private readonly deps: AttemptDeps
   readonly reads: TransactionReads
   /** Undefined until the transaction requests a lock. */
   private locks: OwnLocks | undefined
@@ -98,16 +98,16 @@ export class CoreTransaction extends TransactionPart implements OpenTransaction,
   private onEnded: ((error: HarmonyError) => void) | undefined
   private readonly onAbort: (() => void) | undefined
 
-  constructor(host: AttemptHost, options: AttemptOptions, attempt: Attempt) {
+  constructor(deps: AttemptDeps, options: AttemptOptions, attempt: Attempt) {
     super(options)
-    const { core } = host
+    const { core } = deps
     this.core = core
-    this.host = host
+    this.deps = deps
     this.attempt = attempt
     this.reads = new TransactionReads(core, options, this.writes, this)
     if (options.isSmall) this.writes.keepSmall()
     if (attempt.moment !== undefined) this.startAt(attempt.moment)
-    host.deadlines.add(this)
+    deps.deadlines.add(this)
     const { signal } = options
     if (signal === undefined) return
     this.onAbort = () => {
@@ -117,7 +117,7 @@ export class CoreTransaction extends TransactionPart implements OpenTransaction,
   }
 
   get ref(): SpaceRef {
-    return spaceRefOf(this.host.home)
+    return spaceRefOf(this.deps.home)
   }
 
   protected get whole(): this {
@@ -363,7 +363,7 @@ export class CoreTransaction extends TransactionPart implements OpenTransaction,
     if (this.committing) return
     // ADOPT13. Its first read has a longer time limit, and would name the cause only then.
     if (this.reads.taking !== undefined) {
-      const { health, waitingFor = [] } = this.host.core.statusSnapshot().cluster
+      const { health, waitingFor = [] } = this.deps.core.statusSnapshot().cluster
       if (health === 'no-quorum' && waitingFor.length > 0)
         return this.finish(
           new HarmonyError('NO_QUORUM', 'most voters could not be reached within timeoutMs; try again'),
@@ -384,7 +384,7 @@ export class CoreTransaction extends TransactionPart implements OpenTransaction,
   }
 
   ended(): HarmonyError | undefined {
-    return this.end ?? (this.committing ? committing() : this.host.ended())
+    return this.end ?? (this.committing ? committing() : this.deps.ended())
   }
 
   ownLocks(): OwnLocks {
@@ -544,9 +544,9 @@ export class CoreTransaction extends TransactionPart implements OpenTransaction,
     if (this.end !== undefined) return
     assert(!this.isCommitted || why === over(), 'a committed transaction ends without a failure')
     this.end = why
-    this.host.deadlines.delete(this)
+    this.deps.deadlines.delete(this)
     if (this.onAbort !== undefined) this.options.signal?.removeEventListener('abort', this.onAbort)
-    this.host.onOver(this.isCommitted, why === gaveWay())
+    this.deps.onOver(this.isCommitted, why === gaveWay())
     this.reads.release()
     if (this.others !== undefined) for (const { reads } of this.others.values()) reads.release()
     this.locks?.release()

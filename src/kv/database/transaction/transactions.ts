@@ -19,7 +19,7 @@ import { unlessAborted } from '../abort.ts'
 import { optionsIn, type Warned, warnOnce } from '../ignored-arguments.ts'
 import type { SpaceRef } from '../space-ref.ts'
 import { assertOneMoment, momentOf, readIn } from './across-spaces.ts'
-import type { AttemptHost, AttemptOptions, SpaceSnapshot } from './attempt.ts'
+import type { AttemptDeps, AttemptOptions, SpaceSnapshot } from './attempt.ts'
 import { ContendedKeys, type Turn } from './contended-keys.ts'
 import { Deadlines } from './deadlines.ts'
 import { beginBody, type InnerCall, innerCall, ownConflict } from './inner-writes.ts'
@@ -93,7 +93,7 @@ export class TransactionNumbers {
 export class Transactions {
   private readonly core: Data
   private readonly numbers: TransactionNumbers
-  private readonly host: AttemptHost
+  private readonly deps: AttemptDeps
   private readonly contended: ContendedKeys
   /**
    * Seeds the random pauses with this peer's id, so that competing peers pause for different times.
@@ -103,7 +103,7 @@ export class Transactions {
   private conflicts = 0
   private readonly counts: TransactionNumbers['counts']
 
-  /** @param home See `AttemptHost`. */
+  /** @param home See `AttemptDeps`. */
   constructor(core: Data, numbers: TransactionNumbers, ended: () => HarmonyError | undefined, home: object) {
     this.core = core
     this.numbers = numbers
@@ -116,7 +116,7 @@ export class Transactions {
       else counts.aborted++
       if (!gaveWay) this.conflicts += ((isCommitted ? 0 : 1) - this.conflicts) * conflictsWeight
     }
-    this.host = { core, deadlines: new Deadlines(timeoutClock(core.clock)), home, ended, onOver }
+    this.deps = { core, deadlines: new Deadlines(timeoutClock(core.clock)), home, ended, onOver }
     this.contended = new ContendedKeys(core.clock)
     this.pauses = 0
   }
@@ -305,7 +305,7 @@ export class Transactions {
     moment: readonly SpaceSnapshot[] | undefined,
   ): CoreTransaction {
     this.counts.active++
-    return new CoreTransaction(this.host, run, { number: ++this.numbers.last, startOrder, deadlineMs, moment })
+    return new CoreTransaction(this.deps, run, { number: ++this.numbers.last, startOrder, deadlineMs, moment })
   }
 
   private deadlineMs({ timeoutMs }: RunOptions): number {

@@ -21,7 +21,7 @@ import { checkPeers } from './peers.ts'
 /** Tests the way to the signalling server at this `ws://` or `wss://` address. Never rejects. */
 export type CheckServer = (url: string) => Promise<readonly DiagnosisCheck[]>
 
-export interface DiagnosisHost {
+export interface DiagnosisDeps {
   readonly platform: Platform
   /** Absent where the platform has no WebSockets. */
   readonly checkServer?: CheckServer | undefined
@@ -39,7 +39,7 @@ const lookEveryMs = 100
  * @param isWorking The peer is a member, and has a leader.
  */
 export async function diagnose(
-  host: DiagnosisHost,
+  deps: DiagnosisDeps,
   peer: Diagnosed,
   join: Ways | undefined,
   isWorking: () => boolean,
@@ -53,9 +53,9 @@ export async function diagnose(
     ])
   }
   const [servers, candidates] = await Promise.all([
-    checkServers(host, join),
-    checkCandidates(host.platform, join.rtc),
-    whileConnecting(host.platform, links, () => false),
+    checkServers(deps, join),
+    checkCandidates(deps.platform, join.rtc),
+    whileConnecting(deps.platform, links, () => false),
   ])
   return diagnosisOf([...servers, ...checkRoom(links, servers, isWorking()), ...checkQuorum(peer), ...candidates])
 }
@@ -68,9 +68,7 @@ function checkQuorum(peer: Diagnosed): DiagnosisCheck[] {
   }
   const { waitingFor, witness } = peer.summary()
   if (witness !== undefined && witness !== 'ok' && witness !== 'joining')
-    return [
-      checksOf().failed('members', `the status of the witness is "${witness}"`, peer.witness.standing!.explanation),
-    ]
+    return [checksOf().failed('members', `the status of the witness is "${witness}"`, peer.witness.report!.explanation)]
   const refusal = peer.refusal()
   if (waitingFor === undefined || refusal === undefined) return []
   if (waitingFor.length === 0) return [checksOf().failed('members', 'this peer cannot write', refusal.message)]
@@ -85,12 +83,12 @@ function checkQuorum(peer: Diagnosed): DiagnosisCheck[] {
  * @param ways Undefined: only servers and WebRTC are tested.
  */
 export async function diagnoseAsVisitor(
-  host: DiagnosisHost,
+  deps: DiagnosisDeps,
   join: CoreJoin,
   ways: readonly Rendezvous[] | undefined,
 ): Promise<Diagnosis> {
-  const { platform } = host
-  const [servers, candidates] = await Promise.all([checkServers(host, join), checkCandidates(platform, join.rtc)])
+  const { platform } = deps
+  const [servers, candidates] = await Promise.all([checkServers(deps, join), checkCandidates(platform, join.rtc)])
   if (ways === undefined || isCutOff(servers)) return diagnosisOf([...servers, ...candidates])
   const cluster = clusterId(hexEncode(randomBytes(platform.random, 16)))
   const identity = makeIdentity(randomBytes(platform.random, 32))
@@ -100,7 +98,7 @@ export async function diagnoseAsVisitor(
   const { room, secret } = join
   links.start(
     { room, secret, rendezvous: underAllNames(ways, room) },
-    { kind: platform.kind, cluster, standing: 'newcomer', hasData: false, level: buildLevel, levelMax: anyLevel },
+    { kind: platform.kind, cluster, status: 'newcomer', hasData: false, level: buildLevel, levelMax: anyLevel },
   )
   try {
     await whileConnecting(platform, links, () => links.reach().length + links.troubles.refusals.size === 0)
@@ -119,7 +117,7 @@ const diagnosisOf = (checks: readonly DiagnosisCheck[]): Diagnosis => ({
 const isCutOff = (servers: readonly DiagnosisCheck[]): boolean =>
   servers.length > 0 && !servers.some(({ step, result }) => step === 'upgrade' && result === 'ok')
 
-async function checkServers({ checkServer }: DiagnosisHost, { signaling = [] }: Ways): Promise<DiagnosisCheck[]> {
+async function checkServers({ checkServer }: DiagnosisDeps, { signaling = [] }: Ways): Promise<DiagnosisCheck[]> {
   const urls = signaling.filter(url => /^\s*ws/i.test(url))
   return checkServer === undefined ? [] : (await Promise.all(urls.map(checkServer))).flat()
 }

@@ -10,7 +10,7 @@
 import { concatBytes, equalBytes } from '../../../base/bytes.ts'
 import { HarmonyError } from '../../../base/errors.ts'
 import { keyText } from '../../../base/key-map.ts'
-import type { Life } from '../../../engine/cluster/life/driver.ts'
+import type { Lifecycle } from '../../../engine/cluster/lifecycle/driver.ts'
 import { readSpaces, type SpaceRows } from '../../../engine/raft-group/space-rows.ts'
 import { unknownVersions } from '../../../engine/recovery/lost-spaces.ts'
 import type { FormerRoom } from '../../encoding/link.ts'
@@ -30,9 +30,9 @@ import { finderIn } from './former-state.ts'
 import { divergenceOf, endOf, isForgotten, lacksCommitsOf, type SpaceBranch, unknownTo } from './provenance.ts'
 import type { StagingFile } from './staging-file.ts'
 
-interface ComparisonHost {
+interface ComparisonDeps {
   readonly core: Data & Spaces
-  readonly life: Life
+  readonly lifecycle: Lifecycle
   /** The peer is the only member of its cluster. */
   readonly isAlone: boolean
   /** As in the link of the peer's room. */
@@ -66,13 +66,13 @@ const reasons = {
 }
 
 export class Comparison {
-  private readonly host: ComparisonHost
+  private readonly deps: ComparisonDeps
   private readonly file: StagingFile
   private readonly needsProof: boolean
   private readonly relations = new Map<string, Promise<Relation>>()
 
-  constructor(host: ComparisonHost, file: StagingFile, needsProof: boolean) {
-    this.host = host
+  constructor(deps: ComparisonDeps, file: StagingFile, needsProof: boolean) {
+    this.deps = deps
     this.file = file
     this.needsProof = needsProof
   }
@@ -84,7 +84,7 @@ export class Comparison {
 
   /** Undefined unless the device follows a move. */
   private get end(): FormerRoom | undefined {
-    return this.host.former.find(({ cluster }) => cluster === this.file.origin)
+    return this.deps.former.find(({ cluster }) => cluster === this.file.origin)
   }
 
   /** Returns undefined once all items are added. */
@@ -113,7 +113,7 @@ export class Comparison {
       const { fork, changes, sureUpTo } = await this.relationOf(batch.space)
       const isOld = ({ written, edited }: Item): boolean =>
         fork !== undefined && (isShared(fork, written) || (changes !== 'repeated' && isShared(fork, edited)))
-      const items = unknownTo(this.host.life.peer, batch.space, batch.items, sureUpTo).filter(item => !isOld(item))
+      const items = unknownTo(this.deps.lifecycle.peer, batch.space, batch.items, sureUpTo).filter(item => !isOld(item))
       // Also unrelated data have rows of the room, if it has moved during their merge.
       if (items.length === 0 || changes === 'dropped') continue
       if (changes === 'offered') return { ...batch, items: items.map(withoutProvenance) }
@@ -139,7 +139,7 @@ export class Comparison {
   }
 
   private roomIn(space: Uint8Array): Data {
-    return space.length === 0 ? this.host.core : this.host.core.space(space)
+    return space.length === 0 ? this.deps.core : this.deps.core.space(space)
   }
 
   /** The last batch stands for the deletions. A tab of 0.4 skips it. */
@@ -164,8 +164,8 @@ export class Comparison {
 
   private async compare(space: Uint8Array): Promise<Relation> {
     const { file } = this
-    const { core, life } = this.host
-    const { peer } = life
+    const { core, lifecycle } = this.deps
+    const { peer } = lifecycle
     const isBack = await this.isComingBack()
     // A replica that is behind lacks the epochs.
     const latest = await latestVersion(this.roomIn(space), readDefaults)
@@ -176,7 +176,7 @@ export class Comparison {
     const isCopy = await isApart(splits, core)
     const branch = file.branches.get(keyText(space))
     const drop = branch && space.length > 0 && !isBack ? await this.dropOf(branch, splits) : undefined
-    if (peer !== life.peer)
+    if (peer !== lifecycle.peer)
       throw new HarmonyError('CONFLICT', 'the peer has restarted during a merge', { retryable: true })
     if (branch === undefined || drop !== undefined) return { fork: undefined, sureUpTo: 0, changes: drop ?? 'repeated' }
     const sureUpTo = branch.isForked ? 0 : latest
@@ -195,19 +195,19 @@ export class Comparison {
    * may have recovered or moved the room, or the other members may have left.
    */
   private async isComingBack(): Promise<boolean> {
-    const { home, host } = this
-    if (!host.isAlone) return false
-    const latest = await latestVersion(host.core, readDefaults)
+    const { home, deps } = this
+    if (!deps.isAlone) return false
+    const latest = await latestVersion(deps.core, readDefaults)
     // Each recovery skips that many versions.
     if (latest >= unknownVersions) return false
-    return home === undefined || divergenceOf(host.life.peer, home, latest).shared.every(at => at === 0)
+    return home === undefined || divergenceOf(deps.lifecycle.peer, home, latest).shared.every(at => at === 0)
   }
 
   /** FORK12. By the numbers in the link, the room has all that this device has. */
   private isLongBehind(branch: SpaceBranch): boolean {
-    const { home, end, host } = this
+    const { home, end, deps } = this
     if (!home?.isWhole || end === undefined) return false
-    return endOf(home) <= end.at && [home, branch].some(one => isForgotten(host.life.peer, one))
+    return endOf(home) <= end.at && [home, branch].some(one => isForgotten(deps.lifecycle.peer, one))
   }
 
   /** FORK11. Undefined: the room has this space, has never had it, or may have lost it. */
@@ -215,12 +215,12 @@ export class Comparison {
     branch: SpaceBranch,
     splits: Uint8Array | undefined,
   ): Promise<'dropped' | 'unproven' | undefined> {
-    const { core, life, former } = this.host
+    const { core, lifecycle, former } = this.deps
     const { home } = this
     const shared = (await this.relationOf(none)).fork?.shared[0]
     if (home === undefined || !shared || (branch.createdAt ?? endOf(home)) > shared) return undefined
     const list = await outcome<SpaceRows>(done =>
-      life.peer.clients.read({ consistency: 'linearizable' }, readDefaults.timeoutMs, readSpaces, done),
+      lifecycle.peer.clients.read({ consistency: 'linearizable' }, readDefaults.timeoutMs, readSpaces, done),
     )
     const row = list.byName.get(keyText(branch.space))
     if (row !== undefined && row.at <= shared) return undefined

@@ -56,7 +56,7 @@ export class FormerState implements EngineSnapshot {
     this.load = load
   }
 
-  standing = () => 'past' as const
+  status = () => 'past' as const
   peek = () => undefined
   release(): void {}
 

@@ -309,7 +309,7 @@ function provenanceRecordOf({ items }: MergeBatch): Uint8Array {
   return writer.finish()
 }
 
-/** Total. */
+/** Never throws. */
 function withProvenance(batch: MergeBatch, { content }: StoredRecord): MergeBatch {
   const reader = new ByteReader(content, 1)
   const next = () => {

@@ -31,8 +31,8 @@ import * as advice from '../../../base/advice.ts'
 import { concatBytes } from '../../../base/bytes.ts'
 import { HarmonyError, isHarmonyError } from '../../../base/errors.ts'
 import { keyText } from '../../../base/key-map.ts'
-import type { Life } from '../../../engine/cluster/life/driver.ts'
-import { roomPhaseIn } from '../../../engine/cluster/life/machine.ts'
+import type { Lifecycle } from '../../../engine/cluster/lifecycle/driver.ts'
+import { roomPhaseIn } from '../../../engine/cluster/lifecycle/machine.ts'
 import { membershipOf } from '../../../engine/cluster/peer-types.ts'
 import { mergeNumberOf } from '../../../engine/recovery/files.ts'
 import { randomId } from '../../../engine/recovery/store.ts'
@@ -55,15 +55,15 @@ import { FormerState, finderIn, savedStateOf } from './former-state.ts'
 import { branchOf } from './provenance.ts'
 import { type Contents, StagingFile } from './staging-file.ts'
 
-export interface StagingHost {
+export interface StagingDeps {
   readonly core: Backend & Preparing & Spaces & { isWholeIn(snapshot: string): Promise<boolean> }
-  readonly life: Life
+  readonly lifecycle: Lifecycle
   readonly gate: WriteGate
   readonly directory: Directory
   readonly random: Random
   readonly room: Pick<
     Room,
-    'fate' | 'link' | 'needsProof' | 'isRelated' | 'isEmptied' | 'noted' | 'noteCopy' | 'noteMerge'
+    'policy' | 'link' | 'needsProof' | 'isRelated' | 'isEmptied' | 'noted' | 'noteCopy' | 'noteMerge'
   >
   onChange(): void
   report(error: HarmonyError): void
@@ -82,7 +82,7 @@ function withRemedy(cause: unknown): unknown {
 export type FormerReader = 'read' | 'snapshot' | 'export'
 
 export class Staging {
-  private readonly host: StagingHost
+  private readonly deps: StagingDeps
   private readonly queue = new TaskQueue()
   /** Oldest first. After a copy there are two files, until the new one is known to be final. */
   private files: StagingFile[] = []
@@ -96,13 +96,13 @@ export class Staging {
   /** Set while batches could be added, but none was since the watermark reached `from`. */
   private stall: { readonly from: number; readonly cancel: Cancel } | undefined
 
-  constructor(host: StagingHost) {
-    this.host = host
+  constructor(deps: StagingDeps) {
+    this.deps = deps
   }
 
   /** STAGE2 */
   private get current(): StagingFile | undefined {
-    return this.files.filter(({ origin }) => origin !== this.host.life.peer.cluster).at(-1)
+    return this.files.filter(({ origin }) => origin !== this.deps.lifecycle.peer.cluster).at(-1)
   }
 
   /** The file of an unfinished merge. */
@@ -118,27 +118,27 @@ export class Staging {
 
   /** The peer has its data back, and still looks for the room to merge them (ROOM14). */
   private get isSetBack(): boolean {
-    const { peer, current } = this.host.life
+    const { peer, current } = this.deps.lifecycle
     if (this.addedTo !== peer.cluster) return false
     return current.phase.type === 'looking' && current.phase.visit.desired.options.onConflict === 'merge'
   }
 
   private get isDiscarding(): boolean {
-    return roomPhaseIn(this.host.life.current.phase)?.visit.desired.options.onConflict === 'discard-local'
+    return roomPhaseIn(this.deps.lifecycle.current.phase)?.visit.desired.options.onConflict === 'discard-local'
   }
 
   private get isAlone(): boolean {
-    const { peer } = this.host.life
+    const { peer } = this.deps.lifecycle
     const { isSoleVoter, hasOtherMembers } = membershipOf(peer.id, peer.progress().raft)
     return isSoleVoter && !hasOtherMembers
   }
 
   /** A newcomer adds items only to a cluster of its own: it may drop any other without a copy. */
   get state(): ClusterStatus['merge'] {
-    if (this.host.gate.isShut) return 'waiting'
+    if (this.deps.gate.isShut) return 'waiting'
     if (this.copy === undefined) return this.isSetBack ? 'waiting' : undefined
-    if (this.host.room.fate === 'wait') return 'waiting'
-    const { desired, phase } = this.host.life.current
+    if (this.deps.room.policy === 'wait') return 'waiting'
+    const { desired, phase } = this.deps.lifecycle.current
     if (this.isAlone && !this.isDiscarding && this.hasItems) return 'adding'
     return phase.type === 'member' || (phase.type === 'outside' && desired.type !== 'room') ? 'adding' : 'waiting'
   }
@@ -156,12 +156,12 @@ export class Staging {
   /** STAGE6. The store is the peer's own, and lacks a part of the state that it shows. */
   get isRestoring(): boolean {
     if (this.fileToShow === undefined || this.isDiscarding) return false
-    const { phase } = this.host.life.current
+    const { phase } = this.deps.lifecycle.current
     return phase.type === 'replacing' ? phase.into === undefined : this.isAlone
   }
 
   private get canAdd(): boolean {
-    return this.state === 'adding' && ['ok', 'solo'].includes(this.host.life.peer.summary().health)
+    return this.state === 'adding' && ['ok', 'solo'].includes(this.deps.lifecycle.peer.summary().health)
   }
 
   /** STAGE7. Undefined: the store answers. */
@@ -186,21 +186,21 @@ export class Staging {
 
   /** The cluster whose data local snapshots show. */
   get shownCluster(): string {
-    return this.fileToShow?.origin ?? this.host.life.peer.cluster
+    return this.fileToShow?.origin ?? this.deps.lifecycle.peer.cluster
   }
 
   /** `discard-local` makes no copy. Live results need a state all the same, to show drafts. */
   emptied(): FormerState | undefined {
-    if (!this.host.room.isEmptied) return undefined
+    if (!this.deps.room.isEmptied) return undefined
     this.refresh()
-    this.blank ??= new FormerState(this.host.life.peer.cluster, [], async () => [])
+    this.blank ??= new FormerState(this.deps.lifecycle.peer.cluster, [], async () => [])
     return this.blank
   }
 
   /** Call this when the peer or the files have changed. @param from The watermark's position. */
   refresh(from = this.stall?.from ?? 0): void {
     const { fileToShow: file, shown, blank } = this
-    if (blank !== undefined && (!this.host.room.isEmptied || blank.cluster !== this.host.life.peer.cluster)) {
+    if (blank !== undefined && (!this.deps.room.isEmptied || blank.cluster !== this.deps.lifecycle.peer.cluster)) {
       this.blank = undefined
       blank.end()
     }
@@ -211,12 +211,12 @@ export class Staging {
     if (file === undefined || !this.canAdd) return this.stopTiming()
     if (this.stall !== undefined && from <= this.stall.from) return
     const expire = async (): Promise<void> => {
-      if (file === this.fileToShow && this.canAdd) await file.expirePages().catch(this.host.report)
+      if (file === this.fileToShow && this.canAdd) await file.expirePages().catch(this.deps.report)
       this.stopTiming()
       this.refresh()
     }
     this.stopTiming()
-    this.stall = { from, cancel: this.host.core.clock.after(stalledMs, () => void this.queue.run(expire)) }
+    this.stall = { from, cancel: this.deps.core.clock.after(stalledMs, () => void this.queue.run(expire)) }
   }
 
   private stopTiming(): void {
@@ -226,20 +226,20 @@ export class Staging {
 
   /** Reads the files among these names, and removes those that do not count. */
   async load(names: readonly string[]): Promise<void> {
-    const { directory, life } = this.host
+    const { directory, lifecycle } = this.deps
     for (const number of names.flatMap(name => mergeNumberOf(name) ?? []).sort((a, b) => a - b)) {
       const file = new StagingFile(directory, number)
       this.lastNumber = number
       await file.load()
       const isCutShort = !file.isSealed && (file.id === '' || (file.origin === '' && this.files.length > 0))
-      if (isCutShort || file.origin === life.peer.cluster) {
+      if (isCutShort || file.origin === lifecycle.peer.cluster) {
         await file.remove()
         continue
       }
       this.files.push(file)
       if (file.isSealed) continue
       const message = 'the data that wait for a merge are damaged; only the part before the damage is merged'
-      this.host.report(new HarmonyError('CORRUPT', message))
+      this.deps.report(new HarmonyError('CORRUPT', message))
     }
     await this.keepOnly(this.current)
   }
@@ -250,7 +250,7 @@ export class Staging {
    * @param done Drops the data, unless it gets an error, or the join has ended meanwhile.
    */
   stageData(job: 'saving' | 'following', done: (error: unknown) => void): void {
-    const { gate, life, room, onChange } = this.host
+    const { gate, lifecycle, room, onChange } = this.deps
     const drained = gate.shut()
     onChange()
     const end = (error: unknown): void => {
@@ -261,8 +261,8 @@ export class Staging {
     void this.queue.run(async () => {
       await room.noted
       if (job === 'saving' && this.isDiscarding) return this.keepOnly(undefined).then(end, end)
-      if (job === 'saving' && room.needsProof && isContradicted(life.peer)) return end(unprovenCommits())
-      const origin = life.peer.cluster
+      if (job === 'saving' && room.needsProof && isContradicted(lifecycle.peer)) return end(unprovenCommits())
+      const origin = lifecycle.peer.cluster
       const isRedundant = job === 'following' && !this.hasItems
       const copy = (): Promise<StagingFile> => this.makeCopy(origin, isRedundant)
       // The other voters may follow a recovery meanwhile. The second copy then needs no leader.
@@ -273,17 +273,17 @@ export class Staging {
       if (file === undefined) return
       end(undefined)
       // The new file must not take effect if the data are later dropped for another reason.
-      if (life.peer.cluster === origin && life.current.phase.type !== 'replacing')
+      if (lifecycle.peer.cluster === origin && lifecycle.current.phase.type !== 'replacing')
         await this.keepOnly(this.current).catch(() => {})
     })
   }
 
   private async makeCopy(origin: string, isRedundant: boolean): Promise<StagingFile> {
-    const { core, life } = this.host
+    const { core, lifecycle } = this.deps
     const before = this.current
     await this.keepOnly(before)
     // A peer that has left the others has no leader, and takes no writes.
-    const { health } = life.peer.summary()
+    const { health } = lifecycle.peer.summary()
     const hasLeader = !isRedundant && (health === 'ok' || health === 'solo')
     const read: CoreReadOptions = {
       ...readDefaults,
@@ -294,9 +294,11 @@ export class Staging {
     const snapshot = await core.snapshot({ ...read, isWhole: true })
     const states = await takeStates({ name: new Uint8Array(), core, snapshot }, core, read)
     try {
-      const found = await Promise.all(states.map(one => branchOf(life.peer, randomId(this.host.random), one, read)))
+      const found = await Promise.all(
+        states.map(one => branchOf(lifecycle.peer, randomId(this.deps.random), one, read)),
+      )
       // Only a room with the same history has the rest of that import.
-      if (!this.host.room.isRelated && !(await core.isWholeIn(states[0]!.snapshot.name))) throw amidImport()
+      if (!this.deps.room.isRelated && !(await core.isWholeIn(states[0]!.snapshot.name))) throw amidImport()
       const own = states.map((one, n) => ({ ...one, history: found[n]!.histories[0]! }))
       // The store has only a part of the data if an earlier merge is unfinished.
       const earlier =
@@ -318,30 +320,30 @@ export class Staging {
     return this.queue.run(async () => {
       const { current } = this
       if (current?.id !== id || current.origin === '') return undefined
-      const { core, life, room } = this.host
-      const { fate } = room
+      const { core, lifecycle, room } = this.deps
+      const { policy } = room
       // The device has left its room since the caller has looked.
-      if (fate === 'wait') return undefined
+      if (policy === 'wait') return undefined
       this.refresh(from)
-      if (current.isRedundant && fate === 'add') return this.makeItemsOfPages(current)
-      if (fate !== 'delete') {
-        const host = { core, life, isAlone: this.isAlone, former: formerOf(room.link) }
-        const comparison = new Comparison(host, current, fate === 'prove')
+      if (current.isRedundant && policy === 'add') return this.makeItemsOfPages(current)
+      if (policy !== 'delete') {
+        const host = { core, lifecycle, isAlone: this.isAlone, former: formerOf(room.link) }
+        const comparison = new Comparison(host, current, policy === 'prove')
         const batch = await comparison.nextBatch(from)
         if (batch !== undefined && isUnrelated(batch)) await room.noteMerge(current.origin)
         if (batch !== undefined) return batch
         if (await comparison.isOfCopy()) await room.noteCopy()
         // The caller of such a join gets no list of conflicts.
-        if (await comparison.hasRefused()) this.host.report(new HarmonyError('ROOM_CONFLICT', leftBehind))
+        if (await comparison.hasRefused()) this.deps.report(new HarmonyError('ROOM_CONFLICT', leftBehind))
       }
-      this.addedTo = this.host.life.peer.cluster
+      this.addedTo = this.deps.lifecycle.peer.cluster
       // An older file would count again without this one.
       await this.keepOnly(current)
       const hasConflicts = (await current.conflicts(0)) !== undefined
       await this.keepOnly(
         hasConflicts ? await this.write('', { batches: all(at => current.conflicts(at), 0) }) : undefined,
       )
-      this.host.onChange()
+      this.deps.onChange()
       return undefined
     })
   }
@@ -364,7 +366,7 @@ export class Staging {
     }
     const contents = { batches: batches(), pages: file.allPages(), branches: [...file.branches.values()] }
     await this.keepOnly(await this.write(file.origin, contents))
-    this.host.onChange()
+    this.deps.onChange()
     return undefined
   }
 
@@ -422,9 +424,9 @@ export class Staging {
   }
 
   private async write(origin: string, contents: Contents): Promise<StagingFile> {
-    const file = new StagingFile(this.host.directory, ++this.lastNumber)
+    const file = new StagingFile(this.deps.directory, ++this.lastNumber)
     try {
-      await file.write(randomId(this.host.random), origin, contents)
+      await file.write(randomId(this.deps.random), origin, contents)
     } catch (error) {
       await file.remove().catch(() => {})
       throw error

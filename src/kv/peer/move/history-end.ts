@@ -2,8 +2,8 @@
 import * as advice from '../../../base/advice.ts'
 import { HarmonyError } from '../../../base/errors.ts'
 import { clusterId } from '../../../base/ids.ts'
-import type { Life } from '../../../engine/cluster/life/driver.ts'
-import { decodeHome } from '../../../engine/cluster/life/home.ts'
+import type { Lifecycle } from '../../../engine/cluster/lifecycle/driver.ts'
+import { decodeHome } from '../../../engine/cluster/lifecycle/home.ts'
 import type { Peer } from '../../../engine/cluster/peer.ts'
 import { manifestIn } from '../../../engine/cluster/witness/finding.ts'
 import { isSuccessor } from '../../../engine/recovery/lineage.ts'
@@ -11,7 +11,7 @@ import type { FormerRoom } from '../../encoding/link.ts'
 import { historyUpTo, lacksEndOf } from '../../merge/branch.ts'
 
 /** @param isWhole This peer has the sealed log, of which it may not have applied all. */
-export function endOfHistory({ peer, store }: Life, isWhole: boolean): FormerRoom {
+export function endOfHistory({ peer, store }: Lifecycle, isWhole: boolean): FormerRoom {
   const { cluster, replica, witness, spaces } = peer
   const { room = 0 } = decodeHome(store.superblock.home)
   // The place in space 0 says nothing of later commits in the others.

@@ -2,8 +2,8 @@
 import * as advice from '../../../base/advice.ts'
 import { HarmonyError, isHarmonyError } from '../../../base/errors.ts'
 import type { PeerId } from '../../../base/ids.ts'
-import type { Life } from '../../../engine/cluster/life/driver.ts'
-import { removedRow } from '../../../engine/cluster/lockout.ts'
+import type { Lifecycle } from '../../../engine/cluster/lifecycle/driver.ts'
+import { removedRow } from '../../../engine/cluster/revocation/revocation.ts'
 import { hasWitnessVote } from '../../../engine/raft/configuration.ts'
 import { removedDevicesMax } from '../../../engine/witness/wire.ts'
 import { pause } from '../../clocks/pause.ts'
@@ -11,22 +11,26 @@ import { changeIds, type Rows } from './rows.ts'
 import { lookEveryMs, patienceMs, unansweredPipesMax } from './seal.ts'
 
 /** @returns Why the witness will still answer that device. */
-export async function recordRemoval(life: Life, rows: Rows, device: PeerId): Promise<HarmonyError | undefined> {
+export async function recordRemoval(
+  lifecycle: Lifecycle,
+  rows: Rows,
+  device: PeerId,
+): Promise<HarmonyError | undefined> {
   const added = (ids: readonly string[]) => [...ids.filter(id => id !== device), device].slice(-removedDevicesMax)
   await changeIds(rows, removedRow, added).catch(error => {
     // A full witness takes no row, but refuses the device all the same.
     if (!isHarmonyError(error, 'QUOTA')) throw error
   })
-  const { peer, clientClock: clock } = life
+  const { peer, clientClock: clock } = lifecycle
   if (!hasWitnessVote(peer.progress().raft.configuration)) return undefined
   const asked = new Set<object>()
   for (const endMs = clock.now() + patienceMs; clock.now() < endMs; await pause(clock, lookEveryMs)) {
-    if (life.current.desired.type !== 'room') break
+    if (lifecycle.current.desired.type !== 'room') break
     const { server } = peer.witness
     const report = server?.report
     if (report === undefined) continue
     if (asked.has(report)) {
-      if (server!.lockout?.removed.includes(device)) return undefined
+      if (server!.revocation?.removed.includes(device)) return undefined
     } else if (asked.add(report).size > unansweredPipesMax) break
     else server!.send({ type: 'dismiss', device, isRemoved: true })
   }
@@ -34,6 +38,6 @@ export async function recordRemoval(life: Life, rows: Rows, device: PeerId): Pro
   return new HarmonyError('VERSION_MISMATCH', message)
 }
 
-export async function recordReturn({ peer: { id } }: Life, rows: Rows): Promise<void> {
+export async function recordReturn({ peer: { id } }: Lifecycle, rows: Rows): Promise<void> {
   await changeIds(rows, removedRow, ids => (ids.includes(id) ? ids.filter(other => other !== id) : undefined))
 }

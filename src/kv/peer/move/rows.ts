@@ -1,7 +1,10 @@
-/** Writes the rows with which a room keeps devices out. Their format is in `cluster/lockout.ts`. */
+/**
+ * Writes the rows with which a room keeps devices out. Their format is in
+ * `cluster/revocation/revocation.ts`.
+ */
 import { isHarmonyError } from '../../../base/errors.ts'
 import { timestamp } from '../../../base/ids.ts'
-import { decodeIds, encodeIds } from '../../../engine/cluster/lockout.ts'
+import { decodeIds, encodeIds } from '../../../engine/cluster/revocation/revocation.ts'
 import { readDefaults } from '../../options/options.ts'
 import type { Data, Spaces } from '../../ports/ports.ts'
 import { onlyOf } from '../../rows/own-row.ts'

@@ -6,11 +6,11 @@
  * SEAL5  Without `force`, that device has every commit of the room before it goes.
  */
 import { HarmonyError, isHarmonyError } from '../../../base/errors.ts'
-import type { Life } from '../../../engine/cluster/life/driver.ts'
-import { closed, leftWhileMoving } from '../../../engine/cluster/life/messages.ts'
-import { roomHasMoved, sealRow } from '../../../engine/cluster/lockout.ts'
+import type { Lifecycle } from '../../../engine/cluster/lifecycle/driver.ts'
+import { closed, leftWhileMoving } from '../../../engine/cluster/lifecycle/messages.ts'
 import { stretchedMs } from '../../../engine/cluster/network/margin.ts'
 import type { Peer } from '../../../engine/cluster/peer.ts'
+import { roomHasMoved, sealRow } from '../../../engine/cluster/revocation/revocation.ts'
 import { isWitnessed } from '../../../engine/raft/configuration.ts'
 import { pause } from '../../clocks/pause.ts'
 import { readDefaults } from '../../options/options.ts'
@@ -42,12 +42,12 @@ interface SealOptions {
  * @returns False: with `force`, the room goes on, or this peer lacks a part of its log.
  * @throws ROOM_CONFLICT, NO_QUORUM, VERSION_MISMATCH, ABORTED, CLOSED
  */
-export async function seal(life: Life, rows: Rows, options: () => SealOptions | undefined): Promise<boolean> {
-  const { clientClock: clock } = life
+export async function seal(lifecycle: Lifecycle, rows: Rows, options: () => SealOptions | undefined): Promise<boolean> {
+  const { clientClock: clock } = lifecycle
   const asked = new Set<object>()
   let progress = { received: 0, sinceMs: clock.now() }
   for (; ; await pause(clock, lookEveryMs)) {
-    const { peer, current } = life
+    const { peer, current } = lifecycle
     const wanted = options()
     if (current.desired.type === 'closed') throw closed()
     if (current.phase.type === 'stopped') throw current.phase.why
@@ -57,7 +57,7 @@ export async function seal(life: Life, rows: Rows, options: () => SealOptions | 
     const isOnWitness =
       witness.server?.isSealed ||
       (isWitnessed(peer.progress().raft.configuration) && witness.finding.type !== 'removed')
-    const step = isOnWitness ? stepOnWitness(peer, force, asked) : await stepByCommit(life, rows, force)
+    const step = isOnWitness ? stepOnWitness(peer, force, asked) : await stepByCommit(lifecycle, rows, force)
     if (step === 'done') return true
     if (witness.received !== progress.received) progress = { received: witness.received, sinceMs: clock.now() }
     const isLate = clock.now() - progress.sinceMs > patienceMs
@@ -74,9 +74,9 @@ type Step = 'done' | HarmonyError | undefined
 
 /** @param asked The reports of the pipes on which the request was sent. */
 function stepOnWitness(peer: Peer, force: boolean, asked: Set<object>): Step {
-  const { server, standing, finding, isChecked } = peer.witness
+  const { server, report: ownReport, finding, isChecked } = peer.witness
   const report = server?.report
-  const by = server?.lockout?.sealedBy
+  const by = server?.revocation?.sealedBy
   if (server?.state.type === 'sealed' && !asked.has(server.state)) {
     asked.add(server.state)
     server.send({ type: 'seal' })
@@ -93,18 +93,18 @@ function stepOnWitness(peer: Peer, force: boolean, asked: Set<object>): Step {
       return notSealed('VERSION_MISMATCH', 'the server of its witness is too old to seal it, and needs an update')
     server.send({ type: 'seal' })
   }
-  if (asked.has(report) && server.lockout === undefined) return undefined
-  if (standing?.outlook === 'never' || log === undefined)
+  if (asked.has(report) && server.revocation === undefined) return undefined
+  if (ownReport?.outlook === 'never' || log === undefined)
     return notSealed('ROOM_CONFLICT', 'its witness does not have the history of this device')
   if (by === undefined || !isChecked) return undefined
   // The leader of a later term had all entries of the witness that could ever commit.
   return peer.replica?.has(log.last) || peer.progress().raft.lastTerm > log.last.term ? 'done' : undefined
 }
 
-async function stepByCommit({ peer, clientClock }: Life, rows: Rows, force: boolean): Promise<Step> {
-  const { id, cluster, lockout, links } = peer
-  if (lockout.sealedBy !== undefined) {
-    if (lockout.sealedBy !== id && !force) return new HarmonyError('ROOM_CONFLICT', roomHasMoved)
+async function stepByCommit({ peer, clientClock }: Lifecycle, rows: Rows, force: boolean): Promise<Step> {
+  const { id, cluster, revocation, links } = peer
+  if (revocation.sealedBy !== undefined) {
+    if (revocation.sealedBy !== id && !force) return new HarmonyError('ROOM_CONFLICT', roomHasMoved)
     peer.replica?.wake()
     if (links.adverts.size > 0) await pause(clientClock, stretchedMs(links, links.adverts.keys(), spreadMs))
     return 'done'
@@ -118,7 +118,7 @@ async function stepByCommit({ peer, clientClock }: Life, rows: Rows, force: bool
   } catch (error) {
     if (!isHarmonyError(error)) throw error
     // The seal fails all calls under way, and so its own write.
-    if (lockout.sealedBy !== undefined || peer.witness.server?.isSealed || error.code === 'CLOSED') return undefined
+    if (revocation.sealedBy !== undefined || peer.witness.server?.isSealed || error.code === 'CLOSED') return undefined
     return notSealed(error.code === 'TIMEOUT' ? 'NO_QUORUM' : error.code, error.message)
   }
   return undefined

@@ -9,7 +9,7 @@
  *       split neither deletes nor overwrites.
  */
 
-import { decodeIds } from '../../../engine/cluster/lockout.ts'
+import { decodeIds } from '../../../engine/cluster/revocation/revocation.ts'
 import { systemRows } from '../../../engine/raft-group/system-rows.ts'
 import { branchesRow } from '../../merge/notes.ts'
 import { readDefaults } from '../../options/options.ts'

@@ -1,8 +1,8 @@
 /** Short connections to the witness of a room that the peer is not in. */
 import { HarmonyError } from '../../../base/errors.ts'
 import { isGeneratedSecret } from '../../../base/secret.ts'
-import type { Life } from '../../../engine/cluster/life/driver.ts'
-import { closed } from '../../../engine/cluster/life/messages.ts'
+import type { Lifecycle } from '../../../engine/cluster/lifecycle/driver.ts'
+import { closed } from '../../../engine/cluster/lifecycle/messages.ts'
 import { WitnessConnection } from '../../../engine/cluster/witness/connection.ts'
 import { findingOf } from '../../../engine/cluster/witness/finding.ts'
 import { WitnessKeys } from '../../../engine/cluster/witness/keys.ts'
@@ -11,19 +11,19 @@ import { pause } from '../../clocks/pause.ts'
 import type { CoreJoin } from '../../ports/ports.ts'
 import { lookEveryMs, patienceMs } from './seal.ts'
 
-export interface VisitHost {
-  readonly life: Life
+export interface VisitDeps {
+  readonly lifecycle: Lifecycle
   readonly platform: Pick<Platform, 'clock' | 'random'>
   rendezvous(join: CoreJoin): readonly Rendezvous[]
 }
 
 /** @throws NO_QUORUM, the refusal of the witness, CLOSED. */
-export async function probeWitness(host: VisitHost, join: CoreJoin): Promise<void> {
-  const { cluster } = host.life.peer
+export async function probeWitness(deps: VisitDeps, join: CoreJoin): Promise<void> {
+  const { cluster } = deps.lifecycle.peer
   const findingAt = ({ state }: WitnessConnection) => findingOf(state, cluster, undefined)
   // Lack of space must not keep a lost device in the room.
   const answers = (one: WitnessConnection): boolean => one.report !== undefined || findingAt(one).type === 'full'
-  const findings = await visit(host, join, (all, isLate) => {
+  const findings = await visit(deps, join, (all, isLate) => {
     if (all.some(answers)) return []
     const found = all.map(findingAt)
     if (!isLate && found.some(({ type }) => type !== 'refused')) return undefined
@@ -38,11 +38,11 @@ export async function probeWitness(host: VisitHost, join: CoreJoin): Promise<voi
 }
 
 /** SEAL9. Resolves with whether a witness has answered, and no other is silent. */
-export function sealAgain(host: VisitHost, join: CoreJoin): Promise<boolean> {
+export function sealAgain(deps: VisitDeps, join: CoreJoin): Promise<boolean> {
   const asked = new Set<object>()
-  const isDone = ({ state, lockout }: WitnessConnection): boolean =>
-    state.type === 'sealed' || state.type === 'none' || lockout !== undefined
-  return visit(host, join, (all, isLate) => {
+  const isDone = ({ state, revocation }: WitnessConnection): boolean =>
+    state.type === 'sealed' || state.type === 'none' || revocation !== undefined
+  return visit(deps, join, (all, isLate) => {
     for (const connection of all) {
       const { report } = connection
       if (report === undefined || asked.has(report)) continue
@@ -55,12 +55,12 @@ export function sealAgain(host: VisitHost, join: CoreJoin): Promise<boolean> {
 
 /** @param look Returns the result, or undefined to wait. Once `isLate`, it must return a result. */
 async function visit<T>(
-  { life, platform, rendezvous }: VisitHost,
+  { lifecycle, platform, rendezvous }: VisitDeps,
   join: CoreJoin,
   look: (connections: readonly WitnessConnection[], isLate: boolean) => T | undefined,
 ): Promise<T> {
   const { room, secret } = join
-  const self = life.peer.id
+  const self = lifecycle.peer.id
   const keys = new WitnessKeys(room, secret, platform.random)
   const [no, ignore] = [() => false, () => {}]
   const ways = isGeneratedSecret(secret) ? rendezvous(join).filter(way => !way.isPublic && !way.isLocal) : []
@@ -73,10 +73,10 @@ async function visit<T>(
     return { connection, session: connection.beside(way).connect(room, self, { onMessage: ignore, onState: ignore }) }
   })
   const connections = visits.map(({ connection }) => connection)
-  const clock = life.clientClock
+  const clock = lifecycle.clientClock
   try {
     for (const endMs = clock.now() + patienceMs; ; await pause(clock, lookEveryMs)) {
-      if (life.current.desired.type === 'closed') throw closed()
+      if (lifecycle.current.desired.type === 'closed') throw closed()
       const result = look(connections, clock.now() > endMs)
       if (result !== undefined) return result
     }

@@ -24,7 +24,7 @@ import { importRow, underReplacement } from '../../rows/backup-rows.ts'
 import { type Changes, changesData, checksCatalog, isSingleBlindChange, isStepOfMerge } from './app-calls.ts'
 import { isMark } from './whole-view.ts'
 
-export interface ReadableHost {
+export interface ReadableDeps {
   /** The clients of the present peer. */
   clients(): DataClients
   clock(): Pick<Clock, 'now' | 'after'>
@@ -44,7 +44,7 @@ const neverHolds: WriteCheck = { key: importRow, at: timestamp(1) }
 const local = { consistency: 'local' } as const
 
 export class ReadableState {
-  private readonly host: ReadableHost
+  private readonly deps: ReadableDeps
   /** WHOLE4: the last state that was found whole. */
   private wholeAt = -1
   private wholeIn = ''
@@ -55,8 +55,8 @@ export class ReadableState {
   private readonly waiting = { reads: new Set<() => void>(), writes: new Set<() => void>() }
   private isLooking = false
 
-  constructor(host: ReadableHost) {
-    this.host = host
+  constructor(deps: ReadableDeps) {
+    this.deps = deps
   }
 
   /** @param view The newest state of the store. */
@@ -65,11 +65,11 @@ export class ReadableState {
   }
 
   get isDatabaseIncomplete(): boolean {
-    return this.host.isRestoring() || this.host.home()?.peek() === false
+    return this.deps.isRestoring() || this.deps.home()?.peek() === false
   }
 
   private get isKnownWhole(): boolean {
-    return this.wholeAt === this.host.clients().stateTimestamp && this.wholeIn === this.host.timeline()
+    return this.wholeAt === this.deps.clients().stateTimestamp && this.wholeIn === this.deps.timeline()
   }
 
   private readonly isUnmarked = (view: View): boolean => {
@@ -77,12 +77,12 @@ export class ReadableState {
     const row = view.find(importRow)
     if (isMark(row)) return false
     const at = row === undefined ? timestamp(0) : timestampOf(row.value, row.valueFrom, row.valueTo)
-    if (at !== this.rowAt && at > 0 && this.rowAt > 0) this.advancedMs = this.host.clock().now()
+    if (at !== this.rowAt && at > 0 && this.rowAt > 0) this.advancedMs = this.deps.clock().now()
     this.rowAt = at
-    const { calm, stateTimestamp } = this.host.clients()
+    const { calm, stateTimestamp } = this.deps.clients()
     // An undecided transaction across spaces may hide the row.
     this.wholeAt = calm === undefined ? -1 : stateTimestamp
-    this.wholeIn = this.host.timeline()
+    this.wholeIn = this.deps.timeline()
     return true
   }
 
@@ -90,7 +90,7 @@ export class ReadableState {
   private peek(): boolean | undefined {
     if (this.isKnownWhole) return true
     try {
-      return this.host.clients().peek(local, this.isUnmarked)?.value
+      return this.deps.clients().peek(local, this.isUnmarked)?.value
     } catch {
       // The call itself reports why the peer cannot be used.
       return undefined
@@ -108,7 +108,7 @@ export class ReadableState {
   }
 
   isRestoringWith(write: Changes): boolean {
-    return this.host.isRestoring() && isStepOfMerge(write)
+    return this.deps.isRestoring() && isStepOfMerge(write)
   }
 
   get holdsBackData(): boolean {
@@ -119,7 +119,7 @@ export class ReadableState {
   checksOf(write: Changes): readonly WriteCheck[] {
     const { checks } = write
     if (!changesData(write) || this.isRestoringWith(write)) return checks
-    if (this.host.isRestoring()) return [neverHolds, ...checks]
+    if (this.deps.isRestoring()) return [neverHolds, ...checks]
     if (checksCatalog(write)) return checks
     if (this.peek() === true && (isSingleBlindChange(write) || this.isImportRunning)) return checks
     return [{ key: importRow, at: this.rowAt }, ...checks]
@@ -127,7 +127,7 @@ export class ReadableState {
 
   /** While an import runs, no condition on its row would hold for long enough. */
   private get isImportRunning(): boolean {
-    return this.rowAt > 0 && this.host.clock().now() - this.advancedMs < runningMs
+    return this.rowAt > 0 && this.deps.clock().now() - this.advancedMs < runningMs
   }
 
   /** WHOLE1. Live results keep their values and ask again, so they are refused at once. */
@@ -145,7 +145,7 @@ export class ReadableState {
   }
 
   private later<T>(queue: Set<() => void>, timeoutMs: number, call: (leftMs: number) => T | Promise<T>): Promise<T> {
-    const clock = this.host.clock()
+    const clock = this.deps.clock()
     const untilMs = clock.now() + timeoutMs
     return new Promise((resolve, reject) => {
       const expire = (): void => {
@@ -168,8 +168,8 @@ export class ReadableState {
     const { reads, writes } = this.waiting
     if (this.isLooking || reads.size + writes.size === 0) return
     this.isLooking = true
-    this.host.clock().after(lookEveryMs, () =>
-      this.host.clients().read(local, timeoutMsDefault, this.isUnmarked, found => {
+    this.deps.clock().after(lookEveryMs, () =>
+      this.deps.clients().read(local, timeoutMsDefault, this.isUnmarked, found => {
         this.isLooking = false
         if (found === false || (found === true && this.isDatabaseIncomplete)) return this.lookSoon()
         // Calls resume after an error too. Each then gets that error itself.

@@ -15,7 +15,7 @@ import type { HeldState } from './held-snapshots.ts'
 
 const lookEveryMs = 50
 
-export interface ExportHost {
+export interface ExportDeps {
   readonly clock: Clock
   holding(): Holding
   hasItems(): boolean
@@ -30,34 +30,34 @@ export interface ExportHost {
 }
 
 /** @throws NO_QUORUM, TIMEOUT, CONFLICT, and the errors of a snapshot. */
-export async function stateToExport(host: ExportHost, options: CoreReadOptions): Promise<HeldState> {
-  const { clock } = host
+export async function stateToExport(deps: ExportDeps, options: CoreReadOptions): Promise<HeldState> {
+  const { clock } = deps
   const untilMs = clock.now() + options.timeoutMs
   for (let { timeoutMs } = options; ; timeoutMs = Math.max(1, untilMs - clock.now())) {
-    if (host.holding() === 'nothing') {
-      await untilArrival(host, untilMs)
+    if (deps.holding() === 'nothing') {
+      await untilArrival(deps, untilMs)
       continue
     }
-    const isFormer = options.consistency === 'local' && host.hasFormerData()
-    const state = await host.take({ ...options, timeoutMs })
+    const isFormer = options.consistency === 'local' && deps.hasFormerData()
+    const state = await deps.take({ ...options, timeoutMs })
     // The store may have been dropped while the snapshot waited.
-    const isPartial = host.hasItems() && !isFormer && !state.isDetached && options.exports !== 'room'
-    if (!isPartial && host.holding() !== 'nothing') return state
-    host.release(state)
+    const isPartial = deps.hasItems() && !isFormer && !state.isDetached && options.exports !== 'room'
+    if (!isPartial && deps.holding() !== 'nothing') return state
+    deps.release(state)
     if (isPartial) throw amidMerge()
   }
 }
 
-async function untilArrival(host: ExportHost, untilMs: number): Promise<void> {
+async function untilArrival(deps: ExportDeps, untilMs: number): Promise<void> {
   for (;;) {
     // A join that has failed leaves an empty database, which is not what the caller has asked for.
-    if (!host.isJoining()) throw noData('NO_QUORUM')
-    if (host.holding() !== 'nothing') return
-    const refusal = host.refusal()
+    if (!deps.isJoining()) throw noData('NO_QUORUM')
+    if (deps.holding() !== 'nothing') return
+    const refusal = deps.refusal()
     if (refusal !== undefined) throw refusal.code === 'NO_QUORUM' ? noData('NO_QUORUM', refusal) : refusal
-    const leftMs = untilMs - host.clock.now()
+    const leftMs = untilMs - deps.clock.now()
     if (leftMs <= 0) throw noData('TIMEOUT')
-    await pause(host.clock, Math.min(lookEveryMs, leftMs))
+    await pause(deps.clock, Math.min(lookEveryMs, leftMs))
   }
 }
 

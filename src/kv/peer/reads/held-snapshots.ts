@@ -80,7 +80,7 @@ export class HeldSnapshots {
   /** Shares the newest snapshot if no commit has followed it. */
   takeNewest(by: 'scans' | 'users'): HeldState | undefined {
     const { newest } = this
-    if (newest?.snapshot.standing() !== 'present') return undefined
+    if (newest?.snapshot.status() !== 'present') return undefined
     newest[by]++
     this.used(newest)
     return newest

@@ -1,6 +1,6 @@
 /**
  * One state of several spaces. They have no common version, so for a moment nothing changes in any
- * of them (`cluster/spaces/settlement.ts`), and a snapshot is taken in each.
+ * of them (`cluster/spaces/coordinator-driver.ts`), and a snapshot is taken in each.
  */
 import { HarmonyError } from '../../../base/errors.ts'
 import type { GroupId } from '../../../base/ids.ts'
@@ -10,7 +10,7 @@ import type { Clock } from '../../../platform.ts'
 import type { CoreSnapshot, SpaceState } from '../../ports/ports.ts'
 import { outcome } from '../outcome.ts'
 
-export interface MomentHost {
+export interface MomentDeps {
   readonly clock: Pick<Clock, 'now'>
   readonly spaces: Spaces
   /** Waits until no transaction is undecided there. Undefined: the database itself. */
@@ -20,11 +20,11 @@ export interface MomentHost {
 
 /** @param names Encoded. Undefined: all spaces that exist. */
 export async function takeMoment(
-  host: MomentHost,
+  deps: MomentDeps,
   names: readonly Uint8Array[] | undefined,
   timeoutMs: number,
 ): Promise<readonly SpaceState[]> {
-  const { clock, spaces } = host
+  const { clock, spaces } = deps
   const deadlineMs = clock.now() + timeoutMs
   for (;;) {
     const leftMs = deadlineMs - clock.now()
@@ -33,7 +33,7 @@ export async function takeMoment(
       throw new HarmonyError('TIMEOUT', message, { retryable: true })
     }
     const listed = await namesOf(spaces, leftMs)
-    const taken = await new Moment(host, names ?? listed, listed).take(leftMs)
+    const taken = await new Moment(deps, names ?? listed, listed).take(leftMs)
     if (taken !== undefined) return taken
   }
 }
@@ -42,22 +42,22 @@ const namesOf = async (spaces: Spaces, timeoutMs: number): Promise<readonly Uint
   outcome<readonly Uint8Array[]>(done => spaces.names(timeoutMs, done))
 
 class Moment {
-  private readonly host: MomentHost
+  private readonly deps: MomentDeps
   private readonly names: readonly Uint8Array[]
   private readonly revision: string
   private readonly taken: SpaceState[] = []
   private failed: unknown
   private isOver = false
 
-  constructor(host: MomentHost, names: readonly Uint8Array[], listed: readonly Uint8Array[]) {
-    this.host = host
+  constructor(deps: MomentDeps, names: readonly Uint8Array[], listed: readonly Uint8Array[]) {
+    this.deps = deps
     this.names = names
     this.revision = listed.join(' ')
   }
 
   /** Undefined if the moment passed too soon, or if a space was created or dropped. */
   async take(timeoutMs: number): Promise<readonly SpaceState[] | undefined> {
-    const { spaces } = this.host
+    const { spaces } = this.deps
     const byGroup = new Map<GroupId, Uint8Array | undefined>([[group0, undefined]])
     for (const name of this.names) {
       const row = spaces.directory.find(name)
@@ -78,11 +78,11 @@ class Moment {
         groups: [...byGroup.keys()],
         look: (group: GroupId, next: (isDone: boolean) => void) => void look(group).then(next),
       }
-      spaces.settlement.freeze(group0, moment, timeoutMs, resolve)
+      spaces.coordinatorDriver.freeze(group0, moment, timeoutMs, resolve)
     })
     if (isDone === true) return this.taken.sort((a, b) => this.placeOf(a) - this.placeOf(b))
     this.isOver = true
-    for (const { space, state } of this.taken) this.host.release(space, state.name)
+    for (const { space, state } of this.taken) this.deps.release(space, state.name)
     if (isDone !== false) throw isDone
     if (this.failed !== undefined) throw this.failed
     return undefined
@@ -90,7 +90,7 @@ class Moment {
 
   /** While the directory cannot change, spaces that do not exist stay empty. */
   private async readAbsent(present: ReadonlyMap<GroupId, Uint8Array | undefined>, timeoutMs: number): Promise<boolean> {
-    const { spaces } = this.host
+    const { spaces } = this.deps
     const listed = await namesOf(spaces, timeoutMs)
     if (listed.join(' ') !== this.revision) return false
     const there = [...present.values()]
@@ -102,8 +102,8 @@ class Moment {
 
   /** If another space has refused meanwhile, nothing else would release the state. */
   private async add(space: Uint8Array | undefined, timeoutMs: number): Promise<void> {
-    const state = await this.host.snapshot(space, timeoutMs)
-    if (this.isOver) this.host.release(space, state.name)
+    const state = await this.deps.snapshot(space, timeoutMs)
+    if (this.isOver) this.deps.release(space, state.name)
     else this.taken.push({ space, state })
   }
 

@@ -4,7 +4,7 @@
  * device has another cluster.
  */
 import type { ClusterId } from '../../../base/ids.ts'
-import type { RoomHash } from '../../../engine/cluster/life/home.ts'
+import type { RoomHash } from '../../../engine/cluster/lifecycle/home.ts'
 import { areRelated } from '../../../engine/recovery/lineage.ts'
 import { formerOf } from '../../encoding/link.ts'
 import type { CoreJoin, DraftRooms } from '../../ports/ports.ts'

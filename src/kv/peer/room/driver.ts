@@ -5,10 +5,10 @@
 import * as advice from '../../../base/advice.ts'
 import { unreachable } from '../../../base/assert.ts'
 import { HarmonyError, isHarmonyError } from '../../../base/errors.ts'
-import type { Life } from '../../../engine/cluster/life/driver.ts'
-import { decodeHome, hasBeenMember, isAtHome, roomHashOf } from '../../../engine/cluster/life/home.ts'
-import { closed } from '../../../engine/cluster/life/messages.ts'
-import type { Declaration } from '../../../engine/cluster/peer-host.ts'
+import type { Lifecycle } from '../../../engine/cluster/lifecycle/driver.ts'
+import { decodeHome, hasBeenMember, isAtHome, roomHashOf } from '../../../engine/cluster/lifecycle/home.ts'
+import { closed } from '../../../engine/cluster/lifecycle/messages.ts'
+import type { Declaration } from '../../../engine/cluster/peer-deps.ts'
 import { fatalError } from '../../../engine/cluster/refusals.ts'
 import type { Directory, Platform } from '../../../platform.ts'
 import { pause } from '../../clocks/pause.ts'
@@ -22,7 +22,7 @@ import { recordReturn } from '../move/removal.ts'
 import type { Rows } from '../move/rows.ts'
 import { lookEveryMs, patienceMs, seal } from '../move/seal.ts'
 import { hasMergedBranches, hasSplitFrom, noteSplit } from '../move/splits.ts'
-import { probeWitness, sealAgain, type VisitHost } from '../move/witness-visits.ts'
+import { probeWitness, sealAgain, type VisitDeps } from '../move/witness-visits.ts'
 import { outcome } from '../outcome.ts'
 import { droppedIn, isVoid, withJoin } from './discards.ts'
 import { holdingOf } from './holding.ts'
@@ -30,11 +30,11 @@ import { type Discard, LinkFile, type Passage } from './link-file.ts'
 import * as machine from './machine.ts'
 import { withMerge } from './merges.ts'
 import { draftRooms, onlyInserts, passageOf, roomOfData, withPassage } from './passages.ts'
-import { Stays } from './stay.ts'
+import { RoomSessions } from './room-session.ts'
 import { viewOf } from './view.ts'
 
-export interface RoomHost extends VisitHost {
-  readonly life: Life
+export interface RoomDeps extends VisitDeps {
+  readonly lifecycle: Lifecycle
   readonly directory: Directory
   readonly platform: Pick<Platform, 'clock' | 'random'>
   readonly rows: Rows
@@ -45,7 +45,7 @@ export interface RoomHost extends VisitHost {
   report(error: HarmonyError): void
   /** Another device has moved the room. */
   onMoved(): void
-  /** `fate` or `hasMoved` may have changed. */
+  /** `policy` or `hasMoved` may have changed. */
   onChange(): void
 }
 
@@ -57,8 +57,8 @@ export class Room {
   readonly file: LinkFile
   /** Resolves when the last passage is stored. The store is not dropped before. Never rejects. */
   noted: Promise<void> | undefined
-  private readonly host: RoomHost
-  private readonly stays: Stays
+  private readonly deps: RoomDeps
+  private readonly sessions: RoomSessions
   private readonly view: machine.View
   private state = machine.initialState
   /** A queue, so that no effect re-enters the machine. The first event is being handled. */
@@ -66,11 +66,11 @@ export class Room {
   private readonly callers = new Map<machine.CallId, Answer>()
   private lastCall: machine.CallId = 0
 
-  constructor(host: RoomHost) {
-    this.host = host
-    this.file = new LinkFile(host.directory)
-    this.stays = new Stays({ ...host, report: this.report })
-    this.view = viewOf(host, this.stays)
+  constructor(deps: RoomDeps) {
+    this.deps = deps
+    this.file = new LinkFile(deps.directory)
+    this.sessions = new RoomSessions({ ...deps, report: this.report })
+    this.view = viewOf(deps, this.sessions)
   }
 
   /** The link whose room `open` joins. */
@@ -79,7 +79,7 @@ export class Room {
   }
 
   get isInRoom(): boolean {
-    return this.stays.current !== undefined
+    return this.sessions.current !== undefined
   }
 
   get draftRooms(): DraftRooms {
@@ -93,7 +93,7 @@ export class Room {
   /** A tool joins no room, but the file may say that an empty device is on its way to one. */
   private get storedJoin(): Pick<CoreJoin, 'room' | 'bootstrap'> | undefined {
     const { link, view } = this
-    if (view.stay !== undefined || view.hasData) return undefined
+    if (view.session !== undefined || view.hasData) return undefined
     const room = link === undefined ? this.sought : decodeLink(link).room
     return room === undefined ? undefined : { room, bootstrap: false }
   }
@@ -114,7 +114,7 @@ export class Room {
     return machine.currentJoin(this.state, this.view)
   }
 
-  /** See `PeerHost.declaration`. */
+  /** See `PeerDeps.declaration`. */
   get declaration(): Declaration | undefined {
     const join = this.currentJoin
     const count = join === undefined ? this.state.servers : join.servers?.count
@@ -131,18 +131,20 @@ export class Room {
 
   /** The peer is a cluster of its own, and still looks for its room. */
   get isStranger(): boolean {
-    const { stay, home, hasOtherMembers } = this.view
-    return stay !== undefined && stay.bootstrap !== true && !hasOtherMembers && !isAtHome(home, roomHashOf(stay))
+    const { session, home, hasOtherMembers } = this.view
+    return (
+      session !== undefined && session.bootstrap !== true && !hasOtherMembers && !isAtHome(home, roomHashOf(session))
+    )
   }
 
   /** Counts a join as the current one while the peer has no stay. Returns what ends that. */
   expect(join: CoreJoin): () => void {
     const own = { ...join }
     this.sendAtOnce({ type: 'expect', join: own })
-    this.host.onChange()
+    this.deps.onChange()
     return () => {
       this.sendAtOnce({ type: 'ended', join: own })
-      this.host.onChange()
+      this.deps.onChange()
     }
   }
 
@@ -152,7 +154,7 @@ export class Room {
     return {
       shown,
       merges,
-      isDiscarding: view.stay?.onConflict === 'discard-local' && !view.isMember,
+      isDiscarding: view.session?.onConflict === 'discard-local' && !view.isMember,
       dropped: discards.length === 0 ? [] : droppedIn(discards, this.draftRooms.left, this.link, view),
     }
   }
@@ -160,7 +162,7 @@ export class Room {
   /** `discard-local` has dropped the data, and the store cannot answer local reads yet. */
   get isEmptied(): boolean {
     const [last] = this.file.discards
-    const { store, peer } = this.host.life
+    const { store, peer } = this.deps.lifecycle
     return last !== undefined && store.generation <= last.generation + 1 && peer.clients.awaitsCatchUp
   }
 
@@ -168,19 +170,19 @@ export class Room {
     return machine.hasMoved(this.state, this.view)
   }
 
-  get fate(): machine.Fate | undefined {
-    return machine.fateOf(this.state.links, this.view)
+  get policy(): machine.StagedDataPolicy | undefined {
+    return machine.policyOf(this.state.links, this.view)
   }
 
   /** The application has not allowed the present switch to bring commits along (SEAL7). */
   get needsProof(): boolean {
-    return this.view.stay?.onConflict === 'fail' && this.isSwitching
+    return this.view.session?.onConflict === 'fail' && this.isSwitching
   }
 
   /** The room of the stay is that of the device's data, or the one to which that has moved. */
   get isRelated(): boolean {
-    const { stay, home } = this.view
-    return this.isSwitching || (stay !== undefined && home.room === roomHashOf(stay))
+    const { session, home } = this.view
+    return this.isSwitching || (session !== undefined && home.room === roomHashOf(session))
   }
 
   private get isSwitching(): boolean {
@@ -220,7 +222,7 @@ export class Room {
 
   share(options: CoreShare): Promise<string> {
     const id = this.lastCall + 1
-    const cancel = this.host.life.clientClock.after(patienceMs, () => this.send({ type: 'overdue', id }))
+    const cancel = this.deps.lifecycle.clientClock.after(patienceMs, () => this.send({ type: 'overdue', id }))
     return this.call(() => ({ type: 'share', id, options })).finally(cancel) as Promise<string>
   }
 
@@ -230,9 +232,9 @@ export class Room {
     if (options.signaling !== undefined && `${options.signaling}` !== `${decodeLink(link).signaling}`)
       return this.move(options)
     // The caller will pass the link on, and may then close this device.
-    const witness = () => this.host.life.peer.witness
+    const witness = () => this.deps.lifecycle.peer.witness
     await this.until(
-      () => witness().standing?.status !== 'joining',
+      () => witness().report?.status !== 'joining',
       () => witness().uploaded !== undefined,
     )
     return link
@@ -245,7 +247,7 @@ export class Room {
 
   /** D41. The peer is about to add unrelated data, which were those of this cluster. */
   async noteMerge(origin: string): Promise<void> {
-    const { id, cluster } = this.host.life.peer
+    const { id, cluster } = this.deps.lifecycle.peer
     const merges = withMerge(this.file.merges, { self: id, clusterId: cluster }, origin)
     if (merges === this.file.merges) return
     this.file.merges = merges
@@ -254,7 +256,7 @@ export class Room {
 
   /** Called after each change of the peer. */
   onChange(): void {
-    this.stays.onChange()
+    this.sessions.onChange()
     const { discards } = this.file
     if (discards.length > 0 && isVoid(discards[0]!, this.view)) this.noteDiscards(discards.slice(1))
     // Until its end, a join may still drop the store that outdates the note.
@@ -272,13 +274,13 @@ export class Room {
   private send(event: machine.Event): void {
     const { events } = this
     if (events.push(event) > 1) return
-    for (; events.length > 0; events.shift()) this.host.life.peer.guarded(() => this.handle(events[0]!))
+    for (; events.length > 0; events.shift()) this.deps.lifecycle.peer.guarded(() => this.handle(events[0]!))
   }
 
   private sendAtOnce(event: machine.Expectation): void {
     const [state, failsRequests] = machine.stepAtOnce(this.state, event, this.view)
     this.state = state
-    if (failsRequests) this.host.life.peer.failHeldRequests()
+    if (failsRequests) this.deps.lifecycle.peer.failHeldRequests()
   }
 
   private handle(event: machine.Event): void {
@@ -287,11 +289,11 @@ export class Room {
     this.state = state
     for (const effect of effects) this.run(effect)
     if (effects.some(({ type }) => type === 'start')) this.events.push(tick)
-    if (state.links !== before.links || state.change?.kind !== before.change?.kind) this.host.onChange()
+    if (state.links !== before.links || state.change?.kind !== before.change?.kind) this.deps.onChange()
   }
 
   private run(effect: machine.Effect): void {
-    const { host } = this
+    const { deps } = this
     switch (effect.type) {
       case 'start': {
         const { job } = effect
@@ -304,13 +306,13 @@ export class Room {
         return this.answer(effect.id, effect.result)
       case 'pass': {
         const { id, join } = effect
-        return void this.stays.join(join, (join.link ?? this.link) !== undefined).then(
+        return void this.sessions.join(join, (join.link ?? this.link) !== undefined).then(
           () => this.send({ type: 'passed', id, error: undefined }),
           error => this.send({ type: 'passed', id, error: fatalError(error) }),
         )
       }
       case 'answerUnlessSplit':
-        return void hasSplitFrom(host.rows, effect.cluster).then(
+        return void hasSplitFrom(deps.rows, effect.cluster).then(
           isSplit => this.answer(effect.id, isSplit ? inCopy() : undefined),
           error => this.answer(effect.id, fatalError(error)),
         )
@@ -319,9 +321,9 @@ export class Room {
       case 'report':
         return this.report(effect.error)
       case 'dropDecisions':
-        return this.stays.dropDecisions()
+        return this.sessions.dropDecisions()
       case 'tellMoved':
-        return host.onMoved()
+        return deps.onMoved()
       default:
         unreachable(effect)
     }
@@ -333,39 +335,39 @@ export class Room {
   }
 
   private async work(job: machine.Job): Promise<machine.Sealed | undefined> {
-    const { host } = this
-    const { life, rows } = host
+    const { deps } = this
+    const { lifecycle, rows } = deps
     switch (job.type) {
       case 'store':
         return void (await this.file.save(job.links))
       case 'enter':
         return void (await this.enter(job.join, job.replaces === true))
       case 'leave':
-        return void (await host.leave())
+        return void (await deps.leave())
       case 'abandon':
-        return void life.peer.lockout.setAbandoned(job.isAbandoned)
+        return void lifecycle.peer.revocation.setAbandoned(job.isAbandoned)
       case 'flush':
-        return outcome<undefined>(done => life.store.wal.flush(done))
+        return outcome<undefined>(done => lifecycle.store.wal.flush(done))
       case 'recover':
-        return void (await outcome(done => life.recover(done)))
+        return void (await outcome(done => lifecycle.recover(done)))
       case 'noteSplit':
-        return void (await noteSplit(rows, job.cluster, life.peer.cluster))
+        return void (await noteSplit(rows, job.cluster, lifecycle.peer.cluster))
       case 'noteOrigin': {
-        const { cluster } = life.peer
+        const { cluster } = lifecycle.peer
         if (job.hasPast || (await hasMergedBranches(rows))) await noteSplit(rows, cluster, cluster)
         return undefined
       }
       case 'compare':
-        await this.until(() => life.peer.progress().raft.applied >= life.peer.progress().raft.commit)
-        if (isBeyond(life.peer, formerOf(job.link))) throw unprovenCommits()
+        await this.until(() => lifecycle.peer.progress().raft.applied >= lifecycle.peer.progress().raft.commit)
+        if (isBeyond(lifecycle.peer, formerOf(job.link))) throw unprovenCommits()
         return undefined
       case 'probe':
-        return void (await probeWitness(host, this.visitOf(job.link)))
+        return void (await probeWitness(deps, this.visitOf(job.link)))
       case 'seal': {
-        const isWhole = await seal(life, rows, () => machine.sealOptions(this.state, job))
+        const isWhole = await seal(lifecycle, rows, () => machine.sealOptions(this.state, job))
         const { former = [], ...room } = decodeLink(job.link)
-        const link = encodeLink({ ...room, former: [endOfHistory(life, isWhole), ...former.slice(1)] })
-        return { link, isOnWitness: life.peer.witness.server?.isSealed === true }
+        const link = encodeLink({ ...room, former: [endOfHistory(lifecycle, isWhole), ...former.slice(1)] })
+        return { link, isOnWitness: lifecycle.peer.witness.server?.isSealed === true }
       }
       default:
         return unreachable(job)
@@ -373,16 +375,17 @@ export class Room {
   }
 
   private async enter(join: CoreJoin, replaces: boolean): Promise<void> {
-    const { life, rows, leave } = this.host
+    const { lifecycle, rows, leave } = this.deps
     // The search has found its room while the link was stored.
-    if (replaces && machine.isIn(this.view.stay, join) && !this.view.isSearching) return this.stays.join(join, true)
-    const present = { from: roomOfData(this.file.passages, this.view), generation: life.store.generation }
+    if (replaces && machine.isIn(this.view.session, join) && !this.view.isSearching)
+      return this.sessions.join(join, true)
+    const present = { from: roomOfData(this.file.passages, this.view), generation: lifecycle.store.generation }
     this.noteDiscards(withJoin(this.file.discards, join, this.view, present))
     const passage = passageOf(this.file.passages, join, this.view)
     // Not awaited, because the machine counts on a job that begins in this turn.
     if (passage !== undefined) this.noted = this.note(withPassage(this.file.passages, passage)).catch(this.report)
-    const { lockout, id, holdsRequests } = life.peer
-    const home = decodeHome(life.store.superblock.home)
+    const { revocation, id, holdsRequests } = lifecycle.peer
+    const home = decodeHome(lifecycle.store.superblock.home)
     // The life machine drops a store only with `onConflict`. `needsProof` bounds that merge.
     const isImplied = join.onConflict === 'fail' && this.isSwitching
     const given = {
@@ -391,15 +394,15 @@ export class Room {
       ...(isImplied && { onConflict: 'merge' as const }),
     }
     // SEAL3
-    const isBack = home.standing === 'left' && home.room === roomHashOf(join)
+    const isBack = home.status === 'left' && home.room === roomHashOf(join)
     const isReturning = isBack && join.link !== undefined && join.background !== true
-    if (isReturning) lockout.returning.add(id)
+    if (isReturning) revocation.returning.add(id)
     try {
       // INVITE6. The leave and the join are made in one turn, so that no write gets between them.
-      await Promise.all([replaces && leave(), this.stays.enter(join, given)])
-      if (isReturning) await recordReturn(life, rows)
+      await Promise.all([replaces && leave(), this.sessions.enter(join, given)])
+      if (isReturning) await recordReturn(lifecycle, rows)
     } finally {
-      if (isReturning) lockout.returning.delete(id)
+      if (isReturning) revocation.returning.delete(id)
     }
   }
 
@@ -421,9 +424,9 @@ export class Room {
 
   /** SEAL9. A server that the room has left may be gone for good, so only the others count. */
   private async reseal(links: readonly string[], cluster: string): Promise<void> {
-    const present = this.view.stay?.signaling ?? []
+    const present = this.view.session?.signaling ?? []
     const visits = links.map(link => this.visitOf(link))
-    const answered = await Promise.all(visits.map(join => sealAgain(this.host, join)))
+    const answered = await Promise.all(visits.map(join => sealAgain(this.deps, join)))
     if (visits.every(({ signaling }, n) => answered[n] || !signaling!.some(url => present.includes(url))))
       this.send({ type: 'resealed', cluster })
   }
@@ -436,17 +439,17 @@ export class Room {
 
   /** Waits for `isDone`. After a while without progress, it returns without an error. */
   private async until(isDone: () => boolean, isBusy = () => false): Promise<void> {
-    const { life } = this.host
-    const clock = life.clientClock
+    const { lifecycle } = this.deps
+    const clock = lifecycle.clientClock
     for (let sinceMs = clock.now(); !isDone() && clock.now() - sinceMs < patienceMs; await pause(clock, lookEveryMs)) {
-      if (life.current.desired.type === 'closed') throw closed()
+      if (lifecycle.current.desired.type === 'closed') throw closed()
       if (isBusy()) sinceMs = clock.now()
     }
   }
 
   private readonly report = (error: unknown): void => {
     if (!isHarmonyError(error)) throw error
-    if (error.code !== 'CLOSED' && error.code !== 'ABORTED') this.host.report(error)
+    if (error.code !== 'CLOSED' && error.code !== 'ABORTED') this.deps.report(error)
   }
 }
 

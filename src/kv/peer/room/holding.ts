@@ -17,7 +17,7 @@
  * The state is not stored. That write would not be atomic with the drop of the store, and an
  * earlier release would leave it stale.
  */
-import { type Home, hasBeenMember, isAtHome, isElsewhere, roomHashOf } from '../../../engine/cluster/life/home.ts'
+import { type Home, hasBeenMember, isAtHome, isElsewhere, roomHashOf } from '../../../engine/cluster/lifecycle/home.ts'
 import type { Holding } from '../../ports/holding.ts'
 import type { CoreJoin } from '../../ports/ports.ts'
 
@@ -25,7 +25,7 @@ import type { CoreJoin } from '../../ports/ports.ts'
 interface Facts {
   readonly home: Home
   readonly copy: { readonly isRedundant: boolean } | undefined
-  readonly stay: CoreJoin | undefined
+  readonly session: CoreJoin | undefined
   readonly hasData: boolean
   readonly hasOtherMembers: boolean
   readonly isAdmitted: boolean
@@ -35,17 +35,17 @@ interface Facts {
 
 /** @param coming A join that has no stay yet, or none at the moment. */
 export function holdingOf(view: Facts, coming?: Pick<CoreJoin, 'room' | 'bootstrap'>): Holding {
-  const { copy, home, stay, hasData, hasOtherMembers, isAdmitted } = view
+  const { copy, home, session, hasData, hasOtherMembers, isAdmitted } = view
   if (copy !== undefined) {
-    const hasArrived = view.isMember || (hasOtherMembers && (isAdmitted || home.standing === 'member'))
+    const hasArrived = view.isMember || (hasOtherMembers && (isAdmitted || home.status === 'member'))
     return !hasArrived ? 'former' : copy.isRedundant ? 'room' : 'merging'
   }
-  const join = stay ?? coming
+  const join = session ?? coming
   const hasHome = hasBeenMember(home)
   // To another room, the part that a device has left with counts as data.
   const hasPart = home.isPartial === true && (join === undefined || !isElsewhere(home, roomHashOf(join)))
   // The store is that of the room's cluster, and has at most a part of its data.
-  if (!isAdmitted && (home.standing === 'asked' || hasPart || (!hasData && (stay !== undefined || !hasHome))))
+  if (!isAdmitted && (home.status === 'asked' || hasPart || (!hasData && (session !== undefined || !hasHome))))
     return 'nothing'
   if (join !== undefined) {
     const room = roomHashOf(join)
@@ -58,15 +58,15 @@ export function holdingOf(view: Facts, coming?: Pick<CoreJoin, 'room' | 'bootstr
 }
 
 function isVacant(view: Facts, hasHome: boolean): boolean {
-  const { stay } = view
-  switch (stay?.bootstrap) {
+  const { session } = view
+  switch (session?.bootstrap) {
     case undefined:
-      return !hasHome && !view.hasData && !view.hasOtherMembers && (view.isReplaced || view.home.standing === 'asked')
+      return !hasHome && !view.hasData && !view.hasOtherMembers && (view.isReplaced || view.home.status === 'asked')
     case true:
       return false
     case 'auto':
       return !view.hasData && (view.isReplaced || hasHome)
     case false:
-      return stay.onConflict === 'discard-local' && !view.hasOtherMembers
+      return session.onConflict === 'discard-local' && !view.hasOtherMembers
   }
 }

@@ -9,7 +9,7 @@
 
 import type { LinkJoinOptions } from '../../../api/types.ts'
 import { concatBytes, equalBytes } from '../../../base/bytes.ts'
-import type { RoomHash } from '../../../engine/cluster/life/home.ts'
+import type { RoomHash } from '../../../engine/cluster/lifecycle/home.ts'
 import { linkFile } from '../../../engine/recovery/files.ts'
 import type { Directory } from '../../../platform.ts'
 import { decodeValue } from '../../encoding/value-decode.ts'

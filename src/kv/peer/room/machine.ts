@@ -1,7 +1,7 @@
 /**
  * How a device changes rooms, as a pure state machine. It owns the stored link, and decides what
- * becomes of the staged copy of the device's data (`fateOf`). Admission and identity are in
- * `cluster/life/`. `driver.ts` runs the jobs.
+ * becomes of the staged copy of the device's data (`policyOf`). Admission and identity are in
+ * `cluster/lifecycle/`. `driver.ts` runs the jobs.
  *
  * A call becomes a *change*: a list of jobs that run in order. If one fails, `undo` replaces the
  * rest. One change runs at a time. Other calls queue behind it, unless it waits for the network.
@@ -33,9 +33,9 @@
 import * as advice from '../../../base/advice.ts'
 import { assert, unreachable } from '../../../base/assert.ts'
 import { HarmonyError, isHarmonyError } from '../../../base/errors.ts'
-import { type Home, isAtHome, roomHash, roomHashOf } from '../../../engine/cluster/life/home.ts'
-import { leftWhileJoining, leftWhileMoving } from '../../../engine/cluster/life/messages.ts'
-import { roomHasMoved } from '../../../engine/cluster/lockout.ts'
+import { type Home, isAtHome, roomHash, roomHashOf } from '../../../engine/cluster/lifecycle/home.ts'
+import { leftWhileJoining, leftWhileMoving } from '../../../engine/cluster/lifecycle/messages.ts'
+import { roomHasMoved } from '../../../engine/cluster/revocation/revocation.ts'
 import {
   decodeLink,
   encodeLink,
@@ -82,7 +82,7 @@ export interface Change {
   /** The calls that get the outcome of this change. */
   readonly callers: readonly Call[]
   /** The links and the stay from before this change. */
-  readonly from: { readonly links: Links; readonly stay: CoreJoin | undefined }
+  readonly from: { readonly links: Links; readonly session: CoreJoin | undefined }
   /** The outcome of the change, once a job has failed. */
   readonly error?: HarmonyError | undefined
 }
@@ -116,7 +116,7 @@ export interface View {
   readonly cluster: string
   readonly home: Home
   /** The join by which the peer is in a room, or is on its way there. */
-  readonly stay: CoreJoin | undefined
+  readonly session: CoreJoin | undefined
   /** The last stay, also if it has ended. */
   readonly last: CoreJoin | undefined
   /** The stay looks for its room in the background, and has changed nothing yet. */
@@ -139,7 +139,7 @@ export interface View {
   readonly isTurnedAway: boolean
   /** The room was sealed without a commit, so the store has no record of the seal. */
   readonly isAbandoned: boolean
-  /** See `holdsRequests` in `cluster/life/health.ts`. */
+  /** See `holdsRequests` in `cluster/lifecycle/health.ts`. */
   readonly holdsRequests: boolean
   readonly hasData: boolean
   /** The store is a cluster of its own, or has all that its cluster had when it was admitted. */
@@ -317,7 +317,7 @@ export function stepAtOnce(state: State, event: Expectation, view: View): [next:
 }
 
 /** The join of the stay, or else one that is about to begin. */
-export const currentJoin = ({ expected }: State, view: View): CoreJoin | undefined => view.stay ?? expected[0]
+export const currentJoin = ({ expected }: State, view: View): CoreJoin | undefined => view.session ?? expected[0]
 
 /** INVITE7. This is one of the reasons for `View.holdsRequests`. */
 export function holdsRequests(state: State, view: View): boolean {
@@ -336,7 +336,7 @@ function begin(machine: Machine, kind: Change['kind'], jobs: readonly Job[], cal
   const { change, links, view } = machine
   assert(change === undefined || isInterruptible(change), 'a change has begun amid another one')
   if (change !== undefined) end(machine, { ...change, error: change.error ?? aborted(change) })
-  proceed(machine, { kind, jobs, callers, from: { links, stay: view.stay } })
+  proceed(machine, { kind, jobs, callers, from: { links, session: view.session } })
 }
 
 const isInterruptible = ({ kind, jobs: [job] }: Change): boolean =>
@@ -416,9 +416,9 @@ function undo(machine: Machine, { kind, from }: Change, job: Job): readonly Job[
   if (job.type === 'store') return [store(from.links)]
   // SWITCH3
   if (kind === 'switch' ? isDropped(machine) : isOnItsWay(machine, view)) return goOn(machine, job)
-  if (kind === 'switch') return turnBack(machine, from.stay)
+  if (kind === 'switch') return turnBack(machine, from.session)
   assert(job.type === 'enter', 'a join has other jobs')
-  const leaves = isIn(view.stay, job.join) ? [leave()] : []
+  const leaves = isIn(view.session, job.join) ? [leave()] : []
   const before = from.links.remembered
   const way = wayBackToSearch(machine, from)
   if (way === 'none') return goOn(machine, job)
@@ -434,29 +434,29 @@ function undo(machine: Machine, { kind, from }: Change, job: Job): readonly Job[
  * SWITCH2 and SWITCH3 for a device with data that was looking for the moved room. A member that has
  * taken its data back (ROOM14) has no home, so its switch runs as a join.
  */
-function wayBackToSearch({ links: { remembered }, view }: Machine, { links, stay }: Change['from']) {
-  if (!links.remembered || !stay || !formerRoomIn(remembered?.link, stay)) return undefined
-  if (view.hasData && view.home.standing === 'none' && !view.isDropping) return 'return'
+function wayBackToSearch({ links: { remembered }, view }: Machine, { links, session }: Change['from']) {
+  if (!links.remembered || !session || !formerRoomIn(remembered?.link, session)) return undefined
+  if (view.hasData && view.home.status === 'none' && !view.isDropping) return 'return'
   return remembered?.onConflict === 'merge' && (view.hasData || view.copy !== undefined) ? 'none' : undefined
 }
 
 /** Keeps the link, and looks for its room in the background. */
 function goOn({ links: { remembered }, view }: Machine, failed: Job): readonly Job[] {
-  if (view.stay !== undefined) return []
+  if (view.session !== undefined) return []
   if (remembered !== undefined) return [{ type: 'enter', join: joinOf(remembered, view) }]
   return failed.type === 'enter' ? [{ type: 'enter', join: repeated(failed.join) }] : []
 }
 
-/** SWITCH2. @param stay From before the switch, for a room that has no stored link. */
-function turnBack({ links, view }: Machine, stay: CoreJoin | undefined): readonly Job[] {
+/** SWITCH2. @param session From before the switch, for a room that has no stored link. */
+function turnBack({ links, view }: Machine, session: CoreJoin | undefined): readonly Job[] {
   const { before } = links
   const isOld = (join: CoreJoin | undefined) => join !== undefined && roomHashOf(join) === view.home.room
-  const join = before === undefined ? (isOld(stay) ? repeated(stay!) : undefined) : joinOf(before, view, 'left')
+  const join = before === undefined ? (isOld(session) ? repeated(session!) : undefined) : joinOf(before, view, 'left')
   return [
-    ...(view.stay === undefined || isOld(view.stay) ? [] : [leave()]),
+    ...(view.session === undefined || isOld(view.session) ? [] : [leave()]),
     store({ ...links, remembered: before }),
     abandon(before?.move?.stage === 'moved'),
-    ...(join === undefined || isOld(view.stay) ? [] : [{ type: 'enter', join } as const]),
+    ...(join === undefined || isOld(view.session) ? [] : [{ type: 'enter', join } as const]),
   ]
 }
 
@@ -498,7 +498,7 @@ function mustWait(machine: Machine, change: Change, call: Call): boolean {
   if (call.type !== 'share') return false
   // A share returns the link that the change ends with, so it waits.
   if (change.kind === 'sealing') return call.isOverdue !== true
-  return change.callers.length > 0 || machine.view.stay === undefined
+  return change.callers.length > 0 || machine.view.session === undefined
 }
 
 /** @throws HarmonyError to refuse the call. */
@@ -507,11 +507,11 @@ function takeUp(machine: Machine, call: Call): void {
   switch (call.type) {
     case 'join':
       // An earlier leave may have been taken up since this join was expected.
-      machine.servers = (view.stay ?? call.join).servers?.count
+      machine.servers = (view.session ?? call.join).servers?.count
       return join(machine, call)
     case 'remember': {
       const next = linksFor(machine, call.join)
-      if (change !== undefined || !isIn(view.stay, call.join) || next === links) return answer(machine, call)
+      if (change !== undefined || !isIn(view.session, call.join) || next === links) return answer(machine, call)
       return begin(machine, 'remember', [store(next)], [call])
     }
     case 'share':
@@ -561,8 +561,8 @@ function cancel(machine: Machine, call: Extract<Call, { type: 'cancel' }>): void
     return proceed(machine, { ...change!, kind: 'return', jobs, callers, error: leftWhileJoining() })
   }
   // A first join or a repair ends with a leave. A member stays, and only its call ends.
-  const hasBegunStay = isOfRoom(machine.joined) || (machine.passed.some(isMeant) && !isSettled(view))
-  if (way === 'leave' && (isOwn || (hasBegunStay && isOfRoom(view.stay?.room)))) return leaveRoom(machine, call)
+  const hasBegunSession = isOfRoom(machine.joined) || (machine.passed.some(isMeant) && !isSettled(view))
+  if (way === 'leave' && (isOwn || (hasBegunSession && isOfRoom(view.session?.room)))) return leaveRoom(machine, call)
   const ended = [...(isOwn ? change!.callers : []), ...machine.passed].filter(isMeant)
   if (ended.length > 0) machine.effects.push({ type: 'dropDecisions' })
   if (isOwn) machine.change = { ...change!, callers: change!.callers.filter(one => !isMeant(one)) }
@@ -592,26 +592,26 @@ function changesNothing({ links: { remembered }, view }: Machine, join: CoreJoin
   if (formerRoomIn(remembered?.link, join) !== undefined) return true
   if (remembered?.move === undefined) return false
   if (remembered.link === join.link && join.background === true) return true
-  return view.home.room === roomHashOf(join) && view.stay !== undefined && remembered.move.stage !== 'founding'
+  return view.home.room === roomHashOf(join) && view.session !== undefined && remembered.move.stage !== 'founding'
 }
 
 function join(machine: Machine, given: JoinCall): void {
   const { links, view } = machine
-  const { stay } = view
+  const { session } = view
   if (changesNothing(machine, given.join)) return joinFormer(machine, given)
   // A tab that only opens must not cancel the merge by which this device follows a move.
-  const isFollowing = formerOf(given.join.link).length > 0 && stay?.link === given.join.link && !view.isMember
+  const isFollowing = formerOf(given.join.link).length > 0 && session?.link === given.join.link && !view.isMember
   const inherits = isFollowing && given.join.onConflict === 'fail'
-  const call = inherits ? { ...given, join: { ...given.join, onConflict: stay!.onConflict } } : given
+  const call = inherits ? { ...given, join: { ...given.join, onConflict: session!.onConflict } } : given
   const { join } = call
-  const isAgain = isIn(stay, join) && (join.link ?? links.remembered) !== undefined
+  const isAgain = isIn(session, join) && (join.link ?? links.remembered) !== undefined
   // Nothing has happened yet, so the caller's join takes the place of the search.
-  const replaces = isAgain && view.isSearching && (join.background !== true || join.onConflict !== stay!.onConflict)
+  const replaces = isAgain && view.isSearching && (join.background !== true || join.onConflict !== session!.onConflict)
   if (view.isOver || (isAgain && !replaces)) return pass(machine, call)
   if (leadsAway(join.link, view.home) && !replaces) return switchTo(machine, call)
-  const isRedirected = stay !== undefined && formerRoomIn(join.link, stay) !== undefined
-  if ((stay !== undefined || view.isForked) && !replaces && !isRedirected) return pass(machine, call)
-  if (fateOf(links, view) === 'wait' && join.onConflict === 'fail' && !replaces && !leadsToCopy(join, view)) {
+  const isRedirected = session !== undefined && formerRoomIn(join.link, session) !== undefined
+  if ((session !== undefined || view.isForked) && !replaces && !isRedirected) return pass(machine, call)
+  if (policyOf(links, view) === 'wait' && join.onConflict === 'fail' && !replaces && !leadsToCopy(join, view)) {
     const error = new HarmonyError('ROOM_CONFLICT', foreignCopy)
     if (join.background !== true) throw error
     machine.effects.push({ type: 'report', error })
@@ -619,14 +619,15 @@ function join(machine: Machine, given: JoinCall): void {
   }
   // The device's data were being merged into the room that has moved.
   // A member asks for that by a join that begins no stay.
-  const merging = machine.passed.find(one => isIn(stay, one.join) && one.join.onConflict === 'merge')?.join ?? stay
+  const merging =
+    machine.passed.find(one => isIn(session, one.join) && one.join.onConflict === 'merge')?.join ?? session
   const asked = isRedirected && join.onConflict === 'fail' ? { ...join, onConflict: ownMerge(merging) } : join
   const next = linksFor(machine, asked)
   const jobs: Job[] = next === links ? [] : [store(next)]
   takeOver(machine)
   const kind = isSwitching(next, view) || isOnItsWay({ ...machine, links: next }, view) ? 'switch' : 'join'
   machine.joined = kind === 'join' ? join.room : undefined
-  begin(machine, kind, [...jobs, { type: 'enter', join: asked, replaces: stay !== undefined }], [call])
+  begin(machine, kind, [...jobs, { type: 'enter', join: asked, replaces: session !== undefined }], [call])
 }
 
 const foreignCopy = `this device has data of a room that it has left: ${advice.bringOrDiscard} to discard them`
@@ -635,7 +636,7 @@ const foreignCopy = `this device has data of a room that it has left: ${advice.b
 function joinFormer(machine: Machine, call: JoinCall): void {
   const { join, id } = call
   const former = formerRoomIn(machine.links.remembered?.link, join)
-  if (former !== undefined && machine.view.stay === undefined && machine.change === undefined) resume(machine)
+  if (former !== undefined && machine.view.session === undefined && machine.change === undefined) resume(machine)
   if (former === undefined || join.background === true || join.onConflict === 'fail') answer(machine, call)
   else machine.effects.push({ type: 'answerUnlessSplit', id, cluster: former.cluster })
 }
@@ -659,8 +660,8 @@ function switchTo(machine: Machine, call: JoinCall): void {
   const { link, onConflict } = call.join
   const isOwn = formerOf(link).some(({ cluster }) => cluster === view.cluster)
   // The device's own data were being merged into the old room.
-  const isMerging = !isOwn && view.home.standing !== 'member' && onConflict === 'fail'
-  const join = isMerging ? { ...call.join, onConflict: ownMerge(view.stay) } : call.join
+  const isMerging = !isOwn && view.home.status !== 'member' && onConflict === 'fail'
+  const join = isMerging ? { ...call.join, onConflict: ownMerge(view.session) } : call.join
   const before = isSwitching(links, view) ? links.before : withoutOwnMove(links.remembered)
   const isSeeking = view.holdsRequests && !view.isForked
   takeOver(machine)
@@ -690,7 +691,7 @@ function resume(machine: Machine): void {
   if (move?.stage === 'founding') return found(machine, links, [])
   if (isSwitching(links, view)) return begin(machine, 'switch', leaveFor(join, false))
   // A crash came between a leave and the removal of the link.
-  if (standingIn(join, view) === 'left' && !isReturning(links)) return forget(machine)
+  if (statusIn(join, view) === 'left' && !isReturning(links)) return forget(machine)
   const enter: Job = { type: 'enter', join }
   if (move?.stage === 'sealing') return begin(machine, 'sealing', [enter, { type: 'seal', link: move.to }])
   // The peer may meet the lost device before the witness.
@@ -707,15 +708,15 @@ function forget(machine: Machine): void {
 /** INVITE1 */
 function share(machine: Machine, call: Extract<Call, { type: 'share' }>): void {
   const { links, view } = machine
-  const { stay, home } = view
+  const { session, home } = view
   const { signaling, ...options } = call.options
-  if (stay !== undefined) {
-    if (hasMoved(machine, view) && (view.isTurnedAway || home.room === roomHashOf(stay)))
+  if (session !== undefined) {
+    if (hasMoved(machine, view) && (view.isTurnedAway || home.room === roomHashOf(session)))
       throw new HarmonyError('ROOM_CONFLICT', `${roomHasMoved}. Do not call share while status().witness is 'moved'`)
-    const link = links.remembered?.link ?? stay.link
-    return answer(machine, call, link ?? encodeLink({ ...stay, signaling: signaling ?? stay.signaling ?? [] }))
+    const link = links.remembered?.link ?? session.link
+    return answer(machine, call, link ?? encodeLink({ ...session, signaling: signaling ?? session.signaling ?? [] }))
   }
-  if (view.hasOtherMembers && home.standing !== 'left') {
+  if (view.hasOtherMembers && home.status !== 'left') {
     throw invalid(
       'these data belong to a room with other peers, so they cannot start another one. Join that room and share it, or call cluster.leave() to go on without it',
     )
@@ -723,7 +724,7 @@ function share(machine: Machine, call: Extract<Call, { type: 'share' }>): void {
   if (signaling === undefined)
     throw invalid("share needs via: where the devices find each other, such as { via: 'wss://app.example/signal' }")
   const room = view.newRoom(signaling)
-  if (home.standing === 'left' && (view.isSealed || view.hasOtherMembers)) {
+  if (home.status === 'left' && (view.isSealed || view.hasOtherMembers)) {
     // The old room goes on without this peer.
     const link = encodeLink({ ...room, former: [view.end] })
     const remembered = { ...rememberedOf({ ...options, onConflict: 'fail' }, link), move: splitting }
@@ -732,7 +733,7 @@ function share(machine: Machine, call: Extract<Call, { type: 'share' }>): void {
   const link = encodeLink(room)
   const join: CoreJoin = { ...options, ...room, link, ownSignaling: undefined, bootstrap: true, onConflict: 'fail' }
   // The room comes first: a remembered link whose room was never founded would lead nowhere.
-  const hasPast = home.standing === 'left' || view.copy !== undefined
+  const hasPast = home.status === 'left' || view.copy !== undefined
   const jobs: Job[] = [
     { type: 'enter', join },
     { type: 'noteOrigin', hasPast },
@@ -745,17 +746,18 @@ const splitting = { stage: 'founding', isSplit: true } as const
 
 function move(machine: Machine, call: Extract<Call, { type: 'move' }>): void {
   const { links, change, view } = machine
-  const { stay } = view
-  if (stay === undefined) throw invalid('this peer is in no room, so there is none to move: call cluster.share')
-  const standing = standingIn(stay, view)
-  const isInside = standing === 'member' || (standing === 'left' && isReturning(links))
+  const { session } = view
+  if (session === undefined) throw invalid('this peer is in no room, so there is none to move: call cluster.share')
+  const status = statusIn(session, view)
+  const isInside = status === 'member' || (status === 'left' && isReturning(links))
   if (!isInside || (change !== undefined && !isInBackground(change)))
     throw new HarmonyError('NO_QUORUM', 'this peer has not entered its room yet: call again once it has joined')
   const { force } = call.options
-  const present = stay.ownSignaling === undefined ? (stay.signaling ?? []) : undefined
+  const present = session.ownSignaling === undefined ? (session.signaling ?? []) : undefined
   const signaling = call.options.signaling ?? present
   if (signaling === undefined) throw invalid('move needs via here: a link cannot carry an object with connect()')
-  const old = links.remembered ?? rememberedOf(stay, stay.link ?? encodeLink({ ...stay, signaling: present ?? [] }))
+  const old =
+    links.remembered ?? rememberedOf(session, session.link ?? encodeLink({ ...session, signaling: present ?? [] }))
   // Includes the former rooms, so that a link that is too long fails before the seal.
   const former = [view.end, ...formerOf(old.link)].slice(0, formerRoomsMax)
   const link = encodeLink({ ...view.newRoom(signaling), former })
@@ -804,7 +806,7 @@ function found(machine: Machine, links: Links, callers: readonly Call[]): void {
 function look(machine: Machine): void {
   const { links, view } = machine
   const { remembered } = links
-  if (remembered !== undefined && view.stay === undefined && view.last?.link === remembered.link) {
+  if (remembered !== undefined && view.session === undefined && view.last?.link === remembered.link) {
     // The life machine has given up a switch in the background, and has reported why.
     if (isSwitching(links, view) && !isDropped(machine)) return begin(machine, 'return', turnBack(machine, undefined))
     // Another member has removed this peer.
@@ -837,20 +839,20 @@ function reseal(machine: Machine, links: readonly string[]): void {
  * - `prove`: the same, but changes that the room lacks become conflicts (SEAL7).
  * - `delete`: the store has all of it.
  */
-export type Fate = 'wait' | 'add' | 'prove' | 'delete'
+export type StagedDataPolicy = 'wait' | 'add' | 'prove' | 'delete'
 
 /** SWITCH1 */
-export function fateOf({ remembered }: Links, view: View): Fate | undefined {
+export function policyOf({ remembered }: Links, view: View): StagedDataPolicy | undefined {
   const { copy } = view
   if (copy === undefined) return undefined
   const isFollowed = formerOf(remembered?.link).some(({ cluster }) => cluster === copy.origin)
   if (copy.isRedundant) {
     if (!view.isMember) return 'wait'
-    return isFollowed || copy.isInherited || view.stay?.onConflict === 'discard-local' ? 'delete' : 'add'
+    return isFollowed || copy.isInherited || view.session?.onConflict === 'discard-local' ? 'delete' : 'add'
   }
   if (!isFollowed) return 'add'
   // The copy's drafts would commit in a lone cluster (ROOM14), and then conflict with the room.
-  if (view.home.standing !== 'member') return 'wait'
+  if (view.home.status !== 'member') return 'wait'
   return remembered!.onConflict === 'merge' ? 'add' : 'prove'
 }
 
@@ -874,16 +876,16 @@ const isMoving = ({ kind }: Change): boolean => kind === 'sealing' || kind === '
 
 /** The store was dropped for the room that the device has yet to enter. */
 function isOnItsWay({ links }: State, view: View): boolean {
-  if (fateOf(links, view) !== 'wait') return false
+  if (policyOf(links, view) !== 'wait') return false
   return (
     links.remembered === undefined || leadsToCopy({ ...decodeLink(links.remembered.link), ...links.remembered }, view)
   )
 }
 
 const leadsToCopy = ({ room, link }: Pick<CoreJoin, 'room' | 'link'>, { home, copy }: View): boolean =>
-  home.standing === 'none' || home.room === roomHash(room) || formerOf(link).some(one => one.cluster === copy?.origin)
+  home.status === 'none' || home.room === roomHash(room) || formerOf(link).some(one => one.cluster === copy?.origin)
 
-const isDropped = ({ links, view }: Machine): boolean => !isSwitching(links, view) || fateOf(links, view) === 'wait'
+const isDropped = ({ links, view }: Machine): boolean => !isSwitching(links, view) || policyOf(links, view) === 'wait'
 
 /** SWITCH2. The peer has left its room for a switch that has failed, and is on its way back. */
 const isReturning = ({ before, remembered }: Links): boolean => before !== undefined && before.link === remembered?.link
@@ -894,11 +896,11 @@ const leadsAway = (link: string | undefined, home: Home): boolean =>
 const formerRoomIn = (link: string | undefined, join: CoreJoin): FormerRoom | undefined =>
   formerOf(link).find(former => former.room === roomHashOf(join))
 
-const standingIn = (join: CoreJoin, { home }: View): Home['standing'] =>
-  home.room === roomHashOf(join) ? home.standing : 'none'
+const statusIn = (join: CoreJoin, { home }: View): Home['status'] =>
+  home.room === roomHashOf(join) ? home.status : 'none'
 
-export const isIn = (stay: Pick<CoreJoin, 'room' | 'secret'> | undefined, join: CoreJoin): boolean =>
-  stay?.room === join.room && stay.secret === join.secret
+export const isIn = (session: Pick<CoreJoin, 'room' | 'secret'> | undefined, join: CoreJoin): boolean =>
+  session?.room === join.room && session.secret === join.secret
 
 // Links and joins
 
@@ -932,9 +934,9 @@ const withoutOwnMove = (remembered: Remembered | undefined): Remembered | undefi
 }
 
 /** @throws VALIDATION for an option of a later release. */
-export function joinOf({ move: _, ...remembered }: Remembered, view: View, standing?: 'left'): CoreJoin {
+export function joinOf({ move: _, ...remembered }: Remembered, view: View, status?: 'left'): CoreJoin {
   const join = coreJoin(remembered)
-  const at = standing ?? standingIn(join, view)
+  const at = status ?? statusIn(join, view)
   const onConflict = at === 'member' || at === 'left' ? 'fail' : join.onConflict
   return { ...join, bootstrap: at === 'member', onConflict, background: true }
 }
@@ -948,4 +950,5 @@ const repeated = (join: CoreJoin): CoreJoin => ({
   background: true,
 })
 
-const ownMerge = (stay: CoreJoin | undefined): 'merge' | 'fail' => (stay?.onConflict === 'merge' ? 'merge' : 'fail')
+const ownMerge = (session: CoreJoin | undefined): 'merge' | 'fail' =>
+  session?.onConflict === 'merge' ? 'merge' : 'fail'

@@ -4,7 +4,7 @@
  * A passage is noted when a join begins, and counts only once the data are in its target. So a join
  * that fails needs no undoing: the next one for that room replaces the note.
  */
-import { type RoomHash, roomHashOf } from '../../../engine/cluster/life/home.ts'
+import { type RoomHash, roomHashOf } from '../../../engine/cluster/lifecycle/home.ts'
 import { formerOf } from '../../encoding/link.ts'
 import { type Holding, standsIn } from '../../ports/holding.ts'
 import type { CoreJoin, DraftRooms } from '../../ports/ports.ts'
@@ -18,12 +18,12 @@ const passagesMax = 8
  * Undefined until the device has been admitted to a room.
  */
 export function roomOfData(passages: readonly Passage[], view: View): RoomHash | undefined {
-  const { copy, home, stay } = view
+  const { copy, home, session } = view
   const passage = passages.find(({ cluster }) => cluster === copy?.origin)
   if (passage !== undefined) return passage.from
-  if (home.standing === 'member' || home.standing === 'left') return home.room
+  if (home.status === 'member' || home.status === 'left') return home.room
   // A store of release 0.1 has no home.
-  if (stay !== undefined && view.hasOtherMembers) return roomHashOf(stay)
+  if (session !== undefined && view.hasOtherMembers) return roomHashOf(session)
   // The data have come back from a merge that has not reached its room.
   const [last] = passages
   return last?.takes !== undefined || last?.cluster === view.cluster ? last.from : undefined
@@ -50,7 +50,7 @@ export function withPassage(passages: readonly Passage[], passage: Passage): rea
 
 /** Lets only inserts come along into this room, also under the names that it had before a move. */
 export function onlyInserts(passages: readonly Passage[], link: string | undefined, view: View): readonly Passage[] {
-  const names = [view.stay && roomHashOf(view.stay), view.home.room, ...formerOf(link).map(({ room }) => room)]
+  const names = [view.session && roomHashOf(view.session), view.home.room, ...formerOf(link).map(({ room }) => room)]
   return passages.map(one => (one.takes === 'all' && names.includes(one.to) ? { ...one, takes: 'inserts' } : one))
 }
 
@@ -61,13 +61,13 @@ export function draftRooms(
   view: View,
   holding: Holding,
 ): DraftRooms {
-  const { stay } = view
+  const { session } = view
   const isSought = standsIn(holding)
   // An emptied store has the data of no room, unless a part of a download has arrived.
-  const own = stay === undefined && isSought && !view.home.isPartial ? undefined : roomOfData(passages, view)
-  const sought = stay === undefined ? own : roomHashOf(stay)
+  const own = session === undefined && isSought && !view.home.isPartial ? undefined : roomOfData(passages, view)
+  const sought = session === undefined ? own : roomHashOf(session)
   // On the way to another room, the user edits the former data, unless the app has given them up.
-  const current = isSought || stay?.onConflict === 'discard-local' ? sought : (own ?? sought)
+  const current = isSought || session?.onConflict === 'discard-local' ? sought : (own ?? sought)
   if (current === undefined || passages.length === 0) return { current, isSought, left: [] }
   const rooms = new Map<RoomHash, Passage['takes']>([[own ?? current, 'all']])
   for (const { room } of formerOf(link)) rooms.set(room, 'all')

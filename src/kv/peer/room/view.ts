@@ -1,99 +1,99 @@
 /** What the machine that changes rooms sees of its peer. Each part is found out when it is read. */
 import { generateSecret } from '../../../base/secret.ts'
-import type { Life } from '../../../engine/cluster/life/driver.ts'
-import { decodeHome, roomHashOf } from '../../../engine/cluster/life/home.ts'
+import type { Lifecycle } from '../../../engine/cluster/lifecycle/driver.ts'
+import { decodeHome, roomHashOf } from '../../../engine/cluster/lifecycle/home.ts'
 import { membershipOf } from '../../../engine/cluster/peer-types.ts'
 import { isSuccessor } from '../../../engine/recovery/lineage.ts'
 import { randomId } from '../../../engine/recovery/store.ts'
 import type { Platform } from '../../../platform.ts'
 import { endOfHistory } from '../move/history-end.ts'
 import type { Copy, View } from './machine.ts'
-import type { Stays } from './stay.ts'
+import type { RoomSessions } from './room-session.ts'
 
 /** 80 random bits. The name is no secret, and only has to differ from all others. */
 const roomDigits = 20
 
 interface Seen {
-  readonly life: Life
+  readonly lifecycle: Lifecycle
   readonly platform: Pick<Platform, 'random'>
   copy(): Omit<Copy, 'isInherited'> | undefined
 }
 
-export const viewOf = ({ life, platform: { random }, copy }: Seen, stays: Stays): View => ({
+export const viewOf = ({ lifecycle, platform: { random }, copy }: Seen, sessions: RoomSessions): View => ({
   get cluster() {
-    return life.peer.cluster
+    return lifecycle.peer.cluster
   },
   get home() {
-    return decodeHome(life.store.superblock.home)
+    return decodeHome(lifecycle.store.superblock.home)
   },
-  get stay() {
-    return stays.current?.join
+  get session() {
+    return sessions.current?.join
   },
   get last() {
-    return stays.last?.join
+    return sessions.last?.join
   },
   get isSearching() {
-    return stays.isSearching
+    return sessions.isSearching
   },
   get isMember() {
-    return life.current.phase.type === 'member'
+    return lifecycle.current.phase.type === 'member'
   },
   get hasLeft() {
-    const { desired, phase } = life.current
+    const { desired, phase } = lifecycle.current
     return desired.type === 'left' && phase.type === 'outside' && desired.room === (this.last && roomHashOf(this.last))
   },
   get isOver() {
-    return life.current.desired.type === 'closed' || life.current.phase.type === 'stopped'
+    return lifecycle.current.desired.type === 'closed' || lifecycle.current.phase.type === 'stopped'
   },
   get isDropping() {
-    return life.current.phase.type === 'replacing'
+    return lifecycle.current.phase.type === 'replacing'
   },
   get isReplaced() {
-    return life.store.generation > 1
+    return lifecycle.store.generation > 1
   },
   get isForked() {
-    return life.peer.isForked
+    return lifecycle.peer.isForked
   },
   get isRepairing() {
-    return life.peer.isForked || life.current.callers.some(({ type }) => type === 'resolve')
+    return lifecycle.peer.isForked || lifecycle.current.callers.some(({ type }) => type === 'resolve')
   },
   get isSealed() {
-    return life.peer.lockout.isSealed
+    return lifecycle.peer.revocation.isSealed
   },
   get isTurnedAway() {
-    return life.peer.witness.server?.isSealed === true
+    return lifecycle.peer.witness.server?.isSealed === true
   },
   get isAbandoned() {
-    return life.peer.lockout.isAbandoned
+    return lifecycle.peer.revocation.isAbandoned
   },
   get holdsRequests() {
-    return life.peer.holdsRequests
+    return lifecycle.peer.holdsRequests
   },
   get hasData() {
-    return life.peer.hasData
+    return lifecycle.peer.hasData
   },
   get isAdmitted() {
-    return life.peer.isAdmitted
+    return lifecycle.peer.isAdmitted
   },
   get hasOtherMembers() {
-    return membershipOf(life.peer.id, life.peer.progress().raft).hasOtherMembers
+    return membershipOf(lifecycle.peer.id, lifecycle.peer.progress().raft).hasOtherMembers
   },
   get voters() {
-    return life.peer.progress().raft.configuration.everyone ? 'everyone' : undefined
+    return lifecycle.peer.progress().raft.configuration.everyone ? 'everyone' : undefined
   },
   get witness() {
-    const status = life.peer.witness.standing?.status
+    const status = lifecycle.peer.witness.report?.status
     return status === undefined || status === 'ok' || status === 'lost' ? status : 'other'
   },
   get copy() {
     const staged = copy()
     if (staged === undefined) return undefined
-    const { cluster, replica } = life.peer
+    const { cluster, replica } = lifecycle.peer
     const isListed = replica?.witness?.predecessors.some(one => one === staged.origin) === true
     return { ...staged, isInherited: isListed || isSuccessor(cluster, staged.origin as typeof cluster) }
   },
   get end() {
-    return endOfHistory(life, false)
+    return endOfHistory(lifecycle, false)
   },
   newRoom: signaling => ({ room: randomId(random).slice(0, roomDigits), secret: generateSecret(random), signaling }),
 })

@@ -4,7 +4,7 @@ import type { ClusterStatus, DatabaseEvent, Member } from '../../../api/types.ts
 import type { PeerId } from '../../../base/ids.ts'
 import { leaderOf, membershipOf, type PeerStatus, type PeerSummary } from '../../../engine/cluster/peer-types.ts'
 import { vacantVoters } from '../../../engine/cluster/voters/voting.ts'
-import { electionOf } from '../../../engine/raft/drawn-terms.ts'
+import { electionOf } from '../../../engine/raft/random-terms.ts'
 import type { Configuration } from '../../../engine/raft/types.ts'
 import type { Platform } from '../../../platform.ts'
 import type { Holding } from '../../ports/holding.ts'
@@ -106,20 +106,20 @@ export function members(status: PeerStatus, kind: Platform['kind']): Member[] {
 }
 
 /** The part of a status whose changes are events. */
-export interface Standing {
+export interface ObservedStatus {
   readonly role: ClusterStatus['role']
   readonly health: ClusterStatus['health']
   readonly configuration: Configuration
 }
 
-export const standingOf = (status: PeerSummary): Standing => ({
+export const observedOf = (status: PeerSummary): ObservedStatus => ({
   role: roleOf(status),
   health: status.health,
   configuration: status.raft.configuration,
 })
 
 /** The events that lead from one standing to the next. */
-export function differences(before: Standing, after: Standing, term: number): DatabaseEvent[] {
+export function differences(before: ObservedStatus, after: ObservedStatus, term: number): DatabaseEvent[] {
   const events: DatabaseEvent[] = []
   if (before.role !== after.role) events.push({ type: 'role', role: after.role, term: electionOf(term) })
   if (before.health !== after.health) events.push({ type: 'health', health: after.health })

@@ -9,7 +9,7 @@ import type { PeerEvent, PeerStatus, PeerSummary } from '../../../engine/cluster
 import type { Cancel, Platform } from '../../../platform.ts'
 import type { Holding } from '../../ports/holding.ts'
 import type { CoreStatus, DraftData, DraftRooms, StatusSnapshot } from '../../ports/ports.ts'
-import { clusterStatus, differences, members, type Standing, standingOf } from './cluster-status.ts'
+import { clusterStatus, differences, members, type ObservedStatus, observedOf } from './cluster-status.ts'
 
 const pushEveryMs = 5
 /** While all listeners are patient. Each push that waits for its time wakes the process. */
@@ -79,7 +79,7 @@ export class StatusFeed {
   private readonly patient = new Set<(statusSnapshot: StatusSnapshot) => void>()
   private latest: StatusSnapshot
   /** As of the last events. */
-  private standing: Standing
+  private observed: ObservedStatus
   private holding: Holding | undefined
   /** Cancels the push that is due. Undefined: nothing has changed since `latest`. */
   private due: Cancel | undefined
@@ -87,7 +87,7 @@ export class StatusFeed {
 
   constructor(source: StatusSource) {
     this.source = source
-    this.standing = standingOf(source.peerSummary())
+    this.observed = observedOf(source.peerSummary())
     this.latest = this.makeStatusSnapshot()
   }
 
@@ -151,11 +151,11 @@ export class StatusFeed {
     this.due = undefined
     this.pushedMs = this.source.platform.clock.now()
     const summary = this.source.peerSummary()
-    const before = this.standing
-    this.standing = standingOf(summary)
+    const before = this.observed
+    this.observed = observedOf(summary)
     this.holding = this.source.holding()
     this.latest = this.makeStatusSnapshot()
-    for (const event of differences(before, this.standing, summary.raft.term)) this.source.events.emit(event)
+    for (const event of differences(before, this.observed, summary.raft.term)) this.source.events.emit(event)
     this.source.onPush()
     for (const listener of [...this.patient, ...this.listeners]) listener(this.latest)
   }

@@ -6,15 +6,15 @@
  *       former state (STAGE7), because the app answers it by reading.
  */
 import { HarmonyError, isHarmonyError } from '../../../base/errors.ts'
-import type { Life } from '../../../engine/cluster/life/driver.ts'
+import type { Lifecycle } from '../../../engine/cluster/lifecycle/driver.ts'
 import { pause } from '../../clocks/pause.ts'
 import { withResync } from '../../ports/cursor.ts'
 import type { CoreWatch, Cursor } from '../../ports/ports.ts'
 import { ResumingCursor } from '../../ports/resuming-cursor.ts'
 
-export interface LastingHost {
-  readonly life: Pick<Life, 'peer' | 'current' | 'clientClock'>
-  /** As `WatchesHost.isStaging`. */
+export interface LastingDeps {
+  readonly lifecycle: Pick<Lifecycle, 'peer' | 'current' | 'clientClock'>
+  /** As `WatchesDeps.isStaging`. */
   isStaging(): boolean
   /** Starts a watch that ends with the present peer. */
   start(request: CoreWatch): Promise<Cursor>
@@ -23,12 +23,13 @@ export interface LastingHost {
 const retryMs = 100
 
 /** Errors: those of `start`. */
-export async function lastingWatch({ life, isStaging, start }: LastingHost, request: CoreWatch): Promise<Cursor> {
-  const clock = life.clientClock
-  const mayGoOn = (): boolean => life.current.desired.type !== 'closed' && life.current.phase.type !== 'stopped'
-  let { peer } = life
+export async function lastingWatch({ lifecycle, isStaging, start }: LastingDeps, request: CoreWatch): Promise<Cursor> {
+  const clock = lifecycle.clientClock
+  const mayGoOn = (): boolean =>
+    lifecycle.current.desired.type !== 'closed' && lifecycle.current.phase.type !== 'stopped'
+  let { peer } = lifecycle
   const open = (what: CoreWatch): Promise<Cursor> => {
-    peer = life.peer
+    peer = lifecycle.peer
     return start(what)
   }
 
@@ -49,7 +50,7 @@ export async function lastingWatch({ life, isStaging, start }: LastingHost, requ
       if (isShowingFormer()) throw new HarmonyError('TIMEOUT', 'the data of the room have not arrived yet')
       return withResync(await open(fromNow))
     },
-    isStale: () => peer !== life.peer || isShowingFormer(),
+    isStale: () => peer !== lifecycle.peer || isShowingFormer(),
     retryAfterMs: error => (isHarmonyError(error) && error.code !== 'TOO_LARGE' && mayGoOn() ? retryMs : undefined),
   })
 }

@@ -2,7 +2,7 @@
 
 import { HarmonyError } from '../../../base/errors.ts'
 import type { Watching } from '../../../engine/cluster/clients/clients.ts'
-import type { Life } from '../../../engine/cluster/life/driver.ts'
+import type { Lifecycle } from '../../../engine/cluster/lifecycle/driver.ts'
 import { type MergedSource, MergedWatch } from '../../../engine/cluster/spaces/merged-watch.ts'
 import type { DataClients } from '../../../engine/cluster/spaces/space-clients.ts'
 import { parseVersion, versionOf } from '../../../engine/raft-group/versioned.ts'
@@ -17,8 +17,8 @@ import { FormerWatch } from '../merge/former-watch.ts'
 import { wholeWatch } from '../readable/whole-watch.ts'
 import { lastingWatch } from './lasting-watch.ts'
 
-export interface WatchesHost {
-  life(): Life
+export interface WatchesDeps {
+  lifecycle(): Lifecycle
   /** The clients of the present peer. */
   clients(): DataClients
   /** Lets other work run between answers that need no wait. */
@@ -28,13 +28,13 @@ export interface WatchesHost {
 }
 
 export class Watches {
-  private readonly host: WatchesHost
+  private readonly deps: WatchesDeps
   private readonly open = new Set<Watching | MergedWatch>()
   /** Those of live results on the store. */
   private readonly live = new WeakSet<Watching | MergedWatch>()
 
-  constructor(host: WatchesHost) {
-    this.host = host
+  constructor(deps: WatchesDeps) {
+    this.deps = deps
   }
 
   get count(): number {
@@ -67,8 +67,8 @@ export class Watches {
   }
 
   private asRequested(request: CoreWatch, start: (request: CoreWatch) => Promise<Cursor>): Promise<Cursor> {
-    const { life, isStaging } = this.host
-    return request.isLasting ? lastingWatch({ life: life(), isStaging, start }, request) : start(request)
+    const { lifecycle, isStaging } = this.deps
+    return request.isLasting ? lastingWatch({ lifecycle: lifecycle(), isStaging, start }, request) : start(request)
   }
 
   private async startOne(
@@ -80,12 +80,12 @@ export class Watches {
     if (former !== undefined && since === former.version) {
       const watching = new FormerWatch(
         former,
-        done => this.host.clients().watch(ranges, undefined, timeoutMs, done),
+        done => this.deps.clients().watch(ranges, undefined, timeoutMs, done),
         forCaller,
       )
       return this.cursorOver(watching, since)
     }
-    const { watching, version } = await startIn(this.host.clients(), { ranges, since }, timeoutMs)
+    const { watching, version } = await startIn(this.deps.clients(), { ranges, since }, timeoutMs)
     const own = forCaller(watching)
     if (isLive) this.live.add(own)
     return this.cursorOver(own, version)
@@ -113,7 +113,7 @@ export class Watches {
 
   /** Errors of `next`: CLOSED, or what stopped the peer. */
   private cursorOver(watching: Watching | MergedWatch, version: string, versions?: readonly string[]): Cursor {
-    const { open, host } = this
+    const { open, deps } = this
     open.add(watching)
     const close = (): void => {
       if (open.delete(watching)) watching.close()
@@ -132,11 +132,11 @@ export class Watches {
     const flush = (): void => {
       if (!open.has(watching)) return
       // A store that waits for the room's data makes no progress. The caller reads anew (STAGE7).
-      if (host.isStaging() && !(watching instanceof FormerWatch)) close()
+      if (deps.isStaging() && !(watching instanceof FormerWatch)) close()
       // Only live results flush, and they are of one space.
       else if ('requestProgress' in watching) watching.requestProgress()
     }
-    return { version, versions, next: () => host.inTurn(commits()), flush, close }
+    return { version, versions, next: () => deps.inTurn(commits()), flush, close }
   }
 }
 

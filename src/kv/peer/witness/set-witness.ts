@@ -1,10 +1,10 @@
 /** `Cluster.setWitness` for a peer in this realm: the refusals, and the wait for the move. */
 import { HarmonyError, isHarmonyError } from '../../../base/errors.ts'
 import { formatLevels } from '../../../base/levels.ts'
-import type { Life } from '../../../engine/cluster/life/driver.ts'
-import { decodeHome, isAtHome } from '../../../engine/cluster/life/home.ts'
-import { standingIn } from '../../../engine/cluster/life/machine.ts'
-import { serversBesideWitness } from '../../../engine/cluster/life/messages.ts'
+import type { Lifecycle } from '../../../engine/cluster/lifecycle/driver.ts'
+import { decodeHome, isAtHome } from '../../../engine/cluster/lifecycle/home.ts'
+import { statusIn } from '../../../engine/cluster/lifecycle/machine.ts'
+import { serversBesideWitness } from '../../../engine/cluster/lifecycle/messages.ts'
 import { requestValidMs } from '../../../engine/cluster/voters/membership-controller.ts'
 import { hasWitnessVote } from '../../../engine/raft/configuration.ts'
 import type { Done } from '../../../platform.ts'
@@ -19,40 +19,45 @@ const settled = (run: (done: Done) => void): Promise<void> =>
   new Promise((resolve, reject) => run(error => (error === undefined ? resolve() : reject(error))))
 
 /** @param waits False: it is enough that the room remembers the wish. */
-export async function setWitness(life: Life, isWanted: boolean, waits: boolean, packs = false): Promise<void> {
-  await until(life, () => life.current.desired.type !== 'room' || life.current.phase.type !== 'outside')
-  if (life.current.desired.type !== 'room') throw invalid('this peer is in no room: share or join one first')
-  if (isWanted && life.peer.servers.count > 0) throw serversBesideWitness()
-  const isAsked = life.peer.replica?.witness?.isLeaving === false
+export async function setWitness(
+  lifecycle: Lifecycle,
+  isWanted: boolean,
+  waits: boolean,
+  packs = false,
+): Promise<void> {
+  await until(lifecycle, () => lifecycle.current.desired.type !== 'room' || lifecycle.current.phase.type !== 'outside')
+  if (lifecycle.current.desired.type !== 'room') throw invalid('this peer is in no room: share or join one first')
+  if (isWanted && lifecycle.peer.servers.count > 0) throw serversBesideWitness()
+  const isAsked = lifecycle.peer.replica?.witness?.isLeaving === false
   if (isAsked && isWanted && !waits) return
   // A newcomer still leads a cluster of its own, which must not take the log of the room.
-  if (!(await until(life, () => !isNewcomer(life))))
+  if (!(await until(lifecycle, () => !isNewcomer(lifecycle))))
     throw new HarmonyError('NO_QUORUM', 'this peer has not found its room yet: call again once it has joined')
-  if (life.current.desired.type !== 'room') throw new HarmonyError('ABORTED', 'this peer has not entered its room')
+  if (lifecycle.current.desired.type !== 'room') throw new HarmonyError('ABORTED', 'this peer has not entered its room')
   // This device may have slept through a move.
-  const refusal = life.peer.refusal()
+  const refusal = lifecycle.peer.refusal()
   if (refusal !== undefined) throw refusal
-  await settled(done => life.peer.clients.reads.barrier(patienceMs, done))
-  const { peer } = life
+  await settled(done => lifecycle.peer.clients.reads.barrier(patienceMs, done))
+  const { peer } = lifecycle
   if (isWanted && peer.replica?.witness?.isLeaving !== false) {
     if (!peer.witness.isPossible)
       throw invalid('a witness could test guesses of a pass phrase: the room needs a secret from generateSecret()')
     if (peer.spaces.directory.spaces.byName.size > 0) throw hasSpaces()
     if (peer.witness.server?.state.type === 'down') peer.witness.server.reconsider()
-    if (waits) await until(life, () => peer.witness.finding.type !== 'pending' && !peer.witness.isProbing)
+    if (waits) await until(lifecycle, () => peer.witness.finding.type !== 'pending' && !peer.witness.isProbing)
     const { type, code, cause } = peer.witness.finding
     if (waits && type === 'refused') throw new HarmonyError(code!, cause)
-    await raiseLevel(life, packs ? formatLevels.packedEntry : formatLevels.configurationWithWitness)
+    await raiseLevel(lifecycle, packs ? formatLevels.packedEntry : formatLevels.configurationWithWitness)
   }
   peer.witness.retry()
   await settled(done => peer.order(isWanted ? 'witness' : 'noWitness', peer.id, done))
-  if (!waits || (await until(life, () => hasMoved(life, isWanted)))) return
-  const cause = life.peer.witness.standing?.explanation
+  if (!waits || (await until(lifecycle, () => hasMoved(lifecycle, isWanted)))) return
+  const cause = lifecycle.peer.witness.report?.explanation
   throw new HarmonyError('TIMEOUT', `${cause}. The room goes on trying: see cluster.status().witness`)
 }
 
-function isNewcomer({ current: { desired, phase }, store }: Life): boolean {
-  if (desired.type !== 'room' || standingIn(phase) === 'member') return false
+function isNewcomer({ current: { desired, phase }, store }: Lifecycle): boolean {
+  if (desired.type !== 'room' || statusIn(phase) === 'member') return false
   return !isAtHome(decodeHome(store.superblock.home), desired.room)
 }
 
@@ -60,48 +65,47 @@ function isNewcomer({ current: { desired, phase }, store }: Life): boolean {
  * A device that reloads for its update may leave its vote to one of 0.3. That leader takes it for
  * departing a moment longer, and refuses to give the vote back meanwhile.
  */
-async function raiseLevel(life: Life, level: number): Promise<void> {
-  const raise = () => settled(done => life.peer.requireLevel(level, patienceMs, done))
+async function raiseLevel(lifecycle: Lifecycle, level: number): Promise<void> {
+  const raise = () => settled(done => lifecycle.peer.requireLevel(level, patienceMs, done))
   try {
     await raise()
   } catch (error) {
-    if (!isHarmonyError(error, 'VERSION_MISMATCH') || life.peer.replica?.leader === life.peer.id) throw error
-    const endMs = life.clientClock.now() + requestValidMs
-    await until(life, () => life.clientClock.now() > endMs)
+    if (!isHarmonyError(error, 'VERSION_MISMATCH') || lifecycle.peer.replica?.leader === lifecycle.peer.id) throw error
+    const endMs = lifecycle.clientClock.now() + requestValidMs
+    await until(lifecycle, () => lifecycle.clientClock.now() > endMs)
     await raise()
   }
 }
 
 const hasSpaces = (): HarmonyError => invalid('a room with spaces cannot have a witness: drop them first')
 
-function hasMoved({ peer }: Life, isWanted: boolean): boolean {
+function hasMoved({ peer }: Lifecycle, isWanted: boolean): boolean {
   const { raft, health } = peer.summary()
   const { witness } = raft.configuration
-  const { standing, finding } = peer.witness
+  const { report, finding } = peer.witness
   // An unreachable witness is erased later.
   if (!isWanted)
     return !hasWitnessVote(raft.configuration) && !raft.changePending && (!witness || finding.type === 'unreachable')
-  if (standing?.code !== undefined) throw new HarmonyError(standing.code, standing.explanation)
+  if (report?.code !== undefined) throw new HarmonyError(report.code, report.explanation)
   if (witness?.isLeaving !== false)
     throw peer.spaces.directory.spaces.byName.size > 0
       ? hasSpaces()
       : new HarmonyError('ABORTED', 'another call has removed the witness')
   return (
-    health === 'ok' &&
-    (standing?.status === 'ok' || (standing?.status === 'full' && hasWitnessVote(raft.configuration)))
+    health === 'ok' && (report?.status === 'ok' || (report?.status === 'full' && hasWitnessVote(raft.configuration)))
   )
 }
 
 /** False if the time is over. The upload of another device counts as progress. */
-async function until(life: Life, isDone: () => boolean): Promise<boolean> {
-  const clock = life.clientClock
+async function until(lifecycle: Lifecycle, isDone: () => boolean): Promise<boolean> {
+  const clock = lifecycle.clientClock
   for (let sinceMs = clock.now(); !isDone(); await pause(clock, lookEveryMs)) {
-    if (life.current.desired.type === 'closed')
+    if (lifecycle.current.desired.type === 'closed')
       throw new HarmonyError('CLOSED', 'the database is closed; open it again')
     if (
-      life.peer.witness.server?.report !== undefined &&
-      life.peer.witness.standing?.status === 'joining' &&
-      life.peer.health() === 'ok'
+      lifecycle.peer.witness.server?.report !== undefined &&
+      lifecycle.peer.witness.report?.status === 'joining' &&
+      lifecycle.peer.health() === 'ok'
     )
       sinceMs = clock.now()
     if (clock.now() - sinceMs > patienceMs) return false

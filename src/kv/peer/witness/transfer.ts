@@ -10,7 +10,7 @@ import { encryptManifest, notAuthentic } from '../../../engine/cluster/witness/m
 import {
   type StartTransfer,
   type Transfer,
-  type TransferHost,
+  type TransferDeps,
   type TransferKind,
   WitnessError,
 } from '../../../engine/cluster/witness/transfer.ts'
@@ -18,7 +18,7 @@ import { levelOf } from '../../../engine/raft/configuration.ts'
 import type { WitnessConfiguration } from '../../../engine/raft/types.ts'
 import type { TakenSnapshot } from '../../../engine/raft-group/replica.ts'
 import { packRows, type SnapshotPiece, unpackRows } from '../../../engine/raft-group/snapshot/wire.ts'
-import { decodeNote } from '../../../engine/raft-group/state-machine/apply-note.ts'
+import { decodeMetadata } from '../../../engine/raft-group/state-machine/apply-metadata.ts'
 import { randomId } from '../../../engine/recovery/store.ts'
 import { type Answer, chunkBytes, chunksAhead } from '../../../engine/witness/wire.ts'
 import type { Completion, Result } from '../../../platform.ts'
@@ -34,8 +34,8 @@ const codes: Record<Answer<'declined'>['why'], ErrorCode> = {
 
 const asked = <T>(ask: (done: Completion<T>) => void): Promise<T> => new Promise<Result<T>>(ask).then(unwrap)
 
-export const startTransfer: StartTransfer = (kind, host, done) => {
-  const transfer = new SpooledTransfer(kind, host)
+export const startTransfer: StartTransfer = (kind, deps, done) => {
+  const transfer = new SpooledTransfer(kind, deps)
   transfer.run().then(
     () => done(undefined),
     error => done(fatalError(error)),
@@ -45,7 +45,7 @@ export const startTransfer: StartTransfer = (kind, host, done) => {
 
 class SpooledTransfer implements Transfer {
   readonly kind: TransferKind
-  readonly host: TransferHost
+  readonly deps: TransferDeps
   storedBytes: number | undefined
   /** An installation has dropped the old state, so it ends only with its replica. */
   private stage: 'moving' | 'installing' | 'cancelled' = 'moving'
@@ -53,10 +53,10 @@ class SpooledTransfer implements Transfer {
   private readonly inbox: Answer<'stored' | 'declined' | 'chunk'>[] = []
   private wake: () => void = () => {}
 
-  constructor(kind: TransferKind, host: TransferHost) {
+  constructor(kind: TransferKind, deps: TransferDeps) {
     this.kind = kind
-    this.host = host
-    this.spool = new Spool(host.directory, host.keys)
+    this.deps = deps
+    this.spool = new Spool(deps.directory, deps.keys)
   }
 
   get bytes(): number {
@@ -67,7 +67,7 @@ class SpooledTransfer implements Transfer {
     const { spool, kind } = this
     if (
       kind === 'resume' &&
-      !(await asked<readonly string[]>(done => this.host.directory.list(done))).includes(spoolFile)
+      !(await asked<readonly string[]>(done => this.deps.directory.list(done))).includes(spoolFile)
     )
       return
     try {
@@ -92,7 +92,7 @@ class SpooledTransfer implements Transfer {
   }
 
   cancel(): void {
-    if (this.stage === 'moving' || this.host.replica.isStopped) this.stage = 'cancelled'
+    if (this.stage === 'moving' || this.deps.replica.isStopped) this.stage = 'cancelled'
     this.wake()
   }
 
@@ -109,7 +109,7 @@ class SpooledTransfer implements Transfer {
 
   private async next<T extends 'stored' | 'chunk'>(type: T): Promise<Answer<T>> {
     for (;;) {
-      if (this.inbox.length === 0) this.host.connection.awaitAnswer()
+      if (this.inbox.length === 0) this.deps.connection.awaitAnswer()
       await this.until(() => this.inbox.length > 0)
       const answer = this.inbox.shift()!
       if (answer.type === 'declined') throw new WitnessError(codes[answer.why], answer.message)
@@ -119,7 +119,7 @@ class SpooledTransfer implements Transfer {
 
   private async upload(): Promise<void> {
     const { spool } = this
-    const { connection, report, replica } = this.host
+    const { connection, report, replica } = this.deps
     const { witness } = replica.status().configuration
     if (witness === undefined || (this.kind === 'resume' && !this.isSpooled(witness))) return
     if (!this.isSpooled(witness)) await this.fillSpool(witness)
@@ -153,14 +153,14 @@ class SpooledTransfer implements Transfer {
   /** The witness or this replica must have the entries that follow the snapshot. */
   private isSpooled({ id }: WitnessConfiguration): boolean {
     const { manifest, isComplete } = this.spool
-    const { log } = this.host.report.state
+    const { log } = this.deps.report.state
     if (manifest?.log !== id || !isComplete) return false
     if (log?.id === id && manifest.position.index <= log.base.index) return false
-    return (log?.id === id && log.votes) || this.host.replica.has(manifest.position)
+    return (log?.id === id && log.votes) || this.deps.replica.has(manifest.position)
   }
 
   private async fillSpool(witness: WitnessConfiguration): Promise<void> {
-    const { replica, keys, random } = this.host
+    const { replica, keys, random } = this.deps
     let result: Result<TakenSnapshot> | undefined
     replica.takeSnapshot(taken => {
       result = taken
@@ -173,19 +173,19 @@ class SpooledTransfer implements Transfer {
       const manifest = { ...witness, ...taken, cluster: replica.cluster, log: witness.id, snapshot: randomId(random) }
       const level = levelOf(taken.base.configuration)
       await this.spool.begin(encryptManifest(keys, level, manifest))
-      await this.spool.write(this.piecesOf(taken), this.host.packs && level >= formatLevels.packedPiece)
+      await this.spool.write(this.piecesOf(taken), this.deps.packs && level >= formatLevels.packedPiece)
     } finally {
       if (result?.ok) result.value.snapshot.release()
     }
   }
 
   /** It needs no pipe, so it goes on without one. */
-  private async *piecesOf({ snapshot, base, note }: TakenSnapshot): AsyncGenerator<SnapshotPiece> {
+  private async *piecesOf({ snapshot, base, metadata }: TakenSnapshot): AsyncGenerator<SnapshotPiece> {
     for (let after: Uint8Array | undefined; ; ) {
-      if (this.host.replica.isStopped) this.assertWanted()
+      if (this.deps.replica.isStopped) this.assertWanted()
       const pack = packRows(after, pieceBytes)
       const { lastKey, ...rows } = await asked<ReturnType<typeof pack>>(done => snapshot.read(pack, done))
-      yield { snapshot: 1, base, after, note: after === undefined ? note : undefined, ...rows }
+      yield { snapshot: 1, base, after, metadata: after === undefined ? metadata : undefined, ...rows }
       if (rows.last) return
       after = lastKey
     }
@@ -193,7 +193,7 @@ class SpooledTransfer implements Transfer {
 
   private async download(): Promise<void> {
     const { spool } = this
-    const { connection, report } = this.host
+    const { connection, report } = this.deps
     this.assertWanted()
     const { snapshot, snapshotBytes } = report.state.log!
     if (spool.manifest?.snapshot !== snapshot) await spool.begin(report.encryptedManifest!)
@@ -211,9 +211,9 @@ class SpooledTransfer implements Transfer {
   }
 
   private async install(): Promise<void> {
-    const { replica } = this.host
+    const { replica } = this.deps
     const first = (await this.spool.pieces().next()).value!
-    const note = unwrap(decodeNote(first.note!))
+    const metadata = unwrap(decodeMetadata(first.metadata!))
     const pieces = this.spool.pieces()
     const { base } = first
     this.assertWanted()
@@ -221,7 +221,7 @@ class SpooledTransfer implements Transfer {
     this.stage = 'installing'
     replica.install({
       base,
-      note,
+      metadata,
       next: done =>
         void pieces.next().then(
           ({ value }) => replica.isStopped || done({ ok: true, value: value && unpackRows(value.rows)! }),

@@ -7,7 +7,7 @@ import type { TakenSnapshot } from '../../../engine/cluster/clients/clients.ts'
 import type { Part } from '../../../engine/cluster/clients/commit-requests.ts'
 import { discardedError, type WriteOutcome, type WriteResult } from '../../../engine/cluster/clients/writes.ts'
 import type { Group } from '../../../engine/cluster/group.ts'
-import type { AcrossSpaces } from '../../../engine/cluster/spaces/settlement.ts'
+import type { AcrossSpaces } from '../../../engine/cluster/spaces/coordinator-driver.ts'
 import type { DataClients } from '../../../engine/cluster/spaces/space-clients.ts'
 import type { Spaces } from '../../../engine/cluster/spaces/spaces.ts'
 import { hasChanges } from '../../../engine/raft-group/additions/addition.ts'
@@ -40,7 +40,7 @@ export async function commitAcrossIn(
   const transaction = { home: own, others: parts, idempotencyKey }
   for (let attempt = 0; ; attempt++) {
     const [result, part] = await new Promise<readonly [WriteResult, Part]>(resolve => {
-      spaces.settlement.commit(transaction, leftMs(), (...answer) => resolve(answer))
+      spaces.coordinatorDriver.commit(transaction, leftMs(), (...answer) => resolve(answer))
     })
     if ('error' in result) throw result.error
     const { outcome: found } = result

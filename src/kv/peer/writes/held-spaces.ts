@@ -8,7 +8,7 @@ import { HarmonyError, isHarmonyError } from '../../../base/errors.ts'
 import type { GroupId } from '../../../base/ids.ts'
 import { dropParts } from '../../../engine/cluster/clients/prepared-deadlines.ts'
 import { discardedError, type WriteResult } from '../../../engine/cluster/clients/writes.ts'
-import { refused } from '../../../engine/cluster/spaces/settlement.ts'
+import { refused } from '../../../engine/cluster/spaces/coordinator-driver.ts'
 import type { DataClients } from '../../../engine/cluster/spaces/space-clients.ts'
 import type { Spaces } from '../../../engine/cluster/spaces/spaces.ts'
 import { byKey } from '../../../engine/raft-group/additions/addition.ts'
@@ -30,7 +30,7 @@ import { decideIn, prepareIn } from './writes.ts'
 /** Between two attempts to commit, while something else is being committed in these spaces. */
 const pauseMs = 20
 
-export interface HeldSpacesHost {
+export interface HeldSpacesDeps {
   readonly clients: DataClients
   readonly spaces: Spaces
   readonly clock: Pick<Clock, 'now' | 'after'>
@@ -44,21 +44,21 @@ export interface HeldSpacesHost {
  * @param part The id of the parts.
  */
 export async function prepareAcrossIn(
-  host: HeldSpacesHost,
+  deps: HeldSpacesDeps,
   { ranges: ownRanges = noRanges, ...given }: CoreWrite,
   read: readonly CorePart[],
   as: Pick<Prepare, 'id' | 'holdMs'>,
   part: string,
 ): Promise<{ readonly id: string }> {
-  const { clients, spaces, clock } = host
-  const own = { space: host.home, ops: given.ops, additions: given.additions, checks: given.checks, ranges: ownRanges }
+  const { clients, spaces, clock } = deps
+  const own = { space: deps.home, ops: given.ops, additions: given.additions, checks: given.checks, ranges: ownRanges }
   const { home, others } = withoutAbsent(spaces, { home: own, others: read })
   const write = { ...given, ranges: home.ranges }
   if (others.length === 0) return prepareIn(clients, write, as)
   const leftMs = countdown(clock, write.timeoutMs)
   const cluster = spaces.cluster()
-  const partOf = { home: await homeOf(host, leftMs()), id: idOf(as.id) }
-  const parts = await preparePartsIn(host, others, partOf, part, leftMs).catch(async (error: unknown) => {
+  const partOf = { home: await homeOf(deps, leftMs()), id: idOf(as.id) }
+  const parts = await preparePartsIn(deps, others, partOf, part, leftMs).catch(async (error: unknown) => {
     if (error instanceof AdditionError) await assertCurrent(spaces, [home, ...others], leftMs())
     throw error
   })
@@ -82,7 +82,7 @@ export async function prepareAcrossIn(
 }
 
 async function preparePartsIn(
-  { clients, spaces }: HeldSpacesHost,
+  { clients, spaces }: HeldSpacesDeps,
   others: readonly CorePart[],
   partOf: Whole,
   id: string,
@@ -126,7 +126,7 @@ function countdown(clock: Pick<Clock, 'now'>, timeoutMs: number): () => number {
   return () => Math.max(1, deadlineMs - clock.now())
 }
 
-async function homeOf({ spaces, home }: HeldSpacesHost, timeoutMs: number): Promise<GroupId> {
+async function homeOf({ spaces, home }: HeldSpacesDeps, timeoutMs: number): Promise<GroupId> {
   const [found] = await located(spaces, [{ space: home, ops: [], checks: [], ranges: [] }], timeoutMs)
   return found!.group
 }
@@ -138,8 +138,8 @@ const findHeld = (clients: DataClients, id: string, timeoutMs: number): FoundHel
   outcome<FoundHeld>(done => clients.held(id, timeoutMs, done))
 
 /** Decides any prepared transaction. Most of them have one part, and need one write. */
-export async function decideAcrossIn(host: HeldSpacesHost, request: CoreDecide): Promise<{ readonly version: string }> {
-  const { clients, spaces, clock } = host
+export async function decideAcrossIn(deps: HeldSpacesDeps, request: CoreDecide): Promise<{ readonly version: string }> {
+  const { clients, spaces, clock } = deps
   const id = idOf(request.id)
   const leftMs = countdown(clock, request.timeoutMs)
   const decide = (commit: boolean): Promise<{ readonly version: string }> =>
@@ -150,7 +150,7 @@ export async function decideAcrossIn(host: HeldSpacesHost, request: CoreDecide):
   const phase = typeof found === 'object' ? found.write.phase : undefined
   const parts = phase?.parts
   if (phase === undefined || parts === undefined) return decide(request.commit)
-  const committed = request.commit && (await commitHeldIn(host, { ...phase, parts }, leftMs()))
+  const committed = request.commit && (await commitHeldIn(deps, { ...phase, parts }, leftMs()))
   if (committed === 'decided') return decide(true)
   if (typeof committed === 'object') return committed
   try {
@@ -170,14 +170,14 @@ export async function decideAcrossIn(host: HeldSpacesHost, request: CoreDecide):
  * transaction can only be rolled back.
  */
 async function commitHeldIn(
-  host: HeldSpacesHost,
+  deps: HeldSpacesDeps,
   { id, parts }: Prepare & { readonly parts: HeldParts },
   timeoutMs: number,
 ): Promise<{ readonly version: string } | 'decided' | 'lost'> {
-  const { clients, spaces, clock } = host
+  const { clients, spaces, clock } = deps
   const deadlineMs = clock.now() + timeoutMs
   const nothing = { checks: [], ranges: [], ops: [] }
-  const home = await homeOf(host, timeoutMs)
+  const home = await homeOf(deps, timeoutMs)
   const own = { ...nothing, group: home }
   // Should it be held again, the home has prepared its part already.
   const held = { id: parts.id, holdMs: 1, partOf: { home, id } }
@@ -187,7 +187,7 @@ async function commitHeldIn(
     if (leftMs <= 0) throw busy()
     const [result, isHome] = await new Promise<readonly [WriteResult, boolean]>(resolve => {
       const transaction = { home: own, others, idempotencyKey: undefined, held: id }
-      spaces.settlement.commit(transaction, leftMs, (result, part) => resolve([result, part === own]))
+      spaces.coordinatorDriver.commit(transaction, leftMs, (result, part) => resolve([result, part === own]))
     })
     if ('error' in result) throw result.error
     const { type } = result.outcome

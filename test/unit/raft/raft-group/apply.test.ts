@@ -263,7 +263,7 @@ describe('the state machine of a group', () => {
           expect([some.engine.applied, some.apply.applied]).toEqual([found.length, found.length])
         }
         expect(found).toEqual(expected)
-        expect(some.apply.note(cluster)).toEqual(single.apply.note(cluster))
+        expect(some.apply.metadata(cluster)).toEqual(single.apply.metadata(cluster))
         for (let key = 0; key < 5; key++) expect(some.get(bytes(key))).toEqual(single.get(bytes(key)))
       }),
       { numRuns: 200 },

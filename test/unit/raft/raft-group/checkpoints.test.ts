@@ -50,12 +50,12 @@ function memberOf(group: GroupId): CheckpointMember {
     stopped: false,
     isWhole: true,
     isApplying: false,
-    needsNote: true,
+    needsMetadata: true,
     describe: () => {
       events.push(`describe ${group}`)
-      return { begin: { from: store.wal.endLsn, base, term: term(0), vote: undefined }, note: new Uint8Array(9) }
+      return { begin: { from: store.wal.endLsn, base, term: term(0), vote: undefined }, metadata: new Uint8Array(9) }
     },
-    noteRow: value => ({ key: Uint8Array.of(1, 0, 0, 0, group), value: new Uint8Array(25 + value.length) }),
+    metadataRow: value => ({ key: Uint8Array.of(1, 0, 0, 0, group), value: new Uint8Array(25 + value.length) }),
     inForce: () => {
       events.push(`tell ${group}`)
       if (group === home) onTold()

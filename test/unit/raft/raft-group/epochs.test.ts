@@ -4,7 +4,7 @@ import { expect, it } from 'vitest'
 import { index, term, timestamp } from '../../../../src/base/ids.ts'
 import { contradicts, type LeaderPosition } from '../../../../src/engine/raft-group/position.ts'
 import { type EpochTable, epochsMax, withEpoch } from '../../../../src/engine/raft-group/state-machine/epochs.ts'
-import { splitExtension, withExtension } from '../../../../src/engine/raft-group/state-machine/note-extension.ts'
+import { splitExtension, withExtension } from '../../../../src/engine/raft-group/state-machine/metadata-extension.ts'
 
 type Kind = 'noop' | 'command' | 'configuration'
 

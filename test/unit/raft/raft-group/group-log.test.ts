@@ -8,13 +8,13 @@ import { clusterId, type Index, index, lsn, term, timestamp } from '../../../../
 import type { Configuration, FollowerStatus, RaftStatus } from '../../../../src/engine/raft/types.ts'
 import { chooseBase } from '../../../../src/engine/raft-group/checkpoints.ts'
 import { EntryOffsets } from '../../../../src/engine/raft-group/entry-offsets.ts'
-import { encodeNote } from '../../../../src/engine/raft-group/state-machine/apply-note.ts'
+import { encodeMetadata } from '../../../../src/engine/raft-group/state-machine/apply-metadata.ts'
 import {
-  decodeCheckpointNote,
-  encodeCheckpointNote,
+  decodeCheckpointMetadata,
+  encodeCheckpointMetadata,
   type LogBegin,
-} from '../../../../src/engine/raft-group/state-machine/checkpoint-note.ts'
-import { noSettlements } from '../../../../src/engine/raft-group/state-machine/settlements.ts'
+} from '../../../../src/engine/raft-group/state-machine/checkpoint-metadata.ts'
+import { noDecisionRecords } from '../../../../src/engine/raft-group/state-machine/decision-records.ts'
 import { damaged } from '../../../support/damaged.ts'
 import { anyConfiguration } from '../arbitrary.ts'
 import { configurationOf, idOf } from '../model-node.ts'
@@ -61,7 +61,7 @@ describe('positions', () => {
 })
 
 describe('the log note of a checkpoint', () => {
-  const machine = encodeNote({
+  const machine = encodeMetadata({
     cluster: clusterId('c'.repeat(32)),
     applied: index(9),
     timestamp: timestamp(8),
@@ -71,7 +71,7 @@ describe('the log note of a checkpoint', () => {
     sessions: { sessions: [], keys: [] },
     idle: { behind: index(0), writes: [] },
     prepared: { kept: [], decided: [] },
-    settlements: noSettlements,
+    decisionRecords: noDecisionRecords,
   })
   const begin: fc.Arbitrary<LogBegin> = fc
     .tuple(
@@ -91,24 +91,24 @@ describe('the log note of a checkpoint', () => {
   it('is decoded as it was encoded', () => {
     fc.assert(
       fc.property(begin, log => {
-        const decoded = decodeCheckpointNote(encodeCheckpointNote(log, machine))
+        const decoded = decodeCheckpointMetadata(encodeCheckpointMetadata(log, machine))
         expect(decoded).toMatchObject({ ok: true, value: { log, machine: { applied: 9, fingerprint: 7 } } })
       }),
     )
   })
 
   it('is absent in a store of an earlier release', () => {
-    expect(decodeCheckpointNote(machine)).toMatchObject({
+    expect(decodeCheckpointMetadata(machine)).toMatchObject({
       ok: true,
       value: { log: undefined, machine: { applied: 9 } },
     })
   })
 
   it('decodes any bytes to a value, CORRUPT or VERSION_MISMATCH', () => {
-    const changed = damaged(begin, log => encodeCheckpointNote(log, machine))
+    const changed = damaged(begin, log => encodeCheckpointMetadata(log, machine))
     fc.assert(
       fc.property(fc.oneof(changed, fc.uint8Array({ maxLength: 300 })), bytes => {
-        const result = decodeCheckpointNote(bytes)
+        const result = decodeCheckpointMetadata(bytes)
         if (!result.ok) expect(['CORRUPT', 'VERSION_MISMATCH']).toContain(result.error.code)
       }),
       { numRuns: 1000 },

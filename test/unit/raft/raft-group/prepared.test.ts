@@ -8,7 +8,7 @@ import { clusterId, groupId, index, type Timestamp, term, timestamp } from '../.
 import type { Entry } from '../../../../src/engine/raft/types.ts'
 import { type Commit, History, type LoggedCommit } from '../../../../src/engine/raft-group/history.ts'
 import { type Applied, type AppliedWrite, ApplyMachine } from '../../../../src/engine/raft-group/state-machine/apply.ts'
-import { decodeNote } from '../../../../src/engine/raft-group/state-machine/apply-note.ts'
+import { decodeMetadata } from '../../../../src/engine/raft-group/state-machine/apply-metadata.ts'
 import {
   type Command,
   decodeBody,
@@ -310,7 +310,7 @@ describe('prepared transactions in the state machine', () => {
         let content = new MemoryEngine()
         for (const [i, drawn] of steps.entries()) {
           if (i === cut) {
-            note = one.apply.note(cluster)
+            note = one.apply.metadata(cluster)
             content = copyOf(one.engine)
           }
           if (drawn.kind === 'repeat') {
@@ -372,15 +372,15 @@ describe('prepared transactions in the state machine', () => {
         expect(idsOf(few.apply)).toEqual(idsOf(one.apply))
         const together = machine()
         applyAll(together.apply, one.entries)
-        expect(together.apply.note(cluster)).toEqual(one.apply.note(cluster))
+        expect(together.apply.metadata(cluster)).toEqual(one.apply.metadata(cluster))
         if (note === undefined) return
-        const decoded = decodeNote(note)
+        const decoded = decodeMetadata(note)
         if (!decoded.ok) throw decoded.error
         const restored = new ApplyMachine(content, cluster)
         restored.install(decoded.value, error => expect(error).toBeUndefined())
-        expect(restored.note(cluster)).toEqual(note)
+        expect(restored.metadata(cluster)).toEqual(note)
         applyAll(restored, one.entries.slice(restored.applied))
-        expect(restored.note(cluster)).toEqual(one.apply.note(cluster))
+        expect(restored.metadata(cluster)).toEqual(one.apply.metadata(cluster))
         expect(contentOf(content)).toEqual(contentOf(one.engine))
       }),
       { numRuns: casesOf(200) },
@@ -452,8 +452,8 @@ describe('prepared transactions in the state machine', () => {
     }
     expect(decided('b')).toBe('unknown')
     expect(decided('late 0')).toBe('committed')
-    const note = apply.note(cluster)
-    const again = decodeNote(note)
+    const note = apply.metadata(cluster)
+    const again = decodeMetadata(note)
     expect(again.ok && again.value.prepared.decided.length).toBe(decidedMax)
   })
 

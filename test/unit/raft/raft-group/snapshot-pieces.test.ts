@@ -16,8 +16,8 @@ import {
   type SnapshotPiece,
   stillNeeded,
 } from '../../../../src/engine/raft-group/snapshot/wire.ts'
-import { encodeNote } from '../../../../src/engine/raft-group/state-machine/apply-note.ts'
-import { noSettlements } from '../../../../src/engine/raft-group/state-machine/settlements.ts'
+import { encodeMetadata } from '../../../../src/engine/raft-group/state-machine/apply-metadata.ts'
+import { noDecisionRecords } from '../../../../src/engine/raft-group/state-machine/decision-records.ts'
 import type { Change } from '../../../../src/engine/storage/engine.ts'
 import { MemoryEngine } from '../../../../src/engine/storage/memory-engine.ts'
 import type { LogFile } from '../../../../src/platform.ts'
@@ -42,11 +42,11 @@ const rowsOf = (...keys: number[]): Uint8Array => {
 }
 const other = rowsOf(9)
 
-/** A note of at least this many bytes, and not many more. */
+/** A metadata of at least this many bytes, and not many more. */
 function noteOf(atLeast: number, of = cluster, applied = 7): Uint8Array {
   for (let length = 0; ; length++) {
     const keys = length === 0 ? [] : [['k'.repeat(length), { type: 'stale' }] as const]
-    const note = encodeNote({
+    const metadata = encodeMetadata({
       cluster: of,
       applied: index(applied),
       timestamp: timestamp(9),
@@ -56,17 +56,17 @@ function noteOf(atLeast: number, of = cluster, applied = 7): Uint8Array {
       sessions: { sessions: [], keys },
       idle: { behind: index(0), writes: [] },
       prepared: { kept: [], decided: [] },
-      settlements: noSettlements,
+      decisionRecords: noDecisionRecords,
     })
-    if (note.length >= atLeast) return note
-    length += Math.max(0, Math.floor((atLeast - note.length) / 2) - 1)
+    if (metadata.length >= atLeast) return metadata
+    length += Math.max(0, Math.floor((atLeast - metadata.length) / 2) - 1)
   }
 }
 
 interface Sent {
   readonly pieces: readonly SnapshotPiece[]
   readonly sent: Uint8Array
-  readonly note: Uint8Array | undefined
+  readonly metadata: Uint8Array | undefined
   readonly keys: number
 }
 
@@ -83,7 +83,7 @@ function travel(noteBytes: number, rows: number): Sent {
     index(7),
     () => {},
   )
-  const note = noteOf(noteBytes)
+  const metadata = noteOf(noteBytes)
   const pieces: SnapshotPiece[] = []
   let received: ReceivedSnapshot | undefined
   const onFatal = (error: unknown): void => {
@@ -94,7 +94,7 @@ function travel(noteBytes: number, rows: number): Sent {
     clock,
     pieceBytesMax,
     random: () => 9,
-    describe: () => ({ base: { index: index(7), term: term(1), configuration: configurationOf([1]) }, note }),
+    describe: () => ({ base: { index: index(7), term: term(1), configuration: configurationOf([1]) }, metadata }),
     writing: () => false,
     shortestMs: () => 0,
     reaches: () => true,
@@ -140,20 +140,25 @@ function travel(noteBytes: number, rows: number): Sent {
     })
   next()
   expect(world.runUntil(() => ended, 60_000)).toBe(true)
-  return { pieces, sent: note, note: received === undefined ? undefined : encodeNote(received.note), keys }
+  return {
+    pieces,
+    sent: metadata,
+    metadata: received === undefined ? undefined : encodeMetadata(received.metadata),
+    keys,
+  }
 }
 
 describe('a snapshot in transit', () => {
   for (const noteBytes of [10, pieceBytesMax - 1, pieceBytesMax, pieceBytesMax + 1, 10 * pieceBytesMax + 7]) {
     for (const rows of [0, 1, 100]) {
       it(`of ${noteBytes} bytes beside the keys, and ${rows} keys`, () => {
-        const { pieces, sent, note, keys } = travel(noteBytes, rows)
-        expect(note).toEqual(sent)
+        const { pieces, sent, metadata, keys } = travel(noteBytes, rows)
+        expect(metadata).toEqual(sent)
         expect(sent.length - noteBytes).toBeLessThan(100)
         expect(keys).toBe(rows)
-        // The last part of the note comes with at least one row.
+        // The last part of the metadata comes with at least one row.
         for (const piece of pieces)
-          expect((piece.note?.length ?? 0) + piece.rows.length).toBeLessThan(pieceBytesMax + 2 * rowBytes)
+          expect((piece.metadata?.length ?? 0) + piece.rows.length).toBeLessThan(pieceBytesMax + 2 * rowBytes)
       })
     }
   }
@@ -275,7 +280,7 @@ function sourceOf(world: World, rows = 50) {
     shortestMs: () => state.shortestMs,
     pieceBytesMax,
     random: () => ++state.number,
-    describe: () => ({ base: at, note: noteOf(100) }),
+    describe: () => ({ base: at, metadata: noteOf(100) }),
     writing: () => state.writing,
     reaches: () => true,
     overdue: (_, times) => state.logs > times,
@@ -327,7 +332,7 @@ function sinkOf(world: World, bulkBytesFrom = (): number => 0, marginMs = 0) {
 }
 
 const pieceWith = (rows: Uint8Array, more: Partial<SnapshotPiece> = {}): SnapshotPiece => {
-  return { snapshot: 3, base: at, after: undefined, last: true, note: noteOf(0), rows, crc: crc32c(rows), ...more }
+  return { snapshot: 3, base: at, after: undefined, last: true, metadata: noteOf(0), rows, crc: crc32c(rows), ...more }
 }
 
 describe('a snapshot on a far line', () => {
@@ -441,7 +446,7 @@ describe('an arriving piece', () => {
     sink.arrived(pieceWith(rowsOf(1), { last: false }))
     world.runUntil(() => asks.length === 2, 1000)
     const next = (): void =>
-      sink.arrived(pieceWith(rowsOf(2), { after: Uint8Array.of(1), note: undefined, last: false }))
+      sink.arrived(pieceWith(rowsOf(2), { after: Uint8Array.of(1), metadata: undefined, last: false }))
     return { world, file: files[0]!, asks, next }
   }
 
@@ -536,7 +541,7 @@ describe('a retained snapshot', () => {
     state.logs = 0
     source.asked(there, { snapshot: 9, after: Uint8Array.of(1, 9) })
     expect(sent.at(-1)).toMatchObject({ snapshot: 10, after: undefined })
-    expect(sent.at(-1)?.note).toBeDefined()
+    expect(sent.at(-1)?.metadata).toBeDefined()
   })
 
   it('may retain twice as much log after each one that was released early, up to sixteen times, until requests stop', () => {
@@ -561,15 +566,17 @@ describe('a retained snapshot', () => {
 })
 
 describe('an invalid snapshot from a broken or hostile leader', () => {
-  const late = { snapshot: 3, base: at, note: undefined }
+  const late = { snapshot: 3, base: at, metadata: undefined }
   const cases: Record<string, readonly SnapshotPiece[]> = {
-    'no note at all': [pieceWith(rowsOf(1), { note: new Uint8Array(0) })],
-    'rubbish for a note': [pieceWith(rowsOf(1), { note: new Uint8Array(200).fill(0xee) })],
-    'a note that was cut': [pieceWith(rowsOf(1), { note: noteOf(0).subarray(0, 30) })],
-    'a note with more behind it': [pieceWith(rowsOf(1), { note: new Uint8Array([...noteOf(0), 1]) })],
-    'a note of a newer version': [pieceWith(rowsOf(1), { note: new Uint8Array([99, ...noteOf(0).subarray(1)]) })],
-    "another cluster's note": [pieceWith(rowsOf(1), { note: noteOf(0, clusterId('d'.repeat(32))) })],
-    'a note of another entry': [pieceWith(rowsOf(1), { note: noteOf(0, cluster, 8) })],
+    'no metadata at all': [pieceWith(rowsOf(1), { metadata: new Uint8Array(0) })],
+    'rubbish for a metadata': [pieceWith(rowsOf(1), { metadata: new Uint8Array(200).fill(0xee) })],
+    'a metadata that was cut': [pieceWith(rowsOf(1), { metadata: noteOf(0).subarray(0, 30) })],
+    'a metadata with more behind it': [pieceWith(rowsOf(1), { metadata: new Uint8Array([...noteOf(0), 1]) })],
+    'a metadata of a newer version': [
+      pieceWith(rowsOf(1), { metadata: new Uint8Array([99, ...noteOf(0).subarray(1)]) }),
+    ],
+    "another cluster's metadata": [pieceWith(rowsOf(1), { metadata: noteOf(0, clusterId('d'.repeat(32))) })],
+    'a metadata of another entry': [pieceWith(rowsOf(1), { metadata: noteOf(0, cluster, 8) })],
     'a base without voters': [pieceWith(rowsOf(1), { base: { ...at, configuration: configurationOf([]) } })],
     'rows that are cut': [pieceWith(rowsOf(1, 2).subarray(0, 30))],
     'a row that stands before the first key': [pieceWith(rowsOf(0))],

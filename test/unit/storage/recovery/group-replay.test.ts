@@ -6,7 +6,7 @@ import { expect, it } from 'vitest'
 import { clusterId, index, lsn, term, timestamp } from '../../../../src/base/ids.ts'
 import { defaultLimits } from '../../../../src/engine/cluster/peer-types.ts'
 import { Raft } from '../../../../src/engine/raft/raft.ts'
-import { noSettlements } from '../../../../src/engine/raft-group/state-machine/settlements.ts'
+import { noDecisionRecords } from '../../../../src/engine/raft-group/state-machine/decision-records.ts'
 import { GroupReplay, group0 } from '../../../../src/engine/recovery/group-replay.ts'
 import { configurationOf, idOf } from '../../raft/model-node.ts'
 
@@ -21,7 +21,7 @@ const machine = {
   sessions: { sessions: [], keys: [] },
   idle: { behind: index(0), writes: [] },
   prepared: { kept: [], decided: [] },
-  settlements: noSettlements,
+  decisionRecords: noDecisionRecords,
 }
 const data = new Uint8Array(0)
 

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { clusterId, groupId, lsn } from '../../../../src/base/ids.ts'
-import { Groups, type GroupsHost } from '../../../../src/engine/recovery/groups.ts'
+import { Groups, type GroupsDeps } from '../../../../src/engine/recovery/groups.ts'
 import type { WalRecord } from '../../../../src/engine/storage/wal/record.ts'
 import type { Done } from '../../../../src/platform.ts'
 import { configurationOf } from '../../raft/model-node.ts'
@@ -16,7 +16,7 @@ it.each([
     engine: { share: () => ({}) },
     superblock: { admitGroups: done => void waiting.push(done) },
     wal: { append: record => ({ lsn: lsn(births.push(record)), bytes: 0 }), flush: done => void waiting.push(done) },
-  } as Partial<GroupsHost> as GroupsHost)
+  } as Partial<GroupsDeps> as GroupsDeps)
   const created: string[] = []
   const create = (cluster: typeof before): void =>
     groups.create(groupId(1), cluster!, configurationOf([1]), done => {

@@ -10,7 +10,12 @@ import { configurationOf } from '../../raft/model-node.ts'
 const [first, second] = [groupId(1), groupId(2)]
 const data = new Uint8Array(0)
 const birth = (group: typeof first): WalRecord => {
-  return { type: 'birth', group, cluster: clusterId('c'.repeat(32)), birth: encodeConfiguration(configurationOf([1])) }
+  return {
+    type: 'bootstrap',
+    group,
+    cluster: clusterId('c'.repeat(32)),
+    initialConfiguration: encodeConfiguration(configurationOf([1])),
+  }
 }
 const entry = (group: typeof first, at: number): WalRecord => {
   return { type: 'entry', group, index: index(at), term: term(1), kind: 0, data }

@@ -7,7 +7,7 @@ import { seededRandom } from '../../../../src/base/random.ts'
 import { ApplyMachine } from '../../../../src/engine/raft-group/state-machine/apply.ts'
 import { type Command, encodeBody, stampBody } from '../../../../src/engine/raft-group/state-machine/command.ts'
 import { group0, noMembers } from '../../../../src/engine/recovery/group-replay.ts'
-import { writeBirth } from '../../../../src/engine/recovery/groups.ts'
+import { writeBootstrapRecord } from '../../../../src/engine/recovery/groups.ts'
 import { closeStore, openStore, type Store } from '../../../../src/engine/recovery/store.ts'
 import { type StoreReport, verifyStore } from '../../../../src/engine/recovery/verify.ts'
 import type { Directory, Result } from '../../../../src/platform.ts'
@@ -98,7 +98,7 @@ function written(checkpoint = false, reading = false): Bytes & { readonly logEnd
       directory.settle()
     }
     store.engine.checkpoint(
-      machine.note(cluster),
+      machine.metadata(cluster),
       durable => store.wal.flush(durable),
       () => {},
     )
@@ -142,7 +142,7 @@ describe('the check of a store', () => {
     const pages = new FakePages(before.pages)
     const directory = directoryOf(log, pages)
     const store = opened(directory)
-    writeBirth(store.wal, group0, clusterId('b'.repeat(32)), noMembers)
+    writeBootstrapRecord(store.wal, group0, clusterId('b'.repeat(32)), noMembers)
     closeStore(store, () => {})
     directory.settle()
     const { findings, state } = check({ log: log.image, pages: pages.durable })
@@ -220,10 +220,10 @@ describe('the check of a store', () => {
     const directory = directoryOf(log, pages)
     const store = opened(directory)
     const birth = {
-      type: 'birth',
+      type: 'bootstrap',
       group: group0,
       cluster: clusterId('e'.repeat(32)),
-      birth: new Uint8Array([1]),
+      initialConfiguration: new Uint8Array([1]),
     } as const
     store.wal.append(birth)
     closeStore(store, () => {})

@@ -5,7 +5,7 @@
 import type { GroupId } from '../../../../src/base/ids.ts'
 import type { Part } from '../../../../src/engine/cluster/clients/commit-requests.ts'
 import type { WriteResult } from '../../../../src/engine/cluster/clients/writes.ts'
-import { Settlement } from '../../../../src/engine/cluster/spaces/settlement.ts'
+import { CoordinatorDriver } from '../../../../src/engine/cluster/spaces/coordinator-driver.ts'
 import { noRanges, type RangeCheck, type WriteCheck } from '../../../../src/engine/raft-group/state-machine/command.ts'
 import { type Found, keyOf, keysOfGroup, type ModelGroup, putList } from './model-group.ts'
 import { idOf, type Network, Sender } from './network.ts'
@@ -39,7 +39,7 @@ export class Client {
   private readonly name: string
   private readonly world: World
   private readonly sender: Sender
-  private readonly settlement: Settlement
+  private readonly settlement: CoordinatorDriver
   private readonly asks = new Set<() => void>()
   isIdle = true
 
@@ -48,7 +48,7 @@ export class Client {
     this.world = world
     const { network, groups } = world
     this.sender = new Sender(network, groups)
-    this.settlement = new Settlement({
+    this.settlement = new CoordinatorDriver({
       clock: { now: () => network.nowMs },
       random: { fill: bytes => network.random.fill(bytes) },
       write: this.sender.write,

@@ -6,7 +6,7 @@ import { type GroupId, groupId, index, type Timestamp, term, timestamp } from '.
 import { GuardedReads, type Reads } from '../../../../src/engine/cluster/clients/guarded-reads.ts'
 import { UnfinishedCommits } from '../../../../src/engine/cluster/clients/unfinished-commits.ts'
 import { type Applied, ApplyMachine } from '../../../../src/engine/raft-group/state-machine/apply.ts'
-import { decodeNote } from '../../../../src/engine/raft-group/state-machine/apply-note.ts'
+import { decodeMetadata } from '../../../../src/engine/raft-group/state-machine/apply-metadata.ts'
 import {
   type Command,
   encodeBody,
@@ -20,7 +20,7 @@ import { payloadOf, timestampOf } from '../../../../src/engine/raft-group/versio
 import { MemoryEngine } from '../../../../src/engine/storage/memory-engine.ts'
 import { type Network, Sender } from './network.ts'
 
-const cluster = 'c'.repeat(32) as Parameters<ApplyMachine['note']>[0]
+const cluster = 'c'.repeat(32) as Parameters<ApplyMachine['metadata']>[0]
 
 const linearizable = { consistency: 'linearizable' } as const
 
@@ -70,7 +70,7 @@ export class ModelGroup {
       group: this.id,
       replica: () => ({
         prepared: this.machine.prepared,
-        settlements: this.machine.settlements,
+        decisionRecords: this.machine.decisionRecords,
         status: () => ({ role: 'leader', term: term(this.leaderTerm) }) as ReturnType<never>,
       }),
       write: (...args) => this.sender.write(...args),
@@ -83,7 +83,7 @@ export class ModelGroup {
 
   /** Whether nothing is left of any transaction across spaces. */
   get isSettled(): boolean {
-    return this.machine.prepared.size === 0 && this.machine.settlements.open.size === 0
+    return this.machine.prepared.size === 0 && this.machine.decisionRecords.open.size === 0
   }
 
   open(session: string): void {
@@ -112,7 +112,7 @@ export class ModelGroup {
     this.sender = new Sender(this.network, this.groups)
     this.leaderTerm++
     if (this.machine.applied === 0) return
-    const note = decodeNote(this.machine.note(cluster))
+    const note = decodeMetadata(this.machine.metadata(cluster))
     if (!note.ok) throw note.error
     const rows = this.engine.peek(view => {
       const found: { key: Uint8Array; value: Uint8Array }[] = []

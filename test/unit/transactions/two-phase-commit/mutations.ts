@@ -3,7 +3,7 @@ import type { Mutation } from '../../../support/mutated-bundle.ts'
 
 /** Lets a home forget rollbacks within a short run. */
 export const shortMemory: Mutation = {
-  file: 'src/engine/raft-group/state-machine/settlements.ts',
+  file: 'src/engine/raft-group/state-machine/decision-records.ts',
   edits: [['rollbacksMax = 4096', 'rollbacksMax = 1']],
 }
 
@@ -29,7 +29,7 @@ export const commitMutations: readonly (Mutation & { readonly name: string })[] 
   },
   {
     name: 'a participant rolls back by itself',
-    file: 'src/engine/two-phase-commit/settler.ts',
+    file: 'src/engine/two-phase-commit/resolver.ts',
     edits: [
       [
         "commands.push({ type: 'undo', id, home })",
@@ -62,12 +62,12 @@ export const commitMutations: readonly (Mutation & { readonly name: string })[] 
   },
   {
     name: 'the age of a transaction is taken after its first join',
-    file: 'src/engine/cluster/spaces/settlement.ts',
-    edits: [['const commit = { startTimestamp,', 'const commit = { startTimestamp: this.host.newest(home.group),']],
+    file: 'src/engine/cluster/spaces/coordinator-driver.ts',
+    edits: [['const commit = { startTimestamp,', 'const commit = { startTimestamp: this.deps.newest(home.group),']],
   },
   {
     name: 'a checkpoint forgets how far rollbacks are forgotten',
-    file: 'src/engine/raft-group/state-machine/apply-note.ts',
+    file: 'src/engine/raft-group/state-machine/apply-metadata.ts',
     edits: [['writer.u64(forgotten)', 'writer.u64(0)']],
   },
   {
@@ -80,8 +80,8 @@ export const commitMutations: readonly (Mutation & { readonly name: string })[] 
     file: 'src/engine/raft-group/state-machine/phased-writes.ts',
     edits: [
       [
-        "if (phase?.type === 'settle') this.settlements.decide(phase, refusal !== undefined, at)",
-        "if (phase?.type === 'settle') refusal ?? this.settlements.decide(phase, false, at)",
+        "if (phase?.type === 'settle') this.decisionRecords.decide(phase, refusal !== undefined, at)",
+        "if (phase?.type === 'settle') refusal ?? this.decisionRecords.decide(phase, false, at)",
       ],
     ],
   },
@@ -93,7 +93,7 @@ export const commitMutations: readonly (Mutation & { readonly name: string })[] 
   {
     name: 'a transaction that only read does not look whether its keys are being written',
     file: 'src/engine/cluster/clients/guarded-reads.ts',
-    edits: [['this.host.isInstalling() || undecided.keys.touches(reads)', 'false']],
+    edits: [['this.deps.isInstalling() || undecided.keys.touches(reads)', 'false']],
   },
   {
     name: 'a transaction that only read ignores the ranges that it read',

@@ -9,7 +9,7 @@ import { mayBeSameSite } from './call-site.ts'
 import {
   actOn,
   checkedAfter,
-  type GuardHost,
+  type GuardDeps,
   undefinedCondition,
   warnOfUndefined,
   withFurtherRuns,
@@ -39,7 +39,7 @@ interface Made {
 }
 
 /** @throws What the call throws, and TypeError for U17, even if the call has caught that. */
-export function guardedCall<T>(host: GuardHost, who: Who, call: Call<T>): Promise<T> {
+export function guardedCall<T>(deps: GuardDeps, who: Who, call: Call<T>): Promise<T> {
   const watch = new ClaimWatch(who, 'call')
   const made: Made[] = []
   let failure: Error | undefined
@@ -53,13 +53,13 @@ export function guardedCall<T>(host: GuardHost, who: Who, call: Call<T>): Promis
     if ('isWrite' in lookup) return lookup
     for (const operand of operands.filter(({ value }) => value === undefined)) {
       const claim = [...watch.lacking].findLast(name => isNamed(operand, name))
-      if (claim === undefined) warnOfUndefined(host, call.what, `${operand.at} is undefined`)
+      if (claim === undefined) warnOfUndefined(deps, call.what, `${operand.at} is undefined`)
       else failure ??= undefinedCondition(`${operand.at} is undefined, and the user lacks the claim "${claim}"`)
     }
     if (failure !== undefined) throw failure
     return lookup
   }
-  const lookups = new Lookups(host, who.id, { collects, needsSite: () => watch.mayReadEmpty, judge })
+  const lookups = new Lookups(deps, who.id, { collects, needsSite: () => watch.mayReadEmpty, judge })
 
   async function check(): Promise<void> {
     if (failure !== undefined) throw failure
@@ -68,16 +68,16 @@ export function guardedCall<T>(host: GuardHost, who: Who, call: Call<T>): Promis
     const last = made.findLastIndex(({ empties }) => empties.some(empty => watch.empty.has(empty)))
     assert(last >= 0, 'a lookup in question has been made')
     const ends = [endingAt(made.slice(0, last + 1)), droppingMoreThan(made)]
-    const absent = new Lookups(host, who.id, {
+    const absent = new Lookups(deps, who.id, {
       judge: seen => (ends.map(isEnd => isEnd(seen)).includes(true) ? undefined : seen.lookup),
     })
     const claims = () => withEmpty(who.claims, '', (name, one) => (watch.empty.get(one)?.has(name) ? undefined : one))
-    await withFurtherRuns(host, async run => {
+    await withFurtherRuns(deps, async run => {
       await run(async () => call.again({ ...who, claims: claims() as Who['claims'] }, absent))
     })
     const found = suspects.flatMap(one => one.byAbsence(absent.places) ?? [])
     const worst = found.find(({ isSure }) => isSure) ?? found[0]
-    if (worst !== undefined) actOn(host, call.what, worst)
+    if (worst !== undefined) actOn(deps, call.what, worst)
   }
   return checkedAfter(() => call.code(watch.who, lookups), check)
 }

@@ -16,11 +16,11 @@
 import type { Definition } from '../../../../app/collections/schema/definitions.ts'
 import { isPermanentDamage } from '../../../../base/permanent-damage.ts'
 import { ForGuest, isTransient } from '../../protocol/errors.ts'
-import type { RulesHost } from '../rules.ts'
+import type { RulesDeps } from '../rules.ts'
 import { warnOnce } from '../warn-once.ts'
 import type { Suspicion } from './empty-claims.ts'
 
-export interface GuardHost extends RulesHost {
+export interface GuardDeps extends RulesDeps {
   readonly documents?: { readonly definitions: readonly Definition[] } | undefined
 }
 
@@ -47,11 +47,11 @@ export async function checkedAfter<T>(run: () => Promise<T>, check: () => Promis
 export type FurtherRun = (code: () => Promise<unknown>) => Promise<boolean>
 
 /** The further runs share twice `ruleMs`, so that the first of them fits if the real one has. */
-export async function withFurtherRuns(host: RulesHost, work: (run: FurtherRun) => Promise<void>): Promise<void> {
+export async function withFurtherRuns(deps: RulesDeps, work: (run: FurtherRun) => Promise<void>): Promise<void> {
   let isLate = false
   let cancel = (): void => {}
   const late = new Promise<false>(resolve => {
-    cancel = host.clock.after(2 * host.limits.ruleMs, () => {
+    cancel = deps.clock.after(2 * deps.limits.ruleMs, () => {
       isLate = true
       resolve(false)
     })
@@ -71,25 +71,25 @@ export const undefinedCondition = (cause: string, options?: ErrorOptions): TypeE
   new TypeError(`${cause}, so the lookup would find other users' data; check the claim first, and ${leaveOut}`, options)
 
 /** @param what Names the function. */
-export const warnOfUndefined = (host: RulesHost, what: string, cause: string): void =>
-  warnOfLookup(host, what, cause, `Check the value first, and ${leaveOut}.`)
+export const warnOfUndefined = (deps: RulesDeps, what: string, cause: string): void =>
+  warnOfLookup(deps, what, cause, `Check the value first, and ${leaveOut}.`)
 
 /** The condition may be a switch, and then the operator must learn why the rule refuses. */
-export function warnOfRefusal(host: RulesHost, what: string, cause: string): void {
+export function warnOfRefusal(deps: RulesDeps, what: string, cause: string): void {
   const advice = `That condition has matched nothing. Check the claim first, and ${leaveOut}.`
-  warnOnce(host, `${what} has refused a user while ${cause}. ${advice}`, what + advice)
+  warnOnce(deps, `${what} has refused a user while ${cause}. ${advice}`, what + advice)
 }
 
 /** @throws TypeError if the suspicion is sure, which only the operator sees. */
-export function actOn(host: RulesHost, what: string, { cause, literal, isSure }: Suspicion): void {
+export function actOn(deps: RulesDeps, what: string, { cause, literal, isSure }: Suspicion): void {
   const ifMeant = `If you mean those documents, write ?? ${literal} behind the claim, and let each schema of the claims accept undefined for it`
   if (isSure)
     throw new TypeError(`${cause}, so the lookup would find other users' data; check the claim first. ${ifMeant}`)
   const advice = `The host cannot tell whether that value is the claim. If it is, check the claim first. ${ifMeant}.`
-  warnOfLookup(host, what, cause, advice)
+  warnOfLookup(deps, what, cause, advice)
 }
 
-function warnOfLookup(host: RulesHost, what: string, cause: string, advice: string): void {
+function warnOfLookup(deps: RulesDeps, what: string, cause: string, advice: string): void {
   const text = `${what} looks something up while ${cause}, which may find more than you mean. ${advice}`
-  warnOnce(host, text, what + advice)
+  warnOnce(deps, text, what + advice)
 }

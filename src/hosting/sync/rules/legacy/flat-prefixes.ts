@@ -1,9 +1,9 @@
 /** `['order', who.id]` is a valid list of two prefixes, but nearly always meant as one. */
 import type { Who } from '../../../../api/types.ts'
-import type { RulesHost } from '../rules.ts'
+import type { RulesDeps } from '../rules.ts'
 
 /** Returns true if it has warned. */
-export function warnIfFlat({ report }: RulesHost, { id, claims }: Who, given: readonly unknown[]): boolean {
+export function warnIfFlat({ report }: RulesDeps, { id, claims }: Who, given: readonly unknown[]): boolean {
   const own = given.find(one => typeof one === 'string' && (one === id || one === claims.sub))
   if (own === undefined || given.length === 1) return false
   const parts = given

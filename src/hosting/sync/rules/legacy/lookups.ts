@@ -1,7 +1,7 @@
 /** Records the lookups of one run of a rule or a call, and shows each to its guard (U17). */
 import type { Lookup } from '../../../../kv/database/transaction/defaults.ts'
 import { callSite } from './call-site.ts'
-import type { GuardHost } from './claim-guard.ts'
+import type { GuardDeps } from './claim-guard.ts'
 import { lookupsInScopes, type Operand, operandsOf } from './operands.ts'
 import { Places } from './places.ts'
 
@@ -24,12 +24,12 @@ interface Guard {
 /** All runs use this one class, because its frames are a part of each call site. */
 export class Lookups {
   readonly places = new Places()
-  private readonly host: GuardHost
+  private readonly deps: GuardDeps
   private readonly userId: string
   private readonly guard: Required<Guard>
 
-  constructor(host: GuardHost, userId: string, guard: Guard) {
-    this.host = host
+  constructor(deps: GuardDeps, userId: string, guard: Guard) {
+    this.deps = deps
     this.userId = userId
     this.guard = { collects: () => true, needsSite: () => true, ...guard }
   }
@@ -55,7 +55,7 @@ export class Lookups {
   }
 
   private definitionOf(collection: string | undefined) {
-    return this.host.documents?.definitions.find(({ name }) => name === collection)
+    return this.deps.documents?.definitions.find(({ name }) => name === collection)
   }
 }
 

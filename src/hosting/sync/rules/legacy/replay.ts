@@ -28,7 +28,7 @@ export interface Step extends ReplayedOp {
   readonly fetched: readonly Fetched[]
 }
 
-export interface ReplayHost<Refusal> {
+export interface ReplayDeps<Refusal> {
   readonly clock: Pick<Clock, 'now'>
   readonly ruleMs: number
   readonly pause: () => Promise<void>
@@ -40,15 +40,15 @@ export interface ReplayHost<Refusal> {
 /** Positions are those in `change.all`: first the keys, then the documents. */
 export class Replay<Refusal extends { readonly reason: string | undefined }> {
   private readonly steps: readonly Step[]
-  private readonly host: ReplayHost<Refusal>
+  private readonly deps: ReplayDeps<Refusal>
   /** The steps whose rule has queried what another step changes. */
   private readonly outdated: ReadonlySet<number>
   /** The search has ended at a limit of time or of reads, so an order may exist. */
   hasGivenUp = false
 
-  constructor(steps: readonly Step[], host: ReplayHost<Refusal>) {
+  constructor(steps: readonly Step[], deps: ReplayDeps<Refusal>) {
     this.steps = steps
-    this.host = host
+    this.deps = deps
     this.outdated = this.findOutdated()
   }
 
@@ -90,7 +90,7 @@ export class Replay<Refusal extends { readonly reason: string | undefined }> {
 
   /** Goes on moving the refused steps first. A tree needs at most one round for each level. */
   private async passesLater(start: readonly number[], refusals: ReadonlyMap<number, Refusal>): Promise<boolean> {
-    const endMs = this.host.clock.now() + this.host.ruleMs
+    const endMs = this.deps.clock.now() + this.deps.ruleMs
     const tried = new Set([`${start}`])
     let [order, refused] = [start, refusals]
     try {
@@ -170,11 +170,11 @@ export class Replay<Refusal extends { readonly reason: string | undefined }> {
     // The rules have allowed the first step in this very state.
     const last = order.findLastIndex(i => judged.has(i))
     if (last < 1) return refused
-    await this.host.dryRun(async tx => {
-      const [state, judge] = [new ReplayState(tx), this.host.judgeIn(tx)]
+    await this.deps.dryRun(async tx => {
+      const [state, judge] = [new ReplayState(tx), this.deps.judgeIn(tx)]
       for (let at = 1; at <= last; at++) {
-        await this.host.pause()
-        if (this.host.clock.now() > endMs) throw limited('ruleMs', 'no order of the operations was found in time')
+        await this.deps.pause()
+        if (this.deps.clock.now() > endMs) throw limited('ruleMs', 'no order of the operations was found in time')
         await state.apply(this.steps[order[at - 1]!]!)
         const position = order[at]!
         const refusal = judged.has(position) ? await judge(position) : undefined

@@ -1,7 +1,7 @@
 /** U17 for one reading of a rule (`undefined-conditions.ts`). */
 import type { Who } from '../../../../api/types.ts'
 import { inTime } from '../in-time.ts'
-import { actOn, checkedAfter, type GuardHost, warnOfUndefined, withFurtherRuns } from './claim-guard.ts'
+import { actOn, checkedAfter, type GuardDeps, warnOfUndefined, withFurtherRuns } from './claim-guard.ts'
 import { ClaimWatch } from './claim-watch.ts'
 import { type Probe, suspectsIn } from './empty-claims.ts'
 import { Lookups, type SeenLookup } from './lookups.ts'
@@ -43,16 +43,16 @@ const attempts: readonly Cloned[] = [
 const probesMax = 32
 
 /** @throws What the rule throws, TypeError for U17, and ForGuest if it is slow. */
-export async function guardedRule(host: GuardHost, who: Who, rule: Rule, attempt = 0): Promise<unknown> {
+export async function guardedRule(deps: GuardDeps, who: Who, rule: Rule, attempt = 0): Promise<unknown> {
   try {
-    return await attempted(host, who, rule, attempts[attempt]!)
+    return await attempted(deps, who, rule, attempts[attempt]!)
   } catch (error) {
     if (Object(error).name !== 'DataCloneError' || attempt === attempts.length - 1) throw error
-    return guardedRule(host, who, rule, attempt + 1)
+    return guardedRule(deps, who, rule, attempt + 1)
   }
 }
 
-function attempted(host: GuardHost, who: Who, rule: Rule, cloned: Cloned): Promise<unknown> {
+function attempted(deps: GuardDeps, who: Who, rule: Rule, cloned: Cloned): Promise<unknown> {
   const { what, reading } = rule
   const watch = new ClaimWatch(who, cloned.claims ? 'cloning rule' : 'rule')
   const dropped = new Set<string>()
@@ -62,14 +62,14 @@ function attempted(host: GuardHost, who: Who, rule: Rule, cloned: Cloned): Promi
     for (const { name, at } of undefinedIn(seen)) {
       const claim = [...watch.lacking].at(-1)
       const why = claim === undefined ? watch.unseen : `the user lacks the claim "${claim}"`
-      if (why === undefined) warnOfUndefined(host, what, `${at} is undefined`)
+      if (why === undefined) warnOfUndefined(deps, what, `${at} is undefined`)
       else reading.doubts.set(name, `${at} is undefined, and ${why}`)
       if (why === undefined || isAmong(reading.dropped, name)) dropped.add(name)
       else dropped.delete(name)
     }
     return asRead(seen)
   }
-  const lookups = new Lookups(host, who.id, {
+  const lookups = new Lookups(deps, who.id, {
     collects: () => watch.empty.size > 0,
     needsSite: operands => operands.some(({ value }) => value === undefined),
     judge,
@@ -78,19 +78,19 @@ function attempted(host: GuardHost, who: Who, rule: Rule, cloned: Cloned): Promi
   function check(): Promise<void> | undefined {
     const suspects = suspectsIn(lookups.places, watch.empty, rule.source)
     if (suspects.length === 0) return undefined
-    return withFurtherRuns(host, async run => {
+    return withFurtherRuns(deps, async run => {
       for (const one of suspects) {
         let left = probesMax
         const probe: Probe = async claims => {
-          const other = new Lookups(host, who.id, { judge: asRead })
+          const other = new Lookups(deps, who.id, { judge: asRead })
           const code = async () => rule.again({ ...who, claims: claims() as Who['claims'] }, other, cloned.change)
           return { places: other.places, hasReturned: left-- > 0 && (await run(code)) }
         }
         const suspicion = await one.byStandIns(who.claims, probe)
-        if (suspicion !== undefined) actOn(host, what, suspicion)
+        if (suspicion !== undefined) actOn(deps, what, suspicion)
       }
     })
   }
-  const run = () => inTime(host.clock, host.limits.ruleMs, what, () => rule.code(watch.who, lookups, cloned.change))
+  const run = () => inTime(deps.clock, deps.limits.ruleMs, what, () => rule.code(watch.who, lookups, cloned.change))
   return checkedAfter(run, check)
 }

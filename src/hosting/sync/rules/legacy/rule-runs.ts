@@ -3,7 +3,7 @@ import type { Who } from '../../../../api/types.ts'
 import { isArray } from '../../../../kv/options/options.ts'
 import type { RuleKind, RuleReader, RuleRun } from '../rule-reader.ts'
 import { startOfCallSite } from './call-site.ts'
-import type { GuardHost } from './claim-guard.ts'
+import type { GuardDeps } from './claim-guard.ts'
 import { guardedRule, type RuleCode } from './rule-guard.ts'
 import { type Grants, inEachReading } from './undefined-conditions.ts'
 
@@ -16,7 +16,7 @@ const grantsOf: Readonly<Record<RuleKind, Grants>> = {
 
 /** @throws What the rule throws, TypeError for U17, and ForGuest if it is slow. */
 export function runGuardedRule<R extends RuleReader>(
-  host: GuardHost,
+  deps: GuardDeps,
   who: Who,
   first: R,
   { kind, name, source, code }: RuleRun<R>,
@@ -35,9 +35,9 @@ export function runGuardedRule<R extends RuleReader>(
       })
     }
   const again = codeWith(() => first.another())
-  return inEachReading(host, what, grantsOf[kind], reading => {
+  return inEachReading(deps, what, grantsOf[kind], reading => {
     const reader = reading.dropped.length === 0 ? first : first.another()
-    const result = guardedRule(host, who, { what, source, reading, code: codeWith(() => reader), again })
+    const result = guardedRule(deps, who, { what, source, reading, code: codeWith(() => reader), again })
     return reader === first ? result : result.finally(() => first.adopt(reader))
   })
 }

@@ -12,7 +12,7 @@
 import { isSame, valueAt, withValueAt } from '../../../../app/collections/format/values.ts'
 import type { Lookup } from '../../../../kv/database/transaction/defaults.ts'
 import { limited } from '../../protocol/errors.ts'
-import type { RulesHost } from '../rules.ts'
+import type { RulesDeps } from '../rules.ts'
 import { mayBeSameSite } from './call-site.ts'
 import { isUndecided, undefinedCondition, warnOfRefusal, warnOfUndefined } from './claim-guard.ts'
 import type { SeenLookup } from './lookups.ts'
@@ -49,7 +49,7 @@ const readingsMax = 32
  * @throws What the rule throws, TypeError for U17, and ForGuest if the rule is slow.
  */
 export async function inEachReading(
-  host: RulesHost,
+  deps: RulesDeps,
   what: string,
   grants: Grants,
   run: (reading: Reading) => Promise<unknown>,
@@ -64,10 +64,10 @@ export async function inEachReading(
   const [cause] = first.doubts.values()
   if (cause === undefined) return closed
   if (grants(closed).length === 0) {
-    warnOfRefusal(host, what, cause)
+    warnOfRefusal(deps, what, cause)
     return closed
   }
-  const endMs = host.clock.now() + 2 * host.limits.ruleMs
+  const endMs = deps.clock.now() + 2 * deps.limits.ruleMs
   const results = [closed]
   let open = closed
 
@@ -79,7 +79,7 @@ export async function inEachReading(
     const fresh = [...doubts].filter(([name]) => !isAmong(known, name))
     for (const [i, [name, why]] of fresh.entries()) {
       if (results.length === readingsMax) throw undefinedCondition(why)
-      if (host.clock.now() > endMs) throw limited('ruleMs', `${what} takes too long to run again because ${why}`)
+      if (deps.clock.now() > endMs) throw limited('ruleMs', `${what} takes too long to run again because ${why}`)
       const reading: Reading = { dropped: [...dropped, name], doubts: new Map() }
       const result = await resultOf(reading)
       // A run that has the lookup's result from a cache confirms nothing.
@@ -93,7 +93,7 @@ export async function inEachReading(
   }
   const verdict = (await vary(first, [])) ? open : results.at(-1)
   if (!results.every(one => isPartOf(grants(verdict), grants(one)))) throw undefinedCondition(cause)
-  warnOfUndefined(host, what, cause)
+  warnOfUndefined(deps, what, cause)
   return verdict
 }
 

@@ -77,7 +77,7 @@ export class GuessingJudge implements WriteJudge {
   /** A rule that looks at `change.all` adds the operations itself. */
   async replay(refuse: (refusal: LateRefusal) => void): Promise<void> {
     const { ruled, runs } = this
-    const { host, write, documents } = ruled
+    const { deps, write, documents } = ruled
     const adding = new Set(runs.filter(({ all }) => all).map(({ decision }) => decision.rule))
     const steps = [...write.ops.map(row => ({ row })), ...(documents?.validated ?? [])].map((op, i): Step => {
       const run = runs[i]!
@@ -104,10 +104,10 @@ export class GuessingJudge implements WriteJudge {
         return { decision, reason, crash: crashes[0] }
       }
     }
-    const replay = new Replay(steps, { ...write, judgeIn, clock: host.clock, ruleMs: host.limits.ruleMs })
+    const replay = new Replay(steps, { ...write, judgeIn, clock: deps.clock, ruleMs: deps.limits.ruleMs })
     const refusals = await replay.refusals()
     const [first] = refusals.values()
-    if (first?.crash !== undefined) host.report(first.crash)
+    if (first?.crash !== undefined) deps.report(first.crash)
     if (first === undefined) for (const i of replay.unchecked()) this.warnOfGet(runs[i]!.decision.rule!)
     const advice = replay.hasGivenUp ? searchAdvice : replayAdvice
     for (const [position, { decision }] of refusals) refuse({ position, decision, advice })
@@ -119,11 +119,11 @@ export class GuessingJudge implements WriteJudge {
     options: RunOptions,
     all = this.ruled.changes,
   ): Promise<Run> {
-    const { host, write, changes } = this.ruled
+    const { deps, write, changes } = this.ruled
     const [queried, fetched] = [reader.queried.length, reader.fetched.length]
     reader.looks = noLooks()
     const run = ({ name, rule }: NamedRule) =>
-      runGuardedRule(host, write.who, reader, {
+      runGuardedRule(deps, write.who, reader, {
         kind: 'write',
         name,
         source: rule.allow,
@@ -135,14 +135,14 @@ export class GuessingJudge implements WriteJudge {
 
   private warnOfAfter(rule: string): void {
     warnOnce(
-      this.ruled.host,
+      this.ruled.deps,
       `the rule "${rule}" counts or searches what the same write changes. It has allowed operations that it would refuse one by one, because a rule that uses read.after is judged only in the state before the write. If it is a limit, add the operations in change.all. A rule that reads change.all gets no warning.`,
     )
   }
 
   private warnOfGet(rule: string): void {
     warnOnce(
-      this.ruled.host,
+      this.ruled.deps,
       `the rule "${rule}" reads with get what another operation of the same write changes. It sees only the state before the write, so it may allow operations that it would refuse one by one. If they exclude each other, check the operations in change.all. A rule that reads change.all gets no warning.`,
     )
   }

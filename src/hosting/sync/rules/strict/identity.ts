@@ -18,7 +18,7 @@ import { isOutage } from '../../protocol/outage.ts'
 import { visitorName } from '../../protocol/requests.ts'
 import { inTime } from '../in-time.ts'
 import { RuleCrash } from '../rule-crash.ts'
-import type { Rules, RulesHost } from '../rules.ts'
+import type { Rules, RulesDeps } from '../rules.ts'
 import { reportMisfit } from './misfit-reports.ts'
 import { presentIn } from './present-claims.ts'
 
@@ -33,18 +33,18 @@ const entered = new WeakSet<Who>()
 export const isVisitor = ({ id }: Who): boolean => id.startsWith(visitorName(''))
 
 /**
- * @param host One object for all users of a host, whose reports are counted together.
+ * @param deps One object for all users of a host, whose reports are counted together.
  * @returns A promise only if a schema runs.
  * @throws ForGuest with UNAUTHORIZED, or with a retryable TIMEOUT if the schema cannot decide.
  */
-export function identityOf(host: RulesHost, user: Who, way: Way): Who | Promise<Who> {
-  const { strict, claims: schema, visitors } = host.rules
+export function identityOf(deps: RulesDeps, user: Who, way: Way): Who | Promise<Who> {
+  const { strict, claims: schema, visitors } = deps.rules
   if (!strict) return user
   if (isVisitor(user) && visitors !== true && !(way.by === 'http' && isArray(visitors) && visitors.includes(way.call)))
     throw unauthorized('sign in first; the rules admit no user without a token (visitors)')
   if (schema === undefined) return enter(user, { get: withoutSchema, enumerable: false })
   const withClaims = (value: unknown): Who => enter(user, { value, enumerable: true, writable: true })
-  return isVisitor(user) ? withClaims({}) : parsed(host, schema, user, way).then(withClaims)
+  return isVisitor(user) ? withClaims({}) : parsed(deps, schema, user, way).then(withClaims)
 }
 
 /** ENTRY1 */
@@ -71,15 +71,15 @@ function withoutSchema(): never {
   )
 }
 
-async function parsed(host: RulesHost, schema: StandardSchemaV1, { id, claims }: Who, way: Way): Promise<object> {
-  const result = await inTime(host.clock, host.limits.ruleMs, 'the schema "claims"', async () => {
+async function parsed(deps: RulesDeps, schema: StandardSchemaV1, { id, claims }: Who, way: Way): Promise<object> {
+  const result = await inTime(deps.clock, deps.limits.ruleMs, 'the schema "claims"', async () => {
     const result = await schema['~standard'].validate(presentIn(claims ?? {}))
     if (result.issues !== undefined || (typeof result.value === 'object' && result.value !== null)) return result
     throw invalid(`the schema "claims" must return an object, not ${shown(result.value)}`)
   }).catch(error => {
     const isLate = error instanceof ForGuest
     reportMisfit(
-      host,
+      deps,
       isLate ? 'late' : 'crash',
       isLate ? error : new RuleCrash('the schema "claims" has failed', error, id),
     )
@@ -93,7 +93,7 @@ async function parsed(host: RulesHost, schema: StandardSchemaV1, { id, claims }:
   // A line break in a claim could forge a line of the log.
   const line = reason.slice(0, reasonLengthMax).replace(/\p{Cc}/gu, ' ')
   const paths = new Set(issues.map(({ path }) => path.filter(step => typeof step !== 'number').join('.')))
-  reportMisfit(host, `at ${[...paths]}`.slice(0, reasonLengthMax), new Error(line))
+  reportMisfit(deps, `at ${[...paths]}`.slice(0, reasonLengthMax), new Error(line))
   throw unauthorized(
     way.by === 'app' ? line : 'your sign-in was not accepted: its claims do not fit the schema of the rules (claims)',
   )

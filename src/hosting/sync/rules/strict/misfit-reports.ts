@@ -2,7 +2,7 @@
  * Tells the operator why claims were refused. A page retries with the same token, and a login may
  * give all its users the same mistake, so each kind is reported once a minute.
  */
-import type { RulesHost } from '../rules.ts'
+import type { RulesDeps } from '../rules.ts'
 
 const periodMs = 60_000
 /** A user may choose the names in some claims, and so cause any number of kinds. */
@@ -10,12 +10,12 @@ const kindsMax = 10
 
 const periods = new WeakMap<object, { readonly endMs: number; readonly kinds: Set<string> }>()
 
-export function reportMisfit(host: Pick<RulesHost, 'clock' | 'report'>, kind: string, error: unknown): void {
-  const nowMs = host.clock.now()
-  const last = periods.get(host)
+export function reportMisfit(deps: Pick<RulesDeps, 'clock' | 'report'>, kind: string, error: unknown): void {
+  const nowMs = deps.clock.now()
+  const last = periods.get(deps)
   const period = last !== undefined && nowMs < last.endMs ? last : { endMs: nowMs + periodMs, kinds: new Set<string>() }
-  periods.set(host, period)
+  periods.set(deps, period)
   if (period.kinds.has(kind) || period.kinds.size >= kindsMax) return
   period.kinds.add(kind)
-  host.report(error)
+  deps.report(error)
 }

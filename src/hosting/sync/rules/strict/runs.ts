@@ -11,7 +11,7 @@ import type { CoreTransaction } from '../../../../kv/database/transaction/transa
 import type { CallRun } from '../call-run.ts'
 import { inTime } from '../in-time.ts'
 import type { RuleReader, RuleRun } from '../rule-reader.ts'
-import type { RulesHost } from '../rules.ts'
+import type { RulesDeps } from '../rules.ts'
 import { gapIn } from './conditions.ts'
 
 /** Only the operator sees it. */
@@ -54,7 +54,7 @@ class Run {
 
 /** @throws What the rule throws, LookupError, and ForGuest if it is slow. */
 export function runRule<R extends RuleReader>(
-  { rules, clock, limits }: RulesHost,
+  { rules, clock, limits }: RulesDeps,
   who: Who,
   reader: R,
   { name, code }: RuleRun<R>,
@@ -71,7 +71,7 @@ export function runRule<R extends RuleReader>(
 }
 
 /** @throws What the call throws, and LookupError. */
-export function runCall({ rules }: RulesHost, who: Who, { tx, code, timed }: CallRun): Promise<unknown> {
+export function runCall({ rules }: RulesDeps, who: Who, { tx, code, timed }: CallRun): Promise<unknown> {
   assert(rules.strict === true, 'only strict calls run without a watch on their claims')
   return timed(() => runIn(tx, () => code(tx, who, start => start())))
 }

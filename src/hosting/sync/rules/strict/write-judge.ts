@@ -23,14 +23,14 @@ import {
   type RunOptions,
   type WriteJudge,
 } from '../ruled-write.ts'
-import type { Change, RuleRead, RulesHost } from '../rules.ts'
+import type { Change, RuleRead, RulesDeps } from '../rules.ts'
 import { FirstChanges } from './first-changes.ts'
 import { TracedReads } from './traced-reads.ts'
 
-type RunRule = (host: RulesHost, who: Who, reader: RuleReader, rule: RuleRun<RuleReader>) => Promise<unknown>
+type RunRule = (deps: RulesDeps, who: Who, reader: RuleReader, rule: RuleRun<RuleReader>) => Promise<unknown>
 
 /** `outdated`: allowed before the write, with a read that an earlier operation changes. */
-type Standing = 'refused' | 'allowed' | 'outdated'
+type WriteOutcome = 'refused' | 'allowed' | 'outdated'
 
 const turnAdvice =
   '; the rule allows this before the write, but not after its earlier operations. Change their order, or write less at once. If they are only valid together, give the rule wholeWrite: true'
@@ -43,7 +43,7 @@ export class StrictJudge implements WriteJudge {
   /** By position. */
   private readonly turns: number[] = []
   /** By turn. */
-  private readonly standings: Standing[] = []
+  private readonly standings: WriteOutcome[] = []
   /** `change.all` */
   private readonly all: Change['all']
   private readonly changes: FirstChanges
@@ -130,7 +130,7 @@ export class StrictJudge implements WriteJudge {
 
   private run(position: number, { name, rule }: NamedRule, reads: TracedReads): Promise<unknown> {
     const { reader } = reads
-    const { host, write, changes } = this.ruled
+    const { deps, write, changes } = this.ruled
     const code = async (who: Who): Promise<unknown> => {
       // A spread would look at the document.
       const change: object = Object.defineProperties({}, Object.getOwnPropertyDescriptors(changes[position]))
@@ -154,7 +154,7 @@ export class StrictJudge implements WriteJudge {
       if (misuse !== undefined) throw misuse
       return result
     }
-    return this.runRule(host, write.who, reader, { kind: 'write', name, source: rule.allow, code })
+    return this.runRule(deps, write.who, reader, { kind: 'write', name, source: rule.allow, code })
   }
 }
 

@@ -1,0 +1,417 @@
+/**
+ * Runs the life machine (`machine.ts`) and owns its `Peer`. The driver decides nothing: it turns
+ * calls and results into events, and carries out the effects. After a full disk, damage or a
+ * recovery, another `Peer` takes the place of the stopped one, in the same directory.
+ */
+import { unreachable } from '../../../base/assert.ts'
+import type { HarmonyError } from '../../../base/errors.ts'
+import type { Cancel, Completion, Done } from '../../../platform.ts'
+import { probeSpace } from '../../recovery/disk-space-probe.ts'
+import { type Recovery, recoverStore } from '../../recovery/recover.ts'
+import {
+  abandonStore,
+  closeFiles,
+  openStore,
+  openWithNewId,
+  replaceDamagedStore,
+  type Store,
+  type StoreOptions,
+} from '../../recovery/store.ts'
+import { AwakeClock } from '../awake-clock.ts'
+import { Peer } from '../peer.ts'
+import type { PeerDeps } from '../peer-deps.ts'
+import { type AcknowledgedCommits, committedIfSole, type PeerJoin, type PeerOptions } from '../peer-types.ts'
+import { fatalError } from '../refusals.ts'
+import type { DepartureKind } from '../voters/departures.ts'
+import { encodeHome } from './home.ts'
+import {
+  type CallId,
+  type Decision,
+  type Effect,
+  type Event,
+  fullDiskIn,
+  initialState,
+  isJob,
+  type Job,
+  roomOf,
+  type State,
+  statusIn,
+  step,
+} from './machine.ts'
+import { barrierMs } from './timing.ts'
+
+export interface LifecycleOptions extends PeerOptions {
+  readonly storeOptions: StoreOptions
+  readonly syncs?: PeerDeps['syncs']
+  /** The store belongs to another process. The peer stops instead of replacing or reopening it. */
+  readonly adopted?: true
+  /** Whether another store on this device has the data of the room, or may have. */
+  readonly isHeldNearby?: (room: string) => boolean
+  /**
+   * Copies the data before they are dropped, and holds back writes until `done` has returned.
+   */
+  readonly stageData?: (job: 'saving' | 'following', done: Done) => void
+  /** See `View`. */
+  readonly hasStagedData?: () => boolean
+  /** See `PeerDeps`. */
+  readonly awaitsRoom?: () => boolean
+  /** See `PeerDeps.hasNothing`. */
+  readonly hasNothing?: () => boolean
+  readonly declaration?: PeerDeps['declaration']
+  /** A new peer and a new store have replaced the old ones. */
+  readonly onReplaced?: () => void
+  /** A forked peer has given up its history for that of the room. */
+  readonly onForkDropped?: () => void
+  /** The peer has stopped, and another one is about to start. */
+  readonly onPaused?: (why: HarmonyError) => void
+  /** The peer has stopped, and no other one follows. */
+  readonly onStopped?: (why: HarmonyError) => void
+  /** Describes a repair. */
+  readonly onRepaired?: (message: string) => void
+}
+
+const tick: Event = { type: 'tick' }
+
+export class Lifecycle {
+  /** Shared by successive peers, so that no time limit moves when one replaces another. */
+  readonly clientClock: AwakeClock
+  /** The runs in the names of snapshots: all, and those from before a fork was dropped. */
+  readonly runs = { all: new Set<string>(), dropped: new Set<string>() }
+  droppedForks = 0
+  private readonly options: LifecycleOptions
+  private state: State
+  /** `hasFiles` is false from the closing of the files until the next peer runs. */
+  private running: { readonly peer: Peer; readonly store: Store; hasFiles: boolean }
+  /** A queue, so that no effect re-enters the machine. The first event is being handled. */
+  private readonly events: Event[] = []
+  private readonly callers = new Map<CallId, Done>()
+  private lastCall: CallId = 0
+  /** The result of the latest recovery, for its caller. */
+  private recovery: Recovery | undefined
+  private unlockFounding: Cancel = () => {}
+  private cancelWake: Cancel = () => {}
+  /** Callers of `whenReplaced`. */
+  private readonly waiting = new Set<(isReplaced: boolean) => void>()
+
+  constructor(options: LifecycleOptions, store: Store) {
+    this.options = options
+    this.clientClock = new AwakeClock(options.platform.clock)
+    this.state = initialState(options.adopted === true ? 'adopted' : 'own')
+    this.running = this.startPeer(store, undefined)
+  }
+
+  get peer(): Peer {
+    return this.running.peer
+  }
+  get store(): Store {
+    return this.running.store
+  }
+  get current(): State {
+    return this.state
+  }
+
+  /**
+   * Completes once this peer is a member and has caught up. Errors: ROOM_CONFLICT, UNAUTHORIZED,
+   * VERSION_MISMATCH, TIMEOUT, NO_QUORUM, VALIDATION, and those of the storage.
+   */
+  join(options: PeerJoin, done: Done): void {
+    this.send({ type: 'join', id: this.callOf(done), options })
+  }
+
+  /**
+   * ROOM15. Completes once this member has given up its data, or at once if it knows of no
+   * conflict. Errors: ROOM_CONFLICT, NO_QUORUM, ABORTED, CLOSED, and those of the storage.
+   */
+  resolve(onConflict: Decision, done: Done): void {
+    this.send({ type: 'resolve', id: this.callOf(done), onConflict })
+  }
+
+  /** Ends the pause before a full disk is tried again. False while an attempt is still running. */
+  retryDisk(): boolean {
+    if (isJob(this.state.phase)) return false
+    this.send({ type: 'due' })
+    return true
+  }
+
+  /** Call this when the answer of `hasStagedData` is first known. */
+  refresh(): void {
+    this.send(tick)
+  }
+
+  /** Has this peer removed from its cluster. It waits a few seconds at most for the others. */
+  leave(done: Done): void {
+    this.send({ type: 'leave', id: this.callOf(done) })
+  }
+
+  /**
+   * Departs from the cluster, and closes the files and the directory. Calls in flight fail.
+   * @param departure Default: as its kind of peer does.
+   */
+  close(done: Done, departure?: DepartureKind): void {
+    this.send({ type: 'close', id: this.callOf(done), departure })
+    this.tellWaiting(false)
+  }
+
+  /**
+   * Starts a new cluster with this peer as its only member, after the majority was lost for good
+   * (`recovery/recover.ts`). Calls in flight fail. Errors: VALIDATION (there is a leader, or this
+   * peer is alone or has no data), CLOSED, CORRUPT, and those of the storage.
+   */
+  recover(done: (result: Recovery | HarmonyError) => void): void {
+    this.send({ type: 'recover', id: this.callOf(error => done(error ?? this.recovery!)) })
+  }
+
+  /** The lock of the storage is lost, and another process may hold it. */
+  lose(error: HarmonyError): void {
+    this.send({ type: 'lost', error })
+    this.tellWaiting(false)
+  }
+
+  /** Calls back when another peer has replaced this one, or with false when none will. */
+  whenReplaced(peer: Peer, run: (isReplaced: boolean) => void): Cancel {
+    const { desired, phase } = this.state
+    if (desired.type === 'closed' || phase.type === 'stopped') run(false)
+    else if (peer !== this.peer) run(true)
+    else this.waiting.add(run)
+    return () => void this.waiting.delete(run)
+  }
+
+  private tellWaiting(isReplaced: boolean): void {
+    const waiting = [...this.waiting]
+    this.waiting.clear()
+    for (const run of waiting) run(isReplaced)
+  }
+
+  private callOf(done: Done): CallId {
+    this.callers.set(++this.lastCall, done)
+    return this.lastCall
+  }
+
+  private send(event: Event): void {
+    const { events } = this
+    if (events.push(event) > 1) return
+    for (; events.length > 0; events.shift()) this.peer.guarded(() => this.handle(events[0]!))
+  }
+
+  private handle(event: Event): void {
+    const before = this.state
+    const { peer } = this
+    const room = roomOf(before)
+    const view = peer.view(() => room !== undefined && this.options.isHeldNearby?.(room) === true)
+    const [state, effects] = step(before, event, view, this.clientClock.now())
+    this.state = state
+    for (const effect of effects) peer.guarded(() => this.run(effect))
+    const status = statusIn(state.phase)
+    if (status !== undefined) peer.advertise(status)
+    if (event === tick && state.phase.type === before.phase.type && state.desired === before.desired) return
+    peer.changed()
+    this.events.push(tick)
+  }
+
+  private run(effect: Effect): void {
+    const { peer, options } = this
+    switch (effect.type) {
+      case 'start':
+        return this.start(effect.job)
+      case 'answer': {
+        const done = this.callers.get(effect.id)!
+        this.callers.delete(effect.id)
+        return done(effect.error)
+      }
+      case 'report':
+        if (effect.as === 'paused') return options.onPaused?.(effect.error)
+        options.onEvent({ type: 'error', error: effect.error })
+        // The status shows a conflict that was reported.
+        if (effect.as !== 'stopped') return peer.changed()
+        this.tellWaiting(false)
+        return options.onStopped?.(effect.error)
+      case 'warn':
+        return options.warn?.(effect.message)
+      case 'openLinks':
+        return peer.openLinks(effect.options, statusIn(this.state.phase)!)
+      case 'closeLinks':
+        // Otherwise the other cluster would go on counting a peer that has left as its rival.
+        if (peer.hasRival && this.state.callers.some(({ type }) => type === 'leave')) peer.advertise('newcomer')
+        return peer.closeLinks()
+      case 'lockFounding':
+        return this.lockFounding(effect.room)
+      case 'unlockFounding':
+        return this.unlockFounding()
+      case 'askAdmission':
+        return peer.links.askAdmission(effect.requestedRole)
+      case 'probeLeaders':
+        return peer.links.probeLeaders()
+      case 'proposeDissolution':
+        return peer.proposeDissolution(effect.into)
+      case 'barrier':
+        return peer.catchUp(barrierMs, error => this.send({ type: 'read', isDone: error === undefined }))
+      case 'setVoting':
+        // If the order fails, the peer is a member all the same.
+        return peer.order(effect.voting, peer.id, error => {
+          if (error !== undefined) options.onEvent({ type: 'error', error })
+          this.send({ type: 'ordered' })
+        })
+      case 'failRequests':
+        return peer.failRequests()
+      case 'wake':
+        this.cancelWake()
+        this.cancelWake = options.platform.clock.after(effect.afterMs, () => this.send({ type: 'due' }))
+        return
+      case 'resume':
+        peer.resume()
+        return options.onRepaired?.('the disk has space again: this peer continues')
+      case 'stop':
+        this.cancelWake()
+        return peer.stop(effect.why)
+      case 'abandon':
+        return abandonStore(this.store)
+      default:
+        unreachable(effect)
+    }
+  }
+
+  private lockFounding(room: string): void {
+    let release: Cancel | undefined
+    const unlock = (): void => {
+      this.unlockFounding = () => {}
+      release?.()
+      cancel()
+    }
+    this.unlockFounding = unlock
+    const cancel = this.options.platform.foundingLock!.acquire(room, granted => {
+      if (this.unlockFounding !== unlock) return granted()
+      release = granted
+      this.send({ type: 'lockGranted' })
+    })
+  }
+
+  // Jobs
+
+  private start(job: Job): void {
+    const done: Done = error => {
+      if (this.state.phase === job) this.send({ type: 'done', error })
+    }
+    try {
+      this.work(job, done)
+    } catch (error) {
+      // A job without an end would keep the database from closing.
+      this.peer.fail(error)
+      done(fatalError(error))
+    }
+  }
+
+  private work(job: Job, done: Done): void {
+    const { peer, store } = this
+    const { storeOptions } = this.options
+    switch (job.type) {
+      case 'opening':
+        return this.afterClosingFiles(job, () => openStore(storeOptions, this.restart(job, peer.acknowledged, done)))
+      case 'recovering':
+        return this.afterClosingFiles(job, () => this.recoverFiles(job, done))
+      case 'renaming':
+        return this.afterClosingFiles(job, () =>
+          openWithNewId(storeOptions, this.restart(job, peer.acknowledged, done)),
+        )
+      case 'probing':
+        return probeSpace(storeOptions.directory, hasSpace => done(hasSpace ? undefined : job.full.why))
+      case 'recording':
+        return store.superblock.writeHome(encodeHome(job.home), error => {
+          if (error !== undefined) peer.fail(error)
+          done(error)
+        })
+      case 'saving':
+      case 'following':
+        return this.options.stageData!(job.type, done)
+      case 'replacing': {
+        if (job.what === 'history') return peer.replaceHistory(job.into, done)
+        const { into, damage } = job
+        // Without damage, the next peer joins another cluster, where the old commits are unknown.
+        const restart = this.restart(job, damage && peer.acknowledged, done)
+        const former = { ...store, neverHadData: peer.neverHadData }
+        return this.afterClosingFiles(job, () => replaceDamagedStore(storeOptions, former, into, damage, restart))
+      }
+      case 'departing':
+        return peer.depart(job.kind, () => done(undefined))
+      case 'closing':
+        this.cancelWake()
+        return this.running.hasFiles ? peer.close(done) : storeOptions.directory.close(done)
+      default:
+        unreachable(job)
+    }
+  }
+
+  /** Closes the files of the stopped peer, after the code that has made it stop has returned. */
+  private afterClosingFiles(job: Job, then: () => void): void {
+    const { running } = this
+    const ifStillWanted = (run: () => void) => (): void => {
+      if (this.state.phase === job) run()
+    }
+    const close = (): void => {
+      if (!running.hasFiles) return then()
+      running.hasFiles = false
+      closeFiles(running.store, ifStillWanted(then))
+    }
+    this.options.platform.clock.soon(ifStillWanted(close))
+  }
+
+  private recoverFiles(job: Extract<Job, { type: 'recovering' }>, done: Done): void {
+    const { platform, storeOptions } = this.options
+    openStore(storeOptions, old => {
+      if (!old.ok) return done(old.error)
+      recoverStore(
+        old.value,
+        { random: platform.random, replaces: job.replaces, isMove: this.peer.revocation.isSealed },
+        recovered => {
+          if (recovered.ok) this.recovery = recovered.value
+          const end: Done = error => done(error ?? (recovered.ok ? undefined : recovered.error))
+          closeFiles(old.value, () => openStore(storeOptions, this.restart(job, this.peer.acknowledged, end)))
+        },
+      )
+    })
+  }
+
+  /** Starts the next peer on the store that a job has opened, and ends the job. */
+  private restart(job: Job, acknowledged: AcknowledgedCommits | undefined, done: Done): Completion<Store> {
+    return opened => {
+      if (!opened.ok) return done(opened.error)
+      const { restored, identity, repairs, engine } = opened.value
+      // The lock was lost meanwhile, and the directory is closed.
+      if (this.state.phase !== job) return engine.close()
+      // A paused peer cannot elect itself, which would commit the end of its log.
+      const log = fullDiskIn(job) === undefined ? restored : committedIfSole(restored, identity.id)
+      if (job.type === 'replacing' && this.peer.isForked) {
+        this.droppedForks++
+        this.runs.dropped = new Set(this.runs.all)
+        this.options.onForkDropped?.()
+      }
+      this.running = this.startPeer({ ...opened.value, restored: log }, acknowledged)
+      for (const message of repairs) this.options.onRepaired?.(message)
+      this.options.onReplaced?.()
+      this.tellWaiting(true)
+      done(undefined)
+    }
+  }
+
+  private startPeer(store: Store, acknowledged: AcknowledgedCommits | undefined): Lifecycle['running'] {
+    const peer: Peer = new Peer(this.options, {
+      store,
+      acknowledged,
+      syncs: this.options.syncs,
+      clientClock: this.clientClock,
+      state: () => this.state,
+      // After damage, some staged data may be in the room already, and only the room knows which.
+      hasStagedData: () => !store.isReplacement && this.options.hasStagedData?.() === true,
+      awaitsRoom: () => this.options.awaitsRoom?.() === true,
+      hasNothing: () => this.options.hasNothing?.() === true,
+      declaration: () => this.options.declaration?.(),
+      // Inside the peer's constructor, the machine cannot read the peer's view yet.
+      onView: () =>
+        this.running?.store === store ? this.send(tick) : this.options.platform.clock.soon(() => this.send(tick)),
+      onRefused: error => this.send({ type: 'refused', error }),
+      onDismissed: () => {
+        if (this.state.phase.type !== 'departing') this.leave(() => {})
+      },
+    })
+    return { peer, store, hasFiles: true }
+  }
+}

@@ -1,0 +1,125 @@
+/**
+ * Whether a peer can serve its clients now, as a function of its life and its Raft group (LIFE7).
+ *
+ * - `solo`: outside any room, or still looking for it, and able to commit alone.
+ * - `ok`: a leader is known.
+ * - `electing`: no leader for a moment.
+ * - `no-quorum`: no leader for longer. Linearizable reads and writes are refused at once, unless
+ *   they wait for an adoption (ADOPT13). A peer that holds requests counts no leader. While it
+ *   downloads from one, its application is shown `electing` (`kv/peer/status/cluster-status.ts`).
+ * - `left`: the peer has left its cluster.
+ */
+import * as advice from '../../../base/advice.ts'
+import { HarmonyError } from '../../../base/errors.ts'
+import { anyLevel, buildLevel } from '../../../base/levels.ts'
+import type { Membership, PeerHealth } from '../peer-types.ts'
+import { forkError } from '../refusals.ts'
+import { fullDiskIn, hasMovedOrLeft, roomPhaseIn, type State, statusIn, type Visit } from './machine.ts'
+import { arrivalMs } from './timing.ts'
+
+/** Every request asks for the health, so each fact is found out only if it matters. */
+export interface Vitals {
+  hasData(): boolean
+  hasLeader(): boolean
+  isForked(): boolean
+  /** The log that was found on disk is applied. */
+  isRestored(): boolean
+  /** The superblock records that the peer has left its room. */
+  hasLeftHome(): boolean
+  /** The store was dropped for a room, and has received none of its data. */
+  awaitsData(): boolean
+  /** INVITE7 */
+  hasNothing(): boolean
+  /** The number that the join has declared, or 0. */
+  servers(): number
+  membership(): Membership
+  /** A leader was known a moment ago. */
+  isElecting(): boolean
+  now(): number
+}
+
+export function healthOf(state: State, vitals: Vitals): PeerHealth {
+  const { phase } = state
+  if (hasLeft(state, vitals)) return 'left'
+  if (fullDiskIn(phase) !== undefined) return 'no-quorum'
+  if (vitals.isForked()) return 'no-quorum'
+  const inRoom = roomPhaseIn(phase)
+  if (vitals.hasLeader() && !holdsRequests(state, vitals)) return inRoom && !isStranger(state, vitals) ? 'ok' : 'solo'
+  if (inRoom === undefined && isAlone(vitals.membership())) return 'solo'
+  const isJoining = inRoom?.type !== 'member' && isArriving(state, vitals.now())
+  return isJoining || vitals.isElecting() ? 'electing' : 'no-quorum'
+}
+
+const isAlone = ({ inConfiguration, hasOtherMembers }: Membership): boolean => inConfiguration && !hasOtherMembers
+
+/** Why the peer takes no part in its cluster. */
+export function absence(state: State, vitals: Vitals): HarmonyError | undefined {
+  if (!hasLeft(state, vitals)) return vitals.isForked() ? forkError('NO_QUORUM') : undefined
+  const message = `this peer has left its cluster: ${advice.joinToWrite}, or to read current data`
+  return new HarmonyError('NOT_MEMBER', message)
+}
+
+/** The Raft group of a peer that has left gets no ticks, so the peer first applies its log. */
+function hasLeft({ desired, phase }: State, vitals: Vitals): boolean {
+  if ((desired.type === 'none' || desired.type === 'left') && vitals.awaitsData()) return true
+  const isRestarted = desired.type === 'none' && vitals.hasLeftHome()
+  if ((desired.type !== 'left' && !isRestarted) || roomPhaseIn(phase) !== undefined || !vitals.isRestored())
+    return false
+  const { hasOtherMembers, isSoleVoter } = vitals.membership()
+  // After a restart, a sole voter commits by itself again.
+  return hasOtherMembers && !(isRestarted && isSoleVoter)
+}
+
+/**
+ * A newcomer that was told not to found the room commits and confirms nothing, if it would give up
+ * its history there: writes would be acknowledged, and then discarded. Nor does a forked peer, or
+ * one whose empty store would answer for the data that it has had.
+ */
+export function holdsRequests(state: State, vitals: Vitals): boolean {
+  const { hasData, isForked, awaitsData } = vitals
+  if (isForked() || (awaitsData() && statusIn(state.phase) !== 'member')) return true
+  // SERVERS1. Its data may be an old backup of the room that it looks for.
+  if (vitals.servers() > 0 && isAlone(vitals.membership())) return true
+  const visit = seekingVisit(state)
+  if (visit !== undefined) return !hasData() || visit.desired.options.onConflict === 'discard-local'
+  // Once the peer has turned to the room's cluster, its requests wait for the leader there.
+  return !hasData() && vitals.hasNothing() && vitals.membership().isSoleVoter
+}
+
+/** A newcomer with data that may not be the room's takes writes while it looks for the room. */
+function isStranger(state: State, vitals: Vitals): boolean {
+  const visit = seekingVisit(state)
+  return (
+    visit !== undefined && !visit.isCreator && (hasMovedOrLeft(visit.origin) || !vitals.membership().hasOtherMembers)
+  )
+}
+
+function seekingVisit({ phase }: State): Visit | undefined {
+  const visit = roomPhaseIn(phase)?.visit
+  return visit?.isSeeking === true && statusIn(phase) === 'newcomer' ? visit : undefined
+}
+
+/**
+ * A join has just begun. Calls wait for it instead of failing, because their caller may not know
+ * that the peer is still joining: the join may run in the background, or be that of another tab.
+ */
+export function isArriving({ phase, desired }: State, now: number): boolean {
+  const visit = roomPhaseIn(phase)?.visit
+  if (visit !== undefined) return now - visit.sinceMs < arrivalMs
+  return phase.type === 'outside' && desired.type === 'room'
+}
+
+/**
+ * The levels that this peer tells others. Of the options of `open` and `join`, the lower counts.
+ */
+export function buildIn(
+  { desired }: State,
+  levelMax = anyLevel,
+): { readonly level: number; readonly levelMax: number } {
+  const ofJoin = desired.type === 'room' ? desired.options.levelMax : undefined
+  return { level: buildLevel, levelMax: Math.min(levelMax, ofJoin ?? anyLevel) }
+}
+
+/** The machine waits for no deadline, so it needs no ticks. */
+export const isAtRest = ({ phase, callers }: State): boolean =>
+  (phase.type === 'member' || phase.type === 'outside') && callers.length === 0

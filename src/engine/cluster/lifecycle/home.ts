@@ -1,0 +1,54 @@
+/**
+ * What the superblock says about the room of a peer's cluster, so that the peer recognises another
+ * room after a restart. 32 bits, all zero if nothing is known:
+ *
+ *   bit 0      the peer has left the room
+ *   bit 1      the peer is a member there, or was. 0: it has only asked for admission
+ *   bits 2…31  of a hash of the room's name. Two names with the same bits count as one room.
+ */
+import { viewOf } from '../../../base/bytes.ts'
+import { hashRoom } from '../../mesh/room-key.ts'
+
+export type RoomHash = number
+
+export interface KnownHome {
+  readonly status: 'asked' | 'member' | 'left'
+  readonly room: RoomHash
+  /** The peer has left before its admission. Releases up to 0.6 see only that it has left. */
+  readonly isPartial?: true
+}
+
+/** Stores of release 0.1 have no home, even if they are members. */
+export type Home = KnownHome | { readonly status: 'none'; readonly room?: undefined; readonly isPartial?: undefined }
+
+const bitsOf = { asked: 0, member: 2, left: 3 } as const
+const partialBits = 1
+const hashIn = (bits: number): RoomHash => (bits & ~3) >>> 0
+
+/** The same for all Unicode forms of the room's name. */
+export const roomHash = (name: string): RoomHash => hashIn(viewOf(hashRoom(name.normalize())).getUint32(0))
+
+/** Each request and each draft asks for these. Joins go between tabs, so they get no such field. */
+const hashesByJoin = new WeakMap<object, RoomHash>()
+
+/** As `roomHash`, computed once for each join. */
+export function roomHashOf(join: { readonly room: string }): RoomHash {
+  if (!hashesByJoin.has(join)) hashesByJoin.set(join, roomHash(join.room))
+  return hashesByJoin.get(join)!
+}
+
+export const encodeHome = ({ status, room, isPartial }: KnownHome): number =>
+  room + (isPartial ? partialBits : bitsOf[status])
+
+export function decodeHome(bits: number): Home {
+  if (bits === 0) return { status: 'none' }
+  if ((bits & 3) === partialBits) return { status: 'left', room: hashIn(bits), isPartial: true }
+  return { status: bits & 1 ? 'left' : bits & 2 ? 'member' : 'asked', room: hashIn(bits) }
+}
+
+export const hasBeenMember = ({ status }: Home): boolean => status === 'member' || status === 'left'
+
+export const isElsewhere = (home: Home, room: RoomHash): boolean => home.status !== 'none' && home.room !== room
+
+/** The peer's cluster is in this room, or was when the peer left it. */
+export const isAtHome = (home: Home, room: RoomHash): boolean => home.room === room && home.status !== 'asked'

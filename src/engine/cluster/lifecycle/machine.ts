@@ -1,0 +1,1276 @@
+/**
+ * The life of a peer as a pure state machine: how it joins and leaves a room, restarts and closes.
+ * `step` has no callbacks, no clock and no `Peer`. `driver.ts` runs its effects, and ticks it until
+ * the phase stays the same. The machine outlives each `Peer`.
+ *
+ * A call sets the `desired`. A *job* is work on the disk or a departure, and is never interrupted.
+ * Between two jobs, `advance` makes one move towards the desired state. So two things at once need
+ * no rule of their own. Take a `leave` during a join, on a full disk:
+ *
+ * 1. `call` sets the desired state to `left`, and answers the join with ABORTED.
+ * 2. `advance` waits for a job that runs, and then starts `departing`.
+ * 3. A write finds the disk full, and the peer stops. That ends the departure early, so the others
+ *    may still list this peer. A failure is no event: `advance` finds it in `view.failure`, and
+ *    calls `fail`, which reopens the store. That leads to `paused`.
+ * 4. `advancePaused` records `left` in the superblock, which needs no new space, and answers the
+ *    `leave`. A peer that was no member yet has nothing to record.
+ * 5. If that write or the reopening fails, the `leave` is answered with QUOTA instead. The desired
+ *    state stays, and `advanceOutside` records it once the disk has space.
+ *
+ * LIFE1  A call changes only `desired` and `callers`. It starts nothing itself.
+ * LIFE2  At most one job runs. When none runs, the machine moves towards the desired state.
+ * LIFE3  Each caller gets exactly one answer.
+ * LIFE4  A peer asks for admission only after `asked` is on disk. Otherwise, after a crash, it
+ *       could enter another room as a member.
+ * LIFE5  A complete `join` or `leave` is answered only after `home` is on disk.
+ * LIFE6  Data are dropped only by `replacing`. If others shared them, the peer gets a new id:
+ *       a leader may still count on its vote and on what it has confirmed.
+ * LIFE7  Health and refusals are functions of the state and the Raft status (`health.ts`).
+ * LIFE8  A `leave` is carried out before any later desired state. A `join` while the desired state
+ *       is `room` is VALIDATION.
+ * LIFE9  A peer skips `looking` only if its configuration has other members, and `home` is neither
+ *       `left` nor elsewhere. A lone founder looks again.
+ * LIFE10 With other members in its configuration, `asked` counts as `member`, also for `leave`: a
+ *       peer can be admitted and promoted, and crash before it has recorded that.
+ *
+ * ROOM1  One peer founds a room: among newcomers that see each other the one with data, else a
+ *       server, else the lowest id. Where the platform has a founding lock, the others pass it on
+ *       to that peer. A peer without data founds no room whose data another store on its device
+ *       has.
+ * ROOM3  When two clusters meet, the one without data dissolves, by an entry in its own log. So all
+ *       its members agree, and no acknowledged write can slip in between. If neither has data, the
+ *       one with the greater id dissolves. If both have data, nothing merges. A member that missed
+ *       the entry sees that most of its voters belong to another cluster, and follows them.
+ * ROOM4  A member asks for admission while it is outside the configuration or has no leader,
+ *       because it may have been removed while it was away.
+ * ROOM6  Only a newcomer is kept out by a conflict. A peer whose cluster has other members stays in
+ *       it and reports the conflict.
+ * ROOM11 A newcomer that hears of no leader in the cluster that it has chosen tries another one.
+ *       After a recovery, members of the old cluster may still be in the room, and can admit
+ *       nobody.
+ * ROOM12 A peer that waits for the data of one room, and enters another one, starts as a new peer.
+ * FORK5  A forked peer (`cluster/divergence/ancestry.ts`) stays outside with its data, also after a
+ *       restart, until `recover` or a join with `merge` or `discard-local`. Such a join replaces the desired
+ *       state. The option of a join that was complete before the fork decides nothing.
+ * ROOM13 A peer gives up user data only for a cluster whose leader has just answered it.
+ * ROOM14 If a merge loses the room before the peer is admitted, the peer becomes a cluster of its
+ *       own again. It gets its data back there (STAGE6), and looks on.
+ * ROOM15 A member gives way to another cluster only if the application asks for it (`resolve`), and
+ *       no linked member works with it, or the other cluster was recovered from its own or has
+ *       the witness. It first declares itself a newcomer, to which no peer gives way. So two
+ *       clusters never give up their data for each other.
+ * REACH1 A peer founds no room while it hears a member there, even one that it cannot link to. It
+ *       also lets a newcomer with a lower id go first, so that two which cannot link do not both
+ *       found the room. This holds neither for `bootstrap: true` nor for a peer with this room's
+ *       data.
+ * REACH6 A peer that a signalling server turns away from a full room founds none. A peer that
+ *       founds a room although none of its servers has answered warns of that. Neither holds for
+ *       `bootstrap: true`, or for a peer that returns to its own room.
+ */
+import { assert, unreachable } from '../../../base/assert.ts'
+import type { HarmonyError } from '../../../base/errors.ts'
+import type { ClusterId, PeerId } from '../../../base/ids.ts'
+import { BelowLevelError } from '../../../base/levels.ts'
+import type { Advert, HeardPeer, RequestedRole } from '../../mesh/types.ts'
+import type { Voting } from '../network/wire.ts'
+import type { PeerJoin } from '../peer-types.ts'
+import type { DepartureKind } from '../voters/departures.ts'
+import { type Choice, choose, type Origin } from './choose.ts'
+import { isAtHome, isElsewhere, type KnownHome, type RoomHash, roomHash } from './home.ts'
+import * as messages from './messages.ts'
+import * as timing from './timing.ts'
+import {
+  areMembers,
+  type Failure,
+  founderOf,
+  isDeserted,
+  kinOf,
+  ledCluster,
+  otherCluster,
+  outranks,
+  successorsOf,
+  type View,
+} from './view.ts'
+
+// State
+
+export type CallId = number
+
+export interface State {
+  /**
+   * `adopted`: the replica of another process. It never asks for admission, replaces or reopens.
+   */
+  readonly role: 'own' | 'adopted'
+  /** What the application asked for last. */
+  readonly desired: DesiredState
+  readonly phase: Phase
+  /** The calls that wait for an answer, oldest first. */
+  readonly callers: readonly Caller[]
+}
+
+type DesiredState =
+  | { readonly type: 'none' }
+  | DesiredRoom
+  /** An undefined `room` is the one that `home` names. */
+  | { readonly type: 'left'; readonly room: RoomHash | undefined }
+  | { readonly type: 'closed'; readonly departure: DepartureKind | undefined }
+
+interface DesiredRoom {
+  readonly type: 'room'
+  /** The call of `join` that made this desired state. */
+  readonly id: CallId
+  readonly room: RoomHash
+  readonly options: PeerJoin
+}
+
+export type Decision = Exclude<PeerJoin['onConflict'], 'fail'>
+
+interface Resolve {
+  readonly type: 'resolve'
+  readonly id: CallId
+  readonly onConflict: Decision
+}
+
+type Caller =
+  | Resolve
+  | { readonly type: 'join' | 'close' | 'recover'; readonly id: CallId }
+  | { readonly type: 'leave'; readonly id: CallId; readonly room: RoomHash | undefined }
+
+/** One stay in a room, from the opening of the links to their closing. */
+export interface Visit {
+  readonly desired: DesiredRoom
+  readonly sinceMs: number
+  /** The origins `member` and `admitting` (waiting for its cluster's data) skip `looking`. */
+  readonly origin: Origin | 'member' | 'admitting'
+  /** No caller waits for the whole join. */
+  readonly inBackground: boolean
+  /**
+   * The peer was alone in this room before, so it may found it again, and its data are the room's.
+   */
+  readonly isCreator: boolean
+  /**
+   * The join has `bootstrap: false`, and the application uses the peer before it finds the room.
+   */
+  readonly isSeeking: boolean
+  /** The keys of the obstacles that were reported, so that each is reported once. */
+  readonly reported: readonly string[]
+  /** The disk has had no space for the copy that a merge needs. */
+  readonly unsaved?: { readonly failures: number; readonly retryAtMs: number }
+}
+
+/** Why the disk takes no writes, and how many attempts have found it full since. */
+interface FullDisk {
+  readonly why: HarmonyError
+  readonly failures: number
+}
+
+interface Looking {
+  readonly type: 'looking'
+  readonly visit: Visit
+  /** The limit of the search counts from here. */
+  readonly sinceMs: number
+  readonly reachableSinceMs: number | undefined
+  /** The founding lock, if this peer takes part in the founding. */
+  readonly lock: { readonly isHeld: boolean; readonly sinceMs: number } | undefined
+  /** The newcomer that should found the room instead of this peer. */
+  readonly founder: { readonly id: PeerId; readonly sinceMs: number } | undefined
+}
+
+/** The amount of data that has arrived, and when it last changed. */
+interface Transfer {
+  readonly received: number
+  readonly sinceMs: number
+}
+
+interface Asking {
+  readonly type: 'asking'
+  readonly visit: Visit
+  /** Undefined once a leader of the chosen cluster was heard. */
+  readonly leaderlessSinceMs: number | undefined
+  readonly transfer: Transfer
+  readonly askedMs: number
+}
+
+/** What `catchingUp` and `member` share. The times pace requests for admission and dissolution. */
+interface Inside {
+  readonly visit: Visit
+  readonly askedMs: number
+  readonly proposedMs: number
+}
+
+interface CatchingUp extends Inside {
+  readonly type: 'catchingUp'
+  readonly transfer: Transfer
+  /**
+   * What the peer waits for. `reading`: a linearizable read. `ordering`: the rule for voters that
+   * the join has asked for. `seating`: the leader's choice of voters.
+   */
+  readonly stage: 'reading' | 'ordering' | 'seating'
+  /** When the last read was sent, or the stage began. */
+  readonly stageMs: number
+}
+
+interface Member extends Inside {
+  readonly type: 'member'
+}
+
+/** A member waits for a leader of the cluster to which it gives way (ROOM15). */
+interface Yielding {
+  readonly type: 'yielding'
+  /** The visit's desired state takes effect when the data are dropped. */
+  readonly visit: Visit
+  readonly sinceMs: number
+  /** Where the peer goes on if it keeps its data. */
+  readonly otherwise: CatchingUp | Member
+}
+
+type InRoom = Looking | Asking | CatchingUp | Member | Yielding
+
+/** The peer answers local reads only. */
+interface Paused {
+  readonly type: 'paused'
+  readonly full: FullDisk
+}
+
+/** Work that ends with the event `done`. */
+export type Job =
+  /** Closes the files and starts a paused peer from what is on disk. */
+  | { readonly type: 'opening'; readonly full: FullDisk }
+  /**
+   * Reopens the peer as the only member of a new cluster (`recovery/recover.ts`).
+   * `keeps`: the join that waits for it.
+   */
+  | { readonly type: 'recovering'; readonly caller: CallId; readonly replaces?: ClusterId; readonly keeps?: CallId }
+  /** Reopens a copied or restored store under a new id. The peer asks for admission (ROOM4). */
+  | { readonly type: 'renaming' }
+  /** Tests whether the disk has space again. */
+  | { readonly type: 'probing'; readonly full: FullDisk }
+  | { readonly type: 'recording'; readonly home: KnownHome; readonly next: Outside | Paused | InRoom }
+  /** Copies the data for a merge, before the peer drops them for the cluster `into`. */
+  | { readonly type: 'saving'; readonly from: InRoom; readonly into: ClusterId }
+  /** Like `saving`, for a cluster that has all the peer's commits. Local reads go on (STAGE8). */
+  | { readonly type: 'following'; readonly from: InRoom; readonly into: ClusterId }
+  | Replacing
+  /** An undefined `kind` is the usual departure of a peer that closes. */
+  | {
+      readonly type: 'departing'
+      readonly kind: DepartureKind | undefined
+      readonly from: InRoom
+    }
+  | { readonly type: 'closing'; readonly full: FullDisk | undefined }
+
+/** The peer starts empty. It waits for admission to `into`, or else is a cluster of its own. */
+type Replacing = { readonly type: 'replacing'; readonly into: ClusterId | undefined } & (
+  | { readonly what: 'history'; readonly next: Outside | Asking }
+  /** Replaces the store by new files under a new id. Files with `damage` are kept. */
+  | { readonly what: 'store'; readonly damage: HarmonyError | undefined; readonly failures: number }
+)
+
+interface Outside {
+  readonly type: 'outside'
+}
+
+export type Phase =
+  | Outside
+  | InRoom
+  | Paused
+  | Job
+  /** The disk was too full for this job, so no peer runs. */
+  | { readonly type: 'blocked'; readonly full: FullDisk; readonly job: Job }
+  /** `isLost`: another process has the files now. */
+  | { readonly type: 'stopped'; readonly why: HarmonyError; readonly isLost: boolean }
+  | { readonly type: 'closed' }
+
+// Events and effects
+
+export type Call =
+  | Resolve
+  | { readonly type: 'join'; readonly id: CallId; readonly options: PeerJoin }
+  | { readonly type: 'leave' | 'recover'; readonly id: CallId }
+  | { readonly type: 'close'; readonly id: CallId; readonly departure?: DepartureKind | undefined }
+
+export type Event =
+  | Call
+  /** Time has passed, or the view has changed. */
+  | { readonly type: 'tick' }
+  | { readonly type: 'done'; readonly error?: HarmonyError | undefined }
+  /** The time of the last `wake` is over. */
+  | { readonly type: 'due' }
+  | { readonly type: 'lockGranted' }
+  /** The results of `barrier` and of `setVoting`. */
+  | { readonly type: 'read'; readonly isDone: boolean }
+  | { readonly type: 'ordered' }
+  /** A handshake has failed. */
+  | { readonly type: 'refused'; readonly error: HarmonyError }
+  /** The lock of the storage is lost. */
+  | { readonly type: 'lost'; readonly error: HarmonyError }
+
+export type Effect =
+  | { readonly type: 'start'; readonly job: Job }
+  | { readonly type: 'answer'; readonly id: CallId; readonly error: HarmonyError | undefined }
+  /** `error`: the peer goes on. `paused`: another peer follows. `stopped`: none does. */
+  | { readonly type: 'report'; readonly as: 'error' | 'paused' | 'stopped'; readonly error: HarmonyError }
+  /** For the developer's console. */
+  | { readonly type: 'warn'; readonly message: string }
+  | { readonly type: 'openLinks'; readonly options: PeerJoin }
+  | { readonly type: 'lockFounding'; readonly room: string }
+  | { readonly type: 'askAdmission'; readonly requestedRole: RequestedRole }
+  | { readonly type: 'proposeDissolution'; readonly into: ClusterId }
+  | { readonly type: 'setVoting'; readonly voting: Voting }
+  | { readonly type: 'wake'; readonly afterMs: number }
+  /** Stops the peer at once. */
+  | { readonly type: 'stop'; readonly why: HarmonyError }
+  /**
+   * `failRequests` fails the reads and writes of a peer that has left. `resume` ends a pause.
+   * `abandon` closes the files without a write.
+   */
+  | {
+      readonly type:
+        | 'closeLinks'
+        | 'unlockFounding'
+        | 'probeLeaders'
+        | 'barrier'
+        | 'failRequests'
+        | 'resume'
+        | 'abandon'
+    }
+
+// The step
+
+const outside: Outside = { type: 'outside' }
+const never = Number.NEGATIVE_INFINITY
+
+export const initialState = (role: State['role']): State => ({
+  role,
+  desired: { type: 'none' },
+  phase: outside,
+  callers: [],
+})
+
+/** The machine during one step: a mutable copy of its state, its inputs, and its effects so far. */
+type Machine = { -readonly [Part in keyof State]: State[Part] } & {
+  readonly view: View
+  readonly now: number
+  readonly effects: Effect[]
+}
+
+export function step(state: State, event: Event, view: View, now: number): [State, readonly Effect[]] {
+  const machine: Machine = { ...state, view, now, effects: [] }
+  handle(machine, event)
+  const { role, desired, phase, callers, effects } = machine
+  assert(desired.type === 'room' || !isWaiting(machine, 'join'), 'a join waits although no room is wished for')
+  return [{ role, desired, phase, callers }, effects]
+}
+
+function handle(machine: Machine, event: Event): void {
+  const { phase, now } = machine
+  switch (event.type) {
+    case 'join':
+    case 'leave':
+    case 'close':
+    case 'recover':
+    case 'resolve':
+      return call(machine, event)
+    case 'tick':
+      return advance(machine)
+    case 'done':
+      assert(isJob(phase), 'a job has ended that did not run')
+      return finish(machine, phase, event.error)
+    case 'due':
+      if (phase.type === 'blocked') go(machine, phase.job)
+      if (phase.type === 'paused') go(machine, { type: 'probing', full: phase.full })
+      return
+    case 'lockGranted':
+      if (phase.type === 'looking' && phase.lock) machine.phase = { ...phase, lock: { isHeld: true, sinceMs: now } }
+      return
+    case 'read':
+      if (phase.type === 'catchingUp' && phase.stage === 'reading') onRead(machine, phase, event.isDone)
+      return
+    case 'ordered':
+      if (phase.type === 'catchingUp' && phase.stage === 'ordering')
+        machine.phase = { ...phase, stage: 'seating', stageMs: now }
+      return
+    case 'refused':
+      // The room has moved.
+      if (event.error.code === 'FORBIDDEN') return refuseJoin(machine, event.error)
+      // A member, or a peer with a link, has proved its secret. Any other most likely has a wrong
+      // one. A link to another old peer is no way into a room above this build's level.
+      if (
+        statusIn(phase) === 'newcomer' &&
+        (machine.view.linked.size === 0 || event.error instanceof BelowLevelError) &&
+        visitIn(phase)?.desired.id === waitingJoin(machine)
+      )
+        refuseJoin(machine, event.error)
+      return
+    case 'lost':
+      return lose(machine, event.error)
+    default:
+      unreachable(event)
+  }
+}
+
+/** LIFE1 */
+function call(machine: Machine, event: Call): void {
+  const { desired, phase } = machine
+  const { type, id } = event
+  const refuse = (error: HarmonyError): void => void machine.effects.push({ type: 'answer', id, error })
+  if (event.type === 'close') {
+    answer(machine, 'join', messages.closedWhileJoining())
+    answer(machine, 'resolve', messages.closedWhileJoining())
+    if (desired.type !== 'closed') machine.desired = { type: 'closed', departure: event.departure }
+  } else if (desired.type === 'closed') {
+    return refuse(messages.closed())
+  } else if (event.type === 'join') {
+    if (phase.type === 'stopped') return refuse(phase.why)
+    const full = fullDiskIn(phase)
+    if (full !== undefined && !outlastsRepair(machine, event.options)) return refuse(full.why)
+    const { isForked } = machine.view
+    if (isForked && event.options.onConflict === 'fail' && event.options.background !== true)
+      return refuse(messages.forked())
+    if (desired.type === 'room' && (!isForked || isWaiting(machine, 'join')))
+      return refuse(messages.inRoomAlready(desired.options.room))
+    machine.desired = { type: 'room', id, room: roomHash(event.options.room), options: event.options }
+    if (full !== undefined) return void machine.effects.push({ type: 'answer', id, error: undefined })
+  } else if (event.type === 'resolve') {
+    if (desired.type !== 'room') return refuse(messages.leftWhileJoining())
+    machine.callers = [...machine.callers, event]
+    return
+  } else if (event.type === 'leave') {
+    answer(machine, 'resolve', messages.leftWhileJoining())
+    answer(machine, 'join', messages.leftWhileJoining())
+    machine.desired = { type: 'left', room: desired.type === 'none' ? undefined : desired.room }
+    machine.callers = [...machine.callers, { type: 'leave', id, room: machine.desired.room }]
+    return
+  }
+  machine.callers = [...machine.callers, { type, id } as Caller]
+}
+
+/** Makes one move towards the desired state (LIFE2). */
+function advance(machine: Machine): void {
+  const { phase, view, desired } = machine
+  if (isJob(phase)) return
+  if (phase.type === 'closed') {
+    answer(machine, 'close', undefined)
+    return assert(machine.callers.length === 0, 'LIFE3: a closed peer has callers')
+  }
+  if (phase.type === 'stopped' || phase.type === 'blocked') {
+    // No peer runs that could record a leave.
+    const why = phase.type === 'stopped' ? phase.why : phase.full.why
+    answer(machine, 'leave', why)
+    answer(machine, 'resolve', why)
+    if (phase.type === 'stopped' && phase.isLost) answer(machine, 'recover', why)
+    if (desired.type === 'closed') close(machine)
+    else if (isWaiting(machine, 'recover')) recover(machine)
+    return
+  }
+  if (view.failure !== undefined) return fail(machine, view.failure)
+  if (phase.type === 'paused') return advancePaused(machine, phase)
+  if (isWaiting(machine, 'recover') && !isWaiting(machine, 'leave') && desired.type !== 'closed')
+    return recover(machine)
+  if (phase.type === 'outside') return advanceOutside(machine)
+  if (view.isForked && (phase.visit.origin !== 'forked' || desired.type !== 'room'))
+    return leaveAsForked(machine, phase)
+  if (isWaiting(machine, 'leave')) return go(machine, { type: 'departing', kind: 'remove', from: phase })
+  if (desired.type === 'closed') return go(machine, { type: 'departing', kind: desired.departure, from: phase })
+  // The join was refused.
+  if (desired.type !== 'room' || desired.id !== phase.visit.desired.id) return goOutside(machine)
+  // A witness is one vote, so SERVERS2 would wait for ever.
+  if (desired.options.servers !== undefined && view.witness?.log?.votes === true)
+    return reportObstacle(machine, phase, 'witness', messages.serversBesideWitness(), true)
+  if (mayAnswerEarly(machine, phase.visit)) answer(machine, 'join', undefined)
+  if (phase.type === 'yielding') return advanceYielding(machine, phase)
+  const resolving = machine.callers.find(caller => caller.type === 'resolve')
+  if (resolving !== undefined) resolve(machine, phase, resolving.onConflict)
+  else if (phase.type === 'looking') advanceLooking(machine, phase)
+  else if (phase.type === 'asking') advanceAsking(machine, phase)
+  else advanceInRoom(machine, phase)
+}
+
+/** A job has ended. If it has made the peer fail, `advance` sees that next. */
+function finish(machine: Machine, job: Job, error: HarmonyError | undefined): void {
+  switch (job.type) {
+    case 'opening':
+      if (error === undefined) go(machine, { type: 'paused', full: job.full })
+      else go(machine, { type: 'blocked', full: job.full, job: { ...job, full: failedAgain(job.full) } })
+      return
+    case 'probing':
+      if (error !== undefined || machine.view.failure !== undefined)
+        return go(machine, { type: 'paused', full: failedAgain(job.full) })
+      machine.effects.push({ type: 'resume' })
+      return go(machine, outside)
+    case 'recording':
+      if (error !== undefined && job.home.status === 'left') answer(machine, 'leave', error)
+      return go(machine, job.next)
+    case 'departing':
+      if (job.kind === 'remove') machine.effects.push({ type: 'failRequests' })
+      return go(machine, outside)
+    case 'saving': {
+      const { view } = machine
+      const { visit } = job.from
+      const isWanted = isStillWanted(machine, job.from)
+      // A peer that was admitted meanwhile shares the data, and may have written more.
+      if (!isWanted || (visit.origin === 'alone' && view.membership.hasOtherMembers)) return go(machine, job.from)
+      if (error !== undefined && job.from.type === 'yielding') return keepData(machine, job.from, error)
+      if (error?.code === 'QUOTA' && !isWaiting(machine, 'join')) return saveLater(machine, job.from, error)
+      if (error !== undefined && mustStay(machine, error)) return saveLater(machine, job.from, error)
+      if (error !== undefined) return reportObstacle(machine, job.from, 'not saved', error, true)
+      return dropData(machine, job.from, job.into)
+    }
+    case 'following': {
+      const { view } = machine
+      if (!isStillWanted(machine, job.from) || successorOnWitness(view) !== job.into) return go(machine, job.from)
+      // Damaged data cannot be copied, and the room has all but the items of an unfinished merge.
+      const mayDrop = error?.code === 'CORRUPT' || job.from.visit.desired.options.onConflict === 'discard-local'
+      if (error === undefined || (mayDrop && !view.hasStagedData)) return giveUpData(machine, job.into)
+      if (isWaiting(machine, 'join')) return reportObstacle(machine, job.from, 'not saved', error, true)
+      return saveLater(machine, job.from, error)
+    }
+    case 'replacing':
+      if (job.what === 'history') return go(machine, job.next)
+      if (error === undefined) return go(machine, outside)
+      if (error.code !== 'QUOTA') return stop(machine, error)
+      // Without damage, the old files are sound and still there.
+      if (job.damage === undefined) return fail(machine, { error, repair: 'none' })
+      refuseJoin(machine, error)
+      return go(machine, {
+        type: 'blocked',
+        full: { why: error, failures: job.failures },
+        job: { ...job, failures: job.failures + 1 },
+      })
+    case 'renaming':
+      return error === undefined ? go(machine, outside) : fail(machine, { error, repair: 'none' })
+    case 'recovering': {
+      const { desired, view } = machine
+      answer(machine, 'recover', error, ({ id }) => id === job.caller)
+      // The files did not open, or the new peer has failed already.
+      if (view.failure !== undefined) return fail(machine, { error: error ?? view.failure.error, repair: 'none' })
+      // The new cluster owns the room, even if the old majority comes back.
+      if (error === undefined && desired.type === 'room' && (!isWaiting(machine, 'join') || desired.id === job.keeps))
+        machine.desired = { ...desired, options: { ...desired.options, bootstrap: 'settled' } }
+      return go(machine, outside)
+    }
+    case 'closing':
+      answer(machine, 'close', error)
+      return go(machine, { type: 'closed' })
+    default:
+      unreachable(job)
+  }
+}
+
+const isStillWanted = ({ desired, view }: Machine, { visit }: InRoom): boolean =>
+  view.failure === undefined && desired.type === 'room' && desired.id === visit.desired.id
+
+// Outside a room
+
+/** No links are open, and the disk takes writes. */
+function advanceOutside(machine: Machine): void {
+  const { desired, view } = machine
+  // A blank peer is about to ask for admission, or else is stranded.
+  if (isHalfway(view) && !view.isBlank && desired.type !== 'closed') return takeDataBack(machine)
+  const leaving =
+    machine.callers.find(caller => caller.type === 'leave') ?? (desired.type === 'left' ? desired : undefined)
+  if (leaving !== undefined) {
+    if (recordLeave(machine, leaving.room, outside)) return
+    if (isStranded(machine)) return goOutside(machine)
+    answer(machine, 'leave', undefined, caller => caller.type === 'leave' && caller.room === leaving.room)
+    // LIFE8
+    if (isWaiting(machine, 'leave')) return advanceOutside(machine)
+  }
+  if (desired.type === 'closed') close(machine)
+  else if (desired.type === 'room' && view.isRestored) enter(machine, desired)
+}
+
+/** The peer has dropped its data for a merge, and does not have those of the room yet. */
+const isHalfway = ({ hasStagedData, membership, home }: View): boolean =>
+  hasStagedData && !membership.inConfiguration && home.status === 'asked'
+
+/** ROOM14. A peer whose log lacks its own admission was never promoted, so no vote is lost. */
+function takeDataBack(machine: Machine): void {
+  const { desired } = machine
+  // The room is known to exist.
+  if (desired.type === 'room') machine.desired = withOptions(desired, { bootstrap: false })
+  if (isStranded(machine)) goOutside(machine)
+  else giveUpData(machine, undefined)
+}
+
+const withOptions = (desired: DesiredRoom, options: Partial<PeerJoin>): DesiredRoom => ({
+  ...desired,
+  options: { ...desired.options, ...options },
+})
+
+/** Starts to record that the peer has left `room`. False if it is no member there. */
+function recordLeave(machine: Machine, desiredRoom: RoomHash | undefined, next: Outside | Paused): boolean {
+  const { home } = machine.view
+  const { hasOtherMembers, inConfiguration } = machine.view.membership
+  const room = desiredRoom ?? home.room
+  if (room === undefined || home.status === 'left' || isElsewhere(home, room)) return false
+  // LIFE10
+  if (home.status !== 'member' && !hasOtherMembers) return false
+  if (hasOtherMembers) machine.effects.push({ type: 'failRequests' })
+  const isPartial = home.status === 'asked' && !inConfiguration
+  go(machine, { type: 'recording', home: { status: 'left', room, ...(isPartial && { isPartial }) }, next })
+  return true
+}
+
+/** The peer waits for admission, but no leader has contacted it. So it has confirmed nothing. */
+const isStranded = ({ view, role }: Machine): boolean => view.isBlank && role === 'own'
+
+/** A stranded peer becomes a cluster of its own again, so that it takes writes. */
+function goOutside(machine: Machine): void {
+  go(machine, isStranded(machine) ? { type: 'replacing', what: 'history', into: undefined, next: outside } : outside)
+}
+
+function advancePaused(machine: Machine, phase: Paused): void {
+  answer(machine, 'recover', phase.full.why)
+  answer(machine, 'resolve', phase.full.why)
+  for (const caller of machine.callers) {
+    if (caller.type !== 'leave') continue
+    if (recordLeave(machine, caller.room, phase)) return
+    answer(machine, 'leave', undefined, ({ id }) => id === caller.id)
+  }
+  if (machine.desired.type === 'closed') close(machine)
+}
+
+function close(machine: Machine): void {
+  const { phase } = machine
+  answer(machine, 'recover', messages.closed())
+  if (phase.type === 'stopped' && phase.isLost) go(machine, { type: 'closed' })
+  else go(machine, { type: 'closing', full: fullDiskIn(phase) })
+}
+
+function recover(machine: Machine): void {
+  const { health, membership, isForked, isSealed, witness } = machine.view
+  const caller = machine.callers.find(({ type }) => type === 'recover')
+  assert(caller !== undefined, 'a recovery without a caller')
+  if (
+    health === 'ok' ||
+    (membership.isLeader && !isForked && !isSealed) ||
+    (roomOf(machine) !== undefined && health !== 'no-quorum')
+  )
+    return answer(machine, 'recover', messages.nothingToRecover())
+  const why = messages.recovering()
+  // A failed join leaves the room. One that lacks only a quorum gets that from the recovery.
+  const { phase } = machine
+  const isInside = phase.type === 'catchingUp' && phase.visit.desired.id === waitingJoin(machine)
+  if (!isInside) refuseJoin(machine, why)
+  answer(machine, 'resolve', why)
+  machine.effects.push({ type: 'stop', why })
+  // A log without the vote admits no device, so it must not hold the room against a recovery.
+  const stale = witness?.log?.votes === false ? { replaces: witness.log.cluster } : {}
+  go(machine, { type: 'recovering', caller: caller.id, ...stale, ...(isInside && { keeps: phase.visit.desired.id }) })
+}
+
+/** FORK5. No leader counts on this peer, so it has no duties to hand over. */
+function leaveAsForked(machine: Machine, { type, visit }: InRoom): void {
+  const { desired } = machine
+  if (type === 'member' && desired.type === 'room' && desired.id === visit.desired.id)
+    machine.desired = { ...desired, options: { ...desired.options, onConflict: 'fail' } }
+  go(machine, outside)
+}
+
+// Failures
+
+/** The peer has stopped. After a full disk or repairable damage, another peer replaces it. */
+function fail(machine: Machine, { error, repair }: Failure): void {
+  const isOver = machine.role === 'adopted' || (machine.desired.type === 'closed' && !isWaiting(machine, 'leave'))
+  const isCopy = error.code === 'LOCKED' && repair === 'new-id'
+  const isRepairable = isCopy || error.code === 'QUOTA' || (error.code === 'CORRUPT' && repair !== 'none')
+  if (isOver || !isRepairable) return stop(machine, error)
+  machine.effects.push({ type: 'report', as: 'paused', error })
+  const { desired } = machine
+  if (desired.type === 'room' && outlastsRepair(machine, desired.options)) answer(machine, 'join', undefined)
+  if (!isCopy) refuseJoin(machine, error)
+  if (repair === 'new-id') return go(machine, { type: 'renaming' })
+  if (error.code === 'CORRUPT')
+    return go(machine, { type: 'replacing', what: 'store', into: machine.view.cluster, damage: error, failures: 0 })
+  go(machine, { type: 'opening', full: { why: error, failures: fullDiskIn(machine.phase)?.failures ?? 0 } })
+}
+
+/** The application uses the peer without waiting for such a join, so it would not repeat it. */
+const outlastsRepair = ({ view }: Machine, { background, bootstrap, room }: PeerJoin): boolean =>
+  background === true && (bootstrap === false || isAtHome(view.home, roomHash(room)))
+
+function stop(machine: Machine, why: HarmonyError, isLost = false): void {
+  refuseJoin(machine, why)
+  machine.effects.push({ type: 'stop', why }, { type: 'report', as: 'stopped', error: why })
+  go(machine, { type: 'stopped', why, isLost })
+}
+
+/** The peer writes nothing more, not even to close. The driver drops the result of a job. */
+function lose(machine: Machine, why: HarmonyError): void {
+  const { phase } = machine
+  if (phase.type === 'closed' || (phase.type === 'stopped' && phase.isLost)) return
+  stop(machine, why, true)
+  machine.effects.push({ type: 'abandon' })
+}
+
+const failedAgain = ({ why, failures }: FullDisk): FullDisk => ({ why, failures: failures + 1 })
+
+// Into a room
+
+function enter(machine: Machine, given: DesiredRoom): void {
+  const { view, now } = machine
+  // The peer gets its data back while it looks, and those data must not keep it out of the room.
+  const resumesMerge = view.hasStagedData && !view.hasData && given.options.onConflict === 'fail'
+  const desired = resumesMerge ? withOptions(given, { onConflict: 'merge' }) : given
+  const { options, room } = desired
+  const origin = originOf(view, room)
+  if (origin === 'forked') answer(machine, 'resolve', messages.forked())
+  if (origin === 'forked' && options.onConflict === 'fail')
+    return options.background === true ? answer(machine, 'join', undefined) : refuseJoin(machine, messages.forked())
+  // ROOM12
+  if (origin === 'admitting' && isElsewhere(view.home, room)) return giveUpData(machine, undefined)
+  const inBackground = options.background === true || !isWaiting(machine, 'join')
+  const isCreator = options.bootstrap === false && isAtHome(view.home, room)
+  // A creator that may discard its data must not take writes before it has looked for the others.
+  const mayLoseWrites = isCreator && !hasMovedOrLeft(origin) && view.hasData && options.onConflict === 'discard-local'
+  const isSeeking = (inBackground || options.keepsSeeking === true) && options.bootstrap === false && !mayLoseWrites
+  const visit: Visit = { desired, sinceMs: now, origin, inBackground, isCreator, isSeeking, reported: [] }
+  machine.effects.push({ type: 'openLinks', options })
+  if (origin === 'admitting') return go(machine, asking(machine, visit))
+  if (options.bootstrap === 'settled' && origin !== 'forked') {
+    const member: Member = { type: 'member', visit, askedMs: never, proposedMs: never }
+    // Only the owner of an adopted replica writes its home.
+    return machine.role === 'adopted' ? go(machine, member) : record(machine, 'member', member)
+  }
+  // LIFE9
+  if (origin === 'member') return go(machine, catchingUp(machine, visit))
+  const lock =
+    origin === 'alone' && mayFound(visit) === 'auto' && view.hasFoundingLock ? lockFounding(machine, visit) : undefined
+  go(machine, looking(machine, visit, lock))
+}
+
+function looking({ now }: Machine, visit: Visit, lock: Looking['lock']): Looking {
+  return { type: 'looking', visit, sinceMs: now, reachableSinceMs: undefined, lock, founder: undefined }
+}
+
+function originOf(
+  { home, isForked, membership: { hasOtherMembers, inConfiguration } }: View,
+  room: RoomHash,
+): Visit['origin'] {
+  if (isForked) return 'forked'
+  if (!hasOtherMembers) return inConfiguration ? 'alone' : 'admitting'
+  if (home.status === 'left') return home.room === room ? 'left' : 'leftAnother'
+  return isElsewhere(home, room) ? 'moved' : 'member'
+}
+
+/** The peer's data belong to a cluster with others, of which it is no member in this room. */
+export const hasMovedOrLeft = (origin: Visit['origin']): boolean =>
+  origin === 'moved' || origin === 'left' || origin === 'leftAnother' || origin === 'forked'
+
+function mayFound({ desired: { options }, isCreator }: Visit): boolean | 'auto' {
+  if (options.servers?.mayFound === true) return 'auto'
+  return isCreator || options.bootstrap === 'settled' ? 'auto' : options.bootstrap
+}
+
+/** ROOM5 */
+function claimsRoom(visit: Visit): boolean {
+  const { server, isByLink } = visit.desired.options
+  return server === true && (isByLink !== true || mayFound(visit) !== false)
+}
+
+/** The caller of a join in the background is answered as soon as the peer can serve any call. */
+function mayAnswerEarly({ view, now, phase }: Machine, visit: Visit): boolean {
+  const { origin, desired } = visit
+  if (!visit.inBackground) return false
+  if (visit.isSeeking || origin === 'member' || origin === 'moved' || origin === 'left') return true
+  if (origin === 'forked' || desired.options.servers !== undefined) return true
+  if (origin === 'alone' && desired.options.bootstrap === true) return phase.type === 'catchingUp'
+  // Without a way into the room, a peer with data of its own works alone.
+  return (!view.isReachable || isTurnedAway(view, visit)) && view.hasData && now - visit.sinceMs >= timing.offlineMs
+}
+
+/** REACH6 */
+const isTurnedAway = ({ lookout, home }: View, { desired }: Visit): boolean =>
+  lookout === 'room-full' && !isAtHome(home, desired.room)
+
+function advanceLooking(machine: Machine, earlier: Looking): void {
+  const { view, now } = machine
+  const { visit } = earlier
+  const { origin, desired } = visit
+  const { options } = desired
+  assert(origin !== 'member' && origin !== 'admitting', 'a member looks for its room')
+  // ROOM1: the other store's peer is frozen or about to start. Its user may come back much later.
+  const isHeldBack = origin === 'alone' && !view.hasData && view.isHeldNearby
+  const phase: Looking = {
+    ...earlier,
+    sinceMs: isHeldBack ? now : earlier.sinceMs,
+    // Discovery begins anew when a full room has space.
+    reachableSinceMs: isTurnedAway(view, visit)
+      ? undefined
+      : (earlier.reachableSinceMs ?? (view.isReachable ? now : undefined)),
+  }
+  machine.phase = phase
+  const followsMove = options.formerClusters?.includes(view.cluster) === true
+  const successor = followsMove ? successorOnWitness(view) : undefined
+  if (successor !== undefined) return follow(machine, phase, successor)
+  const other = otherCluster(view)
+  // REACH1
+  const heard = origin !== 'alone' || (view.hasData && isAtHome(view.home, desired.room)) ? [] : view.heard
+  const members = heard.filter(({ status }) => status === 'member')
+  const { verdict, wait } = choose({
+    origin,
+    hasData: view.hasData,
+    mayDiscard: options.onConflict !== 'fail',
+    mayFound: mayFound(visit),
+    isServer: claimsRoom(visit),
+    isSoleVoter: view.membership.isSoleVoter,
+    hasLeader: view.membership.hasLeader,
+    kin: followsMove ? 'none' : kinOf(view),
+    other,
+    hearsMember: members.length > 0,
+    isAwaited: isWaiting(machine, 'join'),
+  })
+  const isNewRoom = verdict === 'found' || (verdict === 'ask' && other?.hasServer === false)
+  if (isNewRoom && awaitsServers(machine, phase, verdict === 'found')) return
+  if (verdict === 'found' && phase.reachableSinceMs !== undefined) {
+    if (!isHeldBack) tryFounding(machine, phase, phase.reachableSinceMs, heard)
+    return
+  }
+  // A peer that would found the room, but has no signalling, finds no member.
+  if (!hasWaited(machine, phase, verdict === 'found' ? 'limit' : wait)) return
+  if (verdict === 'enter') return becomeMember(machine, visit)
+  if (other === undefined) return reportNobody(machine, phase, origin, members)
+  if (verdict === 'ask') return awaitLeader(machine, phase, other.cluster)
+  // A peer whose cluster may still come to this room waits for it, unless a caller waits.
+  const isFinal = isWaiting(machine, 'join') || origin === 'alone' || origin === 'leftAnother'
+  const error = messages.conflict(origin, options, view.cluster, other.cluster)
+  reportObstacle(machine, phase, other.cluster, error, isFinal)
+}
+
+/** SERVERS1. A server with a new disk cannot tell a new room from one that it does not reach. */
+function awaitsServers(machine: Machine, phase: Looking, isFounding: boolean): boolean {
+  const { view } = machine
+  const { room, servers } = phase.visit.desired.options
+  if (servers === undefined) return false
+  const met = [...view.linked.values()].filter(({ server, status }) => server === true && status === 'newcomer')
+  if (met.length + 1 >= servers.count) return isFounding && !view.hasData && met.some(({ hasData }) => hasData)
+  if (hasWaited(machine, phase, 'limit'))
+    reportObstacle(machine, phase, 'few servers', messages.fewServers(room, met.length + 1, servers.count), false)
+  return true
+}
+
+/** ROOM13 */
+function awaitLeader(machine: Machine, phase: Looking, best: ClusterId): void {
+  const { view, now } = machine
+  // ROOM6: this peer has admitted another since it entered.
+  if (phase.visit.origin === 'alone' && view.membership.hasOtherMembers) return becomeMember(machine, phase.visit)
+  const waitedMs = now - phase.sinceMs
+  const isReady = !(view.hasData || view.hasStagedData) || view.isLed(best)
+  // ROOM11
+  const into = isReady ? best : waitedMs > timing.leaderMsMax ? ledCluster(view)?.cluster : undefined
+  if (into !== undefined) return yieldTo(machine, { ...phase, lock: undefined }, into)
+  machine.effects.push({ type: 'probeLeaders' })
+  if (isWaiting(machine, 'join') && waitedMs > timing.admissionMsMax)
+    reportObstacle(machine, phase, 'not admitted', messages.notAdmitted(), true)
+}
+
+function hasWaited(machine: Machine, phase: Looking, wait: Choice['wait']): boolean {
+  if (wait === 'none') return true
+  if (wait === 'limit') return machine.now - phase.sinceMs > timing.waitMs.limit
+  const sinceMs = phase.reachableSinceMs ?? phase.visit.sinceMs
+  return machine.now - sinceMs >= timing.waitMs[wait] && !isLinking(machine, sinceMs)
+}
+
+/** An announced peer may still turn out to be a member. */
+const isLinking = ({ view: { linking }, now }: Machine, sinceMs: number): boolean =>
+  linking !== 'none' && now - sinceMs < timing.linkingMsMax[linking]
+
+/** ROOM1 */
+function tryFounding(machine: Machine, phase: Looking, reachableSinceMs: number, heard: readonly HeardPeer[]): void {
+  const { view, now } = machine
+  const { lock, founder, visit } = phase
+  const lockedMs = Math.max(reachableSinceMs, lock?.sinceMs ?? never)
+  if (lock?.isHeld === false && now - lockedMs < timing.lockMsMax) return
+  const discoveryMs = lock === undefined ? timing.waitMs.discovery : timing.discoveryWithLockMs
+  if (now - reachableSinceMs < Math.max(discoveryMs, timing.slowDiscoveryMs(reachableSinceMs - visit.sinceMs))) return
+  // The last holder of the lock may have founded the room, and not be linked yet.
+  if (isLinking(machine, lock?.isHeld === true ? lockedMs : reachableSinceMs)) return
+  // REACH1
+  if (heard.some(({ id, ageMs }) => id < view.id && ageMs < timing.foundingMsMax)) return
+  const first = founderOf(view, visit.desired.options.server === true)
+  const sinceMs = founder?.sinceMs ?? now
+  if (first === view.id || now - sinceMs > timing.waitMs.patience) return found(machine, visit)
+  if (first === founder?.id) return
+  // The founder may be waiting for the lock, so this peer goes to the end of the queue.
+  if (lock !== undefined) machine.effects.push({ type: 'unlockFounding' })
+  machine.phase = { ...phase, founder: { id: first, sinceMs }, lock: lock && lockFounding(machine, visit) }
+}
+
+function found(machine: Machine, visit: Visit): void {
+  const { lookout, home } = machine.view
+  const { room, options } = visit.desired
+  // REACH6
+  if (lookout === 'no-server' && !isAtHome(home, room))
+    machine.effects.push({ type: 'warn', message: messages.foundedWithoutServer(options.room) })
+  becomeMember(machine, visit)
+}
+
+function lockFounding(machine: Machine, { desired }: Visit): Looking['lock'] {
+  machine.effects.push({ type: 'lockFounding', room: desired.options.room.normalize() })
+  return { isHeld: false, sinceMs: machine.now }
+}
+
+function reportNobody(machine: Machine, phase: Looking, origin: Origin, members: readonly HeardPeer[]): void {
+  const { room, isByLink } = phase.visit.desired.options
+  const { reachableSinceMs } = phase
+  const isAwaited = isWaiting(machine, 'join')
+  // Members are restarted one by one, so one that has moved waits without a limit (ROOM8).
+  const isFinal = isAwaited && origin !== 'moved'
+  if (members.length > 0) return reportObstacle(machine, phase, 'no way', messages.noWayTo(members, room), isFinal)
+  if (isTurnedAway(machine.view, phase.visit))
+    return reportObstacle(machine, phase, 'room full', messages.roomFull(room), isFinal)
+  const isOffline = reachableSinceMs === undefined
+  // An application that works offline, or alone with its data, expects no error.
+  const hasLooked = !isOffline && machine.now - reachableSinceMs > timing.waitMs.limit
+  if (!isAwaited && origin !== 'moved' && (!hasLooked || machine.view.hasData)) return
+  const error =
+    isOffline && origin === 'alone' ? messages.noSignalling(room) : messages.nobody(origin, room, isAwaited, isByLink)
+  reportObstacle(machine, phase, 'nobody', error, isFinal)
+}
+
+/**
+ * SERVERS2. Outside the room a server would commit alone. So it outwaits a missing majority, and
+ * gives up only if a caller learns of that.
+ */
+const mustStay = (state: State, { code }: HarmonyError): boolean =>
+  serversIn(state) !== undefined && (code === 'NO_QUORUM' || !isWaiting(state, 'join'))
+
+/** Reports an obstacle, once for each `key`. If it is final, the peer gives up the room. */
+function reportObstacle(machine: Machine, phase: InRoom, key: string, error: HarmonyError, mayEnd: boolean): void {
+  const { visit } = phase
+  const isFinal = mayEnd && !mustStay(machine, error)
+  if (!isFinal && visit.reported.includes(key)) return
+  machine.effects.push({ type: 'report', as: 'error', error })
+  machine.phase = { ...phase, visit: { ...visit, reported: [...visit.reported, key] } }
+  if (!isFinal) return
+  giveUpRoom(machine, error)
+  goOutside(machine)
+}
+
+/** The peer enters as a member of its own cluster. */
+function becomeMember(machine: Machine, visit: Visit): void {
+  const next = catchingUp(machine, visit)
+  // A peer that has left may not be taken back. For any other, this is the room of its cluster now.
+  if (visit.origin === 'alone' || visit.origin === 'moved') record(machine, 'member', next)
+  else go(machine, next)
+}
+
+/** The peer gives up its data for those of another cluster. For a merge, it saves them first. */
+function yieldTo(machine: Machine, from: InRoom, into: ClusterId): void {
+  if (from.type !== 'yielding' && machine.now < (from.visit.unsaved?.retryAtMs ?? never)) return
+  const merges = from.visit.desired.options.onConflict === 'merge' && machine.view.hasData && machine.role === 'own'
+  if (merges || machine.view.hasStagedData) go(machine, { type: 'saving', from, into })
+  else dropData(machine, from, into)
+}
+
+const successorOnWitness = ({ witness }: View): ClusterId | undefined =>
+  witness?.log?.isSuccessor === true && witness.log.votes ? witness.log.cluster : undefined
+
+function follow(machine: Machine, from: InRoom, into: ClusterId): void {
+  if (machine.role === 'adopted') giveUpData(machine, into)
+  else if (machine.now >= (from.visit.unsaved?.retryAtMs ?? never)) go(machine, { type: 'following', from, into })
+}
+
+/** A join in the background has no caller that could repeat it when there is space again. */
+function saveLater(machine: Machine, from: InRoom, why: HarmonyError): void {
+  const failures = from.visit.unsaved?.failures ?? 0
+  const unsaved = { failures: failures + 1, retryAtMs: machine.now + timing.saveAgainMs(failures) }
+  if (failures === 0) machine.effects.push({ type: 'report', as: 'error', error: why })
+  go(machine, { ...from, visit: { ...from.visit, unsaved } })
+}
+
+/** LIFE6 */
+function dropData(machine: Machine, { type, visit }: InRoom, into: ClusterId): void {
+  if (type === 'yielding') machine.desired = visit.desired
+  return visit.origin === 'alone' ? switchCluster(machine, visit, into) : giveUpData(machine, into)
+}
+
+/**
+ * Drops a history that has no user data, or that no other peer shares, and turns to another
+ * cluster.
+ */
+function switchCluster(machine: Machine, visit: Visit, into: ClusterId): void {
+  if (machine.role === 'adopted') return stop(machine, messages.ownerMustDecide())
+  go(machine, { type: 'replacing', what: 'history', into, next: asking(machine, visit) })
+}
+
+/** Drops data that others have shared, and the id with them (LIFE6). The next peer enters anew. */
+function giveUpData(machine: Machine, into: ClusterId | undefined): void {
+  if (machine.role === 'adopted') return stop(machine, messages.ownerMustDecide())
+  machine.effects.push({ type: 'stop', why: messages.givingUpData() })
+  go(machine, { type: 'replacing', what: 'store', into, damage: undefined, failures: 0 })
+}
+
+function asking({ phase, now }: Machine, visit: Visit): Asking {
+  // Turning from one silent cluster to the next is no progress.
+  const transfer = phase.type === 'asking' ? phase.transfer : { received: 0, sinceMs: now }
+  return { type: 'asking', visit, leaderlessSinceMs: now, transfer, askedMs: never }
+}
+
+function advanceAsking(machine: Machine, earlier: Asking): void {
+  const { view, now } = machine
+  const { visit } = earlier
+  if (view.membership.inConfiguration) return go(machine, catchingUp(machine, visit))
+  // LIFE4
+  const isRecorded = view.home.status === 'asked' && view.home.room === visit.desired.room
+  if (!isRecorded && machine.role === 'own') return record(machine, 'asked', earlier)
+  const leaderlessSinceMs = view.membership.hasLeader ? undefined : earlier.leaderlessSinceMs
+  const other = otherCluster(view)
+  const kin = kinOf(view)
+  // ROOM11
+  const isIgnored = leaderlessSinceMs !== undefined && now - leaderlessSinceMs > timing.leaderMsMax
+  // A peer that has replaced its store makes all links anew, and any of them may come first.
+  const isGone = !areMembers(kin) && (leaderlessSinceMs === undefined || !isLinking(machine, leaderlessSinceMs))
+  // SERVERS1
+  const mayTurn = other !== undefined && (other.hasServer || visit.desired.options.servers === undefined)
+  if (mayTurn && (isIgnored || isGone || outranks(other, kin))) return switchCluster(machine, visit, other.cluster)
+  if (view.dissolvedInto !== undefined) return switchCluster(machine, visit, view.dissolvedInto)
+  const phase = { ...earlier, leaderlessSinceMs, askedMs: askAdmission(machine, earlier) }
+  awaitData(machine, phase)
+}
+
+/** @returns When the peer has last asked. */
+function askAdmission(machine: Machine, { visit, askedMs }: Asking | Inside): number {
+  if (machine.role === 'adopted' || machine.now - askedMs < timing.askEveryMs) return askedMs
+  machine.effects.push({ type: 'askAdmission', requestedRole: visit.desired.options.requestedRole })
+  return machine.now
+}
+
+/** Refuses the join of a newcomer to which no data have come for long. */
+function awaitData(machine: Machine, phase: Asking | CatchingUp): void {
+  const { view, now } = machine
+  const transfer =
+    view.received === phase.transfer.received ? phase.transfer : { received: view.received, sinceMs: now }
+  machine.phase = { ...phase, transfer }
+  const patienceMs = view.isBlank ? timing.leaderMsMax : timing.waitMs.patience
+  if (isHalfway(view) && !view.membership.hasLeader && now - transfer.sinceMs > patienceMs) return takeDataBack(machine)
+  if (isWaiting(machine, 'join') && now - transfer.sinceMs > timing.admissionMsMax)
+    reportObstacle(machine, phase, 'not admitted', messages.notAdmitted(), true)
+}
+
+// In a room
+
+function catchingUp({ view, now }: Machine, visit: Visit): CatchingUp {
+  const transfer = { received: view.received, sinceMs: now }
+  return { type: 'catchingUp', visit, askedMs: never, proposedMs: never, transfer, stage: 'reading', stageMs: never }
+}
+
+/**
+ * A member deals with another cluster in the room, stays in the configuration, and completes its
+ * join.
+ */
+function advanceInRoom(machine: Machine, earlier: CatchingUp | Member): void {
+  const { view, now } = machine
+  const { visit } = earlier
+  // WIT6. The witness decides which cluster has the room, and the devices of any other one follow.
+  const successor = successorOnWitness(view)
+  if (successor !== undefined) return follow(machine, earlier, successor)
+  const { log } = view.witness ?? {}
+  const met = otherCluster(view)
+  const other = view.witness === undefined || (met?.cluster === log?.cluster && !log?.isSuccessor) ? met : undefined
+  // ROOM3
+  const into = view.dissolvedInto ?? (view.isDissolved || isDeserted(view) ? other?.cluster : undefined)
+  if (into !== undefined) return switchCluster(machine, visit, into)
+  let { askedMs, proposedMs } = earlier
+  const yields = other !== undefined && !view.hasData && (other.hasData || view.cluster > other.cluster)
+  if (yields && now - proposedMs >= timing.dissolveEveryMs) {
+    machine.effects.push({ type: 'proposeDissolution', into: other.cluster })
+    proposedMs = now
+  }
+  // ROOM4
+  if (view.membership.hasOtherMembers && !(view.membership.inConfiguration && view.membership.hasLeader))
+    askedMs = askAdmission(machine, earlier)
+  const phase = { ...earlier, askedMs, proposedMs }
+  machine.phase = phase
+  if (other?.hasData === true && view.hasData && !visit.reported.includes(other.cluster)) {
+    const { bootstrap, onConflict } = visit.desired.options
+    // ROOM5, ROOM6
+    const isOwner = bootstrap === 'settled' || (claimsRoom(visit) && !other.hasServer)
+    const stays = isOwner || view.membership.hasOtherMembers || visit.origin === 'member'
+    const isFinal = !stays && phase.type === 'catchingUp'
+    // The other cluster was still empty, or not linked, when this peer entered.
+    if (isFinal && visit.origin === 'alone' && onConflict !== 'fail')
+      return go(machine, looking(machine, visit, undefined))
+    const error = messages.rivalry(visit.desired.options, view.cluster, other.cluster, stays)
+    return reportObstacle(machine, phase, other.cluster, error, isFinal)
+  }
+  // LIFE5
+  if (phase.type === 'member') answer(machine, 'join', undefined)
+  else catchUp(machine, phase)
+}
+
+/**
+ * A join is complete when a linearizable read has succeeded, and the leader had a moment to choose
+ * the voters, so that writes after the join have their full safety.
+ */
+function catchUp(machine: Machine, phase: CatchingUp): void {
+  const { view, now } = machine
+  const { visit, askedMs, proposedMs, stage, stageMs } = phase
+  if (stage === 'seating' && view.isSeated && (view.hasAllVoters || now - stageMs >= timing.seatingMsMax))
+    return record(machine, 'member', { type: 'member', visit, askedMs, proposedMs })
+  if (stage !== 'reading') return
+  if (view.membership.inConfiguration && view.health === 'ok' && now - stageMs > timing.barrierMs) {
+    machine.effects.push({ type: 'barrier' })
+    machine.phase = { ...phase, stageMs: now }
+  } else if (view.home.status === 'left') {
+    // Only a peer that has left has a time limit. A member waits as long as its caller does.
+    awaitData(machine, phase)
+  }
+}
+
+function onRead(machine: Machine, phase: CatchingUp, isDone: boolean): void {
+  const { desired, now } = machine
+  if (!isDone) {
+    machine.phase = { ...phase, stageMs: never }
+    return
+  }
+  const voting = desired.type === 'room' && desired.id === phase.visit.desired.id ? desired.options.voting : undefined
+  machine.phase = { ...phase, stage: voting === undefined ? 'seating' : 'ordering', stageMs: now }
+  if (voting === undefined || desired.type !== 'room') return
+  machine.effects.push({ type: 'setVoting', voting })
+  // After a restart, the peer joins the room with the rule that it has by then.
+  machine.desired = { ...desired, options: { ...desired.options, voting: undefined } }
+}
+
+// Giving way as a member (ROOM15)
+
+function resolve(machine: Machine, phase: Exclude<InRoom, Yielding>, onConflict: Decision): void {
+  const { view, now } = machine
+  if (phase.type === 'looking' || phase.type === 'asking' || !view.hasData || !view.hasRival)
+    return answer(machine, 'resolve', undefined)
+  const hasLostRoom = successorsOf(view).size > 0 || (view.witness?.log?.cluster ?? view.cluster) !== view.cluster
+  if (areMembers(kinOf(view)) && view.membership.hasLeader && !hasLostRoom)
+    return answer(machine, 'resolve', messages.kinNeedsPeer())
+  const desired = withOptions(phase.visit.desired, { onConflict, bootstrap: false, voting: undefined })
+  const visit: Visit = { ...phase.visit, desired, origin: 'member', isSeeking: false }
+  const otherwise = phase.type === 'member' ? phase : catchingUp(machine, phase.visit)
+  go(machine, { type: 'yielding', visit, sinceMs: now, otherwise })
+}
+
+function advanceYielding(machine: Machine, phase: Yielding): void {
+  const { view, now } = machine
+  const other = ledCluster(view)
+  if (other !== undefined) return yieldTo(machine, phase, other.cluster)
+  // Of two clusters that would give way, the one with the lower id stays.
+  const isComing = ({ status, cluster, hasData }: Advert): boolean =>
+    status === 'newcomer' &&
+    (cluster === view.cluster ? !hasData : cluster > view.cluster && phase.visit.reported.includes(cluster))
+  // Other members may be following the same recovery.
+  if (successorsOf(view).size === 0 && [...view.linked.values()].some(isComing))
+    return keepData(machine, phase, messages.rivalGivesWay())
+  if (now - phase.sinceMs > timing.leaderMsMax) return keepData(machine, phase, messages.noRivalLeader())
+  machine.effects.push({ type: 'probeLeaders' })
+}
+
+function keepData(machine: Machine, { otherwise }: Yielding, why: HarmonyError): void {
+  answer(machine, 'resolve', why)
+  go(machine, otherwise)
+}
+
+// Moves
+
+/** Changes the phase, and ends what belongs to the old one alone. */
+function go(machine: Machine, next: Phase): void {
+  const { phase, effects } = machine
+  if (phase.type === 'looking' && phase.lock !== undefined) effects.push({ type: 'unlockFounding' })
+  if (visitIn(phase) !== undefined && visitIn(next) === undefined) effects.push({ type: 'closeLinks' })
+  if (isJob(next)) effects.push({ type: 'start', job: next })
+  if (next.type === 'paused' || next.type === 'blocked')
+    effects.push({ type: 'wake', afterMs: timing.retryMs(next.full.failures) })
+  machine.phase = next
+}
+
+/** Goes to `next` once the superblock has this standing in the room. */
+function record(machine: Machine, status: KnownHome['status'], next: InRoom): void {
+  const home = { status, room: next.visit.desired.room }
+  const isRecorded = machine.view.home.status === status && machine.view.home.room === home.room
+  go(machine, isRecorded ? next : { type: 'recording', home, next })
+}
+
+/** Answers the callers of this kind, and forgets them (LIFE3). */
+function answer(
+  machine: Machine,
+  type: Caller['type'],
+  error: HarmonyError | undefined,
+  only?: (caller: Caller) => boolean,
+) {
+  if (!isWaiting(machine, type)) return
+  const answered = machine.callers.filter(caller => caller.type === type && only?.(caller) !== false)
+  machine.callers = machine.callers.filter(caller => !answered.includes(caller))
+  for (const { id } of answered) machine.effects.push({ type: 'answer', id, error })
+}
+
+/** Gives up the room only if the caller of `join` still waits. A join in the background goes on. */
+function refuseJoin(machine: Machine, error: HarmonyError): void {
+  if (isWaiting(machine, 'join')) giveUpRoom(machine, error)
+}
+
+function giveUpRoom(machine: Machine, error: HarmonyError): void {
+  const { home } = machine.view
+  answer(machine, 'join', error)
+  answer(machine, 'resolve', error)
+  // A leave before this join stands, whether or not it is on disk yet (LIFE8).
+  const left = machine.callers.find(caller => caller.type === 'leave') ?? (home.status === 'left' ? home : undefined)
+  machine.desired = left === undefined ? { type: 'none' } : { type: 'left', room: left.room }
+}
+
+// Queries on the state
+
+const isWaiting = ({ callers }: State, type: Caller['type']): boolean => callers.some(caller => caller.type === type)
+
+const waitingJoin = ({ callers }: State): CallId | undefined => callers.find(({ type }) => type === 'join')?.id
+
+const jobs: readonly Phase['type'][] = [
+  'opening',
+  'recovering',
+  'renaming',
+  'probing',
+  'recording',
+  'saving',
+  'following',
+  'replacing',
+  'departing',
+  'closing',
+]
+
+export const isJob = (phase: Phase): phase is Job => jobs.includes(phase.type)
+
+/**
+ * The phase in the room that this one is, leads to or ends. Undefined while the links are closed.
+ */
+export function roomPhaseIn(phase: Phase): InRoom | undefined {
+  if ('visit' in phase) return phase
+  if ('from' in phase) return phase.from
+  return 'next' in phase ? roomPhaseIn(phase.next) : undefined
+}
+
+const visitIn = (phase: Phase): Visit | undefined => roomPhaseIn(phase)?.visit
+
+/** What the peer tells linked peers about itself. Undefined while the links are closed. */
+export function statusIn(phase: Phase): Advert['status'] | undefined {
+  const type = roomPhaseIn(phase)?.type
+  return type && (type === 'catchingUp' || type === 'member' ? 'member' : 'newcomer')
+}
+
+/** The number of servers that the join has declared. It also holds while the peer departs. */
+export const serversIn = ({ desired, phase }: State): number | undefined =>
+  (desired.type === 'room' ? desired : visitIn(phase)?.desired)?.options.servers?.count
+
+/** No application decides for an adopted replica, or for a room in a cell. */
+export const isUnattended = ({ role, desired }: State): boolean =>
+  role === 'adopted' || (desired.type === 'room' && desired.options.mesh !== undefined)
+
+/** Undefined while the disk takes writes. */
+export function fullDiskIn(phase: Phase): FullDisk | undefined {
+  if ('full' in phase) return phase.full
+  return phase.type === 'recording' ? fullDiskIn(phase.next) : undefined
+}
+
+/** The join of the room that the peer is in, or is about to enter. */
+export function joinIn({ phase, desired }: State): PeerJoin | undefined {
+  const desiredRoom = phase.type === 'outside' && desired.type === 'room' ? desired : undefined
+  return (visitIn(phase)?.desired ?? desiredRoom)?.options
+}
+
+export const roomOf = (state: State): string | undefined => joinIn(state)?.room

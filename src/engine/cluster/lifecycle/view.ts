@@ -1,0 +1,162 @@
+/**
+ * What the life machine knows of its peer and of the room, as plain data, and what it concludes
+ * from the adverts of the linked peers.
+ */
+
+import type { HarmonyError } from '../../../base/errors.ts'
+import type { ClusterId, PeerId } from '../../../base/ids.ts'
+import type { Advert, HeardPeer, Lookout } from '../../mesh/types.ts'
+import { isSuccessor } from '../../recovery/lineage.ts'
+import type { Membership, PeerHealth } from '../peer-types.ts'
+import type { Home } from './home.ts'
+
+/**
+ * How a new member may take the place of a peer that has stopped.
+ * - `new-store`: it starts empty. The other voters have all that was acknowledged, and can lead.
+ * - `new-id`: it keeps the store, and catches up from there.
+ */
+export type Repair = 'none' | 'new-store' | 'new-id'
+
+/** Why a peer has stopped. */
+export interface Failure {
+  readonly error: HarmonyError
+  readonly repair: Repair
+}
+
+/** The witness of the room has answered. */
+export interface WitnessView {
+  /** Undefined: it has no log that counts. */
+  readonly log:
+    | {
+        readonly id: PeerId
+        readonly cluster: ClusterId
+        readonly votes: boolean
+        /** A recovery has made it from a state with all commits of this peer. */
+        readonly isSuccessor: boolean
+      }
+    | undefined
+}
+
+export interface View {
+  readonly witness?: WitnessView | undefined
+  readonly id: PeerId
+  readonly cluster: ClusterId
+  readonly membership: Membership
+  /** Durable whenever no job runs and the peer has not failed. */
+  readonly home: Home
+  readonly failure: Failure | undefined
+  /** FORK5 */
+  readonly isForked: boolean
+  /** SEAL1. Its cluster is over, even if it has a leader. */
+  readonly isSealed?: boolean
+  readonly health: PeerHealth
+  /** The log that was found on disk is applied. Only then is `hasData` known. */
+  readonly isRestored: boolean
+  readonly hasData: boolean
+  /** The peer has given up data for a merge, and their copy has yet to be added to a cluster. */
+  readonly hasStagedData: boolean
+  /**
+   * The peer waits for admission to a cluster of which it has never received or stored anything.
+   */
+  readonly isBlank: boolean
+  /** The log of the cluster has ended it (ROOM3). A checkpoint does not keep `dissolvedInto`. */
+  readonly isDissolved: boolean
+  readonly dissolvedInto: ClusterId | undefined
+  /** Changes with each part of the cluster's data that arrives. */
+  readonly received: number
+  /** The leader has chosen the voters. */
+  readonly hasAllVoters: boolean
+  /** SERVERS4. True without declared servers. */
+  readonly isSeated: boolean
+  /** Linked peers and their latest adverts. */
+  readonly linked: ReadonlyMap<PeerId, Advert>
+  /** Whether a leader of this other cluster has answered the effect `probeLeaders`. */
+  isLed(cluster: ClusterId): boolean
+  /** Another cluster with data was met in this room, and is not known to have given way. */
+  readonly hasRival: boolean
+  /** Peers that have announced themselves, with or without a link. */
+  readonly heard: readonly HeardPeer[]
+  /** Whether links to announced peers are being made, and whether one of these has answered. */
+  readonly linking: 'none' | 'silent' | 'answered'
+  /** Signalling works. */
+  readonly isReachable: boolean
+  readonly lookout: Lookout
+  readonly hasFoundingLock: boolean
+  /** Another store on this device has the room's data, or may have. */
+  readonly isHeldNearby: boolean
+}
+
+/** A cluster with linked members, other than this peer's. */
+export interface Other {
+  readonly cluster: ClusterId
+  readonly hasData: boolean
+  readonly hasServer: boolean
+}
+
+/**
+ * Of several other clusters, one with data comes first, then one with a server, then the one with
+ * the lowest id, so that all peers choose the same.
+ */
+export function otherCluster(view: Pick<View, 'cluster' | 'linked'>): Other | undefined {
+  const clusters = new Map<ClusterId, Other>()
+  for (const { status, cluster, hasData, server } of view.linked.values()) {
+    if (status !== 'member' || cluster === view.cluster) continue
+    const known = clusters.get(cluster)
+    const hasServer = server === true || known?.hasServer === true
+    clusters.set(cluster, { cluster, hasData: hasData || known?.hasData === true, hasServer })
+  }
+  const rank = ({ hasData, hasServer }: Other): number => (hasData ? 2 : 0) + (hasServer ? 1 : 0)
+  return [...clusters.values()].sort((x, y) => rank(y) - rank(x) || (x.cluster < y.cluster ? -1 : 1))[0]
+}
+
+/** The linked members of clusters that a recovery has made of this peer's. */
+export const successorsOf = ({ cluster, linked }: View): View['linked'] =>
+  new Map([...linked].filter(([, said]) => said.status === 'member' && isSuccessor(said.cluster, cluster)))
+
+/** As `otherCluster`, among those with data and a leader. */
+export function ledCluster({ cluster, linked, isLed }: View): Other | undefined {
+  return otherCluster({
+    cluster,
+    linked: new Map([...linked].filter(([, said]) => said.hasData && isLed(said.cluster))),
+  })
+}
+
+/** The linked peers of this peer's own cluster. `server`: members, of which one is a server. */
+export type Kin = 'none' | 'newcomers' | 'members' | 'server'
+
+export function kinOf(view: Pick<View, 'cluster' | 'linked'>): Kin {
+  const kin = [...view.linked.values()].filter(({ cluster }) => cluster === view.cluster)
+  const members = kin.filter(({ status }) => status === 'member')
+  if (members.length > 0) return members.some(({ server }) => server === true) ? 'server' : 'members'
+  return kin.length > 0 ? 'newcomers' : 'none'
+}
+
+export const areMembers = (kin: Kin): boolean => kin === 'members' || kin === 'server'
+
+/** A room belongs to its servers: a peer without data to keep goes to the cluster that has one. */
+export const outranks = (other: Omit<Other, 'cluster'>, kin: Kin): boolean =>
+  kin === 'members' && other.hasData && other.hasServer
+
+/**
+ * Half or more of the voters have gone to another cluster, so this one can never elect a leader.
+ * Always false while a leader is known or the peer holds user data.
+ */
+export function isDeserted({ cluster, hasData, linked, membership: { hasLeader, voters } }: View): boolean {
+  if (hasData || hasLeader) return false
+  const gone = voters.filter(id => (linked.get(id)?.cluster ?? cluster) !== cluster).length
+  return voters.length > 0 && gone >= voters.length / 2
+}
+
+/**
+ * Among this peer and the linked newcomers: one with data first, then a server, then the lowest id
+ * (ROOM1). Visitors often may not found a room, and a server would wait for them in vain.
+ */
+export function founderOf(view: View, isServer: boolean): PeerId {
+  const rank = (hasData: boolean, server = false): number => (hasData ? 2 : 0) + (server ? 1 : 0)
+  let best = { id: view.id, rank: rank(view.hasData, isServer) }
+  for (const [id, { hasData, server }] of view.linked) {
+    const next = { id, rank: rank(hasData, server) }
+    if (next.rank > best.rank || (next.rank === best.rank && id < best.id)) best = next
+  }
+  return best.id
+}

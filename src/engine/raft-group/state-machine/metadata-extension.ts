@@ -1,0 +1,53 @@
+/**
+ * Carries the epochs in a note (`apply-metadata.ts`) that releases up to 0.3 can read. These refuse
+ * any new field, so a new format would end rollbacks, and snapshots to older peers.
+ *
+ * Of several outcomes with one serial, every release keeps the last, and none writes more than one.
+ * So the extension is a run of outcomes `held` before the first outcome of a session, with its
+ * serial. An older build drops them, and has exactly the state that it would have without them.
+ *
+ *   their texts together = base64 of: bool isDue | epochs (`epochs.ts`) | fields of later versions
+ */
+import { base64Decode, base64Encode } from '../../../base/base64.ts'
+import { ByteReader, ByteWriter } from '../../../base/byte-codec.ts'
+import { type EpochTable, readEpochs, writeEpochs } from './epochs.ts'
+import { idBytesMax } from './phase.ts'
+import { type Outcome, outcomesPerSessionMax, type SessionTable } from './sessions.ts'
+
+type SessionList = SessionTable['sessions']
+
+/** Before a group's first write no session has an outcome, and the epochs are left out (EPOCH2). */
+export function withExtension(sessions: SessionList, epochs: EpochTable | undefined): SessionList {
+  if (epochs === undefined || (epochs.known.length === 0 && !epochs.isDue)) return sessions
+  const text = base64Encode(writeEpochs(new ByteWriter(64).bool(epochs.isDue), epochs.known).finish())
+  const parts: Outcome[] = []
+  for (let at = 0; at < text.length; at += idBytesMax) parts.push({ type: 'held', by: text.slice(at, at + idBytesMax) })
+  const carrier = sessions.find(
+    ({ outcomes: { length } }) => length > 0 && length + parts.length <= outcomesPerSessionMax,
+  )
+  if (carrier === undefined) return sessions
+  const [serial] = carrier.outcomes[0]!
+  const outcomes = [...parts.map(part => [serial, part] as const), ...carrier.outcomes]
+  return sessions.map(session => (session === carrier ? { ...carrier, outcomes } : session))
+}
+
+/** Never throws. Undefined if the extension is malformed. */
+export function splitExtension(
+  found: SessionList,
+): { readonly sessions: SessionList; readonly epochs?: EpochTable } | undefined {
+  let text = ''
+  const sessions = found.map(session => {
+    const { outcomes } = session
+    let parts = 0
+    for (const [serial, outcome] of outcomes) {
+      if (outcome.type !== 'held' || outcomes[parts + 1]?.[0] !== serial) break
+      text += outcome.by
+      parts++
+    }
+    return parts === 0 ? session : { ...session, outcomes: outcomes.slice(parts) }
+  })
+  if (text === '') return { sessions }
+  const reader = new ByteReader(base64Decode(text) ?? new Uint8Array(0))
+  const epochs = { isDue: reader.bool(), known: readEpochs(reader) }
+  return reader.failed ? undefined : { sessions, epochs }
+}

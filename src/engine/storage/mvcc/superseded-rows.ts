@@ -1,0 +1,359 @@
+/**
+ * Displaced versions in memory, until they become a run (`storage/mvcc/history-runs.ts`).
+ *
+ * A row is [key | value]. Keys: `storage/mvcc/row-key.ts`. Value: u8 0 | the stored value; or, for
+ * one in an overflow chain,
+ *   u8 1 | u32 first page | u32 bytes in the chain | u16 bytes of the key's rest at its beginning
+ *
+ * If one commit writes a key twice, both of its changes displace a version at the same time. Only
+ * the first was ever visible, so only the first counts.
+ */
+import { compareParts, copyInto, copyWords, viewOf } from '../../../base/bytes.ts'
+import type { PageId } from '../buffer-pool/page-source.ts'
+import type { Row, Visit } from '../engine.ts'
+import { groupOfKey, suffixBytes, writeSuffix } from './row-key.ts'
+
+/** A stored value's overflow chain, which belongs to the history now. */
+export interface SupersededChain {
+  readonly first: PageId
+  readonly total: number
+}
+
+export const kindInline = 0
+const kindChain = 1
+const chainValueBytes = 11
+/** So few new rows are inserted one by one when the rows are read. */
+const insertedMax = 64
+
+export class SupersededRows {
+  buffer = new Uint8Array(16 * 1024)
+  private view = viewOf(this.buffer)
+  /** The buffer that the last value came from: the pages in memory. */
+  private source: Uint8Array = this.buffer
+  private sourceView = this.view
+  /** Row i is buffer[starts[i], starts[i + 1]); its key has keyBytes[i] bytes. */
+  starts = new Int32Array(257)
+  keyBytes = new Int32Array(256)
+  private count = 0
+  private chains = new Map<number, SupersededChain>()
+  private chainBytes = 0
+  /** Chains that are no history after all. */
+  private unused: SupersededChain[] = []
+  /** Rows in the order of their keys. The first `ordered` rows are in it, except repetitions. */
+  private order = new Int32Array(256)
+  private orderCount = 0
+  private ordered = 0
+  /** The last sort has found two rows with the same key. */
+  private hasRepetitions = false
+  /** The next row is written, but its change is not made yet. */
+  private pending = false
+  private pendingChain: SupersededChain | undefined
+  private pendingEnd = 0
+  private pendingGroup = 0
+  /** The newest row, and that of each group before it. */
+  private lastEnd = 0
+  private lastGroup = 0
+  private readonly ends = new Map<number, number>()
+
+  /** The size of rows and chains. */
+  get bytes(): number {
+    return this.rowBytes + this.chainBytes
+  }
+
+  get rowBytes(): number {
+    return this.starts[this.count]!
+  }
+
+  get isEmpty(): boolean {
+    return this.count === 0
+  }
+
+  /** For each group, when its newest row ended. */
+  get lastEnds(): ReadonlyMap<number, number> {
+    this.metadataEnd()
+    return this.ends
+  }
+
+  private metadataEnd(): void {
+    if (this.lastEnd > 0) this.ends.set(this.lastGroup, this.lastEnd)
+  }
+
+  addValue(key: Uint8Array, end: number, bytes: Uint8Array, from: number, to: number): void {
+    const at = this.reserve(key, end, 1 + to - from)
+    this.buffer[at] = kindInline
+    if (bytes !== this.source) {
+      this.source = bytes
+      this.sourceView = viewOf(bytes)
+    }
+    copyWords(this.view, at + 1, this.sourceView, from, to)
+    this.starts[this.count + 1] = at + 1 + to - from
+  }
+
+  addChain(key: Uint8Array, end: number, chain: SupersededChain, restBytes: number): void {
+    const at = this.reserve(key, end, chainValueBytes)
+    const { view } = this
+    this.buffer[at] = kindChain
+    view.setUint32(at + 1, chain.first, true)
+    view.setUint32(at + 5, chain.total, true)
+    view.setUint16(at + 9, restBytes, true)
+    this.starts[this.count + 1] = at + chainValueBytes
+    this.pendingChain = chain
+  }
+
+  /** The row that was added last counts. */
+  keep(): void {
+    if (!this.pending) return
+    const { count, pendingChain } = this
+    if (pendingChain !== undefined) {
+      this.chains.set(count, pendingChain)
+      this.chainBytes += pendingChain.total
+    }
+    if (this.pendingGroup !== this.lastGroup) this.metadataEnd()
+    this.lastGroup = this.pendingGroup
+    this.lastEnd = this.pendingEnd
+    this.count = count + 1
+    this.abandon()
+  }
+
+  /** The row that was added last does not count. */
+  abandon(): void {
+    this.pending = false
+    this.pendingChain = undefined
+  }
+
+  /** Forgets all rows, but keeps their memory for others. */
+  clear(): void {
+    this.count = 0
+    this.chains = new Map()
+    this.chainBytes = 0
+    this.unused = []
+    this.lastEnd = 0
+    this.ends.clear()
+    this.orderCount = 0
+    this.ordered = 0
+    this.abandon()
+  }
+
+  /** The numbers of the rows, in the order of their keys. */
+  inOrder(): Int32Array {
+    this.sort()
+    return this.order.subarray(0, this.orderCount)
+  }
+
+  /** Chains of all rows. Call it after `inOrder`, which drops repetitions. */
+  get keptChains(): readonly SupersededChain[] {
+    return [...this.chains.values()]
+  }
+
+  /** The caller frees these chains. */
+  takeUnused(): readonly SupersededChain[] {
+    const { unused } = this
+    this.unused = []
+    return unused
+  }
+
+  /** As `View.scan`, over rows. */
+  scan(from: Uint8Array, to: Uint8Array | undefined, reverse: boolean, visit: Visit): void {
+    this.sort()
+    const first = this.lowerBound(from, 0, from.length)
+    const last = to === undefined ? this.orderCount : this.lowerBound(to, 0, to.length)
+    if (reverse) {
+      for (let i = last - 1; i >= first; i--) if (!visit(this.row(i))) return
+    } else for (let i = first; i < last; i++) if (!visit(this.row(i))) return
+  }
+
+  private row(i: number): Row {
+    const row = this.order[i]!
+    const from = this.starts[row]!
+    const keyBytes = this.keyBytes[row]!
+    const key = this.buffer.subarray(from, from + keyBytes)
+    return { key, keyBytes, value: this.buffer, valueFrom: from + keyBytes, valueTo: this.starts[row + 1]! }
+  }
+
+  /** Writes the key of the next row; returns where its value goes. */
+  private reserve(key: Uint8Array, end: number, valueBytes: number): number {
+    const { count } = this
+    const at = this.starts[count]!
+    const keyBytes = key.length + suffixBytes
+    if (at + keyBytes + valueBytes > this.buffer.length) this.growBuffer(at + keyBytes + valueBytes)
+    if (count === this.keyBytes.length) this.growRows()
+    copyInto(this.buffer, at, key, 0, key.length)
+    writeSuffix(this.buffer, at + key.length, end)
+    this.keyBytes[count] = keyBytes
+    this.pending = true
+    this.pendingEnd = end
+    this.pendingGroup = groupOfKey(key)
+    return at + keyBytes
+  }
+
+  private growBuffer(needed: number): void {
+    const larger = new Uint8Array(Math.max(needed, 2 * this.buffer.length))
+    larger.set(this.buffer.subarray(0, this.starts[this.count]!))
+    this.buffer = larger
+    this.view = viewOf(larger)
+  }
+
+  private growRows(): void {
+    const rows = 2 * this.keyBytes.length
+    this.starts = grown(this.starts, rows + 1)
+    this.keyBytes = grown(this.keyBytes, rows)
+    this.order = grown(this.order, rows)
+  }
+
+  private sort(): void {
+    const { count, ordered } = this
+    if (ordered === count) return
+    this.ordered = count
+    if (count - ordered <= insertedMax) {
+      for (let row = ordered; row < count; row++) this.insert(row)
+      return
+    }
+    for (let row = 0; row < count; row++) this.order[row] = row
+    this.hasRepetitions = false
+    this.sortBy(this.order.subarray(0, count), 0)
+    this.orderCount = count
+    if (this.hasRepetitions) this.dropRepetitions()
+  }
+
+  private dropRepetitions(): void {
+    const { order, orderCount } = this
+    let kept = 0
+    for (let i = 0; i < orderCount; i++) {
+      const row = order[i]!
+      if (kept > 0 && this.compare(order[kept - 1]!, row, 0) === 0) this.drop(row)
+      else order[kept++] = row
+    }
+    this.orderCount = kept
+  }
+
+  private insert(row: number): void {
+    const { order, orderCount } = this
+    const from = this.starts[row]!
+    const at = this.lowerBound(this.buffer, from, from + this.keyBytes[row]!)
+    if (at < orderCount && this.compare(order[at]!, row, 0) === 0) return this.drop(row)
+    order.copyWithin(at + 1, at, orderCount)
+    order[at] = row
+    this.orderCount++
+  }
+
+  /** The commit that displaced this version had written it itself. */
+  private drop(row: number): void {
+    const chain = this.chains.get(row)
+    if (chain === undefined) return
+    this.chains.delete(row)
+    this.chainBytes -= chain.total
+    this.unused.push(chain)
+  }
+
+  /** Position of the first row whose key is not below key[from, to). */
+  private lowerBound(key: Uint8Array, from: number, to: number): number {
+    let low = 0
+    let high = this.orderCount
+    while (low < high) {
+      const middle = (low + high) >>> 1
+      if (this.compareWith(this.order[middle]!, key, from, to, 0) < 0) low = middle + 1
+      else high = middle
+    }
+    return low
+  }
+
+  private compare(a: number, b: number, depth: number): number {
+    const from = this.starts[b]!
+    return this.compareWith(a, this.buffer, from, from + this.keyBytes[b]!, depth)
+  }
+
+  /** The first `depth` bytes are known to be equal. */
+  private compareWith(row: number, key: Uint8Array, from: number, to: number, depth: number): number {
+    const at = this.starts[row]!
+    return compareParts(this.buffer, at + depth, at + this.keyBytes[row]!, key, from + depth, to)
+  }
+
+  /**
+   * Sorts rows that agree in the first `depth` bytes; equal ones stay in the order of their
+   * numbers.
+   *
+   * Takes some six bytes of each key, after those that all keys share, and sorts them as numbers,
+   * with the row's place in the low bits. That takes a tenth of the time of a sort with a
+   * comparison function, which would also look at rows all over the memory.
+   */
+  private sortBy(rows: Int32Array, depth: number): void {
+    if (rows.length <= fewRows) return this.sortFew(rows, depth)
+    const shared = this.sharedFrom(rows, depth)
+    // No key is the beginning of another one, so these are all equal.
+    if (shared >= this.keyBytes[rows[0]!]!) {
+      this.hasRepetitions = true
+      return
+    }
+    const { buffer, starts, keyBytes } = this
+    const placeBits = 32 - Math.clz32(rows.length - 1)
+    const numbers = new BigUint64Array(rows.length)
+    // The same numbers as pairs of words, the low one first (every host is little-endian).
+    const words = new Uint32Array(numbers.buffer)
+    for (let i = 0; i < rows.length; i++) {
+      const row = rows[i]!
+      const at = starts[row]! + shared
+      const left = keyBytes[row]! - shared
+      let high = 0
+      let low = 0
+      if (left >= 8) {
+        high = (buffer[at]! << 24) | (buffer[at + 1]! << 16) | (buffer[at + 2]! << 8) | buffer[at + 3]!
+        low = (buffer[at + 4]! << 24) | (buffer[at + 5]! << 16) | (buffer[at + 6]! << 8)
+      } else {
+        for (let n = 0; n < 4; n++) high = (high << 8) | (n < left ? buffer[at + n]! : 0)
+        for (let n = 4; n < 8; n++) low = (low << 8) | (n < left ? buffer[at + n]! : 0)
+      }
+      words[2 * i] = ((low >>> placeBits) << placeBits) | i
+      words[2 * i + 1] = high
+    }
+    numbers.sort()
+    const before = rows.slice()
+    const mask = 2 ** placeBits - 1
+    let from = 0
+    for (let i = 0; i < rows.length; i++) {
+      const low = words[2 * i]!
+      rows[i] = before[low & mask]!
+      if (i === 0 || (words[2 * i + 1] === words[2 * i - 1] && low >>> placeBits === words[2 * i - 2]! >>> placeBits))
+        continue
+      if (i - from > 1) this.sortBy(rows.subarray(from, i), shared + 4)
+      from = i
+    }
+    if (rows.length - from > 1) this.sortBy(rows.subarray(from), shared + 4)
+  }
+
+  private sortFew(rows: Int32Array, depth: number): void {
+    for (let i = 1; i < rows.length; i++) {
+      const row = rows[i]!
+      let at = i
+      for (; at > 0; at--) {
+        const order = this.compare(rows[at - 1]!, row, depth)
+        if (order === 0) this.hasRepetitions = true
+        if (order <= 0) break
+        rows[at] = rows[at - 1]!
+      }
+      rows[at] = row
+    }
+  }
+
+  /** How many bytes all these keys have in common. */
+  private sharedFrom(rows: Int32Array, depth: number): number {
+    const { buffer, starts, keyBytes } = this
+    const first = starts[rows[0]!]!
+    let shared = keyBytes[rows[0]!]!
+    for (let i = 1; i < rows.length && shared > depth; i++) {
+      const at = starts[rows[i]!]!
+      const most = Math.min(shared, keyBytes[rows[i]!]!)
+      let same = depth
+      while (same < most && buffer[first + same] === buffer[at + same]) same++
+      shared = same
+    }
+    return shared
+  }
+}
+
+const fewRows = 16
+
+function grown(array: Int32Array, length: number): Int32Array<ArrayBuffer> {
+  const larger = new Int32Array(length)
+  larger.set(array)
+  return larger
+}
