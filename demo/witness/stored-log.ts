@@ -32,9 +32,16 @@ export function watchStoredLog(link: string, show: (log: StoredLog) => void): vo
   const self = peerId(hexEncode(randomBytes(random, 16)))
   let newest: readonly StoredEntry[] = []
   const connection: WitnessConnection = new WitnessConnection({
-    ...{ clock, self, keys: () => keys, isCut: () => false, isLeading: () => false, voter: () => undefined },
+    clock,
+    self,
+    keys: () => keys,
+    isCut: () => false,
+    isLeading: () => false,
+    voter: () => undefined,
     isNeeded: () => true,
-    ...{ isReturning: () => false, onRemoved() {}, onSealed: () => show({ type: 'down' }) },
+    isReturning: () => false,
+    onRemoved() {},
+    onSealed: () => show({ type: 'down' }),
     onChange() {
       const { type } = connection.state
       if (type === 'none' || type === 'down') show({ type })

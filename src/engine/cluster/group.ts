@@ -493,7 +493,10 @@ export class Group {
   private makeAncestry(replica: Replica): Ancestry {
     const { id: group, deps } = this
     return new Ancestry({
-      ...{ group, replica, clock: deps.platform.clock, links: deps.links },
+      group,
+      replica,
+      clock: deps.platform.clock,
+      links: deps.links,
       deliver: (from, message) => this.deliver(from, message),
       forked: isRedundant => deps.forked(isRedundant),
     })

@@ -149,7 +149,9 @@ export class Peer {
       onEvent: options.onEvent,
     })
     this.revocationEffects = new RevocationEffects({
-      ...{ deps, revocation: this.revocation, links: this.links },
+      deps,
+      revocation: this.revocation,
+      links: this.links,
       groups: () => this.groups,
       report: error => options.onEvent({ type: 'error', error }),
       changed: () => this.changed(),
@@ -165,7 +167,9 @@ export class Peer {
     this.voteCheck = new VoteCheck(this, options.onEvent)
     store.engine.setDiskFull(this.paused !== undefined)
     this.checkpoints = new Checkpoints({
-      ...{ ...options, ...store, clock },
+      ...options,
+      ...store,
+      clock,
       mayWrite: () => this.paused === undefined,
       damaged: error => this.damaged(error),
     })
@@ -179,8 +183,14 @@ export class Peer {
     })
     this.spaces = this.makeSpaces()
     this.administration = new Administration({
-      ...{ self: this.id, clock, policy: options.policy, links: this.links, spaces: this.spaces },
-      ...{ engine: store.engine, refusal: () => this.refusal(), seeks: () => this.holdsRequests },
+      self: this.id,
+      clock,
+      policy: options.policy,
+      links: this.links,
+      spaces: this.spaces,
+      engine: store.engine,
+      refusal: () => this.refusal(),
+      seeks: () => this.holdsRequests,
       awakeClock: deps.clientClock,
       replica: () => this.replica,
       build: () => buildIn(deps.state(), options.levelMax),
@@ -208,7 +218,9 @@ export class Peer {
         options.onEvent({ type: 'quorumMissing', waitingFor, message: this.noQuorum(this.group, false).message }),
     })
     this.ticker = new Ticker({
-      ...{ clock, clientClock: deps.clientClock, ...this.timing },
+      clock,
+      clientClock: deps.clientClock,
+      ...this.timing,
       tick: () => {
         this.guarded(() => this.onTick())
         return this.isDone ? 'done' : this.links.pace === 'busy' || this.awaitsVoters ? 'busy' : 'quiet'
@@ -480,7 +492,11 @@ export class Peer {
     this.links.start(
       { ...join, rendezvous: this.witness.open(join) },
       {
-        ...{ kind, cluster: this.cluster, status, hasData: this.group.isKept, server: join.server === true },
+        kind,
+        cluster: this.cluster,
+        status,
+        hasData: this.group.isKept,
+        server: join.server === true,
         domain: domain === undefined ? undefined : hashDomain(join.room, domain),
         requestedRole: this.deps.state().role === 'own' ? join.requestedRole : undefined,
         ...buildIn(this.deps.state(), this.options.levelMax),
@@ -678,7 +694,10 @@ export class Peer {
     // A server that only introduces the peers has no say in their room.
     const isTrusted = (): boolean => isInOwnRoom(this.deps) && this.replica?.witness !== undefined
     return new WitnessClient({
-      ...{ platform, self, directory: store.directory, startTransfer: options.startTransfer },
+      platform,
+      self,
+      directory: store.directory,
+      startTransfer: options.startTransfer,
       engine: store.engine,
       compresses: () => this.links.mayPack,
       cluster: () => this.cluster,
@@ -739,7 +758,14 @@ export class Peer {
     const { clientClock, acknowledged } = this.deps
     const limits = { ...defaultLimits, ...options.limits }
     return {
-      ...{ platform, clientClock, self, links, store, limits, checkpoints, acknowledged },
+      platform,
+      clientClock,
+      self,
+      links,
+      store,
+      limits,
+      checkpoints,
+      acknowledged,
       timing: this.timing,
       leaseMs: leaseMs(options, limits, this.timing),
       commitBudget: options.commitBudget,
@@ -768,7 +794,13 @@ export class Peer {
   private makeSpaces(): Spaces {
     const { platform, id: self, store, group: home, links, directory, deps } = this
     return new Spaces({
-      ...{ clock: platform.clock, clientClock: deps.clientClock, self, store, directory, home, links },
+      clock: platform.clock,
+      clientClock: deps.clientClock,
+      self,
+      store,
+      directory,
+      home,
+      links,
       shown: name => this.options.shownSpace?.(name) ?? 'a space',
       shared: this.groupDeps(),
       cluster: () => this.cluster,

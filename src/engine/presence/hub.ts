@@ -120,8 +120,17 @@ export class Hub {
 
   linked(peer: string): void {
     this.neighbours.set(peer, {
-      ...{ id: peer, backlog: new Backlog(), entries: new Map(), interest: noInterest, told: textOf(noInterest) },
-      ...{ sent: 0, heard: 0, underWay: 'nothing', state: 'following', owed: 'nothing', quietTicks: 0 },
+      id: peer,
+      backlog: new Backlog(),
+      entries: new Map(),
+      interest: noInterest,
+      told: textOf(noInterest),
+      sent: 0,
+      heard: 0,
+      underWay: 'nothing',
+      state: 'following',
+      owed: 'nothing',
+      quietTicks: 0,
     })
     this.flushSoon()
   }

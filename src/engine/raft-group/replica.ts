@@ -145,7 +145,12 @@ export class Replica {
   private makeCheckpointed(): CheckpointedGroup {
     const { group, cluster, raft, log, machine, deps: storage } = this
     return new CheckpointedGroup({
-      ...{ group, cluster, raft, log, machine, storage },
+      group,
+      cluster,
+      raft,
+      log,
+      machine,
+      storage,
       exchange: () => this.exchange,
       keptAfter: () => this.history.keptAfter,
       stopped: () => this.stopped,
@@ -159,7 +164,14 @@ export class Replica {
   private get exchanging(): SnapshotExchange {
     const { group, cluster, raft, log, machine, deps, random, pieceBytesMax } = this
     this.exchange ??= new SnapshotExchange({
-      ...{ group, cluster, raft, log, machine, deps, random, pieceBytesMax },
+      group,
+      cluster,
+      raft,
+      log,
+      machine,
+      deps,
+      random,
+      pieceBytesMax,
       stopped: () => this.stopped,
       applying: () => this.applying,
       drainCore: () => this.pump(),

@@ -31,8 +31,17 @@ export interface Stepped {
 
 /** With no `electionTicks` the core holds no promise to a leader. `leadership.ts` does. */
 const limits: RaftLimits = {
-  ...{ electionTicks: 0, heartbeatTicks: 0, idleTicks: 0, restTicks: 0, messageBytesMax: 0, largeEntryBytes: 0 },
-  ...{ inflightBytesMax: 0, inflightMessagesMax: 1, uncommittedBytesMax: 0, cacheBytesMax: 0, applyBytesMax: 0 },
+  electionTicks: 0,
+  heartbeatTicks: 0,
+  idleTicks: 0,
+  restTicks: 0,
+  messageBytesMax: 0,
+  largeEntryBytes: 0,
+  inflightBytesMax: 0,
+  inflightMessagesMax: 1,
+  uncommittedBytesMax: 0,
+  cacheBytesMax: 0,
+  applyBytesMax: 0,
 }
 const configuration = { voters: [], outgoing: [], learners: [], learnersNext: [] }
 

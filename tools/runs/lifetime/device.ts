@@ -147,7 +147,10 @@ export class Device {
     const { clock, random } = process.platform
     let end = (): void => {}
     const opening: Opening = {
-      ...{ clock, random, profile, onConflict },
+      clock,
+      random,
+      profile,
+      onConflict,
       collections: collectionsOf(release, context.installationOn(name)),
       ended: new Promise<void>(resolve => {
         end = resolve

@@ -119,7 +119,13 @@ export class Page {
     }
     context.tell(`${name} makes edit ${number}: ${text}`)
     const edit: Edit = {
-      ...{ number, text, device, user, writes, aim, release },
+      number,
+      text,
+      device,
+      user,
+      writes,
+      aim,
+      release,
       queue: 'kept' in made && !this.isOfAnotherUser ? queue : `write ${number}`,
       isApart: this.isApart,
       madeMs: context.nowMs,

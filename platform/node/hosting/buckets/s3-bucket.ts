@@ -157,7 +157,11 @@ export class S3Bucket implements Bucket {
     try {
       const hash = createHash('sha256').update(body ?? '')
       const { url, headers } = await new AwsV4Signer({
-        ...{ method, region, accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) },
+        method,
+        region,
+        accessKeyId,
+        secretAccessKey,
+        ...(sessionToken && { sessionToken }),
         url: address + path,
         service: 's3',
         cache: this.signingKeys,

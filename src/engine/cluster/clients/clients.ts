@@ -145,7 +145,9 @@ export class Clients {
       obstacleTo: id => this.obstacleTo(id),
     })
     this.uploads = new Uploads({
-      ...{ ...deps.uploads, clock, engine: deps.engine },
+      ...deps.uploads,
+      clock,
+      engine: deps.engine,
       barrier: (timeoutMs, done) => this.barrier({ consistency: 'linearizable' }, timeoutMs, done),
       submit: (request, timeoutMs, done) => this.writes.for(request.name).submit(request, timeoutMs, done),
     })

@@ -259,7 +259,10 @@ export class Links {
     if (former?.deps.cluster === cluster || recent === undefined || packing === undefined) return former
     former?.close()
     const link = new PackedLink({
-      ...{ ...packing, peer, cluster, recent },
+      ...packing,
+      peer,
+      cluster,
+      recent,
       zlib: deps.platform.zlib,
       send: message => this.mesh?.send(peer, 'consensus', encodePeerMessage(cluster, message)),
       deliver: message => cluster === deps.cluster() && deps.onMessage(peer, message),

@@ -71,7 +71,10 @@ interface Held {
 }
 
 const plain = (ops: readonly WriteOp[]): WriteRequest => ({
-  ...{ ops, checks: [], ranges: [], idempotencyKey: undefined },
+  ops,
+  checks: [],
+  ranges: [],
+  idempotencyKey: undefined,
   isBound: true,
 })
 const deletes = (keys: readonly Uint8Array[]): WriteOp[] => keys.map(key => ({ type: 'delete', key }))

@@ -112,7 +112,9 @@ export class WitnessClient {
     return rendezvous.map(way => {
       if (way.isPublic || way.isLocal) return way
       const connection: WitnessConnection = new WitnessConnection({
-        ...{ clock: platform.clock, self, keys },
+        clock: platform.clock,
+        self,
+        keys,
         isCut: () => this.isCut,
         isReturning: this.deps.isReturning,
         onRemoved: () => connection === this.server && this.deps.onRemoved(),
@@ -410,7 +412,12 @@ export class WitnessClient {
     if (connection === undefined || report === undefined || replica === undefined) return
     const { clock, random } = deps.platform
     this.session = new WitnessSession({
-      ...{ ...deps, clock, connection, report, replica, keys: this.stay!.keys() },
+      ...deps,
+      clock,
+      connection,
+      report,
+      replica,
+      keys: this.stay!.keys(),
       random: () => randomUint32(random) / 2 ** 32,
       onChange: () => this.changed(),
       onCopied: ({ index }, bytes) => {

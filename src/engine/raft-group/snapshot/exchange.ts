@@ -74,7 +74,12 @@ export class SnapshotExchange {
       onFatal: failed,
     })
     this.installer = new SnapshotInstaller({
-      ...{ cluster, raft, log, machine, engine, failed },
+      cluster,
+      raft,
+      log,
+      machine,
+      engine,
+      failed,
       stopped: () => replica.stopped(),
       applying: () => replica.applying(),
       begins: () => this.source.stop(),

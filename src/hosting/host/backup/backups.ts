@@ -338,7 +338,10 @@ export class Backups {
     const isRollback = as === name && present !== undefined && idForDevices(present) === continues
     try {
       const row = await deps.create(as, {
-        ...{ limits, labels, timersPaused: true, fill },
+        limits,
+        labels,
+        timersPaused: true,
+        fill,
         ...(as === name && { continues }),
         ...(isRollback && { secretOf: present }),
         ...(replaces && { onReplaced }),
@@ -448,7 +451,13 @@ export class Backups {
     const { objectStore, limiter, ownership, deps } = this
     const what = room === undefined ? 'the register' : `the room "${room.name}"`
     return new Uploader({
-      ...{ objectStore, limiter, ownership, what, folder, core, wasSaved },
+      objectStore,
+      limiter,
+      ownership,
+      what,
+      folder,
+      core,
+      wasSaved,
       random: deps.platform.random,
       // A restore finds a new room only through the registry, so that keeps the default.
       intervalMs: room && this.settings.intervalMs,

@@ -237,7 +237,9 @@ async function restoreRoom(
   let problem: HarmonyError | undefined
   try {
     const hold = await changes.create(name, {
-      ...{ limits, labels, origin: row },
+      limits,
+      labels,
+      origin: row,
       ...(creator !== undefined && { creator }),
       ...(timersPaused !== undefined && { timersPaused }),
       ...(continues !== undefined && { continues }),

@@ -77,14 +77,20 @@ export class CellOfThree implements Cell {
       countCorruption: () => host.countCorruption(),
     })
     this.muxes = new MuxConnections({
-      ...{ ...options, clock, random, report, keys: host.keys.derive('cell') },
+      ...options,
+      clock,
+      random,
+      report,
+      keys: host.keys.derive('cell'),
       onLinked: mux => this.onLinked(mux),
       onNews: (mux, news) => this.onNews(mux, news),
       onData: (...data) => this.channels.onData(...data),
       onEnd: (mux, reason) => this.onEnd(mux, reason),
     })
     this.rooms = new CellRooms({
-      ...{ clock, muxes: this.muxes.linked, list: host.list },
+      clock,
+      muxes: this.muxes.linked,
+      list: host.list,
       attend: room => host.attend(room),
       // Without a third host, the room has no majority until this one comes.
       isDeferred: id => this.state === 'starting' || (this.others.size > 1 && this.catchUp.isQueued(id)),
@@ -116,7 +122,9 @@ export class CellOfThree implements Cell {
     await this.versions.loaded
     this.muxes.dialAll()
     return openRegistry({
-      ...{ peers, channels, report: error => host.report(error) },
+      peers,
+      channels,
+      report: error => host.report(error),
       // An unlisted host may be the first of its own list (MUX8).
       isFirst: () => this.self === this.hosts[0] && this.hosts.slice(1).every(other => this.muxes.linked.has(other)),
       haveRooms: () => [this.mayHaveRooms(), ...[...this.others.values()].flatMap(one => one.hasRooms ?? [])],

@@ -189,8 +189,12 @@ class Channel implements Mesh {
 
   links(): readonly LinkInfo[] {
     return this.linked.map(({ said, mux }) => ({
-      ...{ id: said.peer, state: 'linked', kind: 'node', medium: 'websocket' },
-      ...{ rttMs: mux.quality.roundTripMs, bufferedBytes: mux.bufferedBytes },
+      id: said.peer,
+      state: 'linked',
+      kind: 'node',
+      medium: 'websocket',
+      rttMs: mux.quality.roundTripMs,
+      bufferedBytes: mux.bufferedBytes,
     }))
   }
 

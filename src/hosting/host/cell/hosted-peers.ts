@@ -25,8 +25,12 @@ const peerOptions: Partial<LocalCoreOptions> = {
   // A member without a link counts as silent for longer than `aliveWithinMs`. So the new peer of a
   // host replaces its old one at once.
   policy: {
-    ...{ keepsVoterCount: true, votersMax: 3, steadyAfterMs: 0 },
-    ...{ aliveWithinMs: silentMs, deadAfterMs: silentMs + 1, removeAfterMs: silentMs + 1 },
+    keepsVoterCount: true,
+    votersMax: 3,
+    steadyAfterMs: 0,
+    aliveWithinMs: silentMs,
+    deadAfterMs: silentMs + 1,
+    removeAfterMs: silentMs + 1,
   },
 }
 
@@ -84,8 +88,14 @@ export class HostedPeers {
    */
   join(core: LocalCore, room: string, isMember: boolean): Promise<void> {
     return core.joinAsPeer({
-      ...{ room, secret: '', rendezvous: [], mesh: this.deps.channels.meshOf(room) },
-      ...{ requestedRole: 'auto', server: true, onConflict: 'fail', background: true },
+      room,
+      secret: '',
+      rendezvous: [],
+      mesh: this.deps.channels.meshOf(room),
+      requestedRole: 'auto',
+      server: true,
+      onConflict: 'fail',
+      background: true,
       bootstrap: isMember ? 'settled' : false,
     })
   }

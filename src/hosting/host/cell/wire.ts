@@ -204,11 +204,18 @@ function readFrame(type: Frame['type'], reader: ByteReader): Frame {
       return { type, room: reader.id128(), name: reader.text(textBytesMax), use: uses[reader.u8()] ?? 'held' }
     case 'peer':
       return {
-        ...{ type, room: reader.id128(), channel: reader.varint(), peer: peerId(reader.id128()) },
+        type,
+        room: reader.id128(),
+        channel: reader.varint(),
+        peer: peerId(reader.id128()),
         advert: {
-          ...{ kind: 'node', server: true, cluster: clusterId(reader.id128()) },
+          kind: 'node',
+          server: true,
+          cluster: clusterId(reader.id128()),
           status: reader.bool() ? 'member' : 'newcomer',
-          ...{ hasData: reader.bool(), level: reader.u16(), levelMax: reader.u16() },
+          hasData: reader.bool(),
+          level: reader.u16(),
+          levelMax: reader.u16(),
         },
         linked: Array.from({ length: reader.count(16) }, () => peerId(reader.id128())),
         ...(reader.remaining > 0 && { features: reader.varint() }),
@@ -217,12 +224,18 @@ function readFrame(type: Frame['type'], reader: ByteReader): Frame {
       return { type, room: reader.id128() }
     case 'closed':
       return {
-        ...{ type, room: reader.id128(), name: reader.text(textBytesMax) },
-        ...{ version: reader.varint(), isSleep: reader.bool(), wakeAtMs: reader.f64(), isUnsent: reader.bool() },
+        type,
+        room: reader.id128(),
+        name: reader.text(textBytesMax),
+        version: reader.varint(),
+        isSleep: reader.bool(),
+        wakeAtMs: reader.f64(),
+        isUnsent: reader.bool(),
       }
     case 'versions':
       return {
-        ...{ type, isLast: reader.bool() },
+        type,
+        isLast: reader.bool(),
         rooms: Array.from({ length: reader.count(17) }, () => [reader.id128(), reader.varint()] as const),
       }
     case 'disk':

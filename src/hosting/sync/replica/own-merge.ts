@@ -117,7 +117,10 @@ async function compare(deps: OwnMergeDeps, generation: number): Promise<MemberMe
   const hasNotes = branch.hasNotes && link.last?.about?.notes === true
   if (hasNotes !== branch.hasNotes) await former.amend({ ...branch, hasNotes })
   const from = (shared: number): MemberMerge => ({
-    ...{ ...deps, former, timeline, lacking: former.lacking },
+    ...deps,
+    former,
+    timeline,
+    lacking: former.lacking,
     fork: { ...branch, hasNotes, space: new Uint8Array(), shared: [shared] },
     isRefusal: error => isAboutItems(deps, error),
   })

@@ -66,9 +66,18 @@ async function visit<T>(
   const ways = isGeneratedSecret(secret) ? rendezvous(join).filter(way => !way.isPublic && !way.isLocal) : []
   const visits = ways.map(way => {
     const connection = new WitnessConnection({
-      ...{ clock: platform.clock, self, keys: () => keys, voter: () => undefined, isNeeded: () => true },
-      ...{ isCut: no, isLeading: no, isReturning: no },
-      ...{ onRemoved: ignore, onSealed: ignore, onChange: ignore, onAnswer: ignore },
+      clock: platform.clock,
+      self,
+      keys: () => keys,
+      voter: () => undefined,
+      isNeeded: () => true,
+      isCut: no,
+      isLeading: no,
+      isReturning: no,
+      onRemoved: ignore,
+      onSealed: ignore,
+      onChange: ignore,
+      onAnswer: ignore,
     })
     return { connection, session: connection.beside(way).connect(room, self, { onMessage: ignore, onState: ignore }) }
   })

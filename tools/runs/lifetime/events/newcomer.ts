@@ -142,9 +142,14 @@ export const newcomerEvents = {
       const way = random.pick(['empty', 'merge', 'discard-local'] as const)
       if (way !== 'empty') await page.db!.collections.diary.insertMany(diaryOf('newcomer'))
       const newcomer: Newcomer = {
-        ...{ device: device.name, way, fromMs: Number.POSITIVE_INFINITY },
-        ...{ days, albums: { room: albumOf('room'), newcomer: albumOf('newcomer') } },
-        ...{ edits: [], tickets: [], written: [] },
+        device: device.name,
+        way,
+        fromMs: Number.POSITIVE_INFINITY,
+        days,
+        albums: { room: albumOf('room'), newcomer: albumOf('newcomer') },
+        edits: [],
+        tickets: [],
+        written: [],
       }
       context.history.newcomer = newcomer
       watch(context, device)
