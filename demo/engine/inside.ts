@@ -103,8 +103,8 @@ function labelOf({ kind, data }: Entry): string {
 }
 
 function writeLabel({ phase, ops: [op] }: Write): string {
-  if (phase?.type === 'join') return 'prepare'
-  if (phase?.type === 'settle') return phase.commit ? 'decide commit' : 'ask to abort'
+  if (phase?.type === 'prepareParticipant') return 'prepare'
+  if (phase?.type === 'decideAtHome') return phase.commit ? 'decide commit' : 'ask to abort'
   if (phase?.type === 'decide') return phase.decision === 'committed' ? 'commit' : 'roll back'
   if (phase !== undefined || op?.type !== 'put') return phase?.type ?? 'write'
   const value = decodeValue(op.value)

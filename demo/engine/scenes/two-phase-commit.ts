@@ -13,7 +13,7 @@ export async function twoPhaseCommit(stage: Stage): Promise<Scene> {
   room.peers.push(coordinator)
   await stage.finish(coordinator.enter({ role: 'learner' }))
   for (const bank of banks) await stage.finish(coordinator.db.space(bank).put('sum', 500))
-  let life: 'learner' | 'dead' = 'learner'
+  let role: 'learner' | 'dead' = 'learner'
 
   const leaderOf = (bank: string) => voters.find(peer => raftOf(peer, bank)?.role === 'leader') ?? voters[0]!
   const logOf = (bank: string) => raftOf(leaderOf(bank), bank)!
@@ -40,9 +40,9 @@ export async function twoPhaseCommit(stage: Stage): Promise<Scene> {
     readonly label: RegExp
     readonly when: string
   }): Promise<string> => {
-    if (life === 'dead') {
+    if (role === 'dead') {
       await stage.finish(coordinator.start())
-      life = 'learner'
+      role = 'learner'
       stage.say('D starts again.')
       await stage.finish(coordinator.enter({ role: 'learner' }))
       await stage.until(() => banks.every(bank => raftOf(coordinator, bank)?.applied === logOf(bank).lastIndex))
@@ -60,7 +60,7 @@ export async function twoPhaseCommit(stage: Stage): Promise<Scene> {
       void answerOf(call)
       await stage.until(gets(fatal.bank, fatal.label))
       coordinator.crash('kept')
-      life = 'dead'
+      role = 'dead'
       stage.say(`D dies ${fatal.when}.`)
     }
     await stage.until(isDecided)
@@ -76,7 +76,7 @@ export async function twoPhaseCommit(stage: Stage): Promise<Scene> {
   const peers = (): PeerView[] =>
     room.peers.map(peer => {
       const common = { name: peer.name, term: 0, isCutOff: false }
-      if (peer === coordinator) return { ...common, role: life, duty: life === 'dead' ? 'dead' : 'coordinator' }
+      if (peer === coordinator) return { ...common, role, duty: role === 'dead' ? 'dead' : 'coordinator' }
       const led = banks.filter(bank => raftOf(peer, bank)?.role === 'leader')
       return led.length > 0
         ? { ...common, role: 'leader', duty: `leads ${led.join(', ')}` }

@@ -516,7 +516,7 @@ export class Replica {
 
   private get areAllDecided(): boolean {
     const { prepared, decisionRecords } = this
-    return prepared.size === 0 && prepared.joined === 0 && decisionRecords.open.size === 0
+    return prepared.size === 0 && prepared.undecidedCount === 0 && decisionRecords.open.size === 0
   }
 
   /** Ends quiescence. Call it when a client needs the group, or a link has changed. */

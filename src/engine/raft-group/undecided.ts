@@ -12,11 +12,11 @@ import type { Clock } from '../../platform.ts'
 import { keySpan, rangeSpan } from '../locks/spans.ts'
 import type { Row, View } from '../storage/engine.ts'
 import type { Write, WriteOp } from './state-machine/command.ts'
-import type { Decide, Join, Phase } from './state-machine/phase.ts'
+import type { Decide, Phase, PrepareParticipant } from './state-machine/phase.ts'
 import type { Kept } from './state-machine/prepared.ts'
 
 /** One transaction. All states in which it is undecided share this object. */
-export interface Fate {
+export interface PendingOutcome {
   readonly id: string
   /** The space that decides. */
   readonly home: GroupId
@@ -25,15 +25,15 @@ export interface Fate {
 
 /** What a read returns if it has met a key of this transaction. */
 export class MetUndecided {
-  readonly fate: Fate
+  readonly outcome: PendingOutcome
 
-  constructor(fate: Fate) {
-    this.fate = fate
+  constructor(outcome: PendingOutcome) {
+    this.outcome = outcome
   }
 }
 
 interface Writing {
-  readonly fate: Fate
+  readonly outcome: PendingOutcome
   readonly ops: readonly WriteOp[]
 }
 
@@ -41,7 +41,7 @@ interface Writing {
 export class UndecidedKeys {
   private readonly writing: readonly Writing[]
   /** Key and transaction, in the order of the keys. Undefined until the first read. */
-  private sorted: readonly (readonly [key: string, fate: Fate])[] | undefined
+  private sorted: readonly (readonly [key: string, outcome: PendingOutcome])[] | undefined
 
   constructor(writing: readonly Writing[]) {
     this.writing = writing
@@ -52,20 +52,20 @@ export class UndecidedKeys {
     return this.writing.length
   }
 
-  some(matters: (fate: Fate) => boolean): boolean {
-    return this.writing.some(({ fate }) => matters(fate))
+  some(matters: (outcome: PendingOutcome) => boolean): boolean {
+    return this.writing.some(({ outcome }) => matters(outcome))
   }
 
   /** The ids of those that matter. */
-  ids(matters: (fate: Fate) => boolean): readonly string[] {
-    return this.writing.flatMap(({ fate }) => (matters(fate) ? fate.id : []))
+  ids(matters: (outcome: PendingOutcome) => boolean): readonly string[] {
+    return this.writing.flatMap(({ outcome }) => (matters(outcome) ? outcome.id : []))
   }
 
   /**
    * Runs the operation over a view that stops at these keys.
    * @param matters Which transactions count.
    */
-  guard<T>(view: View, operation: (view: View) => T, matters: (fate: Fate) => boolean): T | MetUndecided {
+  guard<T>(view: View, operation: (view: View) => T, matters: (outcome: PendingOutcome) => boolean): T | MetUndecided {
     try {
       return operation(new GuardedView(view, this, matters))
     } catch (error) {
@@ -83,7 +83,11 @@ export class UndecidedKeys {
   }
 
   /** The keys with from ≤ key < to, in order. */
-  *within(from: string, to: string | undefined, reverse: boolean): Generator<readonly [key: string, fate: Fate]> {
+  *within(
+    from: string,
+    to: string | undefined,
+    reverse: boolean,
+  ): Generator<readonly [key: string, outcome: PendingOutcome]> {
     const sorted = this.inOrder()
     const start = partitionPoint(sorted, ([key]) => key < from)
     const end = to === undefined ? sorted.length : partitionPoint(sorted, ([key]) => key < to)
@@ -91,9 +95,9 @@ export class UndecidedKeys {
     else for (let at = start; at < end; at++) yield sorted[at]!
   }
 
-  private inOrder(): readonly (readonly [key: string, fate: Fate])[] {
+  private inOrder(): readonly (readonly [key: string, outcome: PendingOutcome])[] {
     this.sorted ??= this.writing
-      .flatMap(({ fate, ops }) => ops.map(({ key }) => [keyText(key), fate] as const))
+      .flatMap(({ outcome, ops }) => ops.map(({ key }) => [keyText(key), outcome] as const))
       .sort(([a], [b]) => (a < b ? -1 : 1))
     return this.sorted
   }
@@ -102,9 +106,9 @@ export class UndecidedKeys {
 class GuardedView implements View {
   private readonly view: View
   private readonly keys: UndecidedKeys
-  private readonly matters: (fate: Fate) => boolean
+  private readonly matters: (outcome: PendingOutcome) => boolean
 
-  constructor(view: View, keys: UndecidedKeys, matters: (fate: Fate) => boolean) {
+  constructor(view: View, keys: UndecidedKeys, matters: (outcome: PendingOutcome) => boolean) {
     this.view = view
     this.keys = keys
     this.matters = matters
@@ -125,16 +129,16 @@ class GuardedView implements View {
     const span = rangeSpan(from, to)
     const first = this.first(span.from, span.to, reverse)
     if (first === undefined) return this.view.scan(from, to, reverse, visit, leavesLong)
-    const [stop, fate] = first
+    const [stop, outcome] = first
     let isEnded = false
     const visitUnlessStopped = (row: Row): boolean => {
       const key = keyText(row.key.subarray(0, row.keyBytes))
-      if (reverse ? key <= stop : key >= stop) throw new MetUndecided(fate)
+      if (reverse ? key <= stop : key >= stop) throw new MetUndecided(outcome)
       isEnded = !visit(row)
       return !isEnded
     }
     this.view.scan(from, to, reverse, visitUnlessStopped, leavesLong)
-    if (!isEnded) throw new MetUndecided(fate)
+    if (!isEnded) throw new MetUndecided(outcome)
   }
 
   private check(key: Uint8Array): void {
@@ -151,7 +155,7 @@ class GuardedView implements View {
 
 const none = new UndecidedKeys([])
 
-const isDecided = (phase: Phase): phase is Decide => phase.type === 'decide' && phase.joined === true
+const isDecided = (phase: Phase): phase is Decide => phase.type === 'decide' && phase.isParticipant === true
 
 /**
  * @param committed True also if the replica does not know it: a snapshot has replaced the state.
@@ -162,8 +166,8 @@ export type Decided = (committed: boolean) => void
 export class Undecided {
   /** As of the newest entry that has taken effect. */
   keys = none
-  /** The fates of all undecided transactions, including those that write nothing here. */
-  private fates: ReadonlyMap<string, Fate> = new Map()
+  /** The outcomes of all undecided transactions, including those that write nothing here. */
+  private outcomes: ReadonlyMap<string, PendingOutcome> = new Map()
   private changes = 0
   private readonly waiting = new Map<string, Set<Decided>>()
   /** Transactions that this process knows to be committed, although they are undecided here. */
@@ -176,7 +180,7 @@ export class Undecided {
 
   /** The space that decides about this transaction; undefined if it is not undecided. */
   homeOf(id: string): GroupId | undefined {
-    return this.fates.get(id)?.home
+    return this.outcomes.get(id)?.home
   }
 
   /**
@@ -203,42 +207,42 @@ export class Undecided {
   }
 
   /** Whether this process was told that the transaction is committed. */
-  readonly own = ({ id }: Fate): boolean => this.acknowledged.has(id)
+  readonly own = ({ id }: PendingOutcome): boolean => this.acknowledged.has(id)
 
   /** A client of this process is about to be told that the transaction is committed. */
   acknowledge(id: string): void {
-    if (this.keys.some(fate => fate.id === id)) this.acknowledged.add(id)
+    if (this.keys.some(outcome => outcome.id === id)) this.acknowledged.add(id)
   }
 
   /** Writes with these phases have taken effect together. */
-  applied(phases: readonly Phase[], undecided: readonly Kept<Join>[]): void {
+  applied(phases: readonly Phase[], undecided: readonly Kept<PrepareParticipant>[]): void {
     const decided = phases.filter(isDecided)
-    if (decided.length === 0 && !phases.some(({ type }) => type === 'join')) return
-    const before = this.fates
+    if (decided.length === 0 && !phases.some(({ type }) => type === 'prepareParticipant')) return
+    const before = this.outcomes
     this.follow(undecided)
     for (const { id, decision } of decided)
-      if (!this.fates.has(id)) this.end(id, before.get(id), decision === 'committed')
+      if (!this.outcomes.has(id)) this.end(id, before.get(id), decision === 'committed')
   }
 
   /** The state was replaced, or read from a checkpoint. */
-  reset(undecided: readonly Kept<Join>[]): void {
-    const before = this.fates
+  reset(undecided: readonly Kept<PrepareParticipant>[]): void {
+    const before = this.outcomes
     this.follow(undecided)
     const known = new Set([...before.keys(), ...this.waiting.keys(), ...this.acknowledged])
-    for (const id of known) if (!this.fates.has(id)) this.end(id, before.get(id), true)
+    for (const id of known) if (!this.outcomes.has(id)) this.end(id, before.get(id), true)
   }
 
-  private follow(undecided: readonly Kept<Join>[]): void {
+  private follow(undecided: readonly Kept<PrepareParticipant>[]): void {
     this.changes++
-    const fates = new Map<string, Fate>()
+    const outcomes = new Map<string, PendingOutcome>()
     const writing: Writing[] = []
     for (const { write } of undecided) {
       const { id, home } = write.phase
-      const fate = this.fates.get(id) ?? { id, home, decision: undefined }
-      fates.set(id, fate)
-      if (write.ops.length > 0) writing.push({ fate, ops: write.ops })
+      const outcome = this.outcomes.get(id) ?? { id, home, decision: undefined }
+      outcomes.set(id, outcome)
+      if (write.ops.length > 0) writing.push({ outcome, ops: write.ops })
     }
-    this.fates = fates
+    this.outcomes = outcomes
     this.keys = writing.length === 0 ? none : new UndecidedKeys(writing)
   }
 
@@ -253,7 +257,7 @@ export class Undecided {
 
   /** Calls `run` once: after the decision, or after `limitMs` if that is sooner. */
   within(clock: Pick<Clock, 'after'>, id: string, limitMs: number, run: () => void): void {
-    if (!this.fates.has(id)) return run()
+    if (!this.outcomes.has(id)) return run()
     const giveUp = (): void => {
       cancelWait()
       run()
@@ -265,8 +269,8 @@ export class Undecided {
     })
   }
 
-  private end(id: string, fate: Fate | undefined, committed: boolean): void {
-    if (fate !== undefined) fate.decision = committed ? 'committed' : 'rolledBack'
+  private end(id: string, outcome: PendingOutcome | undefined, committed: boolean): void {
+    if (outcome !== undefined) outcome.decision = committed ? 'committed' : 'rolledBack'
     this.acknowledged.delete(id)
     const runs = this.waiting.get(id)
     this.waiting.delete(id)

@@ -3,11 +3,11 @@
  * the commands that follow from it. It runs on the peer where the transaction was called. If that
  * peer dies, the leaders of the groups finish the transaction (`resolver.ts`).
  *
- *   gathering   each participant validates and locks its part
- *   settling    the home decides, and commits its own part in the same entry
- *   telling     the transaction is committed, and the participants learn it
+ *   preparing   each participant validates and locks its part
+ *   deciding    the home decides, and commits its own part in the same entry
+ *   committing     the transaction is committed, and the participants learn it
  *   asking      the home did not answer in time: it rolls back, or reports the commit
- *   undoing     the transaction is rolled back, and the participants learn it
+ *   aborting     the transaction is rolled back, and the participants learn it
  *
  * COORD1  The home is asked to commit only when every participant has prepared.
  * COORD2  Once the home was asked to commit, only its answer decides. Nothing is rolled back
@@ -22,23 +22,23 @@ import type { GroupId } from '../../base/ids.ts'
  * `refused` has no effect and never will have. `unanswered` may have taken effect, or may still do
  * so.
  */
-export type JoinReply = 'joined' | 'refused' | 'unanswered'
+export type PrepareReply = 'prepared' | 'refused' | 'unanswered'
 /**
  * `repeated`: an earlier transaction with the same idempotency key was committed, so this one has
  * no effect.
  */
-export type SettleReply = 'committed' | 'repeated' | 'refused' | 'unanswered'
+export type DecideReply = 'committed' | 'repeated' | 'refused' | 'unanswered'
 /** The home's reply to a request to roll back. */
-export type UndoReply = 'rolledBack' | 'committed' | 'unanswered'
-export type DecideReply = 'applied' | 'unanswered'
+export type AbortReply = 'aborted' | 'committed' | 'unanswered'
+export type ParticipantReply = 'applied' | 'unanswered'
 
 export type CoordinatorCommand =
-  | { readonly type: 'join'; readonly to: GroupId }
+  | { readonly type: 'prepare'; readonly to: GroupId }
   /** Asks the home to commit. */
-  | { readonly type: 'settle' }
+  | { readonly type: 'decide' }
   /** Asks the home to roll back, unless it has committed. */
-  | { readonly type: 'undo' }
-  | { readonly type: 'decide'; readonly to: GroupId; readonly commits: boolean }
+  | { readonly type: 'abort' }
+  | { readonly type: 'commitParticipant' | 'abortParticipant'; readonly to: GroupId }
   /**
    * For the caller. The event that led to it says more. `unknown`: the home may have committed the
    * transaction.
@@ -47,14 +47,14 @@ export type CoordinatorCommand =
   /** The home can forget the commit. */
   | { readonly type: 'forget' }
 
-type State = 'gathering' | 'settling' | 'telling' | 'asking' | 'undoing' | 'over'
+type State = 'preparing' | 'deciding' | 'committing' | 'inDoubt' | 'aborting' | 'over'
 type Commands = readonly CoordinatorCommand[]
 
 const nothing: Commands = []
 
 export class Coordinator {
-  private current: State = 'gathering'
-  /** Without those that have refused. `waiting`: the answer to `join` or `decide` is missing. */
+  private current: State = 'preparing'
+  /** Without those that have refused. `waiting`: the answer to `prepare` or `decide` is missing. */
   private readonly participants = new Map<GroupId, 'waiting' | 'ready'>()
   private isAppliedEverywhere = true
 
@@ -69,21 +69,21 @@ export class Coordinator {
   }
 
   start(): Commands {
-    return [...this.participants.keys()].map(to => ({ type: 'join', to }))
+    return [...this.participants.keys()].map(to => ({ type: 'prepare', to }))
   }
 
-  joined(group: GroupId, reply: JoinReply): Commands {
+  prepareAnswered(group: GroupId, reply: PrepareReply): Commands {
     if (reply === 'refused') this.participants.delete(group)
     else this.participants.set(group, 'ready')
-    if (this.current === 'undoing') return reply === 'refused' ? this.ended() : this.tell([group], false)
-    if (reply !== 'joined') return this.refuse()
+    if (this.current === 'aborting') return reply === 'refused' ? this.ended() : this.tell([group], false)
+    if (reply !== 'prepared') return this.refuse()
     if (this.isAnyWaiting) return nothing
-    this.current = 'settling'
-    return [{ type: 'settle' }]
+    this.current = 'deciding'
+    return [{ type: 'decide' }]
   }
 
-  settled(reply: SettleReply): Commands {
-    assert(this.current === 'settling', `an answer of the home while ${this.current}`)
+  decideAnswered(reply: DecideReply): Commands {
+    assert(this.current === 'deciding', `an answer of the home while ${this.current}`)
     switch (reply) {
       case 'committed':
         return [{ type: 'answer', result: 'committed' }, ...this.conclude(true)]
@@ -92,20 +92,20 @@ export class Coordinator {
       case 'refused':
         return this.refuse()
       case 'unanswered':
-        this.current = 'asking'
-        return [{ type: 'answer', result: 'unknown' }, { type: 'undo' }]
+        this.current = 'inDoubt'
+        return [{ type: 'answer', result: 'unknown' }, { type: 'abort' }]
     }
   }
 
-  undone(reply: UndoReply): Commands {
-    assert(this.current === 'asking', `an answer about a rollback while ${this.current}`)
+  abortAnswered(reply: AbortReply): Commands {
+    assert(this.current === 'inDoubt', `an answer about a rollback while ${this.current}`)
     if (reply !== 'unanswered') return this.conclude(reply === 'committed')
     // The leaders of the participants will ask again.
     this.current = 'over'
     return nothing
   }
 
-  decided(group: GroupId, reply: DecideReply): Commands {
+  participantAnswered(group: GroupId, reply: ParticipantReply): Commands {
     this.participants.delete(group)
     if (reply === 'unanswered') this.isAppliedEverywhere = false
     return this.ended()
@@ -119,19 +119,19 @@ export class Coordinator {
    * Tells the participants that have prepared, or may have. The others are told when they answer.
    */
   private conclude(commits: boolean): Commands {
-    this.current = commits ? 'telling' : 'undoing'
+    this.current = commits ? 'committing' : 'aborting'
     const ready = [...this.participants].flatMap(([group, state]) => (state === 'ready' ? group : []))
     return ready.length === 0 ? this.ended() : this.tell(ready, commits)
   }
 
   private tell(groups: readonly GroupId[], commits: boolean): Commands {
     for (const group of groups) this.participants.set(group, 'waiting')
-    return groups.map(to => ({ type: 'decide', to, commits }))
+    return groups.map(to => ({ type: commits ? 'commitParticipant' : 'abortParticipant', to }))
   }
 
   private ended(): Commands {
     if (this.participants.size > 0) return nothing
-    const wasCommitted = this.current === 'telling'
+    const wasCommitted = this.current === 'committing'
     this.current = 'over'
     return wasCommitted && this.isAppliedEverywhere ? [{ type: 'forget' }] : nothing
   }

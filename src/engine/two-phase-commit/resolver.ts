@@ -25,9 +25,9 @@ export interface Unfinished {
 
 export type ResolverCommand =
   /** Asks the home to roll back, unless it has committed. */
-  | { readonly type: 'undo'; readonly id: string; readonly home: GroupId }
+  | { readonly type: 'abort'; readonly id: string; readonly home: GroupId }
   /** `to` undefined: this group itself. */
-  | { readonly type: 'decide'; readonly id: string; readonly to: GroupId | undefined; readonly commits: boolean }
+  | { readonly type: 'commitParticipant' | 'abortParticipant'; readonly id: string; readonly to: GroupId | undefined }
   | { readonly type: 'forget'; readonly id: string }
 
 interface Task {
@@ -56,7 +56,7 @@ export class Resolver {
       const afterMs = Math.max(graceMs, task.isWanted ? askSoonAfterMs : askAfterMs)
       if (task.waiting > 0 || nowMs - task.sinceMs < afterMs) continue
       task.waiting++
-      commands.push({ type: 'undo', id, home })
+      commands.push({ type: 'abort', id, home })
     }
     for (const { id, others } of committed) {
       there.add(id)
@@ -64,7 +64,7 @@ export class Resolver {
       if (task.waiting > 0 || nowMs - task.sinceMs < Math.max(graceMs, tellAfterMs)) continue
       const left = others.filter(group => !task.applied.has(group))
       task.waiting += Math.max(1, left.length)
-      for (const to of left) commands.push({ type: 'decide', id, to, commits: true })
+      for (const to of left) commands.push({ type: 'commitParticipant', id, to })
       if (left.length === 0) commands.push({ type: 'forget', id })
     }
     for (const id of this.tasks.keys()) if (!there.has(id)) this.tasks.delete(id)
@@ -77,11 +77,12 @@ export class Resolver {
     if (task !== undefined) task.isWanted = true
   }
 
-  /** The home's answer to `undo`. */
-  undone(id: string, reply: 'rolledBack' | 'committed' | 'unanswered'): readonly ResolverCommand[] {
+  /** The home's answer to `abort`. */
+  abortAnswered(id: string, reply: 'aborted' | 'committed' | 'unanswered'): readonly ResolverCommand[] {
     const task = this.tasks.get(id)
     if (task === undefined) return []
-    if (reply !== 'unanswered') return [{ type: 'decide', id, to: undefined, commits: reply === 'committed' }]
+    if (reply !== 'unanswered')
+      return [{ type: reply === 'committed' ? 'commitParticipant' : 'abortParticipant', id, to: undefined }]
     task.waiting--
     return []
   }

@@ -74,8 +74,8 @@ const phases: readonly Phase[] = [
   prepare,
   { ...prepare, id: id('7'), partOf: { home, id: 'whole' } },
   { ...prepare, parts: { id: id('7'), others: [home], keys: 2 } },
-  { type: 'join', id: id('7'), home },
-  { type: 'join', id: id('7'), home, freezes: true },
+  { type: 'prepareParticipant', id: id('7'), home },
+  { type: 'prepareParticipant', id: id('7'), home, freezes: true },
 ]
 
 const note: ApplyMetadata = {

@@ -3,30 +3,30 @@
  * a coordinator, with the answers that it gets:
  *
  *   transaction 1 2                    begins the commit of a transaction with these participants
- *   join 1 joined|refused|unanswered
- *   settle committed|repeated|refused|unanswered
- *   undo rolledBack|committed|unanswered
- *   decide 1 applied|unanswered
+ *   prepare 1 prepared|refused|unanswered
+ *   decide committed|repeated|refused|unanswered
+ *   abort aborted|committed|unanswered
+ *   participant 1 applied|unanswered
  *
  * Commands for the leader of a group:
  *
  *   leader                             a peer becomes the leader
- *   undecided t home 1                 a transaction has joined here
+ *   undecided t home 1                 a transaction has prepared here
  *   committed t to 1 2                 a transaction was committed here, its home
  *   gone t                             it was decided here, or the commit is forgotten
  *   tick 300                           time passes, in milliseconds
  *   wanted t                           a client waits for its keys
- *   undone t rolledBack|committed|unanswered
- *   answered t [1] [lost]              the answer to `decide` (of this group: without a number)
+ *   abort-answered t aborted|committed|unanswered
+ *   answered t [1] [lost]              a participant answers (this group: without a number)
  */
 import { groupId } from '../../../src/base/ids.ts'
 import {
+  type AbortReply,
   Coordinator,
   type CoordinatorCommand,
   type DecideReply,
-  type JoinReply,
-  type SettleReply,
-  type UndoReply,
+  type ParticipantReply,
+  type PrepareReply,
 } from '../../../src/engine/two-phase-commit/coordinator.ts'
 import { Resolver, type ResolverCommand, type Unfinished } from '../../../src/engine/two-phase-commit/resolver.ts'
 import type { Script } from '../blocks.ts'
@@ -54,14 +54,14 @@ export class CommitScript implements Script {
       case 'transaction':
         this.coordinator = new Coordinator(groups)
         return this.coordinate(this.coordinator.start())
-      case 'join':
-        return this.coordinate(this.coordinator.joined(group, second as JoinReply))
-      case 'settle':
-        return this.coordinate(this.coordinator.settled(first as SettleReply))
-      case 'undo':
-        return this.coordinate(this.coordinator.undone(first as UndoReply))
+      case 'prepare':
+        return this.coordinate(this.coordinator.prepareAnswered(group, second as PrepareReply))
       case 'decide':
-        return this.coordinate(this.coordinator.decided(group, second as DecideReply))
+        return this.coordinate(this.coordinator.decideAnswered(first as DecideReply))
+      case 'abort':
+        return this.coordinate(this.coordinator.abortAnswered(first as AbortReply))
+      case 'participant':
+        return this.coordinate(this.coordinator.participantAnswered(group, second as ParticipantReply))
       case 'leader':
         this.resolver = new Resolver()
         return
@@ -82,8 +82,8 @@ export class CommitScript implements Script {
       }
       case 'wanted':
         return this.resolver.wanted(first)
-      case 'undone':
-        return this.lead(this.resolver.undone(first, second as UndoReply))
+      case 'abort-answered':
+        return this.lead(this.resolver.abortAnswered(first, second as AbortReply))
       case 'answered':
         return this.resolver.answered(first, groups[0], !words.includes('lost'))
       default:
@@ -97,20 +97,21 @@ export class CommitScript implements Script {
   }
 
   private lead(commands: readonly ResolverCommand[]): void {
-    for (const command of commands) this.trace.push(settlerText(command))
+    for (const command of commands) this.trace.push(resolverText(command))
   }
 }
 
 function coordinatorText(command: CoordinatorCommand): string {
   switch (command.type) {
-    case 'join':
-      return `to ${command.to}: join`
-    case 'settle':
-      return 'to the home: commit'
-    case 'undo':
-      return 'to the home: roll back, unless it is committed'
+    case 'prepare':
+      return `to ${command.to}: prepare`
     case 'decide':
-      return `to ${command.to}: it is ${command.commits ? 'committed' : 'rolled back'}`
+      return 'to the home: commit'
+    case 'abort':
+      return 'to the home: abort, unless it is committed'
+    case 'commitParticipant':
+    case 'abortParticipant':
+      return `to ${command.to}: it is ${command.type === 'commitParticipant' ? 'committed' : 'aborted'}`
     case 'answer':
       return `to the caller: ${command.result}`
     case 'forget':
@@ -118,12 +119,13 @@ function coordinatorText(command: CoordinatorCommand): string {
   }
 }
 
-function settlerText(command: ResolverCommand): string {
+function resolverText(command: ResolverCommand): string {
   switch (command.type) {
-    case 'undo':
-      return `to ${command.home}: roll back ${command.id}, unless it is committed`
-    case 'decide':
-      return `to ${command.to ?? 'this group'}: ${command.id} is ${command.commits ? 'committed' : 'rolled back'}`
+    case 'abort':
+      return `to ${command.home}: abort ${command.id}, unless it is committed`
+    case 'commitParticipant':
+    case 'abortParticipant':
+      return `to ${command.to ?? 'this group'}: ${command.id} is ${command.type === 'commitParticipant' ? 'committed' : 'aborted'}`
     case 'forget':
       return `to this group: forget ${command.id}`
   }

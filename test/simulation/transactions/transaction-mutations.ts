@@ -144,7 +144,7 @@ export const transactionMutations: readonly TransactionMutation[] = [
     file: 'src/engine/raft-group/state-machine/apply.ts',
     edits: [
       [
-        "if (bySerial !== undefined || idempotencyKey === undefined || phase?.type === 'settle') return bySerial",
+        "if (bySerial !== undefined || idempotencyKey === undefined || phase?.type === 'decideAtHome') return bySerial",
         'if (bySerial !== undefined || idempotencyKey !== "") return bySerial',
       ],
     ],
@@ -171,7 +171,12 @@ export const transactionMutations: readonly TransactionMutation[] = [
   {
     name: 'a prepare may have read what another prepared transaction will write',
     file: 'src/engine/raft-group/state-machine/prepared.ts',
-    edits: [['if (phase === undefined && this.joined === 0) return undefined', 'if (phase !== null) return undefined']],
+    edits: [
+      [
+        'if (phase === undefined && this.undecidedCount === 0) return undefined',
+        'if (phase !== null) return undefined',
+      ],
+    ],
     workload: 'prepared-list-append',
     isolation: 'serializable',
   },

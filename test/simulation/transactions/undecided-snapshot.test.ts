@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { insideOf } from '../../../platform/simulation/cluster.ts'
 import { type SimulatedPeer, simulate } from '../../../platform/simulation/entry.ts'
 import { groupId } from '../../../src/base/ids.ts'
-import { joinOf } from '../../../src/engine/cluster/clients/commit-requests.ts'
+import { prepareOf } from '../../../src/engine/cluster/clients/commit-requests.ts'
 import type { Group } from '../../../src/engine/cluster/group.ts'
 
 test('reads of a received state know at once what is undecided there', async () => {
@@ -19,7 +19,7 @@ test('reads of a received state know at once what is undecided there', async () 
   const [{ id }] = [...spaces.groups] as [Group]
   const part = { group: id, checks: [], ranges: [], ops: [{ type: 'delete', key: Uint8Array.of(40) } as const] }
   // No peer knows its home yet, so nobody decides.
-  const joining = joinOf('7'.repeat(32), groupId(99), part)
+  const joining = prepareOf('7'.repeat(32), groupId(99), part)
   const joined = new Promise(resolve => spaces.writeIn(id, joining, 1000, resolve))
   expect(await cluster.run(joined)).toMatchObject({ outcome: { type: 'committed' } })
   for (let n = 0; n < 10; n++)
@@ -31,7 +31,7 @@ test('reads of a received state know at once what is undecided there', async () 
   while (group()?.replica?.receivedBytes === undefined) await cluster.advance(0.5)
   late.slowSyncMs = 500
   const { replica, clients } = group()!
-  while (replica!.prepared.joined === 0) await cluster.advance(0.5)
+  while (replica!.prepared.undecidedCount === 0) await cluster.advance(0.5)
   // It is not durable yet.
   expect(replica!.status().applied).toBe(0)
   expect(clients.undecided.size).toBe(1)

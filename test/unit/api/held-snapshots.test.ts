@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { groupId, index } from '../../../src/base/ids.ts'
-import { joinOf } from '../../../src/engine/cluster/clients/commit-requests.ts'
+import { prepareOf } from '../../../src/engine/cluster/clients/commit-requests.ts'
 import type { Lifecycle } from '../../../src/engine/cluster/lifecycle/driver.ts'
 import type { EngineSnapshot } from '../../../src/engine/storage/engine.ts'
 import { readDefaults } from '../../../src/kv/options/options.ts'
@@ -84,7 +84,7 @@ it('are shared only by readers that wait for the same undecided transactions', a
   const core = await openLoneCore()
   const { peer } = (core as unknown as { readonly lifecycle: Lifecycle }).lifecycle
   const ops = [{ type: 'put', key: Uint8Array.of(40), value: Uint8Array.of(1) }] as const
-  const join = joinOf('7'.repeat(32), groupId(0), { group: groupId(0), checks: [], ranges: [], ops })
+  const join = prepareOf('7'.repeat(32), groupId(0), { group: groupId(0), checks: [], ranges: [], ops })
   await new Promise<void>(resolve => {
     peer.clients.write(join, 5000, () => resolve())
   })

@@ -49,7 +49,7 @@ it('a local read that waits for the log has a time limit', () => {
   expect(answers).toEqual(['TIMEOUT'])
 })
 
-const phase = { type: 'join', id: '7'.repeat(32), home: groupId(3) } as const
+const phase = { type: 'prepareParticipant', id: '7'.repeat(32), home: groupId(3) } as const
 const ops = [{ type: 'put', key, value: key } as const]
 const undecided = { serial: 1, idempotencyKey: undefined, checks: [], ranges: [], ops, phase }
 

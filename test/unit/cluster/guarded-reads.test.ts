@@ -8,7 +8,7 @@ import type { Clock } from '../../../src/platform.ts'
 
 const key = Uint8Array.of(40)
 const id = '7'.repeat(32)
-const phase = { type: 'join', id, home: groupId(3) } as const
+const phase = { type: 'prepareParticipant', id, home: groupId(3) } as const
 const op = { type: 'put', key, value: Uint8Array.of(1) } as const
 const joined = { sinceMs: 0, write: { serial: 1, idempotencyKey: undefined, checks: [], ranges: [], ops: [op], phase } }
 
@@ -65,7 +65,7 @@ test('a read that waits for a decision says why the decision cannot come', () =>
 
 test('it continues after the decision, or gives up when its time is over', () => {
   const decided = waitingRead(1000)
-  decided.undecided.applied([{ type: 'decide', id, decision: 'rolledBack', joined: true }], [])
+  decided.undecided.applied([{ type: 'decide', id, decision: 'rolledBack', isParticipant: true }], [])
   expect([decided.results, decided.timers.size]).toEqual([['absent: true'], 0])
   const late = waitingRead(1000)
   for (let i = 0; i < 3; i++) late.pass(250)
@@ -82,7 +82,7 @@ test('its time is over once, however many transactions follow each other', () =>
       type: 'decide',
       id: n === 1 ? id : `${n - 1}`.repeat(32),
       decision: 'rolledBack',
-      joined: true,
+      isParticipant: true,
     } as const
     undecided.applied([decided, next], [{ ...joined, write: { ...joined.write, phase: next } }])
     pass(250)
@@ -101,6 +101,6 @@ test('a read of a snapshot fails if the snapshot is released while it waits', ()
     )
     taken.value.release()
   })
-  undecided.applied([{ type: 'decide', id, decision: 'rolledBack', joined: true }], [])
+  undecided.applied([{ type: 'decide', id, decision: 'rolledBack', isParticipant: true }], [])
   expect(codes).toEqual(['SNAPSHOT_TOO_OLD'])
 })

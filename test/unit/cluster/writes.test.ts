@@ -5,7 +5,7 @@
 import { expect, it, vi } from 'vitest'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { groupId, timestamp } from '../../../src/base/ids.ts'
-import { settleOf } from '../../../src/engine/cluster/clients/commit-requests.ts'
+import { decideOf } from '../../../src/engine/cluster/clients/commit-requests.ts'
 import { decisionOf } from '../../../src/engine/cluster/clients/prepared-deadlines.ts'
 import { type WriteResult, Writes } from '../../../src/engine/cluster/clients/writes.ts'
 import type { Command } from '../../../src/engine/raft-group/state-machine/command.ts'
@@ -62,7 +62,7 @@ it('sends again in a new history only what does not depend on the old one', () =
     plain: write,
     'if absent': { ...write, checks: [{ key, at: timestamp(0) }] },
     'if unchanged': { ...write, checks: [{ key, at: timestamp(2) }] },
-    'in two spaces': settleOf('7'.repeat(32), { ...write, group: groupId(0) }, commit, undefined),
+    'in two spaces': decideOf('7'.repeat(32), { ...write, group: groupId(0) }, commit, undefined),
   }))
     writes.submit(request, 1000, result => results.push(`${name}: ${'error' in result ? result.error.code : 'done'}`))
   writes.sessionOpened(session())

@@ -85,7 +85,7 @@ const isOrdered = (
 ): passing is Passing & { readonly command: WritesCommand; readonly after: number } =>
   passing.after !== undefined && passing.command.type === 'writes'
 
-const isDecision = ({ phase }: Write): boolean => phase?.type === 'decide' || phase?.type === 'settle'
+const isDecision = ({ phase }: Write): boolean => phase?.type === 'decide' || phase?.type === 'decideAtHome'
 
 /** `undefined`: the command is on its way. */
 type Refusal = ReturnReason | undefined

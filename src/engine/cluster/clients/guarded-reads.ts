@@ -16,7 +16,7 @@ import type { Clock, Completion } from '../../../platform.ts'
 import { rangeSpan } from '../../locks/spans.ts'
 import type { Write } from '../../raft-group/state-machine/command.ts'
 import { validate } from '../../raft-group/state-machine/validation.ts'
-import { type Fate, MetUndecided, type Undecided, type UndecidedKeys } from '../../raft-group/undecided.ts'
+import { MetUndecided, type PendingOutcome, type Undecided, type UndecidedKeys } from '../../raft-group/undecided.ts'
 import type { EngineSnapshot, View } from '../../storage/engine.ts'
 import type { ReadLevel } from '../peer-types.ts'
 import type { ReadableEngine } from './reported-damage.ts'
@@ -48,7 +48,7 @@ const calmWaitMs = 500
 const lookEveryMs = 250
 
 /** Stands for all transactions of a state that is being installed. */
-const unknown: Fate = { id: '', home: groupId(0), decision: undefined }
+const unknown: PendingOutcome = { id: '', home: groupId(0), decision: undefined }
 
 const isAny = (): boolean => true
 
@@ -86,7 +86,7 @@ export class GuardedReads {
       engine.read(run, result => {
         if (!result.ok) done(result)
         else if (result.value instanceof MetUndecided)
-          this.wait(result.value.fate.id, untilMs, error =>
+          this.wait(result.value.outcome.id, untilMs, error =>
             error === undefined ? attempt() : done({ ok: false, error }),
           )
         else done({ ok: true, value: result.value })
@@ -157,11 +157,11 @@ export class GuardedReads {
     if (size === 0) return undefined
     const span = rangeSpan(from, to)
     const matters = this.matters(level)
-    for (const [, fate] of keys.within(span.from, span.to, false)) if (matters(fate)) return fate.id
+    for (const [, outcome] of keys.within(span.from, span.to, false)) if (matters(outcome)) return outcome.id
     return undefined
   }
 
-  private matters({ consistency }: ReadLevel): (fate: Fate) => boolean {
+  private matters({ consistency }: ReadLevel): (outcome: PendingOutcome) => boolean {
     return consistency === 'local' ? this.deps.undecided.own : isAny
   }
 
@@ -227,7 +227,7 @@ class GuardedSnapshot implements EngineSnapshot {
   }
 
   /** Whether the state may lack the writes of this transaction. */
-  private readonly matters = ({ id, decision }: Fate): boolean =>
+  private readonly matters = ({ id, decision }: PendingOutcome): boolean =>
     decision !== 'rolledBack' && this.only?.has(id) !== false
 
   get applied() {
@@ -249,9 +249,9 @@ class GuardedSnapshot implements EngineSnapshot {
     this.snapshot.read(this.guarded(operation), result => {
       if (!result.ok) return done(result)
       if (!(result.value instanceof MetUndecided)) return done({ ok: true, value: result.value })
-      const { fate } = result.value
-      if (fate.decision === 'committed') return done({ ok: false, error: tooOld() })
-      this.wait(fate.id, obstacle => {
+      const { outcome } = result.value
+      if (outcome.decision === 'committed') return done({ ok: false, error: tooOld() })
+      this.wait(outcome.id, obstacle => {
         const error = obstacle ?? (this.isReleased ? released() : undefined)
         if (error === undefined) this.read(operation, done)
         else done({ ok: false, error })

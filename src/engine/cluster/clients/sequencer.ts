@@ -24,7 +24,7 @@ import { sessionsMax } from '../../raft-group/state-machine/sessions.ts'
 
 /** The id of the undecided transaction across spaces whose lock this write would meet. */
 export function lockOn({ prepared }: Pick<Replica, 'prepared'>, write: Write): string | undefined {
-  if (prepared.joined === 0) return undefined
+  if (prepared.undecidedCount === 0) return undefined
   const refusal = prepared.refusal({ ...write, ops: roughOps(write) })
   return refusal?.type === 'busy' ? refusal.by : undefined
 }
@@ -59,7 +59,7 @@ export class Sequencer {
   /** SEQ2. The position of the first write that would meet a lock, or -1. */
   firstLocked({ writes }: WritesCommand): number {
     const { replica } = this
-    return replica.prepared.joined === 0 ? -1 : writes.findIndex(write => lockOn(replica, write) !== undefined)
+    return replica.prepared.undecidedCount === 0 ? -1 : writes.findIndex(write => lockOn(replica, write) !== undefined)
   }
 
   appended(command: Command, isOrdered: boolean, index: Index): void {

@@ -6,7 +6,7 @@ import type { GroupId, Term } from '../../../base/ids.ts'
 import type { Clock } from '../../../platform.ts'
 import type { Replica } from '../../raft-group/replica.ts'
 import { Resolver, type ResolverCommand } from '../../two-phase-commit/resolver.ts'
-import { decideOf, decideReply, forgetOf, undoOf, undoReply } from './commit-requests.ts'
+import { abortOf, abortReply, commitOrAbortOf, forgetOf, participantReply } from './commit-requests.ts'
 import type { WriteRequest, WriteResult } from './writes.ts'
 
 const askTimeoutMs = 5000
@@ -32,11 +32,12 @@ export class UnfinishedCommits {
   /** Called regularly. */
   tick(): void {
     const replica = this.deps.replica()
-    const isIdle = replica === undefined || (replica.prepared.joined === 0 && replica.decisionRecords.open.size === 0)
+    const isIdle =
+      replica === undefined || (replica.prepared.undecidedCount === 0 && replica.decisionRecords.open.size === 0)
     if (isIdle && this.term === undefined) return
     const status = isIdle ? undefined : replica.status()
     const term = status?.role === 'leader' ? status.term : undefined
-    // Answers to an earlier settler are ignored.
+    // Answers to an earlier resolver are ignored.
     if (term !== this.term) this.resolver = new Resolver()
     this.term = term
     if (replica === undefined || term === undefined) return
@@ -55,13 +56,17 @@ export class UnfinishedCommits {
     for (const command of commands) {
       const { id } = command
       switch (command.type) {
-        case 'undo':
-          this.write(command.home, undoOf(id), result => this.run(resolver, resolver.undone(id, undoReply(result))))
+        case 'abort':
+          this.write(command.home, abortOf(id), result =>
+            this.run(resolver, resolver.abortAnswered(id, abortReply(result))),
+          )
           break
-        case 'decide': {
-          const { to, commits } = command
-          this.write(to ?? group, decideOf(id, commits), result =>
-            resolver.answered(id, to, decideReply(result) === 'applied'),
+        case 'commitParticipant':
+        case 'abortParticipant': {
+          const { to } = command
+          const commits = command.type === 'commitParticipant'
+          this.write(to ?? group, commitOrAbortOf(id, commits), result =>
+            resolver.answered(id, to, participantReply(result) === 'applied'),
           )
           break
         }

@@ -346,7 +346,7 @@ export class Writes {
     if (outcome.type !== 'conflict') return this.answer(write, outcome, ops?.[0] && numberAfter(ops[0]))
     const meaning = meaningOf(write, additions, outcome, marker)
     // A refused settlement has rolled its transaction back (SET1), so all of that starts again.
-    if (meaning.type !== 'outdated' || this.clientFloor !== undefined || write.phase?.type === 'settle')
+    if (meaning.type !== 'outdated' || this.clientFloor !== undefined || write.phase?.type === 'decideAtHome')
       return this.answer(write, meaning)
     this.remove(write)
     this.sendAsNew(write)

@@ -9,17 +9,17 @@ import type { Clock, Random } from '../../../platform.ts'
 import { randomId } from '../../recovery/store.ts'
 import { Coordinator, type CoordinatorCommand } from '../../two-phase-commit/coordinator.ts'
 import {
+  abortOf,
+  abortReply,
+  commitOrAbortOf,
   decideOf,
   decideReply,
   forgetOf,
   freezeOf,
-  joinOf,
-  joinReply,
   type Part,
-  settleOf,
-  settleReply,
-  undoOf,
-  undoReply,
+  participantReply,
+  prepareOf,
+  prepareReply,
 } from '../clients/commit-requests.ts'
 import type { WriteRequest, WriteResult } from '../clients/writes.ts'
 
@@ -98,7 +98,7 @@ export class CoordinatorDriver {
   ): void {
     const { clock, random } = this.deps
     const id = randomId(random)
-    // Before the first `join`, so that no rollback of this transaction can be older.
+    // Before the first `prepare`, so that no rollback of this transaction can be older.
     const startTimestamp = this.deps.newest(home.group)
     const deadlineMs = clock.now() + timeoutMs
     const coordinator = new Coordinator(others.map(({ group }) => group))
@@ -115,35 +115,40 @@ export class CoordinatorDriver {
     const run = (commands: readonly CoordinatorCommand[], result: WriteResult, of: Part): void => {
       for (const command of commands) {
         switch (command.type) {
-          case 'join': {
+          case 'prepare': {
             const part = parts.get(command.to)!
             const { group } = part
             if (moment === undefined) {
-              send(part, joinOf(id, home.group, part), leftMs(), joined => coordinator.joined(group, joinReply(joined)))
+              send(part, prepareOf(id, home.group, part), leftMs(), result =>
+                coordinator.prepareAnswered(group, prepareReply(result)),
+              )
               break
             }
             this.deps.write(group, freezeOf(id, home.group), leftMs(), frozen => {
-              const reply = joinReply(frozen)
+              const reply = prepareReply(frozen)
               const next = (isDone: boolean): void =>
-                run(coordinator.joined(group, isDone ? reply : 'unanswered'), isDone ? frozen : noResult, part)
-              if (reply === 'joined') moment.look(group, next)
-              else run(coordinator.joined(group, reply), frozen, part)
+                run(coordinator.prepareAnswered(group, isDone ? reply : 'unanswered'), isDone ? frozen : noResult, part)
+              if (reply === 'prepared') moment.look(group, next)
+              else run(coordinator.prepareAnswered(group, reply), frozen, part)
             })
             break
           }
-          case 'settle': {
+          case 'decide': {
             const commit = { startTimestamp, others: [...parts.keys()], applied: this.takeApplied(home.group), held }
-            const request = settleOf(id, home, commit, idempotencyKey)
-            send(home, request, leftMs(), settled => coordinator.settled(settleReply(settled)))
+            const request = decideOf(id, home, commit, idempotencyKey)
+            send(home, request, leftMs(), result => coordinator.decideAnswered(decideReply(result)))
             break
           }
-          case 'undo':
-            send(home, undoOf(id), tellTimeoutMs, undone => coordinator.undone(undoReply(undone)))
+          case 'abort':
+            send(home, abortOf(id), tellTimeoutMs, result => coordinator.abortAnswered(abortReply(result)))
             break
-          case 'decide': {
+          case 'commitParticipant':
+          case 'abortParticipant': {
             const part = parts.get(command.to)!
-            const request = decideOf(id, command.commits)
-            send(part, request, tellTimeoutMs, decided => coordinator.decided(part.group, decideReply(decided)))
+            const request = commitOrAbortOf(id, command.type === 'commitParticipant')
+            send(part, request, tellTimeoutMs, result =>
+              coordinator.participantAnswered(part.group, participantReply(result)),
+            )
             break
           }
           case 'answer':

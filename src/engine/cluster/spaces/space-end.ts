@@ -79,4 +79,4 @@ export function endSpace(deps: SpaceEndDeps, name: Uint8Array, group: Group, byM
 
 /** Transactions across spaces that this one has to decide, or to hear of. */
 const undecidedIn = ({ replica }: Group): number =>
-  replica === undefined ? 0 : replica.prepared.joined + replica.decisionRecords.open.size
+  replica === undefined ? 0 : replica.prepared.undecidedCount + replica.decisionRecords.open.size

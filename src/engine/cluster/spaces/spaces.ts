@@ -131,7 +131,7 @@ export class Spaces implements SpaceClientsDeps {
   get unfinished(): number {
     let count = 0
     for (const { replica } of [this.deps.home, ...this.groups])
-      if (replica !== undefined) count += replica.prepared.joined + replica.decisionRecords.open.size
+      if (replica !== undefined) count += replica.prepared.undecidedCount + replica.decisionRecords.open.size
     return count
   }
 
@@ -150,7 +150,7 @@ export class Spaces implements SpaceClientsDeps {
     const dropped: WriteResult = { outcome: { type: 'unknown' } }
     if (group !== undefined && !(group.isOver && id > 0)) {
       // Only a commit of the home may have taken effect for good before the space was dropped.
-      const mayLast = phase?.type === 'settle' && phase.commit !== undefined
+      const mayLast = phase?.type === 'decideAtHome' && phase.commit !== undefined
       return group.clients.write(request, timeoutMs, result => {
         if (!('error' in result)) return done(result)
         const isGone = result.error === spaceEnded() || (!mayLast && this.directory.hasDropped(id))

@@ -247,7 +247,7 @@ export class Forecast {
     const { idempotencyKey, phase, additions } = write
     if (idempotencyKey !== undefined && (this.idempotencyKeys.has(idempotencyKey) || machine.hasUsed(idempotencyKey)))
       return false
-    const isDecision = phase?.type === 'decide' || (phase?.type === 'settle' && phase.commit?.held !== undefined)
+    const isDecision = phase?.type === 'decide' || (phase?.type === 'decideAtHome' && phase.commit?.held !== undefined)
     if (machine.prepared.size === 0 || isDecision) return true
     const numbers = (additions ?? []).map(({ key }): WriteOp => ({ type: 'delete', key }))
     return machine.prepared.refusal({ ...write, ops: [...numbers, ...write.ops] }) === undefined

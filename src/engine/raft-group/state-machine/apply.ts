@@ -165,7 +165,7 @@ export class ApplyMachine {
     return this.sessions.lookupKey(idempotencyKey) !== undefined
   }
   private get isInvolved(): boolean {
-    return this.prepared.joined > 0 || this.decisionRecords.open.size > 0
+    return this.prepared.undecidedCount > 0 || this.decisionRecords.open.size > 0
   }
   /**
    * Hash of everything applied since the group was founded, and of its outcomes: equal on every
@@ -498,7 +498,7 @@ export class ApplyMachine {
     if (session === undefined) return noSession
     const bySerial = session.lookup(serial)
     // A settlement has its own answer to a key that was used before.
-    if (bySerial !== undefined || idempotencyKey === undefined || phase?.type === 'settle') return bySerial
+    if (bySerial !== undefined || idempotencyKey === undefined || phase?.type === 'decideAtHome') return bySerial
     const byKey = this.sessions.lookupKey(idempotencyKey)
     // Stores the answer under the serial, too. A repetition that arrives after the key was
     // forgotten is then not executed either.

@@ -349,7 +349,7 @@ function readWrite(reader: ByteReader, serial: number, flags: number, found: num
  * prepared, or committed at the home, has conditions. Only a commit changes something.
  */
 function isWhole(phase: Phase, flags: number, ops: readonly WriteOp[]): boolean {
-  if (phase.type === 'settle' && phase.commit !== undefined) return true
+  if (phase.type === 'decideAtHome' && phase.commit !== undefined) return true
   if (isStored(phase)) return (flags & hasKey) === 0
   const commits = phase.type === 'decide' && phase.decision === 'committed'
   return flags === hasPhase && (commits || ops.length === 0)

@@ -12,7 +12,7 @@
  * A rollback after a forgotten commit changes nothing: no participant has the transaction any more.
  */
 import { type GroupId, type Timestamp, timestamp } from '../../../base/ids.ts'
-import type { Settle } from './phase.ts'
+import type { DecideAtHome } from './phase.ts'
 import type { Outcome } from './sessions.ts'
 
 export interface CommitRecord {
@@ -53,7 +53,7 @@ export class DecisionRecords {
    * Answers a settlement; undefined for a commit that has to be validated first.
    * @param earlier The answer to its idempotency key, if it was used before.
    */
-  settle(phase: Settle, earlier: Outcome | undefined, at: Timestamp): Outcome | undefined {
+  answer(phase: DecideAtHome, earlier: Outcome | undefined, at: Timestamp): Outcome | undefined {
     if (phase.commit !== undefined) this.forget(phase.commit.applied)
     const known = this.known(phase)
     // The key is asked before a rollback counts: the commit of this very transaction may have been
@@ -67,7 +67,7 @@ export class DecisionRecords {
   }
 
   /** The answer if the transaction was decided before; undefined if this settlement decides it. */
-  private known({ id, commit }: Settle): Outcome | undefined {
+  private known({ id, commit }: DecideAtHome): Outcome | undefined {
     const committed = this.commits.get(id)
     if (committed !== undefined) {
       return commit === undefined ? { type: 'decided', decision: 'committed' } : { type: 'committed', at: committed.at }
@@ -78,14 +78,14 @@ export class DecisionRecords {
   }
 
   /** Why a commit is refused, whatever it reads and writes. */
-  private refusal({ commit }: Settle): Outcome | undefined {
+  private refusal({ commit }: DecideAtHome): Outcome | undefined {
     if (commit === undefined) return undefined
     if (commit.startTimestamp <= this.forgotten && this.forgotten > 0) return { type: 'late' }
     return this.commits.size < commitsMax ? undefined : { type: 'full' }
   }
 
   /** @param isRefused The commit had no effect. */
-  decide({ id, commit }: Settle, isRefused: boolean, at: Timestamp): void {
+  decide({ id, commit }: DecideAtHome, isRefused: boolean, at: Timestamp): void {
     if (commit !== undefined && !isRefused) {
       this.commits.set(id, { at, others: commit.others })
       return

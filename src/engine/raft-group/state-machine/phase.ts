@@ -2,13 +2,14 @@
  * Writes that are part of a two-phase commit. There are two kinds of transactions:
  *
  * - A *held* transaction stays within one group. A user prepares it and decides it.
- * - A *joined* transaction is one part of a transaction across spaces. Each space besides the home
- *   stores its part with `join`. The home commits its own part and records the decision in one
- *   entry, `settle`. The others then learn it by `decide`, and `forget` ends the record.
+ * - A transaction *across spaces* has a part in each (`two-phase-commit/coordinator.ts`). Each
+ *   space besides the home stores its part with `prepareParticipant`. The home commits its own part
+ *   and records the decision in one entry, `decideAtHome`. The participants then learn it by
+ *   `decide`, and `forget` ends the record.
  *
  * A user can also hold a transaction across spaces. Then every space holds its part, and the part
- * of the home has the user's id and names the others. To commit it, the parts join as they are. If
- * that commit fails, they are held again.
+ * of the home has the user's id and names the others. To commit it, the other parts become
+ * participants as they are. If that commit fails, they are held again.
  *
  * Encoding, after the conditions of a write (`command.ts`):
  *
@@ -16,19 +17,19 @@
  *      0 prepare                          bytes id, UTF-8 | varint hold, ms
  *      1 commit, 2 roll back, 3 expire    bytes id, UTF-8
  *   since format 4, with ids that are drawn at random:
- *      4 join                             id128 | varint home group
- *      5 settle: roll back                id128
- *      6 settle: commit                   id128 | varint start | varint others { varint group }
+ *      4 prepare a participant            id128 | varint home group
+ *      5 the home decides: abort          id128
+ *      6 the home decides: commit         id128 | varint start | varint others { varint group }
  *                                         | varint applied { id128 }
- *      7 commit, 8 roll back what joined  id128
+ *      7 commit, 8 abort a participant    id128
  *      9 forget                           varint applied { id128 }
  *     10 freeze                           id128 | varint home group
  *     11 prepare a part                   id128 | varint hold, ms | varint home group
  *                                         | bytes id of the whole, UTF-8
  *     12 prepare the home's part          bytes id, UTF-8 | varint hold, ms | id128 of the parts
  *                                         | varint others { varint group } | varint keys
- *     13 join with a held part            id128 | varint home group | the fields of 11
- *     14 settle: commit what is held      the fields of 6 | bytes id, UTF-8
+ *     13 as 4, with a held part           id128 | varint home group | the fields of 11
+ *     14 as 6, with a held part           the fields of 6 | bytes id, UTF-8
  */
 import type { ByteReader, ByteWriter } from '../../../base/byte-codec.ts'
 import { type GroupId, groupId, type Timestamp, timestamp } from '../../../base/ids.ts'
@@ -65,24 +66,24 @@ export interface HeldParts {
 }
 
 /** Like `Prepare`, for one part of a transaction across spaces. The home group decides. */
-export interface Join {
-  readonly type: 'join'
+export interface PrepareParticipant {
+  readonly type: 'prepareParticipant'
   /** 32 hex digits, drawn by the coordinator. */
   readonly id: string
   readonly home: GroupId
   /**
    * Locks what its ranges cover against changes, without validation and whatever others have locked
-   * there. So it may join while other transactions are undecided, and no further one can.
+   * there. So it may prepare while other transactions are undecided, and no further one can.
    */
   readonly freezes?: true | undefined
-  /** Joins with what this part has prepared. After a rollback, it is held again. */
+  /** Takes over what this part holds. After a rollback, it is held again. */
   readonly held?: HeldPart | undefined
 }
 
 export type HeldPart = Pick<Prepare, 'id' | 'holdMs'> & { readonly partOf: Whole }
 
 /**
- * Decides a prepared or joined transaction. For a commit, the leader copies the prepared changes
+ * Ends a held transaction or a participant. For a commit, the leader copies the prepared changes
  * into `ops`, so that a reader of the log finds them at the place where they took effect. Decisions
  * have no conditions.
  */
@@ -90,25 +91,25 @@ export interface Decide {
   readonly type: 'decide'
   readonly id: string
   readonly decision: Decision
-  /** The transaction has joined. Users cannot decide such a transaction. */
-  readonly joined?: true | undefined
+  /** Ends a `PrepareParticipant`, which only its home decides. Users cannot set it. */
+  readonly isParticipant?: true | undefined
 }
 
 /** Decides a transaction across spaces at its home, and executes the home's own part. */
-export interface Settle {
-  readonly type: 'settle'
+export interface DecideAtHome {
+  readonly type: 'decideAtHome'
   readonly id: string
   /** Undefined: rolls back. */
-  readonly commit: SettledCommit | undefined
+  readonly commit: HomeCommit | undefined
 }
 
-export interface SettledCommit {
+export interface HomeCommit {
   /**
-   * The newest timestamp of the home that the coordinator knew before its first `join`. A rollback
+   * The newest timestamp of the home that the coordinator knew before its first prepare. A rollback
    * of this transaction is therefore newer.
    */
   readonly startTimestamp: Timestamp
-  /** The groups that have joined, and have to learn the decision. */
+  /** The participants, which have to learn the decision. */
   readonly others: readonly GroupId[]
   /** As `Forget.ids`: saves an entry. */
   readonly applied: readonly string[]
@@ -122,7 +123,7 @@ export interface Forget {
   readonly ids: readonly string[]
 }
 
-export type Phase = Prepare | Decide | Join | Settle | Forget
+export type Phase = Prepare | Decide | PrepareParticipant | DecideAtHome | Forget
 
 /** The position is the number on the wire and on disk. */
 export const decisions: readonly Decision[] = ['committed', 'rolledBack', 'expired']
@@ -130,15 +131,15 @@ export const decisions: readonly Decision[] = ['committed', 'rolledBack', 'expir
 /** Limit for the id of a prepared transaction in UTF-8. It allows at least 256 characters. */
 export const idBytesMax = 1024
 
-const join = 4
+const prepareParticipant = 4
 const rollBack = 5
 const commit = 6
-const decideJoined = 7
+const decideParticipant = 7
 const forget = 9
 const freeze = 10
 const preparePart = 11
 const prepareHome = 12
-const joinHeld = 13
+const prepareHeld = 13
 const commitHeld = 14
 
 /** Whether earlier builds, which know command formats up to 3, cannot read it. */
@@ -146,15 +147,15 @@ export const isAcrossSpaces = (phase: Phase | undefined): boolean =>
   phase !== undefined &&
   (phase.type === 'prepare'
     ? phase.partOf !== undefined || phase.parts !== undefined
-    : phase.type !== 'decide' || phase.joined === true)
+    : phase.type !== 'decide' || phase.isParticipant === true)
 
 /** Whether the write only stores its changes, for a later decision. */
-export const isStored = (phase: Phase | undefined): phase is Prepare | Join =>
-  phase?.type === 'prepare' || phase?.type === 'join'
+export const isStored = (phase: Phase | undefined): phase is Prepare | PrepareParticipant =>
+  phase?.type === 'prepare' || phase?.type === 'prepareParticipant'
 
 /** The transaction across spaces whose changes such a write makes; undefined for all others. */
 export const acrossId = (phase: Phase | undefined): string | undefined =>
-  phase?.type === 'settle' || (phase?.type === 'decide' && phase.joined) ? phase.id : undefined
+  phase?.type === 'decideAtHome' || (phase?.type === 'decide' && phase.isParticipant) ? phase.id : undefined
 
 export function encodePhase(writer: ByteWriter, phase: Phase): void {
   switch (phase.type) {
@@ -170,23 +171,23 @@ export function encodePhase(writer: ByteWriter, phase: Phase): void {
       }
       return
     case 'decide':
-      if (phase.joined) writer.u8(decideJoined + (phase.decision === 'committed' ? 0 : 1)).id128(phase.id)
+      if (phase.isParticipant) writer.u8(decideParticipant + (phase.decision === 'committed' ? 0 : 1)).id128(phase.id)
       else writer.u8(1 + decisions.indexOf(phase.decision)).text(phase.id)
       return
-    case 'join':
+    case 'prepareParticipant':
       writer
-        .u8(phase.freezes ? freeze : phase.held === undefined ? join : joinHeld)
+        .u8(phase.freezes ? freeze : phase.held === undefined ? prepareParticipant : prepareHeld)
         .id128(phase.id)
         .varint(phase.home)
       if (phase.held !== undefined) encodePart(writer, phase.held)
       return
-    case 'settle': {
-      const { id, commit: settled } = phase
-      writer.u8(settled === undefined ? rollBack : settled.held === undefined ? commit : commitHeld).id128(id)
-      if (settled === undefined) return
-      encodeGroups(writer.varint(settled.startTimestamp), settled.others)
-      encodeIds(writer, settled.applied)
-      if (settled.held !== undefined) writer.text(settled.held)
+    case 'decideAtHome': {
+      const { id, commit: homeCommit } = phase
+      writer.u8(homeCommit === undefined ? rollBack : homeCommit.held === undefined ? commit : commitHeld).id128(id)
+      if (homeCommit === undefined) return
+      encodeGroups(writer.varint(homeCommit.startTimestamp), homeCommit.others)
+      encodeIds(writer, homeCommit.applied)
+      if (homeCommit.held !== undefined) writer.text(homeCommit.held)
       return
     }
     case 'forget':
@@ -197,7 +198,7 @@ export function encodePhase(writer: ByteWriter, phase: Phase): void {
 /** Null if the phase is invalid. */
 export function decodePhase(reader: ByteReader, format: number): Phase | null {
   const number = reader.u8()
-  if (number < join) return decodeHeld(reader, number)
+  if (number < prepareParticipant) return decodeHeld(reader, number)
   if (format < 4) return null
   if (number === forget) return { type: 'forget', ids: decodeIds(reader) }
   if (number === preparePart) return { type: 'prepare', ...decodePart(reader) }
@@ -208,24 +209,29 @@ export function decodePhase(reader: ByteReader, format: number): Phase | null {
   }
   const id = reader.id128()
   switch (number) {
-    case join:
-      return { type: 'join', id, home: groupId(reader.varint()) }
+    case prepareParticipant:
+      return { type: 'prepareParticipant', id, home: groupId(reader.varint()) }
     case freeze:
-      return { type: 'join', id, home: groupId(reader.varint()), freezes: true }
-    case joinHeld:
-      return { type: 'join', id, home: groupId(reader.varint()), held: decodePart(reader) }
+      return { type: 'prepareParticipant', id, home: groupId(reader.varint()), freezes: true }
+    case prepareHeld:
+      return { type: 'prepareParticipant', id, home: groupId(reader.varint()), held: decodePart(reader) }
     case rollBack:
-      return { type: 'settle', id, commit: undefined }
+      return { type: 'decideAtHome', id, commit: undefined }
     case commit:
     case commitHeld: {
       const startTimestamp = timestamp(reader.varint())
-      const settled = { startTimestamp, others: decodeGroups(reader), applied: decodeIds(reader) }
-      if (number === commit) return { type: 'settle', id, commit: settled }
-      return { type: 'settle', id, commit: { ...settled, held: reader.text(idBytesMax) } }
+      const homeCommit = { startTimestamp, others: decodeGroups(reader), applied: decodeIds(reader) }
+      if (number === commit) return { type: 'decideAtHome', id, commit: homeCommit }
+      return { type: 'decideAtHome', id, commit: { ...homeCommit, held: reader.text(idBytesMax) } }
     }
-    case decideJoined:
-    case decideJoined + 1:
-      return { type: 'decide', id, decision: number === decideJoined ? 'committed' : 'rolledBack', joined: true }
+    case decideParticipant:
+    case decideParticipant + 1:
+      return {
+        type: 'decide',
+        id,
+        decision: number === decideParticipant ? 'committed' : 'rolledBack',
+        isParticipant: true,
+      }
     default:
       return null
   }

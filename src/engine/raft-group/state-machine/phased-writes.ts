@@ -25,18 +25,19 @@ export class PhasedWrites {
     const { phase } = write
     if (phase === undefined) return undefined
     if (phase.type === 'decide') return this.prepared.decide(phase, write.ops, at)
-    if (phase.type === 'join' && phase.freezes) {
+    if (phase.type === 'prepareParticipant' && phase.freezes) {
       const refusal = this.prepared.refusalToStore(write, phase)
       if (refusal === undefined) this.prepared.add(write, phase, wallMs)
       return refusal ?? { type: 'committed', at }
     }
-    if (phase.type === 'join' && phase.held !== undefined) return this.prepared.joinHeld(phase, phase.held, at)
-    if (phase.type === 'settle') {
+    if (phase.type === 'prepareParticipant' && phase.held !== undefined)
+      return this.prepared.prepareHeld(phase, phase.held, at)
+    if (phase.type === 'decideAtHome') {
       const { idempotencyKey: key } = write
-      const known = this.decisionRecords.settle(phase, key === undefined ? undefined : this.sessions.lookupKey(key), at)
+      const known = this.decisionRecords.answer(phase, key === undefined ? undefined : this.sessions.lookupKey(key), at)
       const held = phase.commit?.held
       if (known !== undefined || held === undefined) return known
-      const refusal = this.prepared.settleHeld(held, write.ops, at)
+      const refusal = this.prepared.commitHeld(held, write.ops, at)
       // An incomplete command decides nothing: the client sends it again.
       if (refusal?.type !== 'unready') this.decisionRecords.decide(phase, refusal !== undefined, at)
       return refusal ?? { type: 'committed', at }
@@ -54,7 +55,7 @@ export class PhasedWrites {
     const { phase } = write
     const isFree = phase === undefined && this.prepared.size === 0
     const refusal = conflict ?? (isFree ? undefined : this.prepared.refusal(write))
-    if (phase?.type === 'settle') this.decisionRecords.decide(phase, refusal !== undefined, at)
+    if (phase?.type === 'decideAtHome') this.decisionRecords.decide(phase, refusal !== undefined, at)
     else if (refusal === undefined && isStored(phase)) this.prepared.add(write, phase, wallMs)
     return refusal ?? { type: 'committed', at }
   }

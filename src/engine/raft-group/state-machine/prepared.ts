@@ -52,14 +52,14 @@ import {
   type HeldPart,
   isAcrossSpaces,
   isStored,
-  type Join,
   type Phase,
   type Prepare,
+  type PrepareParticipant,
 } from './phase.ts'
 import { decidedMax, lockedKeysMax, lockedRangesMax, preparedBytesMax, preparedMax } from './prepared-limits.ts'
 import type { Outcome } from './sessions.ts'
 
-export interface Kept<P extends Prepare | Join = Prepare | Join> {
+export interface Kept<P extends Prepare | PrepareParticipant = Prepare | PrepareParticipant> {
   /** Milliseconds since 1970, by the clock of the leader that proposed it. */
   readonly sinceMs: number
   readonly write: Write & { readonly phase: P }
@@ -84,7 +84,7 @@ interface Lock extends Spanned {
   readonly owner: string
   readonly isExclusive: boolean
   /** The owner has joined a transaction across spaces. */
-  readonly joined: boolean
+  readonly isUndecided: boolean
 }
 
 interface Held extends Kept {
@@ -117,7 +117,7 @@ export class PreparedTransactions {
   keys = 0
   ranges = 0
   /** Number of undecided transactions. */
-  joined = 0
+  undecidedCount = 0
 
   get size(): number {
     return this.byId.size
@@ -128,7 +128,7 @@ export class PreparedTransactions {
     for (const { write } of this.byId.values()) {
       keys += write.ops.length
       // The home counts the transaction, and each space its keys.
-      if (write.phase.type === 'join' || write.phase.partOf === undefined) transactions++
+      if (write.phase.type === 'prepareParticipant' || write.phase.partOf === undefined) transactions++
     }
     return { transactions, keys, bytes: this.bytes }
   }
@@ -146,8 +146,8 @@ export class PreparedTransactions {
   }
 
   /** Parts that have joined a transaction across spaces, in the order of the log. */
-  get undecided(): readonly Kept<Join>[] {
-    return this.joined === 0 ? [] : [...this.byId.values()].filter(isJoined)
+  get undecided(): readonly Kept<PrepareParticipant>[] {
+    return this.undecidedCount === 0 ? [] : [...this.byId.values()].filter(isUndecided)
   }
 
   /** Why a write is refused although its conditions hold; undefined if it is not. */
@@ -156,11 +156,11 @@ export class PreparedTransactions {
     const refusal = isStored(phase) ? this.refusalToStore(write, phase) : undefined
     if (refusal !== undefined) return refusal
     const lock = this.byId.size === 0 ? undefined : this.obstacle(write)
-    return lock === undefined ? undefined : { type: lock.joined ? 'busy' : 'held', by: lock.owner }
+    return lock === undefined ? undefined : { type: lock.isUndecided ? 'busy' : 'held', by: lock.owner }
   }
 
   /** Why a transaction cannot be stored, whatever others have locked. */
-  refusalToStore(write: Write, { id }: Prepare | Join): Outcome | undefined {
+  refusalToStore(write: Write, { id }: Prepare | PrepareParticipant): Outcome | undefined {
     if (this.byId.has(id) || this.decided.has(id)) return { type: 'exists' }
     return this.hasRoom(write) ? undefined : { type: 'full' }
   }
@@ -177,8 +177,8 @@ export class PreparedTransactions {
       return true
     }
     for (const { key } of ops) if (this.locks.some(keySpan(key), any)) return found
-    if (phase === undefined && this.joined === 0) return undefined
-    const written = (lock: Lock): boolean => lock.isExclusive && (phase !== undefined || lock.joined) && any(lock)
+    if (phase === undefined && this.undecidedCount === 0) return undefined
+    const written = (lock: Lock): boolean => lock.isExclusive && (phase !== undefined || lock.isUndecided) && any(lock)
     for (const { key } of checks) if (this.locks.some(keySpan(key), written)) return found
     for (const { from, to } of ranges) if (this.locks.some(rangeSpan(from, to), written)) return found
     return undefined
@@ -188,7 +188,7 @@ export class PreparedTransactions {
    * For a prepare or join that was validated and not refused. Copies the write, because it is a
    * view of its entry.
    */
-  add(write: Write, phase: Prepare | Join, sinceMs: number): void {
+  add(write: Write, phase: Prepare | PrepareParticipant, sinceMs: number): void {
     assert(!this.byId.has(phase.id), 'a transaction is prepared once')
     this.keep({ sinceMs, write: copied(write, phase) })
   }
@@ -199,7 +199,7 @@ export class PreparedTransactions {
     const locks = locksOf(kept.write)
     this.byId.set(phase.id, { ...kept, cost, locks })
     for (const lock of locks) this.locks.add(lock)
-    if (phase.type === 'join') this.joined++
+    if (phase.type === 'prepareParticipant') this.undecidedCount++
     this.bytes += cost.bytes
     this.keys += cost.keys
     this.ranges += cost.ranges
@@ -209,14 +209,14 @@ export class PreparedTransactions {
    * @returns `committed` with `at` if this is the first decision, and with its earlier timestamp if
    *   it repeats the first one.
    */
-  decide({ id, decision, joined }: Decide, ops: readonly WriteOp[], at: Timestamp): Outcome {
+  decide({ id, decision, isParticipant }: Decide, ops: readonly WriteOp[], at: Timestamp): Outcome {
     const known = this.decided.get(id)
-    if (known !== undefined && !joined) {
+    if (known !== undefined && !isParticipant) {
       const isSame = (known.decision === 'committed') === (decision === 'committed')
       return isSame ? { type: 'committed', at: known.at } : { type: 'decided', decision: known.decision }
     }
     const held = this.byId.get(id)
-    if (held === undefined || isJoined(held) !== (joined === true)) return { type: 'unknown' }
+    if (held === undefined || isUndecided(held) !== (isParticipant === true)) return { type: 'unknown' }
     const { phase } = held.write
     if (phase.type === 'prepare' && decision === 'committed' && isAcrossSpaces(phase)) return { type: 'unknown' }
     if (decision === 'committed' && !areSame(held.write.ops, ops)) return { type: 'unready' }
@@ -228,10 +228,10 @@ export class PreparedTransactions {
   }
 
   /** A held part joins a transaction (PREP5). */
-  joinHeld(phase: Join, { id }: HeldPart, at: Timestamp): Outcome {
+  prepareHeld(phase: PrepareParticipant, { id }: HeldPart, at: Timestamp): Outcome {
     const held = this.byId.get(id)
-    const joined = this.undecided.find(({ write }) => write.phase.held?.id === id)
-    if (joined !== undefined) return { type: 'busy', by: joined.write.phase.id }
+    const earlier = this.undecided.find(({ write }) => write.phase.held?.id === id)
+    if (earlier !== undefined) return { type: 'busy', by: earlier.write.phase.id }
     if (held === undefined || this.byId.has(phase.id)) return { type: 'unknown' }
     const obstacle = this.obstacleTo(held)
     if (obstacle !== undefined) return { type: 'busy', by: obstacle.owner }
@@ -241,7 +241,7 @@ export class PreparedTransactions {
   }
 
   /** The home commits its part of a held transaction. Undefined: done. */
-  settleHeld(id: string, ops: readonly WriteOp[], at: Timestamp): Outcome | undefined {
+  commitHeld(id: string, ops: readonly WriteOp[], at: Timestamp): Outcome | undefined {
     const known = this.decided.get(id)
     if (known !== undefined) return { type: 'decided', decision: known.decision }
     const held = this.byId.get(id)
@@ -273,7 +273,7 @@ export class PreparedTransactions {
     this.bytes -= cost.bytes
     this.keys -= cost.keys
     this.ranges -= cost.ranges
-    if (write.phase.type === 'join') this.joined--
+    if (write.phase.type === 'prepareParticipant') this.undecidedCount--
   }
 
   private remember(id: string, decided: Decided): void {
@@ -323,18 +323,19 @@ export class PreparedTransactions {
     this.bytes = 0
     this.keys = 0
     this.ranges = 0
-    this.joined = 0
+    this.undecidedCount = 0
   }
 }
 
 /** The transaction whose changes a write with this phase executes. */
 function committedId(phase: Phase | undefined): string | undefined {
-  if (phase?.type === 'settle') return phase.commit?.held
+  if (phase?.type === 'decideAtHome') return phase.commit?.held
   return phase?.type === 'decide' && phase.decision === 'committed' ? phase.id : undefined
 }
 
 const isHeld = (kept: Held): kept is Held & Kept<Prepare> => kept.write.phase.type === 'prepare'
-const isJoined = (kept: Held): kept is Held & Kept<Join> => kept.write.phase.type === 'join'
+const isUndecided = (kept: Held): kept is Held & Kept<PrepareParticipant> =>
+  kept.write.phase.type === 'prepareParticipant'
 
 /** Undefined if no state machine can have this table. */
 export function tableOf(kept: PreparedTable['kept'], decided: PreparedTable['decided']): PreparedTable | undefined {
@@ -369,10 +370,10 @@ function costOf({ ops, checks, ranges, phase, additions = [] }: Omit<Write, 'ser
   for (const { from, to } of ranges) bytes += (from?.length ?? 0) + (to?.length ?? 0) + 32
   // Before the leader has made a put and a check of each.
   for (const { key } of additions) bytes += 2 * (key.length + 32)
-  return { bytes, keys: ops.length + checks.length + 2 * additions.length, ranges: joined(ranges).length }
+  return { bytes, keys: ops.length + checks.length + 2 * additions.length, ranges: mergedSpans(ranges).length }
 }
 
-function copied({ serial, ops, checks, ranges }: Write, phase: Prepare | Join): Kept['write'] {
+function copied({ serial, ops, checks, ranges }: Write, phase: Prepare | PrepareParticipant): Kept['write'] {
   return {
     serial,
     idempotencyKey: undefined,
@@ -395,13 +396,13 @@ function copied({ serial, ops, checks, ranges }: Write, phase: Prepare | Join): 
 function locksOf({ ops, checks, ranges, phase }: Kept['write']): Lock[] {
   // What a user holds is named as the user knows it.
   const name = phase.type === 'prepare' ? phase.partOf?.id : undefined
-  const owner = { owner: name ?? phase.id, joined: phase.type === 'join' }
+  const owner = { owner: name ?? phase.id, isUndecided: phase.type === 'prepareParticipant' }
   const written = new Map(ops.map(({ key }) => [keyText(key), key]))
   const locks = [...written.values()].map((key): Lock => ({ span: keySpan(key), ...owner, isExclusive: true }))
   for (const { key } of checks) {
     if (!written.has(keyText(key))) locks.push({ span: keySpan(key), ...owner, isExclusive: false })
   }
-  for (const span of joined(ranges)) locks.push({ span, ...owner, isExclusive: false })
+  for (const span of mergedSpans(ranges)) locks.push({ span, ...owner, isExclusive: false })
   return locks
 }
 
@@ -409,7 +410,7 @@ function locksOf({ ops, checks, ranges, phase }: Kept['write']): Lock[] {
  * Joins adjacent spans, as the pages of a scan are. The result does not depend on how a platform
  * sorts equal elements, because spans that begin with the same key are joined.
  */
-function joined(ranges: readonly RangeCheck[]): Span[] {
+function mergedSpans(ranges: readonly RangeCheck[]): Span[] {
   const spans = ranges
     .map(({ from, to }) => rangeSpan(from, to))
     .filter(span => !isEmpty(span))

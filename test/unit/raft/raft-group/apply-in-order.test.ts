@@ -37,14 +37,14 @@ it('a replica that is behind takes the decision that counts, not a late one afte
         throw error
       },
     })
-  apply(entry({ type: 'openSession', session }), written(1, { type: 'join', id, home: groupId(3) }, ops))
+  apply(entry({ type: 'openSession', session }), written(1, { type: 'prepareParticipant', id, home: groupId(3) }, ops))
   // As a snapshot of this moment keeps them.
   const { keys } = undecided
   expect(keys.size).toBe(1)
   apply(
-    written(2, { type: 'decide', id, decision: 'committed', joined: true }, ops),
+    written(2, { type: 'decide', id, decision: 'committed', isParticipant: true }, ops),
     // The home has forgotten the commit, and answers a late question of a participant.
-    written(3, { type: 'decide', id, decision: 'rolledBack', joined: true }),
+    written(3, { type: 'decide', id, decision: 'rolledBack', isParticipant: true }),
   )
   expect(keys.some(({ decision }) => decision === 'committed')).toBe(true)
 })

@@ -62,7 +62,7 @@ const kept: fc.Arbitrary<Kept> = fc.record({
         id: fc.string({ minLength: 1, maxLength: 256 }),
         holdMs: count,
       }),
-      fc.record({ type: fc.constant('join' as const), id, home: fc.nat(100).map(groupId) }),
+      fc.record({ type: fc.constant('prepareParticipant' as const), id, home: fc.nat(100).map(groupId) }),
     ),
   }),
 })

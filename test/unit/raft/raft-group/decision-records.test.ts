@@ -49,17 +49,17 @@ function machine() {
     drop: () => run({ type: 'dissolve', into: cluster }),
     commit: (n: number, startTimestamp: number, write: Partial<Write> = {}) => {
       const phase: Phase = {
-        type: 'settle',
+        type: 'decideAtHome',
         id: id(n),
         commit: { startTimestamp: timestamp(startTimestamp), others: [groupId(1)], applied: [] },
       }
       return run(commandOf({ ...write, phase }))
     },
-    rollBack: (n: number) => run(commandOf({ phase: { type: 'settle', id: id(n), commit: undefined } })),
+    rollBack: (n: number) => run(commandOf({ phase: { type: 'decideAtHome', id: id(n), commit: undefined } })),
   }
 }
 
-it('SET1 the first settlement wins, and a refused commit counts as a rollback', () => {
+it('SET1 the first decision wins, and a refused commit counts as a rollback', () => {
   const { apply, commit, rollBack } = machine()
   expect(commit(1, 1, { ops: put(1) })).toEqual({ type: 'committed', at: 2 })
   expect(rollBack(1)).toEqual({ type: 'decided', decision: 'committed' })
@@ -110,10 +110,10 @@ it('a space is dropped only when no other one needs its decisions', () => {
   drop()
   expect(apply.isDissolved).toBe(false)
   write({ phase: { type: 'forget', ids: [id(1)] } })
-  write({ phase: { type: 'join', id: id(2), home: groupId(2) } })
+  write({ phase: { type: 'prepareParticipant', id: id(2), home: groupId(2) } })
   drop()
   expect(apply.isDissolved).toBe(false)
-  write({ phase: { type: 'decide', id: id(2), decision: 'rolledBack', joined: true } })
+  write({ phase: { type: 'decide', id: id(2), decision: 'rolledBack', isParticipant: true } })
   drop()
   expect(apply.isDissolved).toBe(true)
 })
@@ -124,7 +124,7 @@ it('without transactions across spaces, commands and notes have the formats of e
   write({ ops: put(2), phase: { type: 'prepare', id: 'x', holdMs: 1 } })
   write({ phase: { type: 'decide', id: 'x', decision: 'rolledBack' } })
   expect([entry({ ops: put(1) })[0], apply.metadata(cluster)[0]]).toEqual([3, 5])
-  const joined = entry({ phase: { type: 'join', id: id(1), home: groupId(2) } })
+  const joined = entry({ phase: { type: 'prepareParticipant', id: id(1), home: groupId(2) } })
   expect(joined[0]).toBe(4)
   const older = joined.slice()
   older[0] = 3
@@ -137,9 +137,10 @@ it('PREP5 PREP6 held parts join as they are, and are held again after a rollback
   const { apply, write } = machine()
   const partOf = { home: groupId(0), id: 'order' }
   const held = { id: id(7), holdMs: 5, partOf }
-  const join = (n: number) => write({ phase: { type: 'join', id: id(n), home: groupId(0), held } })
+  const prepareParticipant = (n: number) =>
+    write({ phase: { type: 'prepareParticipant', id: id(n), home: groupId(0), held } })
   const decide = (n: number, decision: 'committed' | 'rolledBack') => {
-    const phase: Phase = { type: 'decide', id: id(n), decision, joined: true }
+    const phase: Phase = { type: 'decide', id: id(n), decision, isParticipant: true }
     return write({ phase, ops: decision === 'committed' ? put(1) : [] })
   }
   /** The kept phases, as a restart reads them. */
@@ -151,24 +152,27 @@ it('PREP5 PREP6 held parts join as they are, and are held again after a rollback
     expect(again.metadata(cluster)).toEqual(apply.metadata(cluster))
     return again.prepared.export().kept.map(({ write: { phase } }) => phase)
   }
-  expect(join(1)).toEqual({ type: 'unknown' })
+  expect(prepareParticipant(1)).toEqual({ type: 'unknown' })
   expect(write({ phase: { type: 'prepare', ...held }, ops: put(1) })).toMatchObject({ type: 'committed' })
   expect(write({ ops: put(1) })).toEqual({ type: 'held', by: 'order' })
   expect(write({ phase: { type: 'decide', id: id(7), decision: 'committed' }, ops: put(1) })).toEqual({
     type: 'unknown',
   })
   expect(phases()).toEqual([{ type: 'prepare', ...held }])
-  expect([join(1), join(2)]).toMatchObject([{ type: 'committed' }, { type: 'busy', by: id(1) }])
-  expect(phases()).toEqual([{ type: 'join', id: id(1), home: 0, held }])
+  expect([prepareParticipant(1), prepareParticipant(2)]).toMatchObject([
+    { type: 'committed' },
+    { type: 'busy', by: id(1) },
+  ])
+  expect(phases()).toEqual([{ type: 'prepareParticipant', id: id(1), home: 0, held }])
   expect(write({ ops: put(1) })).toEqual({ type: 'busy', by: id(1) })
   decide(1, 'rolledBack')
   expect(phases()).toEqual([{ type: 'prepare', ...held }])
   // A frozen group changes nothing.
   const ranges = [{ from: undefined, to: undefined, at: timestamp(0), count: 0 }]
-  write({ phase: { type: 'join', id: id(3), home: groupId(0), freezes: true }, ranges })
-  expect(join(4)).toEqual({ type: 'busy', by: id(3) })
+  write({ phase: { type: 'prepareParticipant', id: id(3), home: groupId(0), freezes: true }, ranges })
+  expect(prepareParticipant(4)).toEqual({ type: 'busy', by: id(3) })
   decide(3, 'rolledBack')
-  expect([join(5), decide(5, 'committed')]).toMatchObject([{ type: 'committed' }, { type: 'committed' }])
+  expect([prepareParticipant(5), decide(5, 'committed')]).toMatchObject([{ type: 'committed' }, { type: 'committed' }])
   expect(apply.prepared.size).toBe(0)
   expect(write({ ops: put(1) })).toMatchObject({ type: 'committed' })
 })
@@ -178,7 +182,7 @@ it('the home commits its part of a held transaction once, with the decision', ()
   const parts = { id: id(7), others: [groupId(3)], keys: 2 }
   const settle = (n: number, ops: Write['ops']) => {
     const commit = { startTimestamp: apply.timestamp, others: parts.others, applied: [], held: 'order' }
-    return write({ phase: { type: 'settle', id: id(n), commit }, ops })
+    return write({ phase: { type: 'decideAtHome', id: id(n), commit }, ops })
   }
   write({ phase: { type: 'prepare', id: 'order', holdMs: 5, parts }, ops: put(1) })
   expect(apply.metadata(cluster)[0]).toBe(6)

@@ -145,8 +145,13 @@ const outcomeOf = (applied: Applied | undefined): string =>
   applied?.type === 'writes' ? (applied.writes[0] as AppliedWrite).outcome.type : 'none'
 const prepare = (id: string): Phase => ({ type: 'prepare', id, holdMs: 1000 })
 const decide = (id: string, decision: Decision): Phase => ({ type: 'decide', id, decision })
-const join = (id: string): Phase => ({ type: 'join', id, home: groupId(1) })
-const decideJoined = (id: string, decision: Decision): Phase => ({ type: 'decide', id, decision, joined: true })
+const prepareParticipant = (id: string): Phase => ({ type: 'prepareParticipant', id, home: groupId(1) })
+const decideParticipant = (id: string, decision: Decision): Phase => ({
+  type: 'decide',
+  id,
+  decision,
+  isParticipant: true,
+})
 
 /** The expected behavior in a few lines. */
 class Model {
@@ -163,7 +168,10 @@ class Model {
     if (isStored(phase) && (this.held.has(phase.id) || this.decided.has(phase.id))) return [{ type: 'exists' }]
     const blockers = [...this.held].filter(([, { write: one }]) => blocks(one, write))
     if (blockers.length === 0) return [{ type: 'committed', at }]
-    return blockers.map(([by, { write: one }]) => ({ type: one.phase?.type === 'join' ? 'busy' : 'held', by }))
+    return blockers.map(([by, { write: one }]) => ({
+      type: one.phase?.type === 'prepareParticipant' ? 'busy' : 'held',
+      by,
+    }))
   }
 
   private conflict({ checks, ranges }: Write): unknown {
@@ -188,7 +196,7 @@ class Model {
       return isSame ? { type: 'committed', at: known.at } : { type: 'decided', decision: known.decision }
     }
     const held = this.held.get(phase.id)
-    if (held === undefined || (held.write.phase?.type === 'join') !== (phase.joined === true))
+    if (held === undefined || (held.write.phase?.type === 'prepareParticipant') !== (phase.isParticipant === true))
       return { type: 'unknown' }
     const isWhole = phase.decision !== 'committed' || JSON.stringify(held.write.ops) === JSON.stringify(ops)
     return isWhole ? { type: 'committed', at } : { type: 'unready' }
@@ -203,7 +211,7 @@ class Model {
     }
     if (phase?.type === 'decide') {
       this.held.delete(phase.id)
-      if (!phase.joined) this.decided.set(phase.id, { decision: phase.decision, at })
+      if (!phase.isParticipant) this.decided.set(phase.id, { decision: phase.decision, at })
     }
     for (const op of ops) {
       if (op.type === 'put') this.state.set(op.key[0]!, { at, value: op.value[0]! })
@@ -220,7 +228,7 @@ function blocks(held: Write, write: Write): boolean {
     one.ranges.some(({ from, to }) => key >= from![0]! && key < to![0]!)
   for (let key = 0; key < keysMax; key++) {
     if (writes(write, key) && (writes(held, key) || looks(held, key))) return true
-    const depends = write.phase !== undefined || held.phase?.type === 'join'
+    const depends = write.phase !== undefined || held.phase?.type === 'prepareParticipant'
     if (depends && looks(write, key) && writes(held, key)) return true
   }
   return false
@@ -228,7 +236,7 @@ function blocks(held: Write, write: Write): boolean {
 
 const ids = ['one', 'two', 'three', 'four', 'five']
 /** Ids of transactions across spaces have this form. */
-const joinedId = (id: string): string => `${ids.indexOf(id)}`.repeat(32)
+const participantId = (id: string): string => `${ids.indexOf(id)}`.repeat(32)
 const key = fc.nat(keysMax - 1)
 const step = fc.record({
   kind: fc.constantFrom(
@@ -238,10 +246,10 @@ const step = fc.record({
     'prepare',
     'decide',
     'decide',
-    'join',
-    'join',
-    'decideJoined',
-    'decideJoined',
+    'prepareParticipant',
+    'prepareParticipant',
+    'decideParticipant',
+    'decideParticipant',
     'repeat',
   ),
   id: fc.constantFrom(...ids),
@@ -254,15 +262,18 @@ const step = fc.record({
 })
 type Step = typeof step extends fc.Arbitrary<infer T> ? T : never
 
-const phases: Readonly<Record<string, (id: string) => Phase>> = { prepare, join: id => join(joinedId(id)) }
+const phases: Readonly<Record<string, (id: string) => Phase>> = {
+  prepare,
+  prepareParticipant: id => prepareParticipant(participantId(id)),
+}
 
 /** Conditions usually hold, because a client prepares right after reading. */
 function commandOf(model: Model, serial: number, version: number, one: Step): Command {
   const { kind, id, decision, keys, range } = one
   if (kind === 'decide') return writeOf(serial, { phase: decide(id, decision) })
-  if (kind === 'decideJoined') {
+  if (kind === 'decideParticipant') {
     const known = decision === 'expired' ? 'rolledBack' : decision
-    return writeOf(serial, { phase: decideJoined(joinedId(id), known) })
+    return writeOf(serial, { phase: decideParticipant(participantId(id), known) })
   }
   const ops = keys.map(({ key: of, value, removes }): WriteOp => {
     return removes ? { type: 'delete', key: bytes(of) } : put(of, value)
@@ -360,7 +371,7 @@ describe('prepared transactions in the state machine', () => {
                 {
                   write: { phase },
                 },
-              ]) => (phase?.type === 'join' ? id : []),
+              ]) => (phase?.type === 'prepareParticipant' ? id : []),
             ),
           )
         }

@@ -39,7 +39,7 @@ export class Client {
   private readonly name: string
   private readonly world: World
   private readonly sender: Sender
-  private readonly settlement: CoordinatorDriver
+  private readonly driver: CoordinatorDriver
   private readonly asks = new Set<() => void>()
   isIdle = true
 
@@ -48,7 +48,7 @@ export class Client {
     this.world = world
     const { network, groups } = world
     this.sender = new Sender(network, groups)
-    this.settlement = new CoordinatorDriver({
+    this.driver = new CoordinatorDriver({
       clock: { now: () => network.nowMs },
       random: { fill: bytes => network.random.fill(bytes) },
       write: this.sender.write,
@@ -60,7 +60,7 @@ export class Client {
   async run(): Promise<void> {
     while (!this.world.network.isCalm) {
       this.isIdle = false
-      await this.transaction(this.draw())
+      await this.transaction(this.generate())
     }
     this.isIdle = true
   }
@@ -73,7 +73,7 @@ export class Client {
 
   tick(): void {
     this.sender.tick()
-    this.settlement.tick()
+    this.driver.tick()
     for (const ask of this.asks) if (this.world.network.random.chance(0.3)) ask()
   }
 
@@ -83,10 +83,10 @@ export class Client {
     this.asks.clear()
   }
 
-  private draw(): Plan[] {
+  private generate(): Plan[] {
     const { network, groups, nextElement } = this.world
     const { random } = network
-    if (this.world.isNarrow) return this.drawNarrow()
+    if (this.world.isNarrow) return this.generateNarrow()
     const writes = random.chance(0.6)
     const chosen = random.shuffle([...groups.values()]).slice(0, random.pick([1, 1, 2, 2, 3]))
     return chosen.map(group => {
@@ -102,7 +102,7 @@ export class Client {
   }
 
   /** One writes two groups, one reads and writes within a group, and one only reads. */
-  private drawNarrow(): Plan[] {
+  private generateNarrow(): Plan[] {
     const { network, groups, nextElement } = this.world
     const [here, there] = [...groups.values()] as [ModelGroup, ModelGroup]
     const plan = (group: ModelGroup, ...keys: (readonly [number, number | undefined])[]): Plan => {
@@ -193,7 +193,7 @@ export class Client {
     }
     const transaction = { home: there ?? { group: home, checks: [], ranges: [], ops: [] }, others, idempotencyKey }
     return new Promise(done => {
-      this.settlement.commit(transaction, 30_000, result => done(endingOf(result)))
+      this.driver.commit(transaction, 30_000, result => done(endingOf(result)))
     })
   }
 

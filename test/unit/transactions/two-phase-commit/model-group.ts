@@ -112,8 +112,8 @@ export class ModelGroup {
     this.sender = new Sender(this.network, this.groups)
     this.leaderTerm++
     if (this.machine.applied === 0) return
-    const note = decodeMetadata(this.machine.metadata(cluster))
-    if (!note.ok) throw note.error
+    const metadata = decodeMetadata(this.machine.metadata(cluster))
+    if (!metadata.ok) throw metadata.error
     const rows = this.engine.peek(view => {
       const found: { key: Uint8Array; value: Uint8Array }[] = []
       for (let key = 0; key < keysOfGroup; key++) {
@@ -125,7 +125,7 @@ export class ModelGroup {
     this.engine = new MemoryEngine()
     this.engine.load(rows.value, () => {})
     this.machine = new ApplyMachine(this.engine, cluster)
-    this.machine.install(note.value, () => {})
+    this.machine.install(metadata.value, () => {})
     this.undecided.reset(this.machine.prepared.undecided)
   }
 

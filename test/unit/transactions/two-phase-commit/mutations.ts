@@ -12,7 +12,10 @@ export const commitMutations: readonly (Mutation & { readonly name: string })[] 
     name: 'a write may depend on what an undecided transaction replaces',
     file: 'src/engine/raft-group/state-machine/prepared.ts',
     edits: [
-      ['if (phase === undefined && this.joined === 0) return undefined', 'if (phase === undefined) return undefined'],
+      [
+        'if (phase === undefined && this.undecidedCount === 0) return undefined',
+        'if (phase === undefined) return undefined',
+      ],
     ],
   },
   {
@@ -21,7 +24,7 @@ export const commitMutations: readonly (Mutation & { readonly name: string })[] 
     edits: [
       [
         'const command = this.machine.prepared.filled(',
-        `if (write.phase?.type === 'settle' && write.phase.commit && this.network.random.chance(0.05))
+        `if (write.phase?.type === 'decideAtHome' && write.phase.commit && this.network.random.chance(0.05))
           return { type: 'committed', at: this.newest }
         const command = this.machine.prepared.filled(`,
       ],
@@ -31,10 +34,7 @@ export const commitMutations: readonly (Mutation & { readonly name: string })[] 
     name: 'a participant rolls back by itself',
     file: 'src/engine/two-phase-commit/resolver.ts',
     edits: [
-      [
-        "commands.push({ type: 'undo', id, home })",
-        "commands.push({ type: 'decide', id, to: undefined, commits: false })",
-      ],
+      ["commands.push({ type: 'abort', id, home })", "commands.push({ type: 'abortParticipant', id, to: undefined })"],
     ],
   },
   {
@@ -61,7 +61,7 @@ export const commitMutations: readonly (Mutation & { readonly name: string })[] 
     edits: [["if (reply !== 'unanswered') return this.conclude(reply === 'committed')", 'return this.conclude(false)']],
   },
   {
-    name: 'the age of a transaction is taken after its first join',
+    name: 'the age of a transaction is taken after its first prepare',
     file: 'src/engine/cluster/spaces/coordinator-driver.ts',
     edits: [['const commit = { startTimestamp,', 'const commit = { startTimestamp: this.deps.newest(home.group),']],
   },
@@ -80,8 +80,8 @@ export const commitMutations: readonly (Mutation & { readonly name: string })[] 
     file: 'src/engine/raft-group/state-machine/phased-writes.ts',
     edits: [
       [
-        "if (phase?.type === 'settle') this.decisionRecords.decide(phase, refusal !== undefined, at)",
-        "if (phase?.type === 'settle') refusal ?? this.decisionRecords.decide(phase, false, at)",
+        "if (phase?.type === 'decideAtHome') this.decisionRecords.decide(phase, refusal !== undefined, at)",
+        "if (phase?.type === 'decideAtHome') refusal ?? this.decisionRecords.decide(phase, false, at)",
       ],
     ],
   },
