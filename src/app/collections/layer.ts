@@ -124,7 +124,7 @@ export function layerOf<C extends CollectionDefinitions>(
       const made = definitions.map(definition => [definition.name, new DocumentCollection(space, definition)] as const)
       return {
         collections: Object.freeze(Object.fromEntries(made)) as unknown as Collections<C>,
-        isBuildStuck: () => space.builder.isStuck(),
+        builder: space.builder,
         reading: (state, noConsistency) =>
           readersIn<C>(state, noConsistency, definitions, space.catalogs.copy(), space.failed),
         within(transaction) {

@@ -3,10 +3,11 @@
  * indexes, one task at a time. Each call of a collection may start it, and so does the repair of
  * the documents that a migration has left.
  *
- *   state    meaning                                         next
- *   idle     nothing to do, or a read or write has failed    working, if a call finds a task
- *   working  it takes the next task from the newest catalog  idle, resting
- *   resting  the tasks that are left would fail again        as idle, after five seconds or a repair
+ *   state        meaning                                   next
+ *   idle         nothing to do                             working, if a call finds a task
+ *   working      takes the next task from the catalog      idle, interrupted, resting
+ *   interrupted  a read or write has failed, by a timeout  as idle; on a host also by a timer
+ *   resting      the tasks that are left would fail again  as idle, after five seconds or a repair
  */
 
 import { assert } from '../../../base/assert.ts'
@@ -76,6 +77,7 @@ type State =
   /** In the catalog `settled`, there was nothing to do. */
   | { readonly type: 'idle'; readonly settled?: KnownCatalog }
   | { readonly type: 'working'; readonly ended: Promise<void> }
+  | { readonly type: 'interrupted' }
   | { readonly type: 'resting'; readonly untilMs: number }
 
 export class IndexBuilder {
@@ -91,6 +93,7 @@ export class IndexBuilder {
   /** Undefined for a space: a watch would keep it open, and each of its readers has a builder. */
   private readonly watches: Map<Definition, Cancel> | undefined
   private state: State = { type: 'idle' }
+  private retryMs: number | undefined
   /**
    * What this handle has done for an index, by its number.
    * - `building`: it builds the index, and need not wait for another peer.
@@ -132,13 +135,18 @@ export class IndexBuilder {
     this.repairs = new IndexRepairs(this.background)
   }
 
-  /**
-   * Whether all that is left has failed, and would fail again. Otherwise the caller waits for the
-   * work, so this resumes it after an interruption.
-   */
+  /** Whether all that is left has failed, and would fail again. */
   isStuck(): boolean {
-    if (this.state.type === 'idle') this.notice()
     return this.state.type === 'resting'
+  }
+
+  /**
+   * Resumes interrupted work after this delay, and not only at the next call. A host needs
+   * that, because the reads of its guests call no collection. Other programs get no such timer: it
+   * would keep their process alive for as long as the failure lasts.
+   */
+  retryAfter(delayMs: number): void {
+    this.retryMs = delayMs
   }
 
   /** Called after each call that has read the catalog. */
@@ -249,6 +257,7 @@ export class IndexBuilder {
 
   private async work(): Promise<void> {
     const stuck = new Set<Stuck>()
+    let end: State = { type: 'interrupted' }
     try {
       await loadTextRules(...this.definitions)
       for (;;) {
@@ -263,8 +272,11 @@ export class IndexBuilder {
         })
         if (outcome === 'stuck') stuck.add(task.declared ?? task.definition)
       }
+      end = { type: 'idle' }
     } finally {
-      this.state = stuck.size === 0 ? { type: 'idle' } : { type: 'resting', untilMs: this.core.clock.now() + restMs }
+      this.state = stuck.size === 0 ? end : { type: 'resting', untilMs: this.core.clock.now() + restMs }
+      if (this.state.type === 'interrupted' && this.retryMs !== undefined)
+        this.core.clock.after(this.retryMs, () => this.state === end && this.notice())
     }
   }
 

@@ -60,8 +60,6 @@ export class HostDocuments {
   readonly misfits: Misfits
   readonly migrated = new MigratedRows()
   readonly early = new EarlyDocuments()
-  /** As in `SpaceDocuments`. */
-  readonly isBuildStuck: () => boolean
   private readonly core: Data
   private readonly memory: CatalogMemory
   private owners: ReadonlyMap<number, RowOwner> = new Map()
@@ -70,10 +68,9 @@ export class HostDocuments {
   numbering: object = {}
 
   /** @throws VALIDATION */
-  constructor(core: Data, collections: CollectionDefinitions, isBuildStuck = () => false, print?: Definition['print']) {
+  constructor(core: Data, collections: CollectionDefinitions, print?: Definition['print']) {
     provideTextRules(textRules)
     this.core = core
-    this.isBuildStuck = isBuildStuck
     this.misfits = new Misfits(core)
     this.memory = new CatalogMemory(undefined, () => core.timeline?.() ?? '')
     this.definitions = definitionsOf(collections, true, print).map(one => ({ ...one, now: () => core.clock.wall() }))

@@ -65,7 +65,7 @@ export type { Destination } from './way-in.ts'
 /** How long a host waits for new indexes before it admits guests. */
 const buildMs = 30_000
 const pauseMs = 100
-const resumeMs = 1_000
+const buildRetryMs = 1_000
 
 export interface GuestRoomOptions {
   /** The database, opened with the collections of the rules. */
@@ -116,7 +116,6 @@ export class GuestHost implements OpenRoom {
   private readonly outdated = new Set<string>()
   /** The timeline in which the rules of this host are in force. */
   private admitsTo: { readonly timeline: string | undefined } | undefined
-  private cancelResume: (() => void) | undefined
   private isClosed = false
 
   /** @throws VALIDATION */
@@ -146,10 +145,8 @@ export class GuestHost implements OpenRoom {
         return { guests: this, release: () => {} }
       },
     }
-    const isBuildStuck = (): boolean => spaceRefOf(db).documents?.()?.isBuildStuck() === true
     this.documents =
-      rules.collections &&
-      new HostDocuments(core, rules.collections, isBuildStuck, text => printOnce({ rules, print }, text))
+      rules.collections && new HostDocuments(core, rules.collections, text => printOnce({ rules, print }, text))
     assertKeepMutators(this.documents?.definitions ?? [], rules.calls)
     this.db = db
     const inForce = { version: rules.version, hash: gateway.rulesHash }
@@ -251,7 +248,6 @@ export class GuestHost implements OpenRoom {
 
   close(): void {
     this.isClosed = true
-    this.cancelResume?.()
     this.admitsTo = undefined
     this.guard.close()
     this.oldRows.close()
@@ -266,35 +262,26 @@ export class GuestHost implements OpenRoom {
   private async untilBuilt(documents: HostDocuments): Promise<void> {
     const { clock, core } = this.deps
     const untilMs = clock.now() + buildMs
+    const builder = spaceRefOf(this.db).documents?.()?.builder
+    builder?.retryAfter(buildRetryMs)
     try {
       while (!this.isClosed && clock.now() < untilMs) {
         await this.loadDocuments()
         if (documents.isBuilt) return
         // If the level cannot rise, there is nothing to wait for.
         await requireLevelIn(core, documents.level, untilMs - clock.now())
-        if (documents.isBuildStuck()) return
+        if (builder?.isStuck()) return
         await pause(clock, pauseMs)
       }
     } catch {
       // The guard tries again, and reports what is wrong.
     }
     await this.beginMigrations()
-    this.keepBuilding(documents)
   }
 
   /** The builder writes the same versions later, and reports what keeps it from that. */
   private async beginMigrations(): Promise<void> {
     if (!this.isClosed) await this.documents!.beginMigrations().catch(() => {})
-  }
-
-  /**
-   * A timeout interrupts a build until the next call of a collection, and guests' reads make none.
-   */
-  private keepBuilding(documents: HostDocuments): void {
-    if (this.isClosed) return
-    this.cancelResume = this.deps.clock.after(resumeMs, () => {
-      if (!documents.isBuilt && !documents.isBuildStuck()) this.keepBuilding(documents)
-    })
   }
 
   private async loadDocuments(): Promise<void> {

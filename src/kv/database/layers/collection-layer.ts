@@ -178,11 +178,8 @@ export interface CollectionLayer<C> {
 /** The collections in the data of one space. */
 export interface SpaceDocuments<C> {
   readonly collections: Collections<C>
-  /**
-   * Whether a migration or an index cannot go on, as with a document that does not fit. Resumes one
-   * that was only interrupted.
-   */
-  isBuildStuck(): boolean
+  /** Migrates documents and builds indexes in the background. */
+  readonly builder: { isStuck(): boolean; retryAfter(delayMs: number): void }
   /** The collections inside a transaction. Called at most once per transaction. */
   within(transaction: TransactionAccess): TransactionDocuments<C>
   /**
