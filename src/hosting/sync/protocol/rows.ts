@@ -2,6 +2,7 @@
 import { collectionsTag } from '../../../kv/encoding/range.ts'
 
 export const isRow = (key: Uint8Array): boolean => key[0] === collectionsTag
-/** The row that says which collections there are (`collections/format/layout.ts`). */
-export const catalogRow = Uint8Array.of(collectionsTag, 0, 0)
+/**
+ * Whether this is the row that says which collections there are (`collections/format/layout.ts`).
+ */
 export const isCatalog = (key: Uint8Array): boolean => key.length === 3 && isRow(key) && key[1] === 0 && key[2] === 0
