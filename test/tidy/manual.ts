@@ -8,7 +8,7 @@ import ts from 'typescript'
 import type { Tree, Violation } from './tree.ts'
 
 /** Pages whose code spans name source files, by the end of their paths. */
-const namesSources = /^(docs\/internals\/|src\/README\.md$|CONTRIBUTING\.md$)/
+const namesSources = /^(docs\/internals\/|src\/(\w+\/)?README\.md$|CONTRIBUTING\.md$)/
 
 const columnsMax = 100
 
