@@ -397,7 +397,7 @@ export interface RendezvousServer {
  *       at a time: the server ends the former one.
  */
 export interface WitnessOffer {
-  /** Random bytes that the server has drawn for this connection. */
+  /** Random bytes that the server has generated for this connection. */
   readonly challenge: Uint8Array
   open(): Pipe
 }

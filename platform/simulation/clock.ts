@@ -63,9 +63,9 @@ export class SimulatedTime {
     for (const rearm of [...this.waiting]) rearm()
   }
 
-  /** The clock for one life of the process. */
+  /** The clock for one incarnation of the process. */
   clockOf(incarnation: Incarnation): Clock {
-    // Timers of the previous life are void.
+    // Timers of the previous incarnation are void.
     this.waiting.clear()
     return {
       now: () => this.now(),

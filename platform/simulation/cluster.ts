@@ -137,7 +137,7 @@ export class SimulatedPeer<C extends CollectionDefinitions = NoNames, M = NoName
   }
 
   /**
-   * The database of the current life.
+   * The database of the current incarnation.
    * @throws HarmonyError CLOSED between a crash and the next `open`.
    */
   get db(): Database<C, M> {

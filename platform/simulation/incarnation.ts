@@ -1,7 +1,7 @@
 /**
- * One life of a simulated process, from its start to its crash. Every callback into the process
- * passes through here. After `kill` none is called. While the process is frozen they are held back,
- * and `thaw` calls them in the order of their arrival.
+ * One incarnation of a simulated process, from its start to its crash. Every callback into the
+ * process passes through here. After `kill` none is called. While the process is frozen they are
+ * held back, and `thaw` calls them in the order of their arrival.
  */
 import { assert } from '../../src/base/assert.ts'
 import type { Cancel } from '../../src/platform.ts'
@@ -9,7 +9,7 @@ import type { Scheduler } from './scheduler.ts'
 
 export class Incarnation {
   readonly name: string
-  /** 1 for the first life. */
+  /** 1 for the first incarnation. */
   readonly life: number
   private readonly scheduler: Scheduler
   private living = true

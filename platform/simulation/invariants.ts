@@ -147,8 +147,8 @@ export class Invariants {
   }
 
   /**
-   * Terms and commit indexes never decrease within one life (paper, 5.1, and figure 2: volatile
-   * state "increases monotonically").
+   * Terms and commit indexes never decrease within one incarnation (paper, 5.1, and figure 2:
+   * volatile state "increases monotonically").
    */
   private monotonicity({ cluster, id, term, commit, applied }: ObservedPeer): void {
     const name = `${id} ${cluster}`

@@ -27,7 +27,7 @@ export interface ProcessOptions {
   readonly domain?: string | undefined
 }
 
-/** Everything that belongs to one life of a process. */
+/** Everything that belongs to one incarnation of a process. */
 interface Life {
   readonly incarnation: Incarnation
   readonly platform: Platform
@@ -81,7 +81,7 @@ export class SimulatedProcess {
     return this.current().rendezvous
   }
 
-  /** The disk as opened by this life; the same object each time. */
+  /** The disk as opened by this incarnation; the same object each time. */
   get directory(): Directory {
     const life = this.current()
     if (life.directory === undefined) {
@@ -111,7 +111,9 @@ export class SimulatedProcess {
     })
   }
 
-  /** Opens the disk as a host opens a directory: LOCKED while this or another life holds it. */
+  /**
+   * Opens the disk as a host opens a directory: LOCKED while this or another incarnation holds it.
+   */
   openDirectory(done: Completion<Directory>): void {
     const { incarnation } = this.current()
     incarnation.soon('open directory', () => {
@@ -134,8 +136,8 @@ export class SimulatedProcess {
   }
 
   /**
-   * Starts a new life on the data of the last one. The caller has to create a new peer on the new
-   * ports.
+   * Starts a new incarnation on the data of the last one. The caller has to create a new peer on
+   * the new ports.
    */
   restart(): void {
     assert(!this.running, `${this.name} is running`)

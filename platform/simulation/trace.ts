@@ -97,7 +97,7 @@ export interface TracedCall {
 export type TraceEvent =
   | ({ readonly event: StateEvent } & TracedState)
   | ({ readonly event: 'sent' | 'received'; readonly message: TracedMessage } & TracedState)
-  /** Its process starts a life under this id. */
+  /** Its process starts an incarnation under this id. */
   | { readonly event: 'start'; readonly peer: string; readonly id: string }
   | { readonly event: 'crash'; readonly peer: string }
   /** The peer received a snapshot, whose last included entry is `index`. */

@@ -18,7 +18,7 @@ export type Lsn = Branded<number, 'Lsn'>
  */
 export type PeerId = Branded<string, 'PeerId'>
 /**
- * 32 lower-case hex digits, drawn at random when a group is created; stores with different ones
+ * 32 lower-case hex digits, generated at random when a group is created; stores with different ones
  * never mix.
  */
 export type ClusterId = Branded<string, 'ClusterId'>

@@ -39,7 +39,7 @@ async function storedSeed({ request: { name, storage }, opening }: ReplicaStoreO
     if (hasDrafts && readLocal(key) !== offered) throw error
     return offered
   })
-  // Another tab may have drawn a seed at the same time, and stored it first.
+  // Another tab may have generated a seed at the same time, and stored it first.
   if (inherited === undefined) writeLocal(key, stored)
   return valid(stored) ?? offered
 }

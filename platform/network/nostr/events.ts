@@ -9,8 +9,8 @@
  *   topic     HKDF-SHA256(secret, no salt, info = 'topic'), 32 bytes in hexadecimal digits
  *   key       the same with info = 'key'
  *
- * Relays demand a signature. Its key is drawn for each session, and says nothing about the peer.
- * Receivers do not verify it: only a member can make a content that decrypts.
+ * Relays demand a signature. Its key is generated for each session, and says nothing about the
+ * peer. Receivers do not verify it: only a member can make a content that decrypts.
  */
 import { xchacha20poly1305 } from '@noble/ciphers/chacha.js'
 import { schnorr } from '@noble/curves/secp256k1.js'

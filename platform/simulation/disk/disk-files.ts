@@ -1,6 +1,6 @@
 /**
- * The two kinds of file on a simulated disk, as one life of its process has them open. A sync
- * covers everything written before the call. It becomes durable only when the process is told,
+ * The two kinds of file on a simulated disk, as one incarnation of its process has them open. A
+ * sync covers everything written before the call. It becomes durable only when the process is told,
  * which is the worst case that the rules allow. Completions of one method keep the order of the
  * calls (PORT1).
  */

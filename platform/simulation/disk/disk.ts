@@ -3,7 +3,7 @@
  * failed syncs or reads, a lack of space, rot and misdirected writes. The seed determines which
  * unsynced bytes survive a crash; see `platform/simulation/disk/stored-file.ts`.
  *
- * One life of a process holds it at a time (rule DIR4). A crash releases it.
+ * One incarnation of a process holds it at a time (rule DIR4). A crash releases it.
  */
 import { assert } from '../../../src/base/assert.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
@@ -89,7 +89,7 @@ export class SimulatedDisk implements FileDeps {
     this.synchronousReads = reads === 'synchronous'
   }
 
-  /** Errors: LOCKED while another life holds it. */
+  /** Errors: LOCKED while another incarnation holds it. */
   open(incarnation: Incarnation, events?: SlotEvents): Directory | HarmonyError {
     if (this.holder !== undefined) {
       return new HarmonyError('LOCKED', `the disk ${this.name} is in use by ${this.holder.incarnation.name}`)
@@ -178,8 +178,8 @@ export class SimulatedDisk implements FileDeps {
 
   /**
    * Fills the disk or cuts its power just before the given operation from now (1: the next), in
-   * this life or a later one. Without power nothing reaches the disk, and no sync completes. A test
-   * that sees `powerLost` then crashes the process after the current event.
+   * this incarnation or a later one. Without power nothing reaches the disk, and no sync completes.
+   * A test that sees `powerLost` then crashes the process after the current event.
    */
   strike(operations: number, kind: DiskFault): void {
     assert(operations >= 1, 'a fault can strike only a future operation')

@@ -41,7 +41,7 @@ interface Session {
   closed: boolean
 }
 
-/** One life of the server's witness. The server is down once it has ended. */
+/** One incarnation of the server's witness. The server is down once it has ended. */
 interface Witness {
   readonly process: Incarnation
   accept(pipe: Pipe, challenge: Uint8Array, from: string): void

@@ -323,8 +323,9 @@ export class DocumentCollection extends Handle implements Collection<Fields, Fie
   }
 
   /**
-   * A migration may draw values, such as a random default, and another peer would draw others. So
-   * such documents are stored before they are returned. Only a linearizable read can wait for that.
+   * A migration may generate values, such as a random default, and another peer would generate
+   * others. So such documents are stored before they are returned. Only a linearizable read can
+   * wait for that.
    */
   private async persisted<T extends readonly (Fields | undefined)[] | number>(
     { consistency, timeoutMs }: CoreReadOptions,

@@ -116,7 +116,7 @@ export class DraftDriver implements SentDrafts {
   /** `StoredDraft.author` of this handle's mutators, from their first call on. */
   private author: Uint8Array | undefined
   private lock: OpeningLock | undefined
-  /** Resolves when the defaults that previews have drawn so far are stored. */
+  /** Resolves when the defaults that previews have generated so far are stored. */
   private saved: Promise<unknown> = Promise.resolve()
   /** The drafts whose defaults or base the outbox has refused. */
   private readonly unsaved = new Set<Call>()
@@ -494,7 +494,7 @@ export class DraftDriver implements SentDrafts {
         this.dispatch({ type: 'not stored', draft, refusal: { reason, cause } })
       },
     )
-    // The draft's argument may be an id that an earlier draft has drawn.
+    // The draft's argument may be an id that an earlier draft has generated.
     draft.onAdding(Promise.all([adding, this.saved]).then(() => {}))
   }
 

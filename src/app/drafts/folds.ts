@@ -1,10 +1,10 @@
 /**
  * A *fold* takes the unsent drafts of a field out of the outbox, except for the newest, their
- * *heir*. It is one pass under the outbox lock, by the page that types.
+ * successor (`heir`). It is one pass under the outbox lock, by the page that types.
  *
  * D44  Only a field that is behind is folded: the device is cut off, or a guest's window holds its
- *      drafts with `editText`. The heir overwrites the others, and no pending draft lies between
- *      them. Creators stay. An heir whose preview fails replaces only drafts that fail, too.
+ *      drafts with `editText`. The successor overwrites the others, and no pending draft lies between
+ *      them. Creators stay. A successor whose preview fails replaces only drafts that fail, too.
  *      One that can get no preview replaces all.
  *      Plain values that were typed while connected stay: a rule may refuse only a later one.
  *
@@ -119,7 +119,7 @@ export class Folds {
     return isPreviewed && run.pace === 'behind' && texts.length > 0
   }
 
-  /** @param next The draft just after `call`: the heir, or one that it replaces. */
+  /** @param next The draft just after `call`: the successor, or one that it replaces. */
   private mayReplace(heir: Call, call: Call, next: Call): boolean {
     if (call.keystroke?.run !== heir.keystroke!.run || !overwrites(next, call)) return false
     if (call.texts.length === 0 && !call.keystroke.wasCutOff) return false

@@ -85,7 +85,7 @@ export class Hibernation<R> {
 
   /**
    * @param open Called if the room is asleep.
-   * @param isUse False for a hold on behalf of another host.
+   * @param isUse Whether the hold counts as activity. False for one on behalf of another host.
    * @param vacate Called if all rooms are held. It may release holds.
    * @throws What `open` throws; TIMEOUT (`awakeMax`), CLOSED.
    */

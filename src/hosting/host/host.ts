@@ -440,8 +440,8 @@ export class HostCore implements RoomsDeps {
   }
 
   /**
-   * Wakes the room with this id, also in `creating`. In a cell the hold is no use: it ends no
-   * idleness, and the leader decides when the room sleeps.
+   * Wakes the room with this id, also in `creating`. In a cell this does not count as activity:
+   * the room's idle time goes on, and its leader decides when it sleeps.
    * @throws ABSENT if it was deleted.
    */
   attend(room: Named): Promise<Hold> {

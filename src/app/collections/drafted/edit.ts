@@ -116,7 +116,7 @@ function presentEdit(definition: Definition, draft: ChangingDraft, defaults?: De
       ? replacedOf(definition, given)
       : updateOf(definition, draft.id, given, ofRun, { isDrafted: true, ...run, ...ofSteps })
   return ifStored(editOf(fields), current => {
-    // The call may have drawn a default for another variant than the stored one.
+    // The call may have generated a default for another variant than the stored one.
     const isOfVariant = (place: Place, name: string): boolean => {
       const tagged = merged(current, fields)
       return isDeclaredIn(definition, tagged, place, name) || namesFor(names, tagged)(place)?.has(name) === true

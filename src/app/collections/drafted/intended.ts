@@ -40,7 +40,7 @@ export function queryIntentOf(definition: Definition, { kind, query, change }: Q
     if (editsText(change as Fields)) return undefined
     const argumentOf = () => updateArgument(definition, 0, change as Fields, new RecentDocuments())
     const argument = argumentOf()
-    // What the schema draws, such as the id of a new element, is drawn for each document.
+    // What the schema generates, such as the id of a new element, is generated for each document.
     return isSame(argument, argumentOf()) ? { ...intent, steps: [['update', argument]] } : undefined
   } catch {
     return undefined
@@ -51,7 +51,8 @@ const deletionOf = (id: unknown): IntendedEdit => ['delete', encodeDraft({ kind:
 
 function updateArgument(definition: Definition, id: unknown, change: Fields, recent: RecentDocuments): StoredArgument {
   const draft = updateDraft(definition, 'update', [id, change], recent, () => undefined)
-  // The host declines an edit that needs a default, and the page then draws one for each document.
+  // The host declines an edit that needs a default, and the page then generates one for each
+  // document.
   const notes = { ...draft.notes, objectDefaults: [], schemaEffects: undefined }
   return encodeDraft({ ...draft, notes, input: undefined })
 }

@@ -15,7 +15,7 @@ import { isDeclaredIn } from './names.ts'
 import { withObjectDefaults } from './object-defaults.ts'
 
 /**
- * Returns `orInsert`. Both branches get the ids and times that the call has drawn.
+ * Returns `orInsert`. Both branches get the ids and times that the call has generated.
  * @param change With the output of the schema.
  * @throws VALIDATION
  */

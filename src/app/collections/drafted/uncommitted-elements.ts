@@ -1,6 +1,6 @@
 /**
  * The commit of a draft may store an element otherwise than its preview has shown it, as when a
- * host draws another time. An `arrayRemove` of the shown element would then silently leave it.
+ * host generates another time. An `arrayRemove` of the shown element would then silently leave it.
  *
  * So the call records the checksums of such operands. It adds that of the shown list without the
  * operands: a run that finds this list knows that the element is gone.

@@ -162,7 +162,8 @@ function* onceTransformed(
       else warnOfReplacedTime(definition, path, stored, made)
       continue
     }
-    // The schema draws this value at each write, like an ETag. A salted hash depends on its input.
+    // The schema generates this value at each write, like an ETag. A salted hash depends on its
+    // input.
     if (unread.has(path[0]!) && !isSame(made, twin)) continue
     const isUnchanged = isSame(given, stored)
     const isFinal = next !== undefined && isSame(later, made)

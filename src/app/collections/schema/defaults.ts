@@ -39,8 +39,8 @@ export interface DefaultsIn {
   /** The call has an idempotency key, which another database may have used. */
   readonly mayRepeat?: boolean
   /**
-   * The defaults in the input that the call of a draft has drawn. They are recorded as if this run
-   * had drawn them, because a sender of release 0.5 finds them only there.
+   * The defaults in the input that the call of a draft has generated. They are recorded as if this
+   * run had generated them, because a sender of release 0.5 finds them only there.
    */
   readonly ofCall?: Filled
 }

@@ -65,7 +65,7 @@ const piped = (first: Shape[], later: Shape[]): Shape[] =>
   first.some(isContainer) || !later.some(isContainer) ? first : [transform, ...later]
 const isContainer = ({ type }: Shape): boolean => type === 'object' || type === 'list'
 
-/** Zod 4 draws a generated default whenever its definition is copied. */
+/** Zod 4 generates a default again whenever its definition is copied. */
 const zodDefinitions = new WeakMap<object, Fields>()
 
 export function zodDefinition(schema: unknown): Fields {

@@ -27,7 +27,7 @@ export function digestsOf(given: unknown): Digests {
   return { input: digestOf(given), parts }
 }
 
-/** Matches a timestamp inside an id. Two runs within a millisecond draw the same time. */
+/** Matches a timestamp inside an id. Two runs within a millisecond generate the same time. */
 const instant = /(^|\D)[12]\d{12}(\D|$)|T\d\d:\d\d:\d\d\.\d/
 
 /** A shorter value is a choice among few, such as a colour. */
@@ -41,7 +41,7 @@ export function leavesOf([path, value]: Filled[0]): GeneratedId[] {
   )
 }
 
-/** The ids that the schema would draw anew in another run. The document's id comes first. */
+/** The ids that the schema would generate anew in another run. The document's id comes first. */
 export function* generatedIds(definition: Definition, given: unknown, fields: Filled): Coroutine<GeneratedId[]> {
   const leaves = fields.flatMap(leavesOf)
   const key = leaves.find(({ path }) => path[0] === definition.key)

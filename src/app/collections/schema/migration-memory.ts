@@ -2,7 +2,7 @@
  * Documents that were migrated for a read, and are not rewritten yet.
  *
  * K12 A database migrates a stored document once. What its readers have seen is what it stores,
- *     also if `migrate` or a default draws random values or reads the clock.
+ *     also if `migrate` or a default generates random values or reads the clock.
  */
 import { crc32c } from '../../../base/checksum.ts'
 import type { EntryReader } from '../../../kv/ports/entries.ts'

@@ -84,7 +84,9 @@ export class KeptDefaults {
     return this.values.list
   }
 
-  /** Whether a preview has used these defaults. Those that only the sender draws are not stored. */
+  /**
+   * Whether a preview has used these defaults. Those that only the sender generates are not stored.
+   */
   get wereShown(): boolean {
     return this.saving !== undefined || this.written !== undefined || this.stored.revision > 0
   }
@@ -95,8 +97,8 @@ export class KeptDefaults {
 
   /**
    * Gives the defaults to a run. Call the result if the run succeeds: it takes in what the run has
-   * drawn. It returns false if the run has to be repeated, with the same `inheritance`: it has
-   * broken D22, or another run has drawn something else first.
+   * generated. It returns false if the run has to be repeated, with the same `inheritance`: it has
+   * broken D22, or another run has generated something else first.
    */
   lend(defaults: TransactionDefaults, inheritance: Inheritance, shared?: SharedIds): () => boolean {
     const lent = this.values
@@ -144,7 +146,7 @@ export class KeptDefaults {
   private adopt({ revision, bytes }: StoredDefaults): void {
     const { values, base } = decodeDefaults(bytes)
     const isEqual = equalBytes(values.bytes, this.values.bytes)
-    // A tab that has stored only a base has drawn nothing that could replace the values here.
+    // A tab that has stored only a base has generated nothing that could replace the values here.
     if (!isEqual && (values !== none || base === noBase)) {
       this.values = values
       this.era++
@@ -160,7 +162,7 @@ export class KeptDefaults {
 }
 
 export function decodeDefaults(bytes: Uint8Array): { values: Values; base: KeptBase } {
-  // Unreadable defaults are drawn again, so that they do not keep the draft from being sent.
+  // Unreadable defaults are generated again, so that they do not keep the draft from being sent.
   const decoded = decodeValue(bytes)
   const entries: (FilledDefaults & { base?: KeptBase })[] =
     decoded.ok && Array.isArray(decoded.value) ? decoded.value : []

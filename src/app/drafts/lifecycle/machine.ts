@@ -1,5 +1,5 @@
 /**
- * The life of each draft, as one tab sees it. `step` does no I/O: `../driver.ts` performs its
+ * The lifecycle of each draft, as one tab sees it. `step` does no I/O: `../driver.ts` performs its
  * effects. All tabs share the outbox, and the one with the outbox lock sends, in the serials'
  * order.
  *

@@ -41,14 +41,14 @@ export interface Target extends DocumentRef {
   readonly name: string
 }
 
-/** An id that a schema has drawn for a preview, and the document in which it was shown. */
+/** An id that a schema has generated for a preview, and the document in which it was shown. */
 export interface ShownId extends DocumentRef {
   readonly value: unknown
   /** How the id appears in the `names` of a draft that refers to it. */
   readonly name: unknown
   /** The id cannot be in an argument by chance, and no other document can get it. */
   readonly isUnique: boolean
-  /** The host cannot derive the id, and draws another one. */
+  /** The host cannot derive the id, and generates another one. */
   readonly isDrawnAgain: boolean
   /** A host of 0.4 may give the id to another document. These field checksums identify ours. */
   readonly parts: readonly number[] | undefined
@@ -173,7 +173,7 @@ export type Input<D> =
   | { readonly type: 'read' | 'heard'; readonly draft: D; readonly stored: StoredDraft }
   | { readonly type: 'not stored'; readonly draft: D; readonly refusal: Refusal }
   | { readonly type: 'base recorded' | 'creator checked' | 'creator recorded'; readonly drafts: Iterable<D> }
-  /** A preview has drawn defaults. */
+  /** A preview has generated defaults. */
   | { readonly type: 'drawn'; readonly draft: D }
   /** The time of the effect `await author` is over. */
   | { readonly type: 'author late'; readonly draft: D }

@@ -39,7 +39,7 @@ export interface StoredDraft {
   readonly reason: string | undefined
   /** The code of the error that refused it. Release 0.2 stores none. */
   readonly code?: string | undefined
-  /** Absent until a preview has drawn some. */
+  /** Absent until a preview has generated some. */
   readonly defaults?: StoredDefaults
   /** The name of an `OpeningLock`. The draft is not sent while that is held (D23, D25). */
   readonly opening?: string
@@ -91,7 +91,7 @@ export type OutboxChange =
   | { readonly type: 'missed' }
 
 export interface Outbox {
-  /** 16 random bytes, drawn when the outbox was created. */
+  /** 16 random bytes, generated when the outbox was created. */
   readonly id: Uint8Array
   /** Undefined if the outbox has one user at a time. */
   readonly openings?: Openings | undefined

@@ -50,7 +50,7 @@ export interface PreviewDeps extends RecordingDeps {
   argumentOf(call: Call, earlier?: Executions): unknown
   /** Whether the preview leaves out this draft and all later ones. */
   readonly endsBefore?: ((next: Call) => boolean) | undefined
-  /** Stores the defaults that a run has drawn. Never rejects. */
+  /** Stores the defaults that a run has generated. Never rejects. */
   saveDefaults(call: Call): Promise<void>
   /** `Draft.wouldBeRefused` of some drafts has changed. */
   onForeseen(): void

@@ -74,7 +74,7 @@ export class Creators {
     return withDependencies(argument, { creators: creators.map(({ id }) => id), prediction })
   }
 
-  /** The prediction for an edit (D30). An id that a schema has drawn needs none (D23). */
+  /** The prediction for an edit (D30). An id that a schema has generated needs none (D23). */
   private predictionOn(creator: Call, target: Target) {
     if (!creator.isOfApp || creator.defaults.some(value => value === target.id)) return undefined
     const all = [...this.lifecycle.state.ofApp]

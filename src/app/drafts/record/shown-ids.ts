@@ -1,4 +1,6 @@
-/** The ids that schemas have drawn for the previews of drafts, and which of them are lost (D23). */
+/**
+ * The ids that schemas have generated for the previews of drafts, and which of them are lost (D23).
+ */
 
 import { HarmonyError } from '../../../base/errors.ts'
 import { groupOf, idsOf } from '../../../kv/database/transaction/defaults.ts'

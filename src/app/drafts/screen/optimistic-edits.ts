@@ -38,7 +38,7 @@ interface Creation {
   readonly sequence: number
   readonly call: Call
   readonly create: NonNullable<FirstEdit['create']>
-  /** What `create` has returned. It may draw defaults, so it is called once. */
+  /** What `create` has returned. It may generate defaults, so it is called once. */
   made?: { readonly document: Fields | undefined }
 }
 

@@ -118,7 +118,7 @@ export interface DraftsElsewhere {
     /** False for a host of 0.4, whose watermarks may come after their commits. */
     readonly hasWatermarks: boolean
   }
-  /** Lets a run for the screen draw the ids that the host will draw. */
+  /** Lets a run for the screen generate the ids that the host will generate. */
   sharedIds?(outbox: Uint8Array, serial: number): SharedIds
   /** Whether the host gives those ids to the inserts of a run in their order, as 0.4 does. */
   assignsByPosition?(): boolean

@@ -26,7 +26,7 @@ export interface CellRoomsDeps {
   readonly clock: Clock
   readonly muxes: ReadonlyMap<string, MuxConnection>
   readonly list: Pick<LocalList, 'isUnsent' | 'isUnchecked' | 'noteUnsent'>
-  /** Wakes the room, with a hold that is no use. */
+  /** Wakes the room and keeps it awake until the hold is released, without counting as activity. */
   attend(room: Listed): Promise<Hold>
   /** The room is to be woken in its turn, and not now. */
   isDeferred(id: string): boolean

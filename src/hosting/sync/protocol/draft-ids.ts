@@ -9,7 +9,7 @@
  *
  * The names are those of `DraftRecord` and `FilledDefaults`. Release 0.5 sends only the first two
  * parts, and ignores the others. Only UUIDs of version 4 are replaced, because every schema that
- * draws one takes any other.
+ * generates one takes any other.
  */
 import { sha256 } from '@noble/hashes/sha2.js'
 import type { SharedIds } from '../../../app/drafts/format/inheritance.ts'
