@@ -24,7 +24,6 @@ import {
 import { fatalError, withOutages } from '../../engine/cluster/refusals.ts'
 import { roomHasMoved } from '../../engine/cluster/revocation/revocation.ts'
 import type { DataClients } from '../../engine/cluster/spaces/space-clients.ts'
-import { keptVote } from '../../engine/cluster/voters/declared-servers.ts'
 import type { Epoch } from '../../engine/raft-group/state-machine/epochs.ts'
 import { linkFile } from '../../engine/recovery/files.ts'
 import { openStore, type Store, type StoreOptions } from '../../engine/recovery/store.ts'
@@ -506,10 +505,8 @@ export class LocalCore extends LocalSpace implements Core {
   }
 
   move(options: CoreMove): Promise<string> {
-    if (this.peer.servers.count > 0) {
-      const message = 'declared servers cannot move to a new link: restart them all with the new room and secret'
-      return Promise.reject(new HarmonyError('VALIDATION', message))
-    }
+    const refusal = this.peer.servers.refusalToMove()
+    if (refusal !== undefined) return Promise.reject(refusal)
     return this.roomCalls.run(() => this.room.move(options), this.options.loadTransport)
   }
 
@@ -549,15 +546,12 @@ export class LocalCore extends LocalSpace implements Core {
   }
 
   private async leaveNow(cancelled: string | undefined): Promise<void> {
-    const refusal = cancelled === undefined ? this.peer.servers.refusalToLose(this.peer.id) : undefined
-    if (refusal !== undefined) throw refusal
-    const servers = cancelled === undefined ? this.peer.servers.count : 0
+    const checkVoteIsGone = cancelled === undefined ? this.peer.servers.beginLeave() : undefined
     const before = membershipOf(this.peer.id, this.peer.progress().raft)
     await this.room.leave(cancelled)
     if (cancelled !== undefined && this.room.isInRoom) return
     const { id, raft } = this.peer.progress()
-    const { voters: next } = raft.configuration
-    if (servers > 0 && next.length >= servers && next.includes(id)) throw keptVote()
+    checkVoteIsGone?.(id, raft.configuration)
     const voters = votersOf(raft.configuration)
     // A hand-over may have stopped halfway. A complete one has made this peer vote for another.
     const isNeeded = voters.includes(id) && (voters.length === 1 || raft.vote === id)

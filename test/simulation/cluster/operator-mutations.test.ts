@@ -6,7 +6,7 @@ import { operate } from './operator-run.ts'
 
 const rules = 'src/engine/cluster/voters/declared-servers.ts'
 
-const mutations: Record<string, Mutation & { readonly seed: number }> = {
+const mutations: Record<string, Mutation & { readonly seed: number; readonly also?: readonly Mutation[] }> = {
   SERVERS1: {
     seed: 220,
     file: 'src/engine/cluster/lifecycle/machine.ts',
@@ -15,11 +15,9 @@ const mutations: Record<string, Mutation & { readonly seed: number }> = {
   SERVERS2: { seed: 1, file: rules, edits: [['return count > 0 &&', 'return false &&']] },
   SERVERS3: {
     seed: 9,
-    file: 'src/engine/cluster/peer.ts',
-    edits: [
-      ['votersMin: () => this.servers.count', 'votersMin: () => 0'],
-      ['|| this.servers.count > 0', ''],
-    ],
+    file: 'src/engine/cluster/peer-parts.ts',
+    edits: [['votersMin: () => this.servers.count', 'votersMin: () => 0']],
+    also: [{ file: 'src/engine/cluster/peer.ts', edits: [['|| this.servers.count > 0', '']] }],
   },
   SERVERS4: { seed: 9, file: rules, edits: [['let lack = lackIn(home)', 'return undefined; let lack']] },
   'SERVERS4 for a spare beside a voter that is no server': {
@@ -35,7 +33,7 @@ afterAll(removeBundles)
 
 it.each(Object.entries(mutations))('a law needs %s', async (_, mutation) => {
   const mutated: { operate: typeof operate } = await import(
-    await bundle('test/simulation/cluster/operator-run.ts', mutation)
+    await bundle('test/simulation/cluster/operator-run.ts', mutation, ...(mutation.also ?? []))
   )
   const { what, seed } = await firstBroken(300, mutated.operate, mutation.seed)
   expect(what).toMatch(/^law \d/)

@@ -52,7 +52,7 @@ const hungPagesMs = 8_000
 
 const configurationOf = (group: Group): Configuration => group.replica?.status().configuration ?? noMembers
 
-export const keptVote = (): HarmonyError =>
+const keptVote = (): HarmonyError =>
   new HarmonyError(
     'NO_QUORUM',
     'this server has left, but no majority has taken its vote away. Keep its directory: the room may need it to join again',
@@ -121,6 +121,27 @@ export class DeclaredServers {
     if (!isWorking || !isVoter || 2 * (this.linked - 1) > this.count) return undefined
     const message = `without ${id}, ${this.linked - 1} of ${this.count} servers would be no majority. Start another server first. To go on with fewer, restart them all ${advice.withoutServers}`
     return new HarmonyError('NO_QUORUM', message)
+  }
+
+  /**
+   * Throws if this server may not leave its room now (SERVERS3).
+   * @returns A check for after the leave, which throws if the room still counts on the server's
+   * vote. It takes its facts as arguments, because a leave may replace the peer.
+   */
+  beginLeave(): (id: PeerId, after: Configuration) => void {
+    const refusal = this.refusalToLose(this.parts.links.self)
+    if (refusal !== undefined) throw refusal
+    const { count } = this
+    return (id, { voters }) => {
+      if (count > 0 && voters.length >= count && voters.includes(id)) throw keptVote()
+    }
+  }
+
+  /** A server gets its room and secret from its operator, so it cannot move to a new link. */
+  refusalToMove(): HarmonyError | undefined {
+    if (this.count === 0) return undefined
+    const message = 'declared servers cannot move to a new link: restart them all with the new room and secret'
+    return new HarmonyError('VALIDATION', message)
   }
 
   /** SERVERS6 */
