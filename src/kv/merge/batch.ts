@@ -1,6 +1,7 @@
 /**
- * A batch: up to a hundred entries, or documents of one collection, that were staged. One
- * transaction adds them to the room.
+ * The unit in which a merge brings a device's data into a room. A batch has up to a hundred items:
+ * key-value entries, or documents of one collection. It is stored in the merge's file, and one
+ * transaction adds it to the room.
  *
  *   batch   bytes space | bytes collection | varint source | varint count | item …
  *   item    varint index | bytes key | bytes value | bool refused | if so: text name, code, message
@@ -25,11 +26,11 @@ export interface Item {
   /** Of a document: its encoded id. */
   readonly key: Uint8Array
   readonly value: Uint8Array
-  /** The commit that wrote it. Only after a fork. */
+  /** The commit that wrote it. Undefined if that is unknown, or is to be ignored. */
   readonly written?: Provenance | undefined
-  /** That of its last edit, if a migration or a merge wrote it. */
+  /** The commit of its last edit, if a migration or a merge has rewritten it since. */
   readonly edited?: Provenance | undefined
-  /** Undefined: it is still to be added. `name` tells it from all other conflicts. */
+  /** Set for a conflict, with a unique `name`. Undefined: the item is still to be added. */
   readonly refusal?: (Refusal & { readonly name: string }) | undefined
 }
 
@@ -48,7 +49,10 @@ export interface PlacedBatch extends MergeBatch {
   readonly at: number
   /** Where the search for the following batch begins. */
   readonly next: number
-  /** That of its space. The last batch has no items, and those of all spaces. */
+  /**
+   * Where its space has diverged from the room's. The last batch has no items, and lists all
+   * spaces.
+   */
   readonly forks?: readonly Divergence[]
 }
 

@@ -1,6 +1,16 @@
 /**
- * What a three-way merge knows of the two histories: pure functions. Two histories that share an
- * epoch are equal until it ends in one of them.
+ * The histories that a three-way merge compares, as pure functions. As in Git, the merge needs the
+ * point at which a device's history, its branch, has diverged from the room's. Rows from before
+ * that point are unchanged, and later ones are the device's edits.
+ *
+ * A history is a list of epochs. An epoch is the range of versions that one leader has committed,
+ * and has an id of its own. Two histories that share an epoch are equal until it ends in one of
+ * them:
+ *
+ *   device   A 1…40   B 41…57
+ *   room     A 1…40   B 41…50   C 51…90      the fork point is version 50
+ *
+ * The encoding:
  *
  *   branches   varint count, each: text id | bool is whole | varint count | history…
  *   history    varint count, each: text epoch | varint first version | varint last version
@@ -9,7 +19,7 @@ import type { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
 import { partitionPoint } from '../../base/search.ts'
 import { epochAt } from '../../engine/raft-group/state-machine/epochs.ts'
 
-/** A commit: this version of the history that leads to this epoch. */
+/** Names one commit. A version alone does not, because diverged histories use the same numbers. */
 export interface Provenance {
   readonly at: number
   /** Empty if it is unknown. */
@@ -30,7 +40,7 @@ export interface Branch {
   readonly id: string
   /** The branch's own history, and the histories that were merged into it. */
   readonly histories: readonly History[]
-  /** A row of these histories is missing only if it was deleted. */
+  /** The device has all rows of these histories, so a missing row was deleted. */
   readonly isWhole: boolean
 }
 
@@ -39,7 +49,7 @@ export interface Divergence extends Branch {
   readonly space: Uint8Array
   /** For each history, the last version that the room provably shares with it. */
   readonly shared: readonly number[]
-  /** False at a host of 0.4, which takes no notes (`notes.ts`). */
+  /** False at a host of 0.4, which does not store the metadata rows of `notes.ts`. */
   readonly hasNotes: boolean
 }
 

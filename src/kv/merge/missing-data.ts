@@ -1,4 +1,7 @@
-/** A merge has yet to add data of this device. Its drafts may need them, and wait. */
+/**
+ * While a merge has yet to add a device's data to the room, the device's drafts wait, because they
+ * may depend on those data. This file has the test for that, and the error.
+ */
 import type { ClusterStatus } from '../../api/types.ts'
 import { HarmonyError } from '../../base/errors.ts'
 

@@ -1,10 +1,14 @@
 /**
- * The rows in which a space keeps what its versions do not tell a three-way merge. Replicas have
- * them, and members write them. Releases up to 0.4 ignore them, and exports leave them out.
+ * Metadata rows ("notes") for three-way merges. A merge tells old rows from edited ones by their
+ * versions, and these rows record what versions cannot show. Replicas have them, and members write
+ * them. Releases up to 0.4 ignore them, and exports leave them out.
  *
- *   60 000e 03            the branches that were merged (`branch.ts`), the newest first
- *   60 000e 04 | digest   an `Origin`: varint version | text epoch | text branch
- *   60 000e 05 | digest   empty. A merge has had this row, and the room has not taken it
+ *   60 000e 03            the histories that were merged here (`branch.ts`), the newest first
+ *   60 000e 04 | digest   a row's last real edit (`Origin`): varint version | text epoch
+ *                         | text branch
+ *   60 000e 05 | digest   empty. The room has refused this row in a merge
+ *
+ * The digest stands for the row's collection and key.
  */
 
 import { sha256 } from '@noble/hashes/sha2.js'
@@ -22,7 +26,8 @@ const noteRows = { from: branchesRow, to: refusalRows.to }
 export const isNote = (key: Uint8Array): boolean => key.length <= 4 + digestBytes && isInRange(key, noteRows)
 
 /**
- * Collections may have other numbers in another history, and a note outlasts its row.
+ * Hashes the collection's name, not its number: that may differ in another history, and a note
+ * outlasts its row.
  * @param collection Its name; empty for an entry.
  */
 const digestOf = (collection: string, key: Uint8Array): Uint8Array =>
@@ -35,8 +40,8 @@ export const refusalRow = (collection: string, key: Uint8Array): Uint8Array =>
   concatBytes(refusalRows.from, digestOf(collection, key))
 
 /**
- * A migration or a merge gives a row a new version, and is no edit. So the same commit notes the
- * last edit. Without an epoch, that is a version of the room's own history.
+ * The last real edit of a row. A migration or a merge gives a row a new version, but is no edit, so
+ * the same commit records this. Without an epoch, it is a version of the room's own history.
  */
 export interface Origin extends Provenance {
   /** The id of the last branch that was merged into this row, or empty. */
@@ -44,7 +49,7 @@ export interface Origin extends Provenance {
 }
 
 export interface OriginNote extends Origin {
-  /** The version of the note. A row with another one was edited since. */
+  /** The version of the note itself. If the row has another version, it was edited since. */
   readonly notedAt: number
 }
 

@@ -1,4 +1,7 @@
-/** Reads a peer's own data as batches, page by page, for the file or the writes of a merge. */
+/**
+ * Reads a snapshot of a device's own data as the batches of a merge. It scans page by page, so the
+ * data need not fit in memory. Index entries are left out, because the room builds its own.
+ */
 
 import { type ByteRange, concatBytes } from '../../base/bytes.ts'
 import { unwrap } from '../../base/errors.ts'
@@ -28,7 +31,7 @@ const rowsOf = (number: number): ByteRange => ({
   to: Uint8Array.of(tag, number >> 8, number & 0xff, 0xff),
 })
 
-/** The keys of the application come last, behind the watermarks of the drafts that wrote them. */
+/** The application's keys come last, after the rows that record which drafts have written them. */
 const entryRanges: readonly ByteRange[] = [...systemRangesFor('merged'), userKeys]
 
 /** The part of a catalog that says where the documents are (`collections/format/catalog.ts`). */
@@ -67,21 +70,21 @@ export function provenanceOf(
   return { written, edited: note.epoch === '' ? commitIn(history, note.at) : { at: note.at, epoch: note.epoch } }
 }
 
-/** With `prefix`, the keys of its rows begin with these bytes. */
+/** A snapshot of one space. With `prefix`, the keys of its rows begin with these bytes. */
 export interface OwnState extends Omit<SavedState, 'core'> {
   readonly core: Pick<Data, 'getMany' | 'scan'>
   readonly prefix?: Uint8Array
   readonly history?: History
 }
 
-/** Index entries are left out. */
+/** All batches that a merge has to add, in the order in which it adds them. */
 export function ownBatches(states: readonly OwnState[], read: CoreReadOptions): AsyncGenerator<MergeBatch> {
   // Timers come last: the room runs them at once, and their jobs need the data.
   const timers = states.map(state => entriesIn(state, scheduledRows, read))
   return inTurn([...states.map(state => batchesOf(state, read)), ...timers], states, read)
 }
 
-/** STAGE7: all rows that a read can see, sorted within each space. */
+/** All rows that a read can see, sorted within each space. They serve reads in a merge (STAGE7). */
 export function formerPages(states: readonly SavedState[], read: CoreReadOptions): AsyncGenerator<MergeBatch> {
   const ranges = [spaceRows, { from: userKeys.from, to: systemRows.documents.to }]
   const sources = states.flatMap(state => ranges.map(range => entriesIn(state, range, read)))
@@ -96,7 +99,7 @@ async function* inTurn(
   for (const batches of sources) {
     for await (const batch of batches) {
       yield batch
-      // An unused snapshot expires.
+      // Touch every snapshot, because one that is not used expires.
       for (const { core, snapshot } of states) await core.getMany([], { ...read, snapshot: snapshot.name })
     }
   }
@@ -108,7 +111,8 @@ async function* batchesOf(state: OwnState, read: CoreReadOptions): AsyncGenerato
   const found = await core.getMany([concatBytes(prefix, catalogRow)], { ...read, snapshot: snapshot.name })
   const collections = listedIn(rawRows(found)[0]?.value)
   const references = ({ indexes }: Listed): number => indexes.filter(({ to }) => to !== undefined).length
-  // Documents that come before those to which they refer need another attempt.
+  // Collections with fewer references come first, because a document whose target is still missing
+  // needs another attempt.
   for (const listed of [...collections].sort((a, b) => references(a) - references(b))) {
     const collection = encodeValue(listed).slice()
     for await (const items of itemsIn(state, rowsOf(listed.number), listed.name, read))

@@ -1,8 +1,12 @@
 /**
- * The progress of a merge: the row 60 000a | id of its file, in the database itself. It changes in
- * the transaction that adds a batch, so each batch is added once. The row stays afterwards, because
- * a slow tab may still try the first batch. A timer that was merged after a fork leaves `true` in
- * such a row, under the digest of its key. So does a verdict (`verdicts.ts`).
+ * The watermark of a merge records how far it has come: the offset in its file up to which all
+ * batches are added. It is the row 60 000a | id of the file, in space 0 of the room.
+ *
+ * It changes in the transaction that adds a batch, so each batch is added exactly once. The row
+ * stays after the merge, because a slow tab may still try to add the first batch.
+ *
+ * Two other marks share this key range, each as `true` under a digest: that of a timer that was
+ * merged after a fork, and that of a row that the room has kept (`verdicts.ts`).
  */
 
 import { isInRange } from '../../base/bytes.ts'
@@ -17,7 +21,10 @@ export interface Watermark {
   readonly next: number
   /** The offset of the last batch of which something was added. */
   readonly addedAt: number
-  /** The offset of the last batch for which the deletions were repeated early. */
+  /**
+   * The offset of the last batch before which the device's deletions were repeated early, so that
+   * deleted rows do not block the items that are tried again.
+   */
   readonly sweptFor: number
 }
 

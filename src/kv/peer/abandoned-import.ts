@@ -1,6 +1,9 @@
 /**
- * Ends an import with `replace` whose caller is gone (`kv/replacement/`). A committed one
- * is finished, and any other is discarded.
+ * Cleans up after an import with `replace` whose caller has crashed or gone offline. Such an import
+ * first stores its whole file in the database, and then replaces the data step by step
+ * (`kv/replacement/`). Every peer watches the import's progress row, the head. If that stops
+ * changing, the peer takes over: it finishes an import whose file is complete, and discards any
+ * other once it has expired.
  */
 import { backoffMs } from '../../base/backoff.ts'
 import { type HarmonyError, isHarmonyError } from '../../base/errors.ts'
@@ -11,11 +14,14 @@ import { Replacement } from '../replacement/replacement.ts'
 import { decodeHead, type Head, headRow, isCommitted } from '../replacement/rows.ts'
 import { onlyOf } from '../rows/own-row.ts'
 
-/** The leader goes first, but may run a release that cannot. */
+/**
+ * How long the head must stand still before a peer takes over. The leader goes first, but followers
+ * try too, because the leader may run a release that cannot finish an import.
+ */
 const stallMs = { leader: 250, follower: 5_000 } as const
 /** A staged file is given up if no part has come for this long. */
 const expiryMs = { usual: 10 * 60_000, inFullRoom: 60_000 } as const
-/** The same by this peer's own observation, because the clocks may differ. */
+/** The peer must also have seen no new part for this long itself, because clocks may differ. */
 const quietMs = 20_000
 const openWaitMs = 30_000
 const joinWaitMs = 10_000
@@ -30,7 +36,7 @@ export interface AbandonedImportDeps {
 
 export class AbandonedImport {
   private readonly deps: AbandonedImportDeps
-  /** Present from a look until there is no import, or this peer cannot write. */
+  /** Set from the call of `look` until there is no import, or this peer cannot write. */
   private watching: Promise<void> | undefined
 
   constructor(deps: AbandonedImportDeps) {
@@ -45,7 +51,10 @@ export class AbandonedImport {
     })
   }
 
-  /** For the opening: a database that is alone can have no importer yet. Never rejects. */
+  /**
+   * Ends an import while the database opens. A database without other members can have no running
+   * importer at that time, so nothing has to expire. Never rejects.
+   */
   endIfAlone(): Promise<void> | undefined {
     return this.deps.role() === 'alone' && this.mayExist() ? this.end() : undefined
   }
@@ -65,7 +74,10 @@ export class AbandonedImport {
     }
   }
 
-  /** For a join, after which the app expects whole data. Never rejects. */
+  /**
+   * Waits a while for a committed import, because the app expects complete data after a join. Never
+   * rejects.
+   */
   async untilFinished(): Promise<void> {
     const { clock } = this.deps.core
     for (const endMs = clock.now() + joinWaitMs; this.mayExist() && clock.now() < endMs; await pause(clock, 50)) {
@@ -84,7 +96,7 @@ export class AbandonedImport {
     }
   }
 
-  /** The peer itself reports why it cannot be read. */
+  /** Ignores errors, because the peer itself reports why it cannot be read. */
   private async localHead(): Promise<Head | undefined> {
     try {
       const row = onlyOf(await this.deps.core.getMany([headRow], { ...readDefaults, consistency: 'local' }))

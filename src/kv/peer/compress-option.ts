@@ -1,5 +1,7 @@
 /**
- * The option `compress` of `share` and `join`: the store remembers it, and `true` raises the level.
+ * The option `compress` of `share` and `join`. The device stores it with its link. A witness stores
+ * compressed log entries only from a certain format level on, so `true` also raises the level of a
+ * room that has one.
  */
 import type { HarmonyError } from '../../base/errors.ts'
 import { formatLevels, isLevelRefusal } from '../../base/levels.ts'
@@ -35,7 +37,7 @@ export class CompressOption {
     })
   }
 
-  /** Called after each change of the peer. Only a witness stores what needs the level. */
+  /** Raises the level if that is due. Called after each change of the peer. */
   onChange(): void {
     if (this.file.compress !== true || this.raise !== 'idle') return
     const { peer } = this.lifecycle

@@ -1,8 +1,19 @@
 /**
- * The data of one space on the peer in this realm: turns the callbacks of the peer's clients into
- * promises, and reads scans in pages from one snapshot. `held-snapshots.ts` bounds how long and how
- * many snapshots are retained. `readable/` holds calls back while the state is not whole: here, a
- * read of such a state gives undefined.
+ * Reads and writes of one space (shard) on a peer that runs in this thread. The engine below has
+ * callbacks and snapshots. This class offers the `SpaceCore` interface on top: results or promises,
+ * scans in pages, and snapshots by name. `LocalCore` extends it for space 0, and `NamedSpace` for
+ * the others.
+ *
+ * On its way, a call may be delayed or redirected:
+ *
+ *   turns.ts               a long loop of calls pauses, so that timers and sockets get a turn
+ *   writes/write-gate.ts   writes wait while the data are copied for a merge
+ *   merge/staging.ts       during a merge, local reads may see the data from before it
+ *   readable/              calls wait while the data are not "whole": half replaced by an import,
+ *                          or half restored. In this file, such a read yields undefined
+ *   reads/                 large reads go to other threads, and reads of old versions to the history
+ *
+ * `reads/held-snapshots.ts` bounds how long, and how many, snapshots are retained.
  */
 
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
@@ -67,9 +78,12 @@ const everything: Covers = { from: undefined, to: undefined }
 /** For fewer keys, a message to a thread and back costs more than reading them here. */
 const threadKeysMin = 200
 const threadEntriesMin = 200
-/** A write takes some ten times as long as reading an entry, and one across spaces far longer. */
+/** A write counts as this many entries read (`Turns.pause`), because it takes much longer. */
 const writeWeight = 16
-/** Unlike `local`, this level waits for undecided transactions across spaces (GUARD1). */
+/**
+ * A read level that needs no round trip to the leader. Unlike `local`, it waits for undecided
+ * transactions across spaces (GUARD1).
+ */
 const withoutRound = { consistency: 'bounded', maxStalenessMs: Number.POSITIVE_INFINITY } as const
 const busy: NamedAnswer = { unexecuted: 'busy' }
 
@@ -105,8 +119,12 @@ export abstract class LocalSpace implements SpaceCore {
   private readonly packer = new EntryPacker()
   /** Counts the snapshots that got a unique name so that they are not shared. */
   private unshared = 0
-  /** The last former state with a snapshot. A watch may continue it even after its end. */
+  /**
+   * The last state from before a merge of which a snapshot was taken. A watch may start from it,
+   * even after the merge has ended.
+   */
   private former: FormerState | undefined
+  /** The key that `findSought` looks up. */
   private sought: Uint8Array = noKey
   /** Made once, because a function for each `find` would cost as much as encoding its key. */
   private readonly findSought = (view: View): Row | null | undefined => {
@@ -141,6 +159,9 @@ export abstract class LocalSpace implements SpaceCore {
 
   abstract statusSnapshot(): StatusSnapshot
 
+  /**
+   * Names the history in which versions are comparable. It changes with the cluster or a repair.
+   */
   timeline(): string {
     const { peer, droppedForks } = this.lifecycle
     return droppedForks === 0 ? peer.cluster : `${peer.cluster}/${droppedForks}`
@@ -216,8 +237,8 @@ export abstract class LocalSpace implements SpaceCore {
     const { calm } = this.clients
     const entries = calm === undefined ? undefined : await threads.getMany([importRow, ...keys], applied)
     if (calm !== undefined) this.threadsUse.record(entries !== undefined)
-    // A transaction across spaces may have taken effect before it did so in the state that was
-    // read.
+    // The threads know nothing of transactions across spaces. If one has been undecided meanwhile,
+    // it may have taken effect without showing in what they have read.
     const isCurrent = entries !== undefined && calm === this.clients.calm && !this.readable.isDatabaseIncomplete
     return (
       (isCurrent ? afterAbsent(entries) : undefined) ?? this.read(options, this.ifWhole(entriesOf(this.packer, keys)))
@@ -249,7 +270,7 @@ export abstract class LocalSpace implements SpaceCore {
     if (options.exports !== undefined) return stateToExport(this.exportDeps, options)
     const pause = this.turns.pause(1)
     if (pause === undefined) return this.snapshotNow(options)
-    // The state is that of the call. Only the answer may wait for a turn, also a refusal.
+    // Take the snapshot at the time of the call. Only the answer, or the error, waits for a turn.
     return after(pause, async () => this.snapshotNow(options))
   }
 
@@ -287,7 +308,9 @@ export abstract class LocalSpace implements SpaceCore {
     return this.readable.readLater(options, this.takeForUsers)
   }
 
-  /** Releases a snapshot that does not have whole data. */
+  /**
+   * Returns the snapshot if its data are whole. Otherwise it releases it, and returns undefined.
+   */
   private keptIfWhole(taken: HeldState | Promise<HeldState>, by: 'scans' | 'users'): IfWhole<HeldState> {
     if (taken instanceof Promise) return taken.then(state => this.keptIfWhole(state, by))
     if (taken.isChecked && !this.readable.isDatabaseIncomplete) return taken
@@ -297,7 +320,7 @@ export abstract class LocalSpace implements SpaceCore {
     }
     const failed = (error: unknown): undefined => {
       end(false)
-      // A transaction across spaces has set or removed the mark meanwhile.
+      // A transaction across spaces has set or removed the import's mark meanwhile.
       if (!isHarmonyError(error, 'SNAPSHOT_TOO_OLD')) throw error
     }
     try {
@@ -346,7 +369,8 @@ export abstract class LocalSpace implements SpaceCore {
         this.scanState(resumes ? this.snapshots.resume(name) : this.snapshots.use(name), request),
       )
     }
-    // A query's only page needs no snapshot if it is read in one step. Threads take no such pages.
+    // A query with a single page needs no snapshot if that is read in one step. Reader threads do
+    // not take such pages.
     const isOnlyPage = request.once && request.with !== undefined
     const page = isOnlyPage ? this.peekAt(request, this.ifWhole(pageOf(this.packer, request)))?.value : undefined
     return page === undefined ? this.reading(request, this.startScan) : pageIn('', page)
@@ -368,7 +392,8 @@ export abstract class LocalSpace implements SpaceCore {
     const finish = (page: Page): CorePage => {
       const { entries, done } = page
       if (request.snapshot === undefined) {
-        // A scan that is at its end needs its snapshot no longer, unless its caller stops before.
+        // A finished scan releases its snapshot, unless its caller may stop early and want a
+        // cursor.
         if (request.once || (done && !request.stepwise)) this.snapshots.release(state, 'scans')
         // Long values may have filled the page before it reached the limit.
         else if (done || (request.last && entries.count >= request.limit)) this.snapshots.leaveToCursor(state)
@@ -380,8 +405,8 @@ export abstract class LocalSpace implements SpaceCore {
   }
 
   /**
-   * Whether a write depends on data that this peer has given up to join a cluster. What was absent
-   * there can be validated in the cluster.
+   * Whether a write depends on data that this peer has given up to join a cluster. A write that has
+   * only found keys absent is still valid, because that can be checked in the new cluster.
    */
   protected isDiscarded({
     state,
@@ -393,7 +418,7 @@ export abstract class LocalSpace implements SpaceCore {
     // Other tabs may know only the cluster.
     if (timeline !== undefined && clusterIn(timeline) !== present) return true
     if (state === undefined) return false
-    // A peer that drops a fork returns to the same cluster.
+    // A peer that discards a forked history returns to the same cluster, so the id does not tell.
     const { dropped } = this.lifecycle.runs
     const isOfFork = dropped.size > 0 && dropped.has(state.split('.')[1] ?? '')
     return (isOfFork || historyOf(state) !== present.slice(0, 8)) && hasFound({ checks, ranges })
@@ -413,13 +438,16 @@ export abstract class LocalSpace implements SpaceCore {
     return this.readable.writeLater(leftMs, timeoutMs => this.write({ ...request, timeoutMs }))
   }
 
-  /** Returns a function that passes what is then left of the write's time. */
+  /** Returns a function that runs `call` with what is then left of the write's time limit. */
   private inTime<T>({ timeoutMs }: CoreWrite, call: (leftMs: number) => T): () => T {
     const untilMs = this.clock.now() + timeoutMs
     return () => call(untilMs - this.clock.now())
   }
 
-  /** WHOLE2 for the parts of a transaction. `call` gets them with their conditions. */
+  /**
+   * Makes a transaction across spaces wait until the data of all its parts are whole (WHOLE2).
+   * `call` gets the parts with the conditions that guard against an import.
+   */
   protected whenWhole<P extends Changes & Pick<CorePart, 'space'>, T>(
     parts: readonly P[],
     timeoutMs: number,
@@ -443,7 +471,8 @@ export abstract class LocalSpace implements SpaceCore {
   writeNamed(write: CoreWrite, name: WriteName, as?: CorePrepare): Promise<NamedAnswer> {
     if (this.gate.isShut) return this.gate.later(write.timeoutMs, () => this.writeNamed(write, name, as))
     if (this.isDiscarded(write)) return Promise.reject(name.isRepeated ? sessionGoneError() : discarded())
-    // It keeps its serial, and so its place. A repeated one is sent, to learn what became of it.
+    // An ordered write waits here, and so keeps its serial and its place. A repeated write is sent
+    // anyway, to learn what became of the first attempt.
     if (write.isOrdered && !name.isRepeated && this.readable.holdsBack(write))
       return this.readable.writeLater(write.timeoutMs, timeoutMs => this.writeNamed({ ...write, timeoutMs }, name))
     // Others are sent even if their condition cannot hold: later serials must not overtake them.
@@ -510,7 +539,7 @@ export abstract class LocalSpace implements SpaceCore {
     return this.watches.start(request, this.former)
   }
 
-  /** STAGE7 */
+  /** The state from before a merge, if this read is to see it instead of the store (STAGE7). */
   private formerFor(read: ReadLevel & Pick<CoreReadOptions, 'isOfStore'>, by: FormerReader) {
     return read.consistency === 'local' && !read.isOfStore ? this.staging.former(this.spaceName, by) : undefined
   }
@@ -535,9 +564,10 @@ export abstract class LocalSpace implements SpaceCore {
   }
 
   /**
-   * A full disk, a recovery and a join that gives up shared data stop the peer, and another one
-   * replaces it. Local reads that fail in between are repeated there. So are the reads of a held
-   * snapshot, which then report that it has expired: CLOSED would end live results for good.
+   * Runs a read. A full disk, a recovery and a join that drops the store each stop the peer, and
+   * another one replaces it. Local reads that fail in between are repeated on the new peer. So are
+   * the reads of a retained snapshot, which then report that it has expired: CLOSED would end live
+   * queries for good.
    */
   private reading<O extends CoreReadOptions, T>(options: O, read: (options: O) => T | Promise<T>): T | Promise<T> {
     const { consistency } = options
@@ -615,8 +645,8 @@ export abstract class LocalSpace implements SpaceCore {
       state.isDetached = true
       return state
     }
-    // Concurrent readers share one snapshot. While a transaction across spaces is undecided, it may
-    // have taken effect since that was taken.
+    // Concurrent readers share one snapshot, but not while a transaction across spaces is
+    // undecided: it may have taken effect since that snapshot was taken.
     const isCalm = this.clients.calm !== undefined
     const newest = isCalm && this.clients.passes(options) ? this.snapshots.takeNewest(by) : undefined
     return newest ?? this.takeNew(options, by, covers)
@@ -646,13 +676,15 @@ export abstract class LocalSpace implements SpaceCore {
     // A cursor must not continue in another space.
     const space = group === 0 ? '' : `${group?.toString(36) ?? ''}.`
     const { cluster, clients } = this.lifecycle.peer
-    // A client that outlives this process must not find another snapshot under a name that it has.
+    // The name differs for each run of the peer, so that a client that outlives this process cannot
+    // find another snapshot under a name that it still has.
     const run = clients.writes.own.lifeNumber.toString(36)
     this.lifecycle.runs.all.add(run)
     const state = `${cluster.slice(0, 8)}.${run}.${space}${snapshot.applied.toString(36)}`
     if (this.clients.calm !== undefined) return state
-    // While a transaction across spaces is undecided, linearizable readers wait for it. Others wait
-    // once this process was told that it is committed, which may happen before the next snapshot.
+    // A transaction across spaces is undecided. Linearizable readers wait for it, and can share.
+    // Local ones wait only once this process knows that it is committed, which may happen between
+    // two snapshots, so each gets its own.
     return consistency === 'local' ? `${state}-${++this.unshared}` : `${state}+`
   }
 }

@@ -1,4 +1,7 @@
-/** The data of a space that the application names, on the peer in this realm. */
+/**
+ * Reads and writes of a space (shard) other than space 0. `LocalSpace` does the work, and this
+ * class finds the space's Raft group on the present peer.
+ */
 
 import type { Lifecycle } from '../../engine/cluster/lifecycle/driver.ts'
 import type { Peer } from '../../engine/cluster/peer.ts'

@@ -1,6 +1,6 @@
 /**
- * Options of a core in this realm: the host, the directory, and sizes that tests and applications
- * choose.
+ * The options of `LocalCore`, a peer that runs in this thread: its platform, its directory, and the
+ * sizes that tests and applications choose.
  */
 
 import type { DatabaseEvent } from '../../api/types.ts'
@@ -20,7 +20,7 @@ import type { NextTurn } from './turns.ts'
 const certainBytes = 2 ** 30
 
 /**
- * The page cache is one array, which the host may refuse. Asks before anything is opened.
+ * The page cache is one array, which the runtime may refuse. Checks that before anything is opened.
  * @throws HarmonyError VALIDATION
  */
 export function assertMemory(cacheBytes: number): void {
@@ -58,7 +58,7 @@ export interface LocalCoreOptions {
   readonly cacheBudget?: CacheBudget | undefined
   /** See `PeerOptions.commitBudget`. */
   readonly commitBudget?: CommitBudget | undefined
-  /** Puts the page cache in memory that other threads can map, if the host supports it. */
+  /** Puts the page cache in memory that other threads can map, if the runtime supports it. */
   readonly shared?: boolean
   /** Starts reader threads. Needs `shared`. */
   readonly readThreads?: StartReadThreads
@@ -71,11 +71,13 @@ export interface LocalCoreOptions {
    * a new member.
    */
   readonly refuseDamaged?: boolean
-  /** Members with a login keep their copies in this kind of storage (REPL5). */
+  /**
+   * This kind of storage may hold the replica of a hosted room, which must not be shared (REPL5).
+   */
   readonly mayHaveReplica?: boolean
   /** The storage of this peer and of the other tabs of its browser. Default: there are none. */
   readonly slots?: Slots
-  /** Which of those this process runs after their own is gone. Default: `voters`. */
+  /** Which of those peers this process runs once their own tab is gone. Default: `voters`. */
   readonly adoption?: AdoptionMode
   readonly checkpointBytes?: number
   /** See `PeerOptions.keepsLog`. */
@@ -87,7 +89,7 @@ export interface LocalCoreOptions {
   /** Undefined: no lease reads. */
   readonly leaseDriftMax?: number | undefined
   readonly levelMax?: number | undefined
-  /** Its joins give the room and the secret of a link, with options of their own. */
+  /** The joins of this core pass the room and the secret of a link, with options of their own. */
   readonly joinsByLink?: boolean | undefined
   readonly limits?: PeerOptions['limits']
   readonly timing?: PeerOptions['timing']

@@ -1,4 +1,7 @@
-/** Answers that are promises only if there is something to wait for. */
+/**
+ * Adapts the engine's callbacks for callers that can await. The result is a plain value if it is
+ * ready at once, and a promise only otherwise, so that a read from the cache costs no microtask.
+ */
 import { HarmonyError } from '../../base/errors.ts'
 import type { EngineSnapshot, View } from '../../engine/storage/engine.ts'
 

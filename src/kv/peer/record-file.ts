@@ -69,7 +69,8 @@ export class RecordFile {
       end = record.next
     }
     if (file.end > end) file.truncate(end)
-    // The process before this one may have ended before a sync, or after a failed one.
+    // Sync again what was read: the previous process may have ended before a sync, or after a
+    // failed one.
     file.rewrite(0)
     await this.sync()
   }

@@ -1,8 +1,9 @@
 /**
- * Keeps the replica of a member (`sync/replica/`) on its device.
+ * A user of a hosted room may keep a replica of it in a store on their device
+ * (`hosting/sync/replica/`). That store must never be shared with other peers.
  *
- * REPL5  A store that has a replica joins no room and founds none. Its peers would get all its
- * rows.
+ * REPL5  A store that has a replica joins no room and founds none, because its peers would get all
+ *       its rows.
  */
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { readDefaults } from '../options/options.ts'
@@ -15,7 +16,7 @@ export const hasReplica = async (core: Pick<Data, 'getMany'>): Promise<boolean> 
   onlyOf(await core.getMany([replicaRow], { ...readDefaults, consistency: 'local' })) !== undefined
 
 /**
- * For a join. A damaged store is let through, because a room may repair it.
+ * Refuses a join if the store has a replica. A damaged store may join: the room may repair it.
  * @returns Undefined if the store is known at once to have no replica.
  */
 export function refuseReplica(core: Pick<Data, 'peek' | 'getMany'>): Promise<void> | undefined {

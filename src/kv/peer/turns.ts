@@ -10,7 +10,7 @@
  */
 import type { Clock } from '../../platform.ts'
 
-/** Runs the callback after the host has processed due timers, I/O and other tasks. */
+/** Runs the callback after the runtime has processed due timers, I/O and other tasks. */
 export type NextTurn = (run: () => void) => void
 
 const turnMsMax = 5

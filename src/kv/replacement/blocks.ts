@@ -1,4 +1,7 @@
-/** Blocked guests in an import. It adds those of the file, and unblocks none. */
+/**
+ * An import that replaces all data must not let a blocked guest back in. A block is a row with a
+ * time, and refuses the guest's older tokens. The import adds the file's blocks, and lifts none.
+ */
 
 import { decodeValue } from '../encoding/value-decode.ts'
 import { readDefaults } from '../options/options.ts'

@@ -1,16 +1,27 @@
 /**
- * Replaces data by a file that is staged in the database (`rows.ts`). Any peer can make each step.
+ * Replaces a database's data by those of a backup file that is too large for one transaction.
  *
- *   phase       a step                                     next
- *   staging     stores a part (`backup/replace.ts`)        dropping, discarding
- *   discarding  deletes parts                              the end
- *   dropping    drops the spaces that the file lacks       clearing
- *   clearing    deletes former rows of one space           writing
- *   writing     turns one part into rows, and deletes it   the end
+ * The importing device may crash or go offline halfway, and must not leave the others with half of
+ * the data for good. So it first stores ("stages") the whole file in the replicated database, in
+ * parts, beside the old data. From then on any peer can finish the import. One row, the head, holds
+ * the phase and the position (`rows.ts`):
+ *
+ *   phase        one step                                         next phase
+ *   staging      stores a part (`app/backup/replace.ts`)          dropping, or discarding
+ *   discarding   deletes the parts of an abandoned import         the end
+ *   dropping     drops the spaces that the file lacks             clearing
+ *   clearing     deletes old rows of one space                    writing
+ *   writing      turns one part into rows, and deletes the part   the end
+ *
+ * For example, a laptop stages three parts, clears the old rows, writes the first part, and goes
+ * offline. A phone sees that the head no longer changes, and writes the other two. If the laptop
+ * returns meanwhile, both try the same step, and the condition on the head lets only one commit.
  *
  * IMPORT1  No data change before the whole file is staged. The step to `dropping` commits it.
- * IMPORT2  Each step changes the head, on condition of its version. So it happens once.
- * IMPORT3  A space has `replacingMark` for as long as it has only a part of its data.
+ * IMPORT2  Each step rewrites the head, on condition that its version is unchanged. So each step
+ *       happens once.
+ * IMPORT3  A space has `replacingMark` for as long as it has only a part of its data. The app's
+ *       reads and writes wait meanwhile.
  */
 import { type ByteRange, concatBytes, equalBytes } from '../../base/bytes.ts'
 import { isHarmonyError } from '../../base/errors.ts'
@@ -31,7 +42,9 @@ const stallMsMax = 8_000
 
 export const deletionOf = ({ key }: { readonly key: Uint8Array }): CoreOp => ({ type: 'delete', key })
 
-/** Without a catalog, no app writes a document or builds an index. */
+/**
+ * Closes a space for the import. Without a catalog, no app writes a document or builds an index.
+ */
 export const closingOps: readonly CoreOp[] = [replacingMark, deletionOf({ key: catalogRow })]
 
 export class Replacement {
@@ -56,7 +69,11 @@ export class Replacement {
     return this.at !== before
   }
 
-  /** IMPORT2. @param staged Changes of the parts. @throws CONFLICT if the head has changed. */
+  /**
+   * Commits one step, together with the new head (IMPORT2).
+   * @param staged Changes of the parts.
+   * @throws CONFLICT if the head has changed.
+   */
   async write(head: Head | undefined, staged: readonly CoreOp[] = [], data?: Part): Promise<void> {
     const { core } = this
     const headOp: CoreOp = head ? { type: 'put', key: headRow, value: encodeHead(head) } : deletionOf({ key: headRow })
@@ -83,7 +100,8 @@ export class Replacement {
         // The last step across spaces has been applied during this one's read.
         if (isHarmonyError(error, 'SNAPSHOT_TOO_OLD')) continue
         if (this.core.timeline?.() !== this.timeline || !(await this.read())) throw error
-        // Two peers on slow lines must not take the work from each other for ever.
+        // Back off, so that two peers on slow networks do not take the work from each other for
+        // ever.
         stallMs = Math.min(stallMsMax, 2 * stallMs)
         await this.takeOver(stallMs)
       }
@@ -91,8 +109,8 @@ export class Replacement {
   }
 
   /**
-   * Waits until the head stands still, and rewrites it. If a large step is on a slow line, only
-   * this small write is lost.
+   * Waits until no other peer advances the head, and then rewrites it to claim the work. If another
+   * peer's large step is still on its way and commits first, only this small write is wasted.
    */
   async takeOver(stallMs: number): Promise<void> {
     while (this.head !== undefined && this.head.phase !== 'staging') {
@@ -118,7 +136,7 @@ export class Replacement {
     try {
       await (head.phase === 'clearing' ? this.clear(head) : this.deleteParts(head))
     } catch (error) {
-      // A full witness takes only short deletions.
+      // A full witness accepts only small deletions, so try fewer rows.
       if (!isHarmonyError(error, 'QUOTA') || this.deletedAtOnce < 16) throw error
       this.deletedAtOnce >>= 2
     }
@@ -134,7 +152,8 @@ export class Replacement {
     for (const name of head.isWhole ? await spaceNames(core, storeReads) : []) {
       if (head.spaces.some(kept => equalBytes(kept, name))) continue
       const id = await core.spaceId?.(name, writeTimeoutMs)
-      // A drop has no condition. This proves that the space is not from after the import.
+      // A drop has no condition. This write proves that the import was still running after the
+      // lookup, so the space was not created after it.
       await this.write(head)
       await core.dropSpace(name, writeTimeoutMs, this.timeline, id)
     }

@@ -1,6 +1,7 @@
 /**
- * The rows of an import with `replace` that needs several commits. They are in the database itself,
- * also if the import is into one space.
+ * How an import with `replace` is stored while it runs (`replacement.ts`): a head row with its
+ * progress, and the parts of the file that are still to be written. These rows are in space 0, even
+ * if the import is into another space.
  *
  *   60 0008 00                       the head: u8 1 | u8 phase | varint id | varint next
  *                                    | varint parts | varint bytes | varint wallMs | bool isWhole

@@ -1,4 +1,8 @@
-/** The rows that exports and imports work on. `raft-group/system-rows.ts` has their table. */
+/**
+ * The key ranges and marker rows that exports and imports work on: which rows a backup contains,
+ * which ones an import replaces, and the row that marks an unfinished import.
+ * `engine/raft-group/system-rows.ts` has the table of all system rows.
+ */
 
 import * as advice from '../../base/advice.ts'
 import { type ByteRange, equalBytes, keySuccessor } from '../../base/bytes.ts'

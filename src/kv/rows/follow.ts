@@ -1,7 +1,7 @@
 /**
- * Keeps something up to date with rows: watches them, loads them, and applies each commit. After an
- * error it begins again. The watch opens before the load, so it may repeat a commit but misses
- * none.
+ * Keeps in-memory state, such as a cache, up to date with a range of rows: watches them, loads
+ * them, and applies each commit. After an error it starts over. The watch opens before the load, so
+ * it may repeat a commit, but misses none.
  */
 import { type BackoffPolicy, backoffMs } from '../../base/backoff.ts'
 import type { Cancel } from '../../platform.ts'

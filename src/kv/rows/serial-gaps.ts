@@ -1,9 +1,16 @@
 /**
- * Two copies of a device have one outbox id, and so one watermark. The serials of each opening
- * begin with a jump (D15), so the drafts of one copy lie in the *gaps* that the other has skipped.
+ * Lets drafts (queued offline writes) run at most once, even if a device was cloned.
  *
- * D26  A draft below the watermark runs only in a recorded gap, and its commit removes it there.
- *      A lost or forgotten gap can therefore refuse a draft, but never repeat one.
+ * A device numbers the drafts in its outbox, and the database stores the highest serial number that
+ * has committed: the watermark. Normally a draft at or below it has already run. But two copies of
+ * a device share one outbox id, and so one watermark. Each opening of the outbox therefore begins
+ * with a jump in the serials (D15), and the database also records the skipped ranges, the gaps.
+ *
+ * For example, the watermark is 10, and one copy commits draft 5000. That leaves a gap from 11 to
+ * 4936 (see `gapMargin`). The other copy's draft 2000 lies in it, and so may still run.
+ *
+ * D26  A draft below the watermark runs only in a recorded gap, and its commit removes it from the
+ *       gap. A lost or forgotten gap can therefore refuse a draft, but never repeat one.
  *
  *   gaps  { varint distance from the end of the gap before | varint length - 1 }
  */
@@ -22,7 +29,10 @@ export interface Watermark {
 
 /** Gaps are stored with each commit, even in a full room. Beyond this, the oldest are dropped. */
 const gapsMax = 32
-/** Drafts this close before a committed one are of its opening, and were refused or left out. */
+/**
+ * Serials this close below a committed one are no gap. They belong to the same opening of the
+ * outbox, and their drafts were refused or left out.
+ */
 export const gapMargin = 64
 
 /** Never throws: damaged bytes decode to no gaps. */
@@ -71,7 +81,7 @@ export function afterDrafts(
   return { serial: Math.max(serial, last), gaps: encodeGaps(rest) }
 }
 
-/** For a merge: what neither of two histories has run. */
+/** For a merge: the gaps that both histories have, whose drafts neither has run. */
 export function commonGaps(ours: unknown, theirs: unknown): Uint8Array {
   const others = decodeGaps(theirs)
   return encodeGaps(decodeGaps(ours).flatMap(([a, b]) => others.map(([c, d]): Gap => [Math.max(a, c), Math.min(b, d)])))

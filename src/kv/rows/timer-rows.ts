@@ -1,5 +1,6 @@
 /**
- * How timers are stored. Each row stands alone, so a transaction writes one without a read.
+ * How timers (scheduled jobs and actions) are stored. Each timer is one self-contained row, so a
+ * transaction can write it without reading anything.
  *
  *   60 000b 00        `true` while the timers are paused
  *   60 000b 01 | id   a `TimerRow`, as an encoded value
@@ -21,7 +22,10 @@ export interface TimerRow {
   readonly name: string
   readonly args: unknown
   readonly atMs: number
-  /** New with each `schedule` (TIME4, TIME7). */
+  /**
+   * Identifies one call of `schedule`: a timer that is scheduled again gets a new key (TIME4,
+   * TIME7).
+   */
   readonly key: string
   readonly tries: number
   /** Identifies the user whose call caused the timer. A host divides its time by share (FAIR1). */
@@ -58,7 +62,7 @@ export function decodeTimer(bytes: Uint8Array, from = 0, to = bytes.length): Tim
 export const timerAt = (entry: EntryReader): TimerRow | undefined =>
   entry.present ? decodeTimer(entry.bytes, entry.valueFrom, entry.valueTo) : undefined
 
-/** A row that keeps timers from beginning. */
+/** A row whose presence keeps timers from starting, such as the one that pauses them. */
 export interface Stop {
   readonly key: Uint8Array
   /** Decides from the row's decoded value whether the stop applies. Default: always. */
@@ -111,8 +115,8 @@ export async function scanRows(
 /**
  * Changes a timer atomically, and returns whether it did.
  * @param change Returns the new row, `null` to delete it, or undefined to leave it.
- * @param unless None of them may apply.
- * @param also Is written with the change.
+ * @param unless The timer is left unchanged if one of these stops applies.
+ * @param also Further writes for the same commit.
  */
 export async function changeTimer(
   core: Data,

@@ -24,7 +24,7 @@ type Listener = Parameters<RpcPort['addEventListener']>[1]
 export function openBridge<Own, Theirs>(port: RpcPort, own: Own): Bridge<Theirs> {
   const listeners: Listener[] = []
   const ofProxy: Listener[] = []
-  // comlink retains the endpoint of a proxy, so that must not refer to `own`.
+  // comlink retains the endpoint of a proxy. It gets its own, so that `own` can be collected.
   const remote = wrap(endpointOf(port, ofProxy)) as unknown as Remote<Theirs>
   expose(own, endpointOf(port, listeners))
   port.start?.()

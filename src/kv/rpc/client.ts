@@ -1,5 +1,7 @@
 /**
- * The client's end of a port: a `Core` whose peer runs behind it.
+ * The client's end of the RPC protocol. `connectCore` returns a `Core` (the interface of a peer)
+ * whose calls travel over a message port to the real peer, in a worker, another tab or another
+ * process. `Connection` matches answers to calls, and `Feed` keeps the status that the peer pushes.
  *
  * RPC1  Every call settles. It rejects with CLOSED if the other side was closed or is known to be
  *       gone (`lost`). Pending writes then say `maybeCommitted`.
@@ -86,7 +88,7 @@ export interface ConnectOptions extends OpeningOptions {
   readonly lend?: (connection: unknown) => unknown
 }
 
-/** Reads memory that is shared with the other side. Undefined: not at hand. */
+/** Reads memory that is shared with the other side. Undefined: the caller has to send a call. */
 export interface Peek {
   entry(key: Uint8Array): PackedEntries | undefined
   page(range: PeekedRange): Omit<CorePage, 'snapshot'> | undefined
@@ -176,7 +178,8 @@ export function coreOver(remote: Remote): Core {
     isPeer: true,
     clock,
     async nextTurn() {
-      // An answer is a task. So is a timer, but a hidden tab may delay that for a minute.
+      // Waits for the next event-loop turn with an empty read, whose answer arrives as a task. A
+      // timer would do, but a hidden tab may delay that for a minute.
       await (async () => remote.call(undefined, 'getMany', [[], noRead]))().catch(() => {})
     },
     statusSnapshot: () => feed.statusSnapshot,

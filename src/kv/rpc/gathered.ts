@@ -1,12 +1,13 @@
 /**
- * Sends what is posted within a few microtasks as one message. Messages cost both threads far more
- * than what is in them: a page that writes, and shows the result, would need four for each commit.
+ * Batches the calls or answers that are posted within a few microtasks into one message. A message
+ * costs both threads far more than its content does. Without batching, a page that writes and shows
+ * the result would need four messages for each commit.
  */
 import type { RpcPort, Transferable } from './protocol.ts'
 
 /**
- * A message leaves after this many microtasks without another item. What one answer sets off is
- * spread over several, because it goes through promises.
+ * A message is sent after this many microtasks without another item. The calls that one answer
+ * triggers are spread over several microtasks, because they go through promises.
  */
 const quietStepsMax = 16
 /** A long loop of calls must not keep the other side waiting until it ends. */
@@ -28,7 +29,7 @@ export class Gathered<T> {
     this.fail = fail
   }
 
-  /** @param buffers Are handed over instead of copied. */
+  /** @param buffers Are transferred instead of copied. */
   post(item: T, buffers: readonly Transferable[]): void {
     this.items.push(item)
     for (const buffer of buffers) this.buffers.push(buffer)

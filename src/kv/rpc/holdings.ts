@@ -1,5 +1,7 @@
 /**
- * Passes a client's calls to the core, and records its snapshots, watches, locks and tabs (RPC4).
+ * Passes one client's calls to the core, and tracks the resources that the client holds there: its
+ * snapshots, watches, locks and presence entries. A tab can vanish without releasing them, so
+ * `close` releases them all when its port ends (RPC4).
  */
 
 import { keyText } from '../../base/key-map.ts'
@@ -7,10 +9,10 @@ import { watchEnded } from '../ports/cursor.ts'
 import { invoke, type MethodName, type Result } from '../ports/methods.ts'
 import type { Core, CoreLock, CoreWatch, Cursor, SpaceCore } from '../ports/ports.ts'
 
-/** The call that gives back a snapshot. */
+/** The call that releases a snapshot. */
 export type Ending = readonly [space: Uint8Array | undefined, method: 'release', name: string]
 
-/** The calls that give back what a call has taken. */
+/** The calls that release the snapshots in a call's result. */
 export function endingsOf(space: Uint8Array | undefined, method: MethodName, result: unknown): readonly Ending[] {
   if (method === 'snapshot') return [[space, 'release', (result as Result<'snapshot'>).name]]
   return method === 'moment' ? (result as Result<'moment'>).map(one => [one.space, 'release', one.state.name]) : []
@@ -33,7 +35,7 @@ export class Holdings {
   private readonly held = new Map<string, { readonly ending: Ending; count: number }>()
   /** By the client's own numbers. */
   private readonly lockers = new Map<number, Locker>()
-  /** Its ids in presence. */
+  /** The ids under which the client has announced its presence. */
   private readonly tabs = new Set<string>()
   private readonly cursors = new Map<unknown, Cursor>()
   private lastCursor = 0

@@ -17,7 +17,10 @@ const attemptsMax = 16
 export function createPeek(pool: SharedPool): Peek {
   const reader = new SharedTreeReader(pool, { attemptsMax, maySleep: false, readyOnly: true })
   const packer = new EntryPacker()
-  /** WHOLE4: the log index of the last state that was found whole. */
+  /**
+   * The log index of the last state that was found complete, and not in the middle of an import. So
+   * each state is checked only once (WHOLE4).
+   */
   let wholeAt = -1
   const read = <T>(operation: (view: View) => T): T | undefined => {
     const answer = reader.read(operation)

@@ -1,9 +1,9 @@
 /**
- * The protocol between the realm of a core and one of its clients (a page, another tab or a
- * command), over one port.
+ * The messages between a core (a running peer) and one of its clients: a page, another tab or a
+ * command. They all travel over one port. See docs/internals/rpc.md.
  *
- * - Calls are gathered: one message has many of them, or of their answers. Answers are envelopes,
- *   because structured clone loses the class and fields of errors.
+ * - Calls are batched: one message has many of them, or of their answers. Each answer is wrapped in
+ *   an `Envelope`, because structured clone loses the class and fields of errors.
  * - State is pushed in plain messages on the same port. At most one push is unacknowledged, and
  *   later changes are merged into the next one. So a busy page finds one message, not thousands.
  * - Entries (`kv/ports/entries.ts`) and writes (`pack.ts`) are packed: one transferred buffer
@@ -61,7 +61,7 @@ export function opened<T>(envelope: Envelope<T>): T {
   throw new Error(`the database's worker failed: ${envelope.fault}`)
 }
 
-/** The id is 0 if no answer is expected. Without the name of a space, the first one is meant. */
+/** The id is 0 if no answer is expected. Without the name of a space, space 0 is meant. */
 export type Call = readonly [id: number, space: Uint8Array | undefined, method: MethodName, args: readonly unknown[]]
 export type Answer = readonly [id: number, answer: Envelope<unknown>]
 
@@ -70,7 +70,10 @@ export type PushedEvent =
   | Exclude<DatabaseEvent, { type: 'error' }>
   | { readonly type: 'error'; readonly record: ErrorRecord }
 
-/** The room of shared tabs, as the holder tells it to each of them (`shared-room.ts`). */
+/**
+ * The room of a database that tabs share. The tab that runs the peer tells it to the others, so
+ * that they can rejoin it when they take over (`shared-room.ts`).
+ */
 export interface KnownRoom {
   readonly join: CoreJoin
   /** How often the database had left a room before this join. */

@@ -26,7 +26,7 @@ export interface ReadReply {
   readonly done: boolean
 }
 
-/** One thread, created by the host. */
+/** One thread, created by the platform. */
 export interface ReadThread {
   post(order: ReadOrder): void
   /**

@@ -1,19 +1,36 @@
 /**
- * The `Core` of a shared tab, which outlives the holders that serve it. The platform finds the
- * holders: it hands each new port to `attach`, and calls `detach` when a holder has ended.
+ * Keeps a tab's database working when the tab that runs it is closed.
  *
- *   state        on                          goes to
- *   connecting   a port has opened           connected: sends the calls that wait, in their order
- *   connected    `detach`, the port ends     connecting
- *   any          `attach`                    connecting, while the new port opens
- *   any          `close`, `end`              closed: all calls reject
+ * All tabs of a site share one peer. It runs in one of them, the holder, and every tab calls it
+ * over a port. The holder can vanish at any time, with calls in flight, and another tab then takes
+ * over. `ReconnectingClient` hides that: it keeps each call until it has an answer, and sends it
+ * again to the next holder where that is safe. The platform finds the holders. It hands each new
+ * port to `attach`, and calls `detach` when a holder has ended.
  *
- * `methods.ts` says for each method what happens to a call whose holder has ended.
+ *   state        meaning                       on                        goes to
+ *   connecting   no holder: calls are parked   a port has opened         connected
+ *   connected    calls go to the holder        `detach`, the port ends   connecting
+ *   closed       all calls reject
+ *
+ * In the first two states, `attach` leads to connecting while the new port opens, and `close` or
+ * `end` to closed. Parked calls are sent in the order in which they were made.
+ *
+ * A read can simply be repeated, but a write may have committed already. So the tab names each
+ * write by a session and a serial number, as a Raft client does (`tab-space.ts`):
+ *
+ *   1. Tab B sends a write as (session 7, serial 12) to the holder, tab A.
+ *   2. A commits it, and is closed before it answers. B is connecting, and parks the write.
+ *   3. Tab C takes over, and B sends (7, 12) again. The replicated state machine remembers that
+ *      name, and returns the first result instead of writing twice.
+ *
+ * A call that cannot be repeated safely fails with COMMIT_UNKNOWN. `kv/ports/methods.ts` has the
+ * policy of each method. See docs/internals/rpc.md.
  *
  * RPC12  A call waits for a holder up to its own time limit. A holder that has a call enforces that
  *       limit itself, so the tab does it only if the holder does not answer a ping.
  * RPC13  An error says `maybeCommitted` if any holder may have committed the call.
- * RPC14  A drop names the space that it has found, so that its repetition spares a later one.
+ * RPC14  `dropSpace` first looks up the id of its space, and drops by that id. So a repetition
+ *       spares a later space with the same name.
  */
 
 import type { DatabaseEvent } from '../../api/types.ts'
@@ -42,7 +59,7 @@ import { WatchPosition } from './watch-position.ts'
 const sweepMs = 100
 /** A holder is silent if it has not answered a ping for this long. */
 const silenceMs = 1000
-/** A new holder makes its links to other machines again. For this long, NO_QUORUM is not final. */
+/** A new holder has to reconnect to the other machines. For this long, NO_QUORUM is retried. */
 const restartMs = 30_000
 
 const noHolder = 'no tab has taken over the database in time; if another tab of this site hangs, close it'
@@ -79,7 +96,7 @@ export class ReconnectingClient {
   /** Usable once the first `attach` has resolved. */
   readonly core: Core
   private readonly hostClock: ClosableClock
-  /** The time in which this tab was frozen counts against no call. */
+  /** Stands still while this tab is frozen, so that this time counts against no call. */
   private readonly clock: AwakeClock
   private readonly feed = new Feed()
   private state: State
@@ -90,8 +107,9 @@ export class ReconnectingClient {
   private readonly calls = new SerialWindow<TabCall>()
   private readonly locking = new Set<TabCall>()
   /**
-   * Later writes wait for these calls: for a watch that starts now, so that no new holder misses
-   * them, and for a drop that looks up its space, so that they are not dropped with it.
+   * Later writes wait for these calls. One is a watch that starts now: if the holder committed the
+   * write and ended, the watch would start after it, and miss it. The other is a `dropSpace` that
+   * is looking up its space: the write would be dropped with it.
    */
   private readonly starting = new Set<TabCall>()
   private parked: Parked[] = []
@@ -144,7 +162,7 @@ export class ReconnectingClient {
     const restartsUntilMs = this.expectsLeader ? this.hostClock.now() + restartMs : Number.NEGATIVE_INFINITY
     this.state = { type: 'connected', connection, restartsUntilMs, pingedMs: 0 }
     this.release()
-    // For `peek`, which cannot wait.
+    // Catch up now, because `peek` is synchronous and cannot wait for that.
     if (connection.peek !== undefined) this.spaces.get('')?.catchUp(connection, timeoutMsDefault, true).catch(ignore)
     return about
   }
@@ -204,7 +222,10 @@ export class ReconnectingClient {
     for (const space of this.spaces.values()) space.interrupt(connection.closedError(false))
   }
 
-  /** Each tab gets one `opened`. A holder reports no change from the state of the one before it. */
+  /**
+   * Gives each tab exactly one `opened` event. It also adds the events for a role or health that
+   * differs from the last holder's, which the new holder cannot know.
+   */
   private onState(mirror: StatusSnapshot, pushed: readonly DatabaseEvent[], room: KnownRoom | undefined): void {
     this.room = room
     const before = this.feed.latest?.cluster
@@ -255,7 +276,7 @@ export class ReconnectingClient {
       const answered = (result: unknown): void => {
         this.lastAnswered = Math.max(this.lastAnswered, call.order)
         if (this.finish(call)) return resolve(result)
-        // The caller has given up, so nothing else would give back what the call has taken.
+        // The caller has given up, so nothing else would release the watch or the snapshots.
         if (method === 'watch') return (result as Cursor).close()
         for (const [where, ending, name] of endingsOf(space, method, result)) this.tell(where, ending, [name])
       }
@@ -265,6 +286,7 @@ export class ReconnectingClient {
     })
   }
 
+  /** Sends a call that has no answer. It is dropped if there is no holder. */
   private tell(space: SpaceName, method: MethodName, args: readonly unknown[]): void {
     // Nothing would release a lock that the next holder grants after the end of its transaction.
     if (method === 'unlock')
@@ -286,7 +308,10 @@ export class ReconnectingClient {
     return this.carry(call, ifHolderEnds === 'repeat', connection => this.read(call, connection))
   }
 
-  /** Makes attempts until one has an answer that is final. */
+  /**
+   * Sends a call, to one holder after another, until it has a final answer.
+   * @param mayRepeat It is safe to send the call again although it may have taken effect.
+   */
   private async carry<T>(call: TabCall, mayRepeat: boolean, attempt: Sending<T>): Promise<T> {
     for (let mustPause = false; ; ) {
       let used: Connection | undefined
@@ -314,7 +339,10 @@ export class ReconnectingClient {
     }
   }
 
-  /** ENTER1. A leave that waits here too will be sent after the call. */
+  /**
+   * Whether a later `leave` has already been sent, so that this join or share must not follow it
+   * (ENTER1). A `leave` that is still parked will be sent after the call.
+   */
   private isOvertaken({ method, order }: TabCall): boolean {
     const leave = this.lastLeave
     if (leave === undefined || (method !== 'join' && method !== 'share')) return false
@@ -328,7 +356,7 @@ export class ReconnectingClient {
     return code === 'NO_QUORUM' && this.isRestarting && !this.spaces.get(textOf(call.space))?.hasOvertaken(call)
   }
 
-  /** A call that may commit overtakes no call that waits, and none that is starting. */
+  /** A call that may commit must not overtake a parked call, or one in `starting`. */
   private mustWait(call: TabCall): boolean {
     if (!methods[call.method].mayCommit) return false
     return (this.parked[0]?.call.order ?? call.order) < call.order || this.isBehindStart(call)
@@ -348,7 +376,7 @@ export class ReconnectingClient {
     })
   }
 
-  /** Sends the parked calls that may leave. */
+  /** Sends the parked calls that need not wait any longer. */
   private release(): void {
     const { state, parked } = this
     this.parked = []
@@ -386,7 +414,8 @@ export class ReconnectingClient {
   }
 
   /**
-   * A call that may commit and has no name. Only a success tells what became of an earlier sending.
+   * Sends a call that may commit, but has no session and serial number. If it is repeated, only a
+   * success shows what became of the earlier attempt.
    */
   private async commit(call: TabCall, send: Sending<unknown> = connection => call.send(connection)): Promise<unknown> {
     const { method, args } = call
@@ -403,9 +432,9 @@ export class ReconnectingClient {
       return await this.carry(call, mayRepeat, marking(send))
     } catch (error) {
       if (!call.maybeCommitted || !isHarmonyError(error) || error.maybeCommitted) throw error
-      // The first decision about a transaction is final, so its refusal is true of both sendings.
+      // The first decision about a transaction is final, so this refusal holds for both attempts.
       if (method === 'decide' && error.code === 'CONFLICT') throw error
-      // The repetition may have met what the first sending wrote.
+      // The repetition may have conflicted with what the first attempt wrote, so look that up.
       const finding = marking(connection => findCommit(call, connection))
       const first = hasKey(call) ? await this.carry(call, true, finding).catch(ignore) : undefined
       if (first === undefined) throw unanswered(`its repetition failed (${error.message})`)
@@ -413,7 +442,7 @@ export class ReconnectingClient {
     }
   }
 
-  /** RPC14 */
+  /** Drops a space by its id, which is looked up once, so that a repetition is harmless (RPC14). */
   private drop(call: TabCall): Promise<unknown> {
     const [name, , timeline] = call.args as Args<'dropSpace'>
     let found: { readonly id: number; readonly cluster: string } | undefined
@@ -442,7 +471,7 @@ export class ReconnectingClient {
     })
   }
 
-  /** RPC11 */
+  /** A cursor that reopens the watch at each new holder, after its last version (RPC11). */
   private resuming(space: SpaceName, position: WatchPosition, first: Cursor): Cursor {
     this.watches.add(position)
     return new ResumingCursor(first, {
@@ -472,7 +501,7 @@ export class ReconnectingClient {
     return this.calls.delete(call.order)
   }
 
-  /** Fails a call that a holder may still answer (RPC13). */
+  /** Fails a call that a holder may still execute. The error says if it may commit (RPC13). */
   private abandon(call: TabCall, error: HarmonyError): void {
     const maybeCommitted = call.maybeCommitted || (call.isUnderWay && methods[call.method].mayCommit === true)
     const message = `${error.message}; this write may still be committed`
@@ -487,7 +516,10 @@ export class ReconnectingClient {
     })
   }
 
-  /** RPC12 */
+  /**
+   * Fails the overdue calls that no holder will time out, retries refused calls, and pings the
+   * holder to notice if it is frozen (RPC12).
+   */
   private sweep(): void {
     const { state } = this
     if (state.type === 'closed') return

@@ -1,11 +1,15 @@
 /**
- * The core's end of a port: answers the calls of one client, and pushes state and events to it. A
- * core may have any number of clients.
+ * The server's end of the RPC protocol: answers the calls of one client, and pushes status and
+ * events to it. A core (a running peer) may have any number of clients. One of them, the owner, has
+ * started it.
+ *
+ * A `Service` is `new` until the client's first message, `opening` while the core starts, `serving`
+ * after that, and `closed` once either side has ended it.
  *
  * RPC4  A client owns the snapshots, watches and locks that it has taken (`holdings.ts`). They end
  *       with its port, or with its `close`. Only the end of the owner closes the core.
  * RPC5  Before the core closes, its other clients are ended. So they never get an error that stems
- *       from the closing, and a shared tab repeats their calls at the next holder.
+ *       from the closing, and a tab repeats their calls at the next tab that runs the peer.
  */
 
 import type { DatabaseEvent } from '../../api/types.ts'
@@ -239,9 +243,10 @@ class Service {
 const closedClient = (): HarmonyError => new HarmonyError('CLOSED', 'this client of the database was closed')
 
 /**
- * Sends one push at a time. Later changes are merged into the next one. Two kinds of news do not
- * wait. A client that was busy must not get answers before it learns of another cluster, because
- * its next call would name the former one. And it must know the room before the holder ends.
+ * Pushes the status to a client, one message at a time. Changes are merged until the client has
+ * acknowledged the last push. Two kinds of change do not wait for that. A busy client must not get
+ * answers before it learns of another cluster, because its next call would name the former one. And
+ * a tab must learn the room before the tab that runs the peer ends.
  */
 class Pusher {
   private readonly opened: OpenedCore
@@ -251,7 +256,7 @@ class Pusher {
   private events: PushedEvent[] = []
   private isUnderWay = false
   private isScheduled = false
-  /** A change of these must not be overtaken by the answer of a call. */
+  /** What the last push has said. A change of these must not be overtaken by a call's answer. */
   private sent:
     | (Pick<StatusSnapshot, 'timeline'> & {
         holding: Holding | undefined

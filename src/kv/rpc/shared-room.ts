@@ -1,7 +1,10 @@
 /**
- * The room of a database that tabs share, in the holder. No secret is stored, so each tab learns
- * the room from the holder, and tells it to the next one. A link is the exception: the store
- * remembers it (`kv/peer/room/`).
+ * Keeps a database in its room while its tabs come and go. This runs in the holder, the tab that
+ * runs the peer.
+ *
+ * A room's secret is not stored, so a new holder would not know which room to join. Therefore each
+ * tab learns the join from the holder, and repeats it to the next one. A join by link needs none of
+ * this, because the device stores the link (`kv/peer/room/`).
  *
  * RPC6  A `join` of the same room with the same secret gets the answer of the first one. Any other
  *       is refused with VALIDATION.
@@ -24,7 +27,10 @@ interface DesiredRoom {
 }
 
 export class SharedRoom {
-  /** What the tabs repeat. Undefined until a join has succeeded, or is repeated. */
+  /**
+   * The join that the tabs will repeat to the next holder. Undefined until one has succeeded, or a
+   * tab has repeated one.
+   */
   known: KnownRoom | undefined
   private readonly core: Core
   private readonly count: LeaveCount
@@ -74,8 +80,8 @@ export class SharedRoom {
   }
 
   /**
-   * For a peer that is outside its known room. A conflict may have ended its join in the
-   * background. False if the peer is only paused or restarting, and returns by itself.
+   * Joins again for a peer that is outside its known room, for example because a conflict has ended
+   * its background join. False if the peer is only paused or restarting, and returns by itself.
    */
   private async joinAnew(join: CoreJoin): Promise<boolean> {
     const { leaves } = this

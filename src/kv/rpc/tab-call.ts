@@ -1,4 +1,8 @@
-/** A call of a shared tab. It lasts until it has an answer, through any number of holders. */
+/**
+ * One call of a tab that shares its database with other tabs. It lasts until it has an answer, even
+ * if the holder (the tab that runs the peer) changes several times. It keeps the call's order, its
+ * deadline, and whether an earlier attempt may have committed.
+ */
 import { HarmonyError } from '../../base/errors.ts'
 import { type MethodName, methods } from '../ports/methods.ts'
 import type { Connection, SpaceName } from './client.ts'
@@ -15,9 +19,9 @@ export class TabCall {
   waitsHere = false
   /** A holder has the call now. */
   isUnderWay = false
-  /** An earlier sending may have been committed. */
+  /** An earlier attempt may have been committed. */
   maybeCommitted = false
-  /** Why a holder has refused its last sending for the moment. */
+  /** The temporary error with which a holder has refused the last attempt. */
   refusal: unknown
   /** The caller has its answer, or has got an error. */
   isOver = false

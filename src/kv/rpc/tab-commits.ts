@@ -1,4 +1,8 @@
-/** The calls of a shared tab that may commit, and have no name in a session. */
+/**
+ * Helps a tab to repeat the committing calls that have no session and serial number, such as a
+ * commit across spaces, after the tab that ran the peer has ended. Those with an idempotency key or
+ * a transaction id can be repeated, and their first result can be looked up.
+ */
 
 import { HarmonyError } from '../../base/errors.ts'
 import { timestamp } from '../../base/ids.ts'
@@ -30,7 +34,8 @@ export async function findCommit({ method, args, space, leftMs }: TabCall, conne
     throw new HarmonyError('ABSENT', 'the transaction is not prepared')
   }
   const [{ home, others, idempotencyKey }] = args as Args<'commitAcross'>
-  // The home answers a known key before it looks at conditions. These two cannot both hold.
+  // The home space answers a known idempotency key before it checks conditions. These two
+  // conditions cannot both hold, so the write returns the earlier result, or fails.
   const [op] = [home, ...others].flatMap(roughOps)
   const checks = [0, 1].map(at => ({ key: op!.key, at: timestamp(at) }))
   return connection.ask(home.space, 'write', { ops: [], checks, idempotencyKey, timeoutMs: leftMs })

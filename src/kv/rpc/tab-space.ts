@@ -1,12 +1,20 @@
 /**
- * What a shared tab keeps of one space from holder to holder: the session in which it names its
- * writes (WRITE5), and the versions that its next local read must include.
+ * Gives a tab exactly-once writes and read-your-writes in one space (shard), although the holder,
+ * the tab that runs the peer, may change at any time.
+ *
+ * Writes use client sessions, as in Raft. The tab opens a session in the replicated state machine,
+ * and gives each write a name: that session and a serial number (WRITE5). A write that is sent
+ * again under its name gets its first result. Each write also carries the floor, the lowest serial
+ * without an answer, below which results may be forgotten.
+ *
+ * For reads, the tab remembers the newest versions that it has written and seen. Before its first
+ * local read at a new holder, it checks that the holder has applied them (`catchUp`).
  *
  * RPC8  A write keeps its name until a holder proves that it was not executed under that name.
- * RPC9  A session is open before its first write leaves. So an unknown session has ended, and a
+ * RPC9  A session is open before its first write is sent. So an unknown session has ended, and a
  *       repeated write never opens it again.
  * RPC10  A local read sees the tab's own writes, also if the new holder has not applied them yet.
- * RPC15  A write that a holder has refused is not sent again behind a later one, which it would
+ * RPC15  A write that a holder has refused is not sent again after a later one, which it would
  *       overwrite.
  */
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
@@ -50,7 +58,7 @@ export class TabSpace {
   private readonly cluster: () => string
   private session: Session | undefined
   private waiting: Waiting[] = []
-  /** Where a session is being opened. */
+  /** The connection on which a session is being opened. */
   private openingOn: Connection | undefined
   /** The order of the latest write that was committed. */
   private lastCommitted = 0
@@ -100,7 +108,7 @@ export class TabSpace {
     return false
   }
 
-  /** The tab waits no longer for an answer under the name of this write. */
+  /** Releases the write's serial number: the tab no longer waits for an answer under it. */
   ended(write: NamedWrite): void {
     write.name?.session.unanswered.delete(write.name.serial)
     write.name = undefined
@@ -187,8 +195,8 @@ export class TabSpace {
   }
 
   /**
-   * For a change whose version in this space the tab is not told. It asks for one, because without
-   * it each later holder would need a leader before its first local read.
+   * Records a change whose version in this space the tab is not told. It asks the holder for a
+   * version, because otherwise each later holder would need a leader before its first local read.
    */
   changed(connection: Connection): void {
     const change = {}
@@ -196,7 +204,10 @@ export class TabSpace {
     this.confirm([change], connection, 'local', timeoutMsDefault).catch(() => {})
   }
 
-  /** A whole snapshot waits for the parts of commits across spaces. */
+  /**
+   * Learns a version that includes these changes. `isWhole` makes the snapshot wait for this
+   * space's parts of commits across spaces.
+   */
   private async confirm(changes: readonly object[], connection: Connection, consistency: Level, timeoutMs: number) {
     this.mark('seen', await this.versionAt(connection, { consistency, timeoutMs, isWhole: true }))
     for (const change of changes) this.unconfirmed.delete(change)
@@ -223,9 +234,10 @@ export class TabSpace {
   }
 
   /**
-   * Resolves once the holder has applied what this tab knows. It finds that in its log (SHOWN1),
-   * unless the holder before it ran 0.3. Then it needs its leader. Without one, only the tab's own
-   * writes are a reason to refuse local reads.
+   * Resolves once the holder has applied all that this tab has written or seen. A new holder
+   * normally finds that in its own log (SHOWN1). If the holder before it ran 0.3, it may have to
+   * ask the leader. Without a leader, local reads are refused only if the tab's own writes are
+   * missing.
    * @param expectsLeader The holder has just started, so NO_QUORUM is a reason to try again.
    * @returns False if local reads go ahead though the holder may be behind.
    */

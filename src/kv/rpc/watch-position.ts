@@ -1,8 +1,9 @@
 /**
- * How far the watch of a shared tab has come, so that its `ResumingCursor` can open it again.
+ * Tracks the last versions that a tab's watch has received, so that the watch can be reopened when
+ * another tab becomes the holder (the tab that runs the peer).
  *
- * RPC11  At a new holder it continues after the last version that the tab has received. If that is
- *       not possible, its next batch is a `resync`.
+ * RPC11  At a new holder, a watch continues after the last version that the tab has received. If
+ *       that is not possible, its next batch is a `resync`, which tells the caller to read again.
  */
 
 import { timestamp } from '../../base/ids.ts'
@@ -25,9 +26,9 @@ export class WatchPosition {
   private readonly deps: PositionDeps
   /** The last version that was received, for each space of the request. */
   private versions: string[] = []
-  /** The cluster of these versions, or of the first `since`. Undefined: they are of no use. */
+  /** The cluster of these versions, or of the first `since`. Undefined: they are invalid. */
   private cluster: string | undefined
-  /** To the holder of the watch that was opened last. Undefined: that watch is of no use. */
+  /** The connection on which the watch was last opened. Undefined: it has to be opened again. */
   private connection: Connection | undefined
   /** Commits may be missing before `versions`. */
   private owesResync = false

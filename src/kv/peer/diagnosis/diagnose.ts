@@ -1,6 +1,7 @@
 /**
- * Says which step of connecting fails. Servers and WebRTC are tested anew. Peers are not: the mesh
- * is trying them all the time, and its record is read.
+ * `cluster.diagnose`, which tells a user which step of connecting fails: the signalling server,
+ * WebRTC, the secret, or the quorum. It tests servers and WebRTC afresh. Other peers need no test,
+ * because the mesh tries to reach them all the time, and keeps a record of that.
  */
 import { checksOf, type Diagnosis, type DiagnosisCheck } from '../../../base/diagnosis.ts'
 import { hexEncode } from '../../../base/hex.ts'
@@ -136,7 +137,7 @@ function checkRoom(links: Links, servers: readonly DiagnosisCheck[], isWorking: 
       ),
     )
   const known = links.open ? links.reach() : lastReach
-  // Without a server, it says nothing about UDP or the room that a peer is not reached.
+  // Without a server no peer can be reached, which then says nothing about UDP or the room.
   const reach = isCutOff(servers) ? known.filter(({ isLinked }) => isLinked) : known
   if (isCutOff(servers) && reach.length === 0) return unexplained
   return [...unexplained, ...checkPeers({ reach, links: links.list(), refusals, isWorking })]

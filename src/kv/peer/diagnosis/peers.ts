@@ -1,4 +1,7 @@
-/** Explains what a peer's attempts to reach the others have shown. */
+/**
+ * The part of `cluster.diagnose` that is about other peers. It turns the record of this peer's
+ * attempts to connect to each of them into findings, each with advice.
+ */
 import { checksOf, type DiagnosisCheck } from '../../../base/diagnosis.ts'
 import type { HarmonyError } from '../../../base/errors.ts'
 import type { LinkInfo, Reach, Trial } from '../../../engine/mesh/types.ts'

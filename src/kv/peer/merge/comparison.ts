@@ -1,9 +1,15 @@
 /**
- * Compares the staged data with the room that the peer is in, and so finds the next batch to add.
- * Each batch gets a new comparison, because the room may go back meanwhile.
+ * Decides what a merge adds to the room. It compares the data that the device has staged in a file
+ * with the room's history, and returns the next batch of rows that the room lacks.
+ *
+ * Each space (shard) is compared by itself. An epoch is one leader's stretch of a history, so the
+ * last epoch that both sides have shows where they diverged. Rows from before that point are left
+ * out. `Relation.changes` says what happens to the later ones. Each batch gets a new comparison,
+ * because the room may lose commits meanwhile, for example by a recovery.
  *
  * FORK11  A merge adds nothing to a space that the room has dropped. If the device may have later
- *       commits, its rows become conflicts. A space that a recovery may have lost is not dropped.
+ *       commits, its rows become conflicts. A space that a recovery may have lost does not count as
+ *       dropped.
  * FORK12  If the room has forgotten the epochs of a device that follows a move, a row that differs
  *       may be stale, or a lost commit. So it is neither added nor deleted, but becomes a conflict.
  */
@@ -35,18 +41,18 @@ interface ComparisonDeps {
   readonly lifecycle: Lifecycle
   /** The peer is the only member of its cluster. */
   readonly isAlone: boolean
-  /** As in the link of the peer's room. */
+  /** The rooms from which the peer's room has moved, as its link lists them. */
   readonly former: readonly FormerRoom[]
 }
 
-/** How one space of the device stands to that of the room. */
+/** How the device's history of one space relates to the room's. */
 interface Relation {
   /** Undefined: the two have no common past. */
   readonly fork: Divergence | undefined
   /** The room's newest version. After a fork it is 0, because versions may have been used twice. */
   readonly sureUpTo: number
   /**
-   * What becomes of the device's changes since then.
+   * What becomes of the changes that the device has made since the histories diverged.
    * - `repeated`: its edits overwrite, and its deletions delete (FORK8).
    * - `offered`: the room takes only what it lacks (FORK10).
    * - `refused`: they become conflicts (SEAL7).
@@ -56,7 +62,7 @@ interface Relation {
   readonly changes: 'repeated' | 'offered' | keyof typeof reasons | 'dropped'
 }
 
-/** The watermark after the deletions of a three-way merge. */
+/** The progress that a merge records after its last step, which repeats the device's deletions. */
 const endOffset = Number.MAX_SAFE_INTEGER
 const none = new Uint8Array()
 
@@ -82,7 +88,7 @@ export class Comparison {
     return this.file.branches.get(keyText(none))
   }
 
-  /** Undefined unless the device follows a move. */
+  /** Where the device's old room has ended. Undefined unless the device follows a move. */
   private get end(): FormerRoom | undefined {
     return this.deps.former.find(({ cluster }) => cluster === this.file.origin)
   }
@@ -99,13 +105,13 @@ export class Comparison {
     return this.needsProof && all.includes('unproven') && (await this.file.conflicts(0)) !== undefined
   }
 
-  /** FORK10. The data have a common past with the room, but are those of a copy. */
+  /** The data share a history with the room, but come from an independent copy of it (FORK10). */
   async isOfCopy(): Promise<boolean> {
     const all = await this.allRelations()
     return all.some(({ fork, changes }) => changes === 'offered' && fork?.shared.some(at => at > 0))
   }
 
-  /** FORK6 */
+  /** The next batch, without the rows whose commits the room's history already has (FORK6). */
   private async nextUnknown(from: number): Promise<PlacedBatch | undefined> {
     const { file } = this
     for (let batch = await file.open(from); batch !== undefined; batch = await file.open(batch.next)) {
@@ -114,11 +120,12 @@ export class Comparison {
       const isOld = ({ written, edited }: Item): boolean =>
         fork !== undefined && (isShared(fork, written) || (changes !== 'repeated' && isShared(fork, edited)))
       const items = unknownTo(this.deps.lifecycle.peer, batch.space, batch.items, sureUpTo).filter(item => !isOld(item))
-      // Also unrelated data have rows of the room, if it has moved during their merge.
+      // Even unrelated data can contain rows of the room, if the room has moved during their merge.
       if (items.length === 0 || changes === 'dropped') continue
       if (changes === 'offered') return { ...batch, items: items.map(withoutProvenance) }
       if (changes === 'repeated') return { ...batch, items, forks: fork ? [fork] : [] }
-      // The rows of drafts stay behind with their effects.
+      // Only data become conflicts. The rows that track drafts are left behind with those drafts'
+      // writes.
       const isData = ({ key }: Item) => batch.collection.length > 0 || isUsers(key) || timerIdOf(key) !== undefined
       const refusal = { code: 'ROOM_CONFLICT', message: reasons[changes] } as const
       const differing = await this.differing({ ...batch, items: items.filter(isData) })
@@ -142,7 +149,7 @@ export class Comparison {
     return space.length === 0 ? this.deps.core : this.deps.core.space(space)
   }
 
-  /** The last batch stands for the deletions. A tab of 0.4 skips it. */
+  /** An empty last batch, which tells the caller to repeat the deletions. A tab of 0.4 skips it. */
   private async lastBatch(from: number): Promise<PlacedBatch | undefined> {
     if (from === endOffset) return undefined
     const relations = await this.allRelations()
@@ -167,11 +174,11 @@ export class Comparison {
     const { core, lifecycle } = this.deps
     const { peer } = lifecycle
     const isBack = await this.isComingBack()
-    // A replica that is behind lacks the epochs.
+    // This waits until the replica has caught up, because one that is behind lacks the epochs.
     const latest = await latestVersion(this.roomIn(space), readDefaults)
     const find = finderIn(file.pages.get(keyText(none)) ?? [], async at => (await file.page(at)).items)
     const splits = (await find(splitsRow))?.value
-    // Data that come back stay a copy, and keep their provenance.
+    // Data that return to their own device are still an independent copy, so that record is kept.
     if (isBack && splits !== undefined) await keepSplits(core, splits)
     const isCopy = await isApart(splits, core)
     const branch = file.branches.get(keyText(space))
@@ -191,26 +198,33 @@ export class Comparison {
   }
 
   /**
-   * STAGE6. The data return to a new cluster of this peer. To be alone is no proof: the peer
-   * may have recovered or moved the room, or the other members may have left.
+   * Whether the merge has failed, and the data return to a new cluster of this peer (STAGE6). Being
+   * the only member does not prove that: the peer may have recovered or moved the room, or the
+   * other members may have left.
    */
   private async isComingBack(): Promise<boolean> {
     const { home, deps } = this
     if (!deps.isAlone) return false
     const latest = await latestVersion(deps.core, readDefaults)
-    // Each recovery skips that many versions.
+    // Each recovery skips that many versions, so this cluster was recovered, and is not new.
     if (latest >= unknownVersions) return false
     return home === undefined || divergenceOf(deps.lifecycle.peer, home, latest).shared.every(at => at === 0)
   }
 
-  /** FORK12. By the numbers in the link, the room has all that this device has. */
+  /**
+   * The new link says that the room has all of this device's commits, but the room has forgotten
+   * the epochs that would prove it (FORK12).
+   */
   private isLongBehind(branch: SpaceBranch): boolean {
     const { home, end, deps } = this
     if (!home?.isWhole || end === undefined) return false
     return endOf(home) <= end.at && [home, branch].some(one => isForgotten(deps.lifecycle.peer, one))
   }
 
-  /** FORK11. Undefined: the room has this space, has never had it, or may have lost it. */
+  /**
+   * Whether the room has dropped this space (FORK11). Undefined: it still has the space, has never
+   * had it, or may have lost it in a recovery.
+   */
   private async dropOf(
     branch: SpaceBranch,
     splits: Uint8Array | undefined,
@@ -227,10 +241,11 @@ export class Comparison {
     // Each recovery skips that many versions. One that loses a space also adds them to the floor.
     const recoveries = Math.floor((list.at - shared) / unknownVersions)
     if (list.floor >= unknownVersions && recoveries > wholeMovesSince(this.file.origin, former)) {
-      // The link of a copy does not say whether it has taken all spaces along.
+      // The link of an independent copy does not say whether the copy has taken all spaces along.
       return (await isCopyFor(splits, core)) ? 'unproven' : undefined
     }
-    // A drop raises the floor to the last version of its space. A fork uses versions twice.
+    // A drop raises the floor to the last version of its space, so a device at or below the floor
+    // has no later commit. After a fork that proves nothing, because versions were used twice.
     const isBehind = endOf(branch) <= list.floor && (!branch.isForked || this.end !== undefined)
     return isBehind && endOf(home) <= shared ? 'dropped' : 'unproven'
   }

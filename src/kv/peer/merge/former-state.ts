@@ -1,6 +1,9 @@
 /**
- * The state that a peer had before its merge, read from the sorted pages in the merge's file.
- * Memory holds the bounds of each page, and a few pages.
+ * The data that a peer had before its merge, as a read-only snapshot. A merge drops the store and
+ * downloads the room's data, and the user's screen must not go blank meanwhile (STAGE7).
+ *
+ * The rows are read from sorted pages in the merge's file. Memory holds the first and last key of
+ * each page, and a few pages.
  */
 import { compareBytes, keySuccessor } from '../../../base/bytes.ts'
 import { index, timestamp } from '../../../base/ids.ts'
@@ -25,8 +28,8 @@ type Loaded = Map<FormerPage, readonly Row[]>
 
 const cachedPagesMax = 32
 /**
- * The version of all former rows. No room writes a row this early, so no condition and no cache
- * takes a former row for one of the room.
+ * The version of all former rows. No room writes a row this early, so neither a write's condition
+ * nor a cache can mistake a former row for one of the room.
  */
 const rowsAt = timestamp(1)
 
@@ -91,7 +94,7 @@ export class FormerState implements EngineSnapshot {
   }
 }
 
-/** For the readers of a merge. A former state never changes, so its snapshot needs no name. */
+/** Lets a merge read a former state like a store. It never changes, so its snapshot has no name. */
 export function savedStateOf(name: Uint8Array, state: FormerState): OwnState {
   const packer = new EntryPacker()
   return {

@@ -1,6 +1,7 @@
 /**
- * A watch that continues a former state (STAGE7): no commits until that ends, then a resync, then
- * those of the room. Until then it needs no store, which may still wait for the room's data.
+ * A watch that starts on the data from before a merge (STAGE7). It reports no commits while those
+ * are shown, then a `resync`, and then the commits of the room. Until then it needs no store, which
+ * may still be waiting for the room's data.
  */
 import { HarmonyError } from '../../../base/errors.ts'
 import type { Watching } from '../../../engine/cluster/clients/clients.ts'

@@ -1,5 +1,10 @@
 /**
- * Where the rows of a peer were written, whose history a fork or a recovery has split.
+ * Compares a device's history with its room's, after a fork or a recovery has made them diverge.
+ *
+ * Versions alone cannot tell, because both sides have used the same numbers since. But a version
+ * together with its epoch (one leader's stretch of the history) names one commit. So a merge stores
+ * that pair, the provenance, with each row, and the device's list of epochs, its branch, with each
+ * space.
  *
  * FORK6  A merge leaves out the rows whose commits are in the history of the room. The room may
  *       have changed or deleted them since. The file has them all the same, because the peer may
@@ -39,7 +44,7 @@ function epochIdAt(replica: Replica | undefined, at: number): string {
   return epochAt(replica?.epochs ?? [], at)?.id ?? ''
 }
 
-/** Another cluster in the room has the beginning of this peer's history. */
+/** Whether another cluster in the room may have the beginning of this peer's history. */
 const sharesHistory = ({ isForked, links, witness, cluster: own }: Peer): boolean =>
   isForked ||
   witness.finding.type === 'other' ||
@@ -49,12 +54,15 @@ export interface SpaceBranch extends Branch {
   readonly space: Uint8Array
   /** The peer knew of a fork when it staged its data. */
   readonly isForked: boolean
-  /** The version of space 0 that has created this space. Undefined for space 0, and from 0.5. */
+  /**
+   * The version of space 0 that created this space. Undefined for space 0, and in a file of 0.5.
+   */
   readonly createdAt?: number | undefined
 }
 
 const historiesMax = 8
 
+/** The history of one space in this snapshot, with the histories that were merged into it. */
 export async function branchOf(
   peer: Peer,
   id: string,
@@ -66,7 +74,7 @@ export async function branchOf(
   const own = historyUpTo(replicaOf(peer, space)?.epochs ?? [], parseVersion(snapshot.version) ?? 0)
   const [importing, noted] = rawRows(await core.getMany([importRow, branchesRow], read))
   const first = { reverse: false, keysOnly: true, limit: 1, continuation: undefined }
-  // A row that was refused here is missing, but was not deleted.
+  // A row that an earlier merge has refused here is missing, although it was not deleted.
   const hasAll = noted !== undefined && (await core.scan({ ...read, ...refusalRows, ...first })).entries.count === 0
   const merged = hasAll ? readBranches(new ByteReader(noted.value)).filter(({ isWhole }) => isWhole) : []
   const histories = [own, ...merged.flatMap(one => one.histories)].slice(0, historiesMax)
@@ -74,7 +82,10 @@ export async function branchOf(
   return { id, space, histories, isWhole: importing === undefined, isForked: sharesHistory(peer), createdAt }
 }
 
-/** @param latest The newest version of that space in the room, which the peer has applied. */
+/**
+ * Finds where the branch and the room's history of its space diverge.
+ * @param latest The newest version of that space in the room, which the peer has applied.
+ */
 export function divergenceOf(
   peer: Peer,
   { isForked, createdAt: _, ...branch }: SpaceBranch,
@@ -85,14 +96,14 @@ export function divergenceOf(
   const present = epochs.at(-1)
   const room = historyUpTo(epochs, latest)
   const own = branch.histories[0]!.at(-1)
-  // A machine that has resumed with its old memory has written the same versions of an epoch twice.
+  // A machine that was resumed from an old memory image writes the versions of one epoch twice.
   const isReused =
     isForked && present !== undefined && present.id === own?.id && present.term === replica!.status().term
   const shared = branch.histories.map(history => forkPoint(history, isReused ? room.slice(0, -1) : room))
   return { ...branch, shared, hasNotes: true }
 }
 
-/** SEAL7. @param latest As for `divergenceOf`. */
+/** Whether the room lacks the branch's last commit (SEAL7). @param latest As for `divergenceOf`. */
 export const lacksCommitsOf = (peer: Peer, { space, histories }: SpaceBranch, latest: number): boolean =>
   lacksEndOf(histories[0]!, replicaOf(peer, space)?.epochs ?? [], latest)
 
@@ -104,7 +115,8 @@ export const isForgotten = (peer: Peer, branch: SpaceBranch): boolean =>
   endOf(branch) < (replicaOf(peer, branch.space)?.epochs[0]?.first ?? 0)
 
 /**
- * FORK6. A migration or a merge since the last edit of a row does not make it new.
+ * The items whose commits are not in the room's history (FORK6). A row whose last edit is there
+ * counts as known, even if a migration or a merge has rewritten it since.
  * @param sureUpTo The present epoch proves nothing beyond this version.
  */
 export function unknownTo(peer: Peer, space: Uint8Array, items: readonly Item[], sureUpTo: number): readonly Item[] {

@@ -1,11 +1,14 @@
 /**
- * One file `merge-N` with data that were staged. Its records:
+ * The file `merge-N`, in which a device keeps its data while it replaces its store by a room's
+ * (`staging.ts`). It is an append-only log with two copies of the rows: batches, which the merge
+ * adds to the room, and sorted pages, which serve reads meanwhile. Each record begins with its
+ * type:
  *
  *   1 head        id128 id | text origin: the cluster whose data these were; empty if only
  *                 conflicts are left
- *   2 batch       `merge/batch.ts`
- *   3 seal        all batches of the copy are before it
- *   4 dismissal   text name of a conflict
+ *   2 batch       rows to add, in the format of `kv/merge/batch.ts`
+ *   3 seal        marks the copy as complete. It has nothing to do with the seal of a room
+ *   4 dismissal   text name of a conflict that the application has dealt with
  *   5 provenance  for each item of the next batch: varint timestamp | text epoch. 0.3 skips it.
  *                 Then the same for their last edits, which 0.4 skips
  *   6 page        rows of the former state (STAGE7), in the format of a batch. 0.3 skips it
@@ -14,8 +17,9 @@
  *   9 branch      bytes space | bool is forked | the history of its pages (`merge/branch.ts`).
  *                 0.4 skips it. Then varint `createdAt` or 0, which 0.5 skips
  *
- * Behind the seal, the file is a queue: items that were refused or deferred are appended as new
- * batches. So memory holds one batch, and the names of dismissed conflicts.
+ * After the seal, the file works as a queue. An item that the room has refused, or that has to be
+ * tried again later, is "set back": appended in a new batch. So memory holds only one batch, and
+ * the names of dismissed conflicts.
  */
 
 import { ByteReader, ByteWriter } from '../../../base/byte-codec.ts'
@@ -62,32 +66,34 @@ export class StagingFile {
   readonly number: number
   /** Empty if the file has no head. */
   id = ''
-  /** Empty: all is added, and only conflicts are left. */
+  /** The cluster whose data these were. Empty: all is added, and only conflicts are left. */
   origin = ''
+  /** The copy was written to its end. */
   isSealed = false
+  /** The room already has all these data, so the file only serves reads (STAGE8). */
   isRedundant = false
   /** The pages are no longer shown. */
   isExpired = false
   /** By the text of their space's name. */
   readonly pages = new Map<string, FormerPage[]>()
-  /** Likewise. Empty in a file of 0.4. */
+  /** By the text of their space's name. Empty in a file of 0.4. */
   readonly branches = new Map<string, SpaceBranch>()
-  /** By the offset of a batch, that of its provenance. */
+  /** Maps the offset of a batch to the offset of its provenance record. */
   private readonly provenances = new Map<number, number>()
   /** The names of the conflicts about deletions. */
   private readonly deletions = new Set<string>()
   private readonly directory: Directory
-  /** Undefined after a failure, until the next call reads the file anew. */
+  /** Undefined after a failure, until the next call reads the file again. */
   private file: RecordFile | undefined
   private readonly dismissed = new Set<string>()
   /**
-   * The items that were moved, by batch. The watermark stays before batches that have lost them
-   * all.
+   * The items that were moved to the end of the file, by the offset of their batch. The merge's
+   * progress in the room does not advance over a batch that has lost all its items.
    */
   private readonly setBack = new Map<number, Set<number>>()
-  /** The newest of those batches. */
+  /** The offset of the newest of those batches. */
   private setBackAt = 0
-  /** No conflict that is still open lies before it. */
+  /** No open conflict lies before this offset. */
   private conflictsFrom = 0
 
   constructor(directory: Directory, number: number) {
@@ -128,7 +134,7 @@ export class StagingFile {
         this.notePage(file.end, page)
         await append(recordOf(page, types.page))
       }
-      // A crash may keep any part of what is not synced, so the seal comes by itself.
+      // A crash may keep any part of what is not synced, so sync the data before writing the seal.
       await file.sync()
       file.append(Uint8Array.of(types.seal))
       await file.sync()
@@ -169,7 +175,7 @@ export class StagingFile {
     })
   }
 
-  /** For a deletion that the room has refused. Durable when it resolves. */
+  /** Records a deletion that the room has refused. Durable when it resolves. */
   addConflict(conflict: MergeBatch): Promise<void> {
     return this.using(async file => {
       if (conflict.items.every(({ refusal }) => this.deletions.has(refusal!.name))) return
@@ -208,7 +214,7 @@ export class StagingFile {
     if (page?.items[0] === undefined) return
     const pages = this.pages.get(keyText(page.space)) ?? []
     this.pages.set(keyText(page.space), pages)
-    // After a failure, the file is read again.
+    // After a failure the file is read again, so this page may be listed already.
     if (at > (pages.at(-1)?.at ?? 0))
       pages.push({ at, first: page.items[0].key.slice(), last: page.items.at(-1)!.key.slice() })
   }

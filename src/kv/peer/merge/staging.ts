@@ -1,29 +1,50 @@
 /**
- * The data that a peer has staged for a merge, in the realm of the peer. The application's realm
- * adds them to the room (`collections/transfer/merge.ts`), because the schemas are there.
+ * The peer's side of a merge, which brings a device's data into a room that already has data.
+ *
+ * Two Raft logs cannot be joined. So the device saves ("stages") its rows in a file, drops its
+ * store, joins the room as an empty peer, and then writes the rows again as ordinary transactions.
+ * It may crash at any point, and must neither lose a row nor add one twice. `status().merge` shows
+ * the state:
+ *
+ *   undefined   no merge is under way
+ *   waiting     the file is being written, or the peer has not caught up with the room yet
+ *   adding      the application's thread, which has the schemas, fetches one batch after another
+ *               and commits it (`app/collections/transfer/merge.ts`)
+ *
+ * For example, a phone has 250 notes in its own cluster P, and joins a room with the cluster R:
+ *
+ *   1. `stageData` holds back writes, and copies the notes to `merge-1` in three batches. The file
+ *      names P as its origin. After a crash now, the peer is still in P, and deletes the file.
+ *   2. The store is dropped. The peer is no longer in P, so the file is now in effect. Local reads
+ *      use it while the peer downloads R.
+ *   3. Each batch commits together with the watermark: a row in the room that holds the file
+ *      offset of the next batch. After a crash, the merge continues there.
+ *   4. The room refuses one note. It is appended to the file as a conflict.
+ *   5. `merge-1` is replaced by `merge-2`, which has only that conflict, until it is dismissed.
+ *
+ * `kv/peer/room/machine.ts` decides whether the file waits, is added, or is deleted.
+ * `comparison.ts` picks the rows to add. See docs/internals/sharing.md.
  *
  * STAGE1  The peer gives up its data only after a durable copy of all acknowledged writes exists.
- * STAGE2  A file counts once the peer has another cluster than the file's origin. So the one write
- *       that drops the data also makes their copy count, and no crash comes between the two.
- * STAGE3  A batch is added in one transaction with the watermark (`merge/watermark.ts`). A key that
- *       is deleted in the room afterwards stays deleted.
+ * STAGE2  A file is in effect once the peer has another cluster than the file's origin. So the one
+ *       write that drops the data also puts their copy into effect, and no crash comes between.
+ * STAGE3  A batch is added in one transaction with the watermark (`kv/merge/watermark.ts`). So it
+ *       is added once, and a key that is deleted in the room afterwards stays deleted.
  * STAGE4  What the room refuses is durable in the file before that transaction commits.
- * STAGE5  One file counts at a time. A new one takes over what is left in the one before: items
- *       behind the watermark, and conflicts.
+ * STAGE5  One file is in effect at a time. A new one takes over what is left in the one before: the
+ *       items after the watermark, and the conflicts.
  * STAGE6  The file is added to the cluster that the peer ends up in. If its join fails or stalls
- *       after the data were dropped, that is a new one of its own, and the peer has its data again.
- *       The app's calls wait for them (WHOLE1).
+ *       after the data were dropped, that is a new cluster of its own, and so the peer gets its
+ *       data back. The app's calls wait for them (WHOLE1).
  * STAGE7  Until the merge ends, local snapshots show the state from before it. So do other local
  *       reads while no batch can be added. That ends early if the merge stalls despite a quorum,
  *       except for exports (WHOLE5).
- * STAGE8  A peer that follows a recovery with all its commits stages no items, only that state.
- *       It shows it until it is a member again, also after a restart. If it ends up in another
- *       cluster, the rows of that state become the items.
+ * STAGE8  A peer may follow a recovered cluster that has all its commits. It then stages no items,
+ *       only that state, and shows it until it is a member again, also after a restart. If it ends
+ *       up in another cluster, the rows of that state become the items.
  * STAGE9  A merge waits in a full room, and drafts wait for the merge. So it gives way to a draft
- *       that frees space: it halves its batches, and a single item that does not fit becomes a
- *       conflict. Watermarks never do. They take the reserve of a witness.
- *
- * `room/machine.ts` decides whether the file waits, is added, or is deleted.
+ *       that frees space: it halves its batches, and a single item that does not fit
+ *       becomes a conflict. Watermarks never do: they use the space that a witness reserves.
  */
 
 import type { ClusterStatus } from '../../../api/types.ts'
@@ -69,7 +90,10 @@ export interface StagingDeps {
   report(error: HarmonyError): void
 }
 
-/** A merge may wait for weeks, for a level or a newer page. The screen must not stop that long. */
+/**
+ * How long a merge may stall before reads switch to the room's data. It may wait for weeks, for an
+ * upgrade of the room or of the app, and the screen must not freeze that long.
+ */
 const stalledMs = 30_000
 const leftBehind = `this device had data that the moved room lacks. A lost device may have written them, or the room may have changed them since. They were not brought along: ${advice.listConflicts}`
 
@@ -89,18 +113,18 @@ export class Staging {
   private lastNumber = 0
   /** The cluster to which the last file was added. */
   private addedTo: string | undefined
-  /** What reads have used of a file, by the text of the space's name. */
+  /** The former states that reads have opened in this file, by the text of the space's name. */
   private shown: { readonly file: StagingFile; readonly spaces: Map<string, FormerState> } | undefined
   /** What live results show while `Room.isEmptied` holds. */
   private blank: FormerState | undefined
-  /** Set while batches could be added, but none was since the watermark reached `from`. */
+  /** Runs while batches could be added, but none has been since the watermark reached `from`. */
   private stall: { readonly from: number; readonly cancel: Cancel } | undefined
 
   constructor(deps: StagingDeps) {
     this.deps = deps
   }
 
-  /** STAGE2 */
+  /** The file that is in effect: the newest whose origin is not the peer's cluster (STAGE2). */
   private get current(): StagingFile | undefined {
     return this.files.filter(({ origin }) => origin !== this.deps.lifecycle.peer.cluster).at(-1)
   }
@@ -133,7 +157,10 @@ export class Staging {
     return isSoleVoter && !hasOtherMembers
   }
 
-  /** A newcomer adds items only to a cluster of its own: it may drop any other without a copy. */
+  /**
+   * Before it is a member, a peer adds items only to a cluster of its own. It may still drop the
+   * store of any other cluster without making a copy.
+   */
   get state(): ClusterStatus['merge'] {
     if (this.deps.gate.isShut) return 'waiting'
     if (this.copy === undefined) return this.isSetBack ? 'waiting' : undefined
@@ -153,7 +180,7 @@ export class Staging {
     return file?.isSealed && !file.isExpired && file.pages.size > 0 ? file : undefined
   }
 
-  /** STAGE6. The store is the peer's own, and lacks a part of the state that it shows. */
+  /** The join has failed, and the peer is adding its data back to a store of its own (STAGE6). */
   get isRestoring(): boolean {
     if (this.fileToShow === undefined || this.isDiscarding) return false
     const { phase } = this.deps.lifecycle.current
@@ -164,7 +191,9 @@ export class Staging {
     return this.state === 'adding' && ['ok', 'solo'].includes(this.deps.lifecycle.peer.summary().health)
   }
 
-  /** STAGE7. Undefined: the store answers. */
+  /**
+   * The state from before the merge, if this reader is to see it (STAGE7). Else the store answers.
+   */
   former(space: Uint8Array | undefined, by: FormerReader): FormerState | undefined {
     const file = by === 'export' && this.hasItems && this.copy!.isSealed ? this.copy : this.fileToShow
     if (file === undefined || (by === 'read' && this.canAdd && !this.isRestoring)) return undefined
@@ -189,7 +218,10 @@ export class Staging {
     return this.fileToShow?.origin ?? this.deps.lifecycle.peer.cluster
   }
 
-  /** `discard-local` makes no copy. Live results need a state all the same, to show drafts. */
+  /**
+   * An empty state for the time after `discard-local`, which makes no copy. Live queries need some
+   * state on which to show drafts.
+   */
   emptied(): FormerState | undefined {
     if (!this.deps.room.isEmptied) return undefined
     this.refresh()
@@ -224,7 +256,7 @@ export class Staging {
     this.stall = undefined
   }
 
-  /** Reads the files among these names, and removes those that do not count. */
+  /** Reads the staging files among these names, and removes those that are not in effect. */
   async load(names: readonly string[]): Promise<void> {
     const { directory, lifecycle } = this.deps
     for (const number of names.flatMap(name => mergeNumberOf(name) ?? []).sort((a, b) => a - b)) {
@@ -245,8 +277,10 @@ export class Staging {
   }
 
   /**
-   * STAGE1. Writes wait from now until `done` has returned. For `discard-local`, it removes the
-   * copy of an earlier merge instead.
+   * Makes the durable copy that must exist before the store is dropped (STAGE1). Writes wait from
+   * now until `done` has returned. For `discard-local`, it removes the copy of an earlier merge
+   * instead.
+   * @param job `following`: the room has all commits of this peer (STAGE8).
    * @param done Drops the data, unless it gets an error, or the join has ended meanwhile.
    */
   stageData(job: 'saving' | 'following', done: (error: unknown) => void): void {
@@ -265,14 +299,16 @@ export class Staging {
       const origin = lifecycle.peer.cluster
       const isRedundant = job === 'following' && !this.hasItems
       const copy = (): Promise<StagingFile> => this.makeCopy(origin, isRedundant)
-      // The other voters may follow a recovery meanwhile. The second copy then needs no leader.
+      // The other voters may leave for a recovered cluster meanwhile. A second attempt then reads
+      // locally, and needs no leader.
       const again = (error: unknown) => (isHarmonyError(error, 'NO_QUORUM') ? copy() : Promise.reject(error))
       const file = await (isRedundant ? copy() : drained.then(copy))
         .catch(again)
         .catch(error => void end(withRemedy(error)))
       if (file === undefined) return
       end(undefined)
-      // The new file must not take effect if the data are later dropped for another reason.
+      // If the store was not dropped after all, remove the new file. It must not take effect when
+      // the data are later dropped for another reason.
       if (lifecycle.peer.cluster === origin && lifecycle.current.phase.type !== 'replacing')
         await this.keepOnly(this.current).catch(() => {})
     })
@@ -297,14 +333,14 @@ export class Staging {
       const found = await Promise.all(
         states.map(one => branchOf(lifecycle.peer, randomId(this.deps.random), one, read)),
       )
-      // Only a room with the same history has the rest of that import.
+      // An unfinished import has left partial data, and only a related room has the rest of them.
       if (!this.deps.room.isRelated && !(await core.isWholeIn(states[0]!.snapshot.name))) throw amidImport()
       const own = states.map((one, n) => ({ ...one, history: found[n]!.histories[0]! }))
       // The store has only a part of the data if an earlier merge is unfinished.
       const earlier =
         this.fileToShow ?? (this.hasItems && before!.isSealed && before!.branches.size > 0 ? before : undefined)
       const pages = earlier?.allPages() ?? formerPages(states, read)
-      // An import notes its progress in one space, and may concern all.
+      // An import records its progress in one space, but may affect all of them.
       const isWhole = earlier === undefined && !this.hasItems && found.every(one => one.isWhole)
       const isContinued = earlier !== undefined && earlier.branches.size > 0 && (isRedundant || !earlier.isRedundant)
       const branches = isContinued ? [...earlier.branches.values()] : found.map(one => ({ ...one, isWhole }))
@@ -333,11 +369,12 @@ export class Staging {
         if (batch !== undefined && isUnrelated(batch)) await room.noteMerge(current.origin)
         if (batch !== undefined) return batch
         if (await comparison.isOfCopy()) await room.noteCopy()
-        // The caller of such a join gets no list of conflicts.
+        // Report it as an event, because the caller of a join without `merge` gets no list of
+        // conflicts.
         if (await comparison.hasRefused()) this.deps.report(new HarmonyError('ROOM_CONFLICT', leftBehind))
       }
       this.addedTo = this.deps.lifecycle.peer.cluster
-      // An older file would count again without this one.
+      // Remove older files first: without this one, they would be in effect again.
       await this.keepOnly(current)
       const hasConflicts = (await current.conflicts(0)) !== undefined
       await this.keepOnly(
@@ -348,7 +385,10 @@ export class Staging {
     })
   }
 
-  /** STAGE8. The merge goes on with the new file. */
+  /**
+   * The peer has ended up in a cluster that may lack its data after all. So the rows of the former
+   * state become the items of a new file, with which the merge continues (STAGE8).
+   */
   private async makeItemsOfPages(file: StagingFile): Promise<undefined> {
     const states: OwnState[] = []
     for (const pages of file.pages.values()) {
@@ -370,7 +410,7 @@ export class Staging {
     return undefined
   }
 
-  /** As `Merging.mergeLacking`. */
+  /** Those of the keys that the device's staged data do not have (`Merging.mergeLacking`). */
   lacking(
     id: string,
     space: Uint8Array,
@@ -396,7 +436,7 @@ export class Staging {
     })
   }
 
-  /** STAGE4 */
+  /** Durably moves refused or deferred items to the end of the file, before the commit (STAGE4). */
   setBack(id: string, at: number, rejectedItems: readonly RejectedItem[]): Promise<void> {
     return this.queue.run(async () => {
       const { current } = this
@@ -445,7 +485,7 @@ export class Staging {
   }
 }
 
-/** STAGE5 */
+/** The batches of the store's data, followed by what is left in the earlier file (STAGE5). */
 async function* withRestOf(
   before: StagingFile | undefined,
   states: readonly OwnState[],

@@ -1,4 +1,8 @@
-/** SEAL7: where the history of a room has ended for the one to which it has moved. */
+/**
+ * When a room moves to a new link, that link records where the old room's history ended. A device
+ * with commits beyond that end may have got them from a thief, and must not bring them along
+ * unasked (SEAL7). These functions compute the end, and compare a device with it.
+ */
 import * as advice from '../../../base/advice.ts'
 import { HarmonyError } from '../../../base/errors.ts'
 import { clusterId } from '../../../base/ids.ts'
@@ -10,18 +14,21 @@ import { isSuccessor } from '../../../engine/recovery/lineage.ts'
 import type { FormerRoom } from '../../encoding/link.ts'
 import { historyUpTo, lacksEndOf } from '../../merge/branch.ts'
 
-/** @param isWhole This peer has the sealed log, of which it may not have applied all. */
+/** @param isWhole This peer has the whole sealed log, though it may not have applied all of it. */
 export function endOfHistory({ peer, store }: Lifecycle, isWhole: boolean): FormerRoom {
   const { cluster, replica, witness, spaces } = peer
   const { room = 0 } = decodeHome(store.superblock.home)
-  // The place in space 0 says nothing of later commits in the others.
+  // A position in space 0 says nothing about later commits in other spaces, so claim none.
   if (replica === undefined || (!isWhole && spaces.directory.spaces.byName.size > 0))
     return { room, cluster, index: 0, at: 0 }
   const sealedIndex = (isWhole && witness.server?.report?.state.log?.last.index) || 0
   return { room, cluster, index: Math.max(sealedIndex, replica.status().commit), at: replica.stateTimestamp }
 }
 
-/** Whether the peer has commits past the old room's end. False proves nothing after a restore. */
+/**
+ * Whether the peer has commits past the old room's end. False proves nothing after a restore from a
+ * backup, which makes a room use the same positions again.
+ */
 export function isBeyond(peer: Peer, former: readonly FormerRoom[]): boolean {
   const end = former.find(({ cluster }) => cluster === peer.cluster)
   const own = peer.replica?.position()
@@ -40,7 +47,7 @@ export function wholeMovesSince(origin: string, former: readonly FormerRoom[]): 
   return [...moves.map(isWhole), false].indexOf(false)
 }
 
-/** The witness of the new room has answered, and its epochs show that it lacks a commit. */
+/** Whether the witness of the new room has answered with a history that lacks this peer's end. */
 export function isContradicted({ replica, witness }: Peer): boolean {
   const [own, room] = [replica?.position(), manifestIn(witness.server?.report)?.position]
   return own !== undefined && room !== undefined && lacksEndOf(historyUpTo(own.epochs, own.at), room.epochs, room.at)

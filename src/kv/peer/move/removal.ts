@@ -1,4 +1,8 @@
-/** SEAL3: records the removal of a device, which may be off, and its return. */
+/**
+ * Records that a device was removed from its room, so that it is sent no more data even if it is
+ * off now (SEAL3). The record is made twice: in a replicated row for the leaders, and on the
+ * witness. `recordReturn` takes the device out of the row when it joins again.
+ */
 import * as advice from '../../../base/advice.ts'
 import { HarmonyError, isHarmonyError } from '../../../base/errors.ts'
 import type { PeerId } from '../../../base/ids.ts'
@@ -10,7 +14,7 @@ import { pause } from '../../clocks/pause.ts'
 import { changeIds, type Rows } from './rows.ts'
 import { lookEveryMs, patienceMs, unansweredPipesMax } from './seal.ts'
 
-/** @returns Why the witness will still answer that device. */
+/** @returns An error if the witness has not recorded the removal, and still serves that device. */
 export async function recordRemoval(
   lifecycle: Lifecycle,
   rows: Rows,
@@ -18,7 +22,7 @@ export async function recordRemoval(
 ): Promise<HarmonyError | undefined> {
   const added = (ids: readonly string[]) => [...ids.filter(id => id !== device), device].slice(-removedDevicesMax)
   await changeIds(rows, removedRow, added).catch(error => {
-    // A full witness takes no row, but refuses the device all the same.
+    // A full witness cannot store the row, but refuses the device all the same.
     if (!isHarmonyError(error, 'QUOTA')) throw error
   })
   const { peer, clientClock: clock } = lifecycle

@@ -1,6 +1,6 @@
 /**
- * Writes the rows with which a room keeps devices out. Their format is in
- * `cluster/revocation/revocation.ts`.
+ * Updates the system rows that hold a list of ids: a room's seal and its removed devices
+ * (`engine/cluster/revocation/revocation.ts`), and its splits (`splits.ts`).
  */
 import { isHarmonyError } from '../../../base/errors.ts'
 import { timestamp } from '../../../base/ids.ts'
@@ -13,7 +13,7 @@ export type Rows = Pick<Data & Spaces, 'getMany' | 'write' | 'spaces' | 'space'>
 
 const attemptsMax = 20
 
-/** Changes a row atomically. @param change Undefined: the row stays. */
+/** Changes a row by compare-and-set, with retries. @param change Returns undefined to leave it. */
 export async function changeIds(
   rows: Rows,
   key: Uint8Array,

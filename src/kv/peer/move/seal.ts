@@ -1,9 +1,25 @@
 /**
- * The first half of a move: ends the log of the room, and gets all of it. Each step follows from
- * the state of the peer, so it goes on after a restart.
+ * Seals a room: closes it for writes for good, and makes sure that this device has all its commits.
+ * This is the first half of a move, which locks out a lost device. The second half founds a new
+ * room, with a new secret, from this device's data. Without the seal, other devices could still
+ * commit in the old room, and those commits would be left behind.
  *
- * SEAL4  Of two seals the first one counts. Without `force`, only its device moves the room.
- * SEAL5  Without `force`, that device has every commit of the room before it goes.
+ * There are two ways to seal:
+ *
+ *   with a witness   The witness is a server that votes and stores the log. The device asks it to
+ *                    seal, and pulls entries until it has the witness's last one.
+ *   without one      The device commits a row that names the cluster and itself. No leader appends
+ *                    a command after that row.
+ *
+ * For example, a laptop has the log up to entry 40, and the witness up to 42. The laptop sends
+ * `seal`. The witness answers that the laptop has sealed it, and from then on turns the other
+ * devices away. The laptop pulls 41 and 42, and `seal` resolves.
+ *
+ * `seal` stores no progress. It polls the peer, and derives each step from what it finds, so it can
+ * simply be called again after a restart.
+ *
+ * SEAL4  If two devices seal a room, the first one wins. Without `force`, only it moves the room.
+ * SEAL5  Without `force`, that device has every commit of the room before it leaves.
  */
 import { HarmonyError, isHarmonyError } from '../../../base/errors.ts'
 import type { Lifecycle } from '../../../engine/cluster/lifecycle/driver.ts'
@@ -19,7 +35,10 @@ import { changeIds, type Rows } from './rows.ts'
 export const lookEveryMs = 20
 /** How long a seal may go without a sign of progress. */
 export const patienceMs = 10_000
-/** A server of 0.4 closes the pipe at a request that it does not know. */
+/**
+ * A server of 0.4 closes the connection at a request that it does not know. After this many
+ * connections without an answer, the server is taken to be that old.
+ */
 export const unansweredPipesMax = 2
 /** A few heartbeats, which tell the followers that the seal is committed. */
 const spreadMs = 500
@@ -39,7 +58,7 @@ interface SealOptions {
 
 /**
  * @param options A later call may change them. Undefined: the move was given up.
- * @returns False: with `force`, the room goes on, or this peer lacks a part of its log.
+ * @returns False only with `force`: the room is not sealed, or this peer lacks a part of its log.
  * @throws ROOM_CONFLICT, NO_QUORUM, VERSION_MISMATCH, ABORTED, CLOSED
  */
 export async function seal(lifecycle: Lifecycle, rows: Rows, options: () => SealOptions | undefined): Promise<boolean> {
@@ -72,7 +91,7 @@ export async function seal(lifecycle: Lifecycle, rows: Rows, options: () => Seal
 /** The result of a step. Undefined: the step is under way. */
 type Step = 'done' | HarmonyError | undefined
 
-/** @param asked The reports of the pipes on which the request was sent. */
+/** @param asked Marks the connections on which `seal` was sent, so that each gets it once. */
 function stepOnWitness(peer: Peer, force: boolean, asked: Set<object>): Step {
   const { server, report: ownReport, finding, isChecked } = peer.witness
   const report = server?.report
@@ -97,7 +116,8 @@ function stepOnWitness(peer: Peer, force: boolean, asked: Set<object>): Step {
   if (ownReport?.outlook === 'never' || log === undefined)
     return notSealed('ROOM_CONFLICT', 'its witness does not have the history of this device')
   if (by === undefined || !isChecked) return undefined
-  // The leader of a later term had all entries of the witness that could ever commit.
+  // If this peer's log reaches a later term, that term's leader already had every entry of the
+  // witness that could ever commit.
   return peer.replica?.has(log.last) || peer.progress().raft.lastTerm > log.last.term ? 'done' : undefined
 }
 
@@ -110,14 +130,14 @@ async function stepByCommit({ peer, clientClock }: Lifecycle, rows: Rows, force:
     return 'done'
   }
   try {
-    // A linearizable read also waits for a space that has yet to start here.
+    // Catch up in every space first. A linearizable read also waits for one that has yet to start.
     await Promise.all((await rows.spaces(patienceMs)).map(name => rows.space(name).getMany([sealRow], readDefaults)))
-    // This device may have slept while the room got a witness.
+    // Check again: the room may have got a witness while this device was asleep.
     if (!isWitnessed(peer.progress().raft.configuration))
       await changeIds(rows, sealRow, ([sealed]) => (sealed === cluster ? undefined : [cluster, id]))
   } catch (error) {
     if (!isHarmonyError(error)) throw error
-    // The seal fails all calls under way, and so its own write.
+    // A seal fails all calls under way, including the write that has made it.
     if (revocation.sealedBy !== undefined || peer.witness.server?.isSealed || error.code === 'CLOSED') return undefined
     return notSealed(error.code === 'TIMEOUT' ? 'NO_QUORUM' : error.code, error.message)
   }

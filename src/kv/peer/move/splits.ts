@@ -1,12 +1,14 @@
 /**
- * The row in which a copy notes that it has split from a room that goes on, by `leave` and `share`.
- * It is replicated, so every device of the copy has it. No backup or merge carries it.
+ * A device that calls `leave` and then `share` founds an independent copy of its room, while the
+ * original goes on. That is a split. The two share a history, so a later merge would take the
+ * copy's edits and deletions for the room's own. To prevent that, the copy records the split in a
+ * replicated row, which all its devices have. No backup or merge carries that row.
  *
  *   60 000a 02   for each split, the latest last: id128 the room's cluster | id128 the copy's.
- *                The copy's stands twice if the room's is unknown
+ *                The copy's id appears twice if the room's is unknown
  *
- * FORK10  The two rooms have different users. So a merge from the copy into a room without its last
- *       split neither deletes nor overwrites.
+ * FORK10  The two rooms have different users. So a merge from the copy neither deletes nor
+ *       overwrites, unless the target room has the copy's last split too.
  */
 
 import { decodeIds } from '../../../engine/cluster/revocation/revocation.ts'
@@ -33,7 +35,7 @@ async function splitsIn(rows: Pick<Data, 'getMany'>, read: CoreReadOptions): Pro
   return row === undefined ? [] : decodeIds(row.value)
 }
 
-/** Data that a device has got back from its staged copy keep their history in this way. */
+/** Whether these data include merged ones, such as those that a device got back from a merge. */
 export async function hasMergedBranches(rows: Pick<Data, 'getMany'>): Promise<boolean> {
   return rawRows(await rows.getMany([branchesRow], locally))[0] !== undefined
 }
@@ -44,7 +46,10 @@ export async function hasSplitFrom(rows: Pick<Data, 'getMany'>, cluster: string)
   return ids.some((id, at) => at % 2 === 0 && id === cluster && ids[at + 1] !== cluster)
 }
 
-/** FORK10. @param own The value of the row in the device's data. */
+/**
+ * Whether the device's data come from a copy that has split from this room (FORK10).
+ * @param own The value of the row in the device's data.
+ */
 export async function isApart(own: Uint8Array | undefined, room: Pick<Data, 'getMany'>): Promise<boolean> {
   const copy = own && decodeIds(own).at(-1)
   return copy !== undefined && !(await splitsIn(room, readDefaults)).includes(copy)

@@ -1,4 +1,8 @@
-/** Short connections to the witness of a room that the peer is not in. */
+/**
+ * Short connections to the witness (the server that stores the log) of a room that the peer is not
+ * in. A move makes one to check the new room's server before it seals the old room, and later ones
+ * to seal old rooms again.
+ */
 import { HarmonyError } from '../../../base/errors.ts'
 import { isGeneratedSecret } from '../../../base/secret.ts'
 import type { Lifecycle } from '../../../engine/cluster/lifecycle/driver.ts'
@@ -17,11 +21,11 @@ export interface VisitDeps {
   rendezvous(join: CoreJoin): readonly Rendezvous[]
 }
 
-/** @throws NO_QUORUM, the refusal of the witness, CLOSED. */
+/** Checks that a witness answers for this room. @throws NO_QUORUM, the witness's refusal, CLOSED */
 export async function probeWitness(deps: VisitDeps, join: CoreJoin): Promise<void> {
   const { cluster } = deps.lifecycle.peer
   const findingAt = ({ state }: WitnessConnection) => findingOf(state, cluster, undefined)
-  // Lack of space must not keep a lost device in the room.
+  // A full witness counts as an answer: lack of space must not keep a lost device in the room.
   const answers = (one: WitnessConnection): boolean => one.report !== undefined || findingAt(one).type === 'full'
   const findings = await visit(deps, join, (all, isLate) => {
     if (all.some(answers)) return []
@@ -37,7 +41,10 @@ export async function probeWitness(deps: VisitDeps, join: CoreJoin): Promise<voi
   )
 }
 
-/** SEAL9. Resolves with whether a witness has answered, and no other is silent. */
+/**
+ * Seals an old room again, in case its witness was restored from a backup (SEAL9). Resolves with
+ * false if one of its servers has not answered in time.
+ */
 export function sealAgain(deps: VisitDeps, join: CoreJoin): Promise<boolean> {
   const asked = new Set<object>()
   const isDone = ({ state, revocation }: WitnessConnection): boolean =>

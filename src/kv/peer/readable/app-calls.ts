@@ -1,6 +1,7 @@
 /**
- * Tells the calls of an app from internal work (WHOLE3). That work touches no row which an import
- * replaces, or is a step of an import or a merge, or reads with `isOfStore`.
+ * While an import replaces the data, the app's calls wait, but internal work must not, or the
+ * import could never end (WHOLE3). These functions tell the two apart. Internal work touches no row
+ * that an import replaces, or is a step of an import or a merge, or reads with `isOfStore`.
  */
 import { compareBytes, equalBytes } from '../../../base/bytes.ts'
 import { isWatermarkRow } from '../../merge/watermark.ts'
@@ -28,9 +29,12 @@ export const isStepOfMerge = ({ ops }: Changes): boolean => ops.some(({ key }) =
 export const changesData = (write: Changes): boolean =>
   (write.additions !== undefined || write.ops.some(isOfData)) && !isStepOfImport(write)
 
-/** The commit that sets the mark deletes the catalog, so a check of the catalog covers the mark. */
+/**
+ * Whether the write already has a condition on the catalog. The commit that marks the start of an
+ * import deletes the catalog, so no condition on the mark is needed.
+ */
 export const checksCatalog = ({ checks }: Changes): boolean => checks.some(check => check.at > 0 && isCatalog(check))
 
-/** Such a write, wherever it lands in an import, acts like a write before or after the import. */
+/** Wherever such a write lands in an import, it acts like a write before or after the import. */
 export const isSingleBlindChange = ({ ops, additions, checks, ranges }: Changes): boolean =>
   ops.length === 1 && additions === undefined && checks.length === 0 && !ranges?.length

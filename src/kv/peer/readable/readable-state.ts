@@ -1,7 +1,15 @@
 /**
- * Whether the state of one space is whole, and the calls that wait until it is. It is not while an
- * import has replaced only a part of its data (IMPORT3), or while a peer gets its own data back
- * from the staged copy (STAGE6).
+ * Hides half-finished data from the app. The state of a space is "whole" except in two cases: an
+ * import has replaced only a part of its data (IMPORT3), or a peer whose merge has failed is
+ * writing its own data back from a file (STAGE6). `ReadableState` finds out whether it is, and
+ * queues the calls that have to wait.
+ *
+ * An import puts a mark into one row, `importRow`, for as long as it runs. A read looks at that row
+ * in the state that it reads. A write cannot rely on that, because this peer may be behind:
+ *
+ *   1. A phone sees no mark, and sends a write with the condition that the row is unchanged.
+ *   2. A laptop's import has committed the mark just before, so the condition fails.
+ *   3. The phone queues the write, and sends it again once the mark is gone.
  *
  * WHOLE1  No read of an app answers from such a state, and no snapshot of an app shows it. The call
  *         waits, and fails with TIMEOUT. Earlier snapshots and past versions stay readable.
@@ -29,7 +37,7 @@ export interface ReadableDeps {
   clients(): DataClients
   clock(): Pick<Clock, 'now' | 'after'>
   timeline(): string
-  /** STAGE6. No other peer writes then, so this one decides alone. */
+  /** The peer is writing its own data back (STAGE6). It is alone then, so it needs no mark. */
   isRestoring(): boolean
   /** For a named space, the state of the database itself. An import marks spaces one at a time. */
   home(): ReadableState | undefined
@@ -37,7 +45,10 @@ export interface ReadableDeps {
 
 /** How often waiting calls look at the row. A watch would end whenever the peer is replaced. */
 const lookEveryMs = 50
-/** A plain import changes the row with each batch. It counts as running for this long after one. */
+/**
+ * An import without the mark changes the row with each batch. It counts as running for this long
+ * after one.
+ */
 const runningMs = 1000
 /** A check that fails: a new store has not had the row as early as version 1. */
 const neverHolds: WriteCheck = { key: importRow, at: timestamp(1) }
@@ -45,10 +56,10 @@ const local = { consistency: 'local' } as const
 
 export class ReadableState {
   private readonly deps: ReadableDeps
-  /** WHOLE4: the last state that was found whole. */
+  /** The version of the last state that was found whole, and its timeline (WHOLE4). */
   private wholeAt = -1
   private wholeIn = ''
-  /** The version of the row in that state, and when a plain import last changed it. */
+  /** The version of the row in that state, and when an import without the mark last changed it. */
   private rowAt: Timestamp = timestamp(0)
   private advancedMs = Number.NEGATIVE_INFINITY
   /** The waiting calls, in the order in which they were made. */
@@ -102,7 +113,7 @@ export class ReadableState {
     this.wholeAt = -1
   }
 
-  /** WHOLE2. A write also waits behind those that already do. */
+  /** Whether this write has to wait (WHOLE2). It also waits behind writes that already do. */
   holdsBack(write: Changes): boolean {
     return this.holdsBackData && changesData(write) && !this.isRestoringWith(write)
   }
@@ -115,7 +126,9 @@ export class ReadableState {
     return this.waiting.writes.size > 0 || this.peek() === false || this.isDatabaseIncomplete
   }
 
-  /** WHOLE2. Returns the write's own conditions, or a new list that begins with that of the row. */
+  /**
+   * The write's conditions. Where needed, a check that no import has begun comes first (WHOLE2).
+   */
   checksOf(write: Changes): readonly WriteCheck[] {
     const { checks } = write
     if (!changesData(write) || this.isRestoringWith(write)) return checks
@@ -130,7 +143,10 @@ export class ReadableState {
     return this.rowAt > 0 && this.deps.clock().now() - this.advancedMs < runningMs
   }
 
-  /** WHOLE1. Live results keep their values and ask again, so they are refused at once. */
+  /**
+   * Repeats a read once the state is whole (WHOLE1). Live queries keep their values and ask again
+   * by themselves, so they are refused at once.
+   */
   readLater<O extends Pick<CoreReadOptions, 'timeoutMs' | 'isLive'>, T>(
     options: O,
     read: (options: O) => T | Promise<T>,

@@ -1,4 +1,8 @@
-/** WHOLE1 for a moment of several spaces, which must not wait while it holds back the import. */
+/**
+ * Keeps a consistent snapshot of several spaces (a "moment") from showing a half-finished import
+ * (WHOLE1). Taking such a snapshot blocks writes, including the import's, so it cannot wait there.
+ * It is checked afterwards instead, and taken again if necessary.
+ */
 import type { SpaceState } from '../../ports/ports.ts'
 import type { ReadableState } from './readable-state.ts'
 

@@ -1,4 +1,7 @@
-/** Finds the mark of an import (IMPORT3) in a view of the engine, in any thread. */
+/**
+ * Tells whether a state is "whole", or an import has replaced only a part of it, by looking for the
+ * import's mark (IMPORT3). It needs only a view of the engine, so it works in any thread.
+ */
 
 import { headBytes } from '../../../engine/raft-group/versioned.ts'
 import type { Row, View } from '../../../engine/storage/engine.ts'

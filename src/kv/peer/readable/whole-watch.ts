@@ -1,6 +1,7 @@
 /**
- * A watch whose commits lead only to whole states. Where an import begins to replace the data, it
- * reports `resync`. Its caller then needs a snapshot, and gets none before the end (WHOLE1).
+ * Keeps a watch from reporting the steps of an import that replaces all data. Where such an import
+ * begins, the watch reports `resync`. Its caller then needs a new snapshot, and gets none before
+ * the import has ended (WHOLE1).
  */
 import { equalBytes } from '../../../base/bytes.ts'
 import { HarmonyError } from '../../../base/errors.ts'

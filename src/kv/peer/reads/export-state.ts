@@ -1,9 +1,10 @@
 /**
- * The state from which a peer exports, by whose data it has (`Holding`).
+ * Picks the snapshot for an export. In the middle of a join or a merge, the store has only a part
+ * of the data, and a backup of it would look complete.
  *
- * WHOLE5  An export has all committed data of the device, or fails. With `nothing`, it waits for
- *         the room's data. While a merge has items, it has the former data if it is `local`, and
- *         the room's if the caller has asked for those.
+ * WHOLE5  An export has all committed data of the device, or fails. A device that has none of its
+ *       room's data yet waits for them. While a merge has rows left to add, a `local` export has
+ *       the data from before the merge. The room's are exported only if the caller asks for them.
  */
 import * as advice from '../../../base/advice.ts'
 import { HarmonyError } from '../../../base/errors.ts'
@@ -17,7 +18,9 @@ const lookEveryMs = 50
 
 export interface ExportDeps {
   readonly clock: Clock
+  /** Whose data the device has. `nothing`: it waits for its first download. */
   holding(): Holding
+  /** Whether a merge has rows left to add. */
   hasItems(): boolean
   /** Whether local snapshots can show the data from before the merge. */
   hasFormerData(): boolean

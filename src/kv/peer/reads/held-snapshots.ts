@@ -1,6 +1,8 @@
 /**
- * Retained snapshots: of scans between two pages, and of snapshots and transactions between two
- * calls. Each has a name. Readers of the same state share one.
+ * Keeps snapshots of the storage engine alive between calls: for a scan between two pages, and for
+ * a user's snapshot or transaction between two reads. Callers refer to one by its name, and readers
+ * of the same state share one. A retained snapshot costs memory and disk space, and a caller may
+ * never come back, so this file also decides when one is evicted.
  *
  * Expiry: a snapshot that only scans use expires a minute after its last use, or when there are
  * more than 64 of them, and so does one that is left to cursors. One that a user holds expires when
@@ -37,6 +39,7 @@ export interface HeldCost {
 
 export interface HeldState {
   readonly name: string
+  /** Names the state that it shows. Snapshots of the same state are shared. */
   readonly of: string
   readonly version: string
   readonly snapshot: EngineSnapshot
@@ -47,7 +50,7 @@ export interface HeldState {
   /** The number of user snapshots and transactions that use this state. */
   users: number
   usedMs: number
-  /** The snapshot is known to have whole data (WHOLE1). */
+  /** The snapshot is known not to show a half-finished import (WHOLE1). */
   isChecked: boolean
   /** As in `CoreSnapshot`. */
   isDetached: boolean

@@ -1,6 +1,8 @@
 /**
- * One state of several spaces. They have no common version, so for a moment nothing changes in any
- * of them (`cluster/spaces/coordinator-driver.ts`), and a snapshot is taken in each.
+ * Takes one consistent snapshot of several spaces, a "moment". Each space is a Raft group of its
+ * own, so they have no common version to read at. Instead, the coordinator of two-phase commit
+ * briefly freezes all of them (`engine/cluster/spaces/coordinator-driver.ts`), and a snapshot is
+ * taken in each. If the freeze ends too soon, or a space is created or dropped, it starts over.
  */
 import { HarmonyError } from '../../../base/errors.ts'
 import type { GroupId } from '../../../base/ids.ts'
@@ -88,7 +90,10 @@ class Moment {
     return undefined
   }
 
-  /** While the directory cannot change, spaces that do not exist stay empty. */
+  /**
+   * Adds the requested spaces that do not exist. They stay empty while the list of spaces is
+   * frozen.
+   */
   private async readAbsent(present: ReadonlyMap<GroupId, Uint8Array | undefined>, timeoutMs: number): Promise<boolean> {
     const { spaces } = this.deps
     const listed = await namesOf(spaces, timeoutMs)
@@ -100,7 +105,7 @@ class Moment {
     return true
   }
 
-  /** If another space has refused meanwhile, nothing else would release the state. */
+  /** Releases a snapshot that arrives after the attempt has failed, because nothing else would. */
   private async add(space: Uint8Array | undefined, timeoutMs: number): Promise<void> {
     const state = await this.deps.snapshot(space, timeoutMs)
     if (this.isOver) this.deps.release(space, state.name)

@@ -10,7 +10,7 @@ import { type EntryPacker, EntryReader, type PackedEntries } from '../../ports/e
 import type { CorePage, PeekedRange } from '../../ports/ports.ts'
 
 const pageBytesMax = 1024 * 1024
-/** About so many entries in memory are counted in the time that reading one takes. */
+/** About this many cached entries can be counted in the time that reading one takes. */
 const countedPerRead = 32
 
 export type Page = Omit<CorePage, 'snapshot'>
@@ -74,7 +74,10 @@ function countedPage(packer: EntryPacker, view: View, request: PeekedRange, rang
   return { entries: packer.finish(), done: last === undefined, count: values?.finish() ?? count, last }
 }
 
-/** A page with the entries to which those of the range lead. */
+/**
+ * Reads through an index: each value in the range, after `prefix`, is the key of an entry to
+ * return.
+ */
 function followedPage(
   packer: EntryPacker,
   view: View,

@@ -1,6 +1,7 @@
 /**
- * Reads of earlier versions (`raft-group/past.ts`). They hold nothing on this peer: the past does
- * not change, so each page of a scan, and each group of keys, is an operation of its own.
+ * Reads of the database as it was at an earlier version (`engine/raft-group/past.ts`). They retain
+ * no snapshot on this peer. The past does not change, so each page of a scan, and each group of
+ * keys, can be an operation of its own.
  */
 import { concatBytes } from '../../../base/bytes.ts'
 import type { Timestamp } from '../../../base/ids.ts'
@@ -17,7 +18,7 @@ import { entriesOf, pageOf } from './page-read.ts'
 
 /** Names of states in the past begin with it; those of retained snapshots do not. */
 const mark = '@'
-/** Each may need a page of every run, and all of them have to fit into the cache. */
+/** Each key may need a page of every sorted run of the history, and all must fit into the cache. */
 const keysAtOnce = 8
 const versionsAtOnce = 256
 const pageBytesMax = 1024 * 1024

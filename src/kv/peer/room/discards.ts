@@ -1,7 +1,10 @@
 /**
- * The data that a device has given up with `discard-local`, so that their drafts stay out of an
- * unrelated database (D40). A discard is noted when its join begins, and counts only once the
- * device has another cluster.
+ * Remembers which data a device has thrown away by joining with `discard-local`. Its drafts (writes
+ * that are not committed yet) survive that, and one that edits a discarded document must not run in
+ * an unrelated database (D40).
+ *
+ * A discard is recorded when its join begins. It takes effect only once the device is in another
+ * cluster, so a join that fails needs no undoing.
  */
 import type { ClusterId } from '../../../base/ids.ts'
 import type { RoomHash } from '../../../engine/cluster/lifecycle/home.ts'
@@ -13,7 +16,10 @@ import type { View } from './machine.ts'
 
 const discardsMax = 8
 
-/** The notes after a join has begun, the latest first. It replaces those of the present data. */
+/**
+ * The discards once this join has begun, the latest first. The join overrides what earlier joins
+ * have recorded about the device's present data.
+ */
 export function withJoin(
   discards: readonly Discard[],
   { onConflict }: CoreJoin,
@@ -26,11 +32,11 @@ export function withJoin(
   return [...noted, ...discards.filter(({ cluster }) => !clusters.includes(cluster))].slice(0, discardsMax)
 }
 
-/** The join has founded its room with the data of a lone database, and so has dropped nothing. */
+/** The join has founded its room with the device's own data, so it has discarded nothing. */
 export const isVoid = ({ cluster, from }: Discard, view: View): boolean =>
   from === undefined && view.isMember && cluster === view.cluster
 
-/** The clusters whose data were dropped, and have no common past with the present ones. */
+/** The clusters whose data were discarded, and share no history with the present data. */
 export function droppedIn(
   discards: readonly Discard[],
   left: DraftRooms['left'],

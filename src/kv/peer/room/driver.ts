@@ -1,6 +1,10 @@
 /**
- * Runs the machine that changes rooms (`machine.ts`). The driver decides nothing: it turns calls
- * and results into events, and carries out the effects.
+ * Runs the state machine that changes rooms (`machine.ts`). The machine is pure, so all input and
+ * output happens here. `Room` turns the application's calls, and the results of jobs, into events,
+ * and carries out the effects that the machine returns.
+ *
+ * It also keeps the records in the link file that tell which drafts may follow the device from one
+ * room into the next (`passages.ts`, `discards.ts`, `merges.ts`).
  */
 import * as advice from '../../../base/advice.ts'
 import { unreachable } from '../../../base/assert.ts'
@@ -55,13 +59,16 @@ const tick: machine.Event = { type: 'tick' }
 
 export class Room {
   readonly file: LinkFile
-  /** Resolves when the last passage is stored. The store is not dropped before. Never rejects. */
+  /**
+   * Resolves once the latest change of room is recorded in the link file. The store must not be
+   * dropped before that. Never rejects.
+   */
   noted: Promise<void> | undefined
   private readonly deps: RoomDeps
   private readonly sessions: RoomSessions
   private readonly view: machine.View
   private state = machine.initialState
-  /** A queue, so that no effect re-enters the machine. The first event is being handled. */
+  /** Events are queued, so that no effect re-enters the machine. The first is being handled. */
   private readonly events: machine.Event[] = []
   private readonly callers = new Map<machine.CallId, Answer>()
   private lastCall: machine.CallId = 0
@@ -86,11 +93,15 @@ export class Room {
     return draftRooms(this.file.passages, this.link, this.view, this.holding)
   }
 
+  /** Whose data the device has: its own, a room's, none yet, and so on (`holding.ts`). */
   get holding(): Holding {
     return holdingOf(this.view, this.state.expected[0] ?? this.storedJoin)
   }
 
-  /** A tool joins no room, but the file may say that an empty device is on its way to one. */
+  /**
+   * The join that the link file says an empty device has begun. A tool such as a backup joins no
+   * room itself, but must not take that empty store for the room's data.
+   */
   private get storedJoin(): Pick<CoreJoin, 'room' | 'bootstrap'> | undefined {
     const { link, view } = this
     if (view.session !== undefined || view.hasData) return undefined
@@ -98,13 +109,19 @@ export class Room {
     return room === undefined ? undefined : { room, bootstrap: false }
   }
 
-  /** Release 0.6 keeps the note when it writes or joins, so the store has the last word. */
+  /**
+   * The room that `serve` has yet to join. Release 0.6 leaves that record in the file when it
+   * writes or joins, so the record counts only while the store is empty and was never a member.
+   */
   private get sought(): string | undefined {
     const { file, view } = this
     return file.sought === undefined || view.hasData || hasBeenMember(view.home) ? undefined : file.sought
   }
 
-  /** WHOLE5. Stores that this join is unfinished, in place of an earlier one. Never rejects. */
+  /**
+   * Records that this join is unfinished, so that an export of the still empty store fails
+   * (WHOLE5). It replaces the earlier record. Never rejects.
+   */
   noteJoin(join?: CoreJoin): Promise<unknown> {
     this.file.sought = join?.bootstrap === false && this.holding !== 'room' ? join.room : undefined
     return this.saveNotes()
@@ -114,7 +131,7 @@ export class Room {
     return machine.currentJoin(this.state, this.view)
   }
 
-  /** See `PeerDeps.declaration`. */
+  /** The number of servers that the application has declared (`PeerDeps.declaration`). */
   get declaration(): Declaration | undefined {
     const join = this.currentJoin
     const count = join === undefined ? this.state.servers : join.servers?.count
@@ -137,7 +154,10 @@ export class Room {
     )
   }
 
-  /** Counts a join as the current one while the peer has no stay. Returns what ends that. */
+  /**
+   * Announces a join that is about to be called. It counts as the current join while the peer has
+   * no room session. Returns a function that withdraws it.
+   */
   expect(join: CoreJoin): () => void {
     const own = { ...join }
     this.sendAtOnce({ type: 'expect', join: own })
@@ -174,12 +194,15 @@ export class Room {
     return machine.policyOf(this.state.links, this.view)
   }
 
-  /** The application has not allowed the present switch to bring commits along (SEAL7). */
+  /**
+   * The device follows a move, and the application has not asked for a merge. So it may bring along
+   * no commit that the new room lacks (SEAL7).
+   */
   get needsProof(): boolean {
     return this.view.session?.onConflict === 'fail' && this.isSwitching
   }
 
-  /** The room of the stay is that of the device's data, or the one to which that has moved. */
+  /** The peer is joining the room of its own data, or the room to which that one has moved. */
   get isRelated(): boolean {
     const { session, home } = this.view
     return this.isSwitching || (session !== undefined && home.room === roomHashOf(session))
@@ -194,7 +217,7 @@ export class Room {
     this.send({ type: 'loaded', links: await this.file.load() })
   }
 
-  /** Joins the remembered room in the background. Its problems are events. */
+  /** Joins the room of the stored link in the background. Failures become `error` events. */
   open(): void {
     const { remembered } = this.state.links
     try {
@@ -210,7 +233,10 @@ export class Room {
     await this.call(id => ({ type: 'join', id, join }))
   }
 
-  /** Requests no longer wait for the join of this room. `leave` then takes it back. */
+  /**
+   * The caller of this room's join has given up, so requests no longer wait for that join. A
+   * `leave` with the room's name then undoes it.
+   */
   giveUp(room: string): void {
     this.sendAtOnce({ type: 'givenUp', room })
   }
@@ -228,10 +254,11 @@ export class Room {
 
   async move(options: CoreMove): Promise<string> {
     const link = (await this.call(id => ({ type: 'move', id, options })))!
-    // The call has met a move to other addresses.
+    // This call has shared a move that was already running, to other addresses. Move once more.
     if (options.signaling !== undefined && `${options.signaling}` !== `${decodeLink(link).signaling}`)
       return this.move(options)
-    // The caller will pass the link on, and may then close this device.
+    // Wait while the witness receives the data, because the caller may close this device as soon as
+    // it has passed the link on.
     const witness = () => this.deps.lifecycle.peer.witness
     await this.until(
       () => witness().report?.status !== 'joining',
@@ -240,12 +267,15 @@ export class Room {
     return link
   }
 
-  /** FORK10. The staged data are from a copy of this room, so their drafts may only add to it. */
+  /**
+   * The staged data come from an independent copy of this room, so the drafts that were made on
+   * them may only insert (FORK10).
+   */
   noteCopy(): Promise<void> {
     return this.note(onlyInserts(this.file.passages, this.link, this.view))
   }
 
-  /** D41. The peer is about to add unrelated data, which were those of this cluster. */
+  /** Records that the peer is about to merge the unrelated data of the cluster `origin` (D41). */
   async noteMerge(origin: string): Promise<void> {
     const { id, cluster } = this.deps.lifecycle.peer
     const merges = withMerge(this.file.merges, { self: id, clusterId: cluster }, origin)
@@ -259,7 +289,8 @@ export class Room {
     this.sessions.onChange()
     const { discards } = this.file
     if (discards.length > 0 && isVoid(discards[0]!, this.view)) this.noteDiscards(discards.slice(1))
-    // Until its end, a join may still drop the store that outdates the note.
+    // Update the record of the sought room, but not while a join is unfinished: that join may still
+    // drop the store, which would make the record true again.
     if (this.file.sought !== this.sought && (this.view.isMember || !this.isExpecting)) void this.noteJoin()
     this.send(tick)
   }
@@ -376,29 +407,30 @@ export class Room {
 
   private async enter(join: CoreJoin, replaces: boolean): Promise<void> {
     const { lifecycle, rows, leave } = this.deps
-    // The search has found its room while the link was stored.
+    // The background search has found the room while the link was being stored.
     if (replaces && machine.isIn(this.view.session, join) && !this.view.isSearching)
       return this.sessions.join(join, true)
     const present = { from: roomOfData(this.file.passages, this.view), generation: lifecycle.store.generation }
     this.noteDiscards(withJoin(this.file.discards, join, this.view, present))
     const passage = passageOf(this.file.passages, join, this.view)
-    // Not awaited, because the machine counts on a job that begins in this turn.
+    // Not awaited, because the machine relies on the join starting in this event-loop turn.
     if (passage !== undefined) this.noted = this.note(withPassage(this.file.passages, passage)).catch(this.report)
     const { revocation, id, holdsRequests } = lifecycle.peer
     const home = decodeHome(lifecycle.store.superblock.home)
-    // The life machine drops a store only with `onConflict`. `needsProof` bounds that merge.
+    // The lifecycle drops a store only if `onConflict` allows it, so a switch runs as a merge.
+    // `needsProof` keeps that merge from adding commits that the new room lacks.
     const isImplied = join.onConflict === 'fail' && this.isSwitching
     const given = {
       ...join,
       keepsSeeking: replaces && holdsRequests,
       ...(isImplied && { onConflict: 'merge' as const }),
     }
-    // SEAL3
+    // A removed device is readmitted only if its application joins again after it has left (SEAL3).
     const isBack = home.status === 'left' && home.room === roomHashOf(join)
     const isReturning = isBack && join.link !== undefined && join.background !== true
     if (isReturning) revocation.returning.add(id)
     try {
-      // INVITE6. The leave and the join are made in one turn, so that no write gets between them.
+      // Leave and join in one event-loop turn, so that no write commits between them (INVITE6).
       await Promise.all([replaces && leave(), this.sessions.enter(join, given)])
       if (isReturning) await recordReturn(lifecycle, rows)
     } finally {
@@ -417,12 +449,15 @@ export class Room {
     void this.saveNotes()
   }
 
-  /** A full disk is a reason to discard, so the notes may have to do with memory. */
+  /** Ignores a full disk, which is one reason to discard data. The records then stay in memory. */
   private saveNotes(): Promise<unknown> {
     return this.file.save().catch(error => isHarmonyError(error, 'QUOTA') || this.report(error))
   }
 
-  /** SEAL9. A server that the room has left may be gone for good, so only the others count. */
+  /**
+   * Seals the rooms of these links again (SEAL9). A server that the present room no longer uses may
+   * be gone for good, so only the servers that it still uses have to answer.
+   */
   private async reseal(links: readonly string[], cluster: string): Promise<void> {
     const present = this.view.session?.signaling ?? []
     const visits = links.map(link => this.visitOf(link))
@@ -431,7 +466,10 @@ export class Room {
       this.send({ type: 'resealed', cluster })
   }
 
-  /** The join for a visit. It has the stay's options, which the platform's transport must keep. */
+  /**
+   * The options for a short connection to the witness of another room. They include those of the
+   * last room session, which the platform's transport has to keep.
+   */
   private visitOf(link: string): CoreJoin {
     const { rtc, tcp } = this.view.last ?? {}
     return { ...coreJoin(link), rtc, tcp }

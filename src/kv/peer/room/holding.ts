@@ -1,7 +1,17 @@
 /**
- * Whose data a device has (`Holding`). Health, exports, requests and drafts all ask this function.
+ * Decides whose data a device has. In the middle of a join, its store may be empty, half
+ * downloaded, or about to be replaced, and must not be mistaken for the room's data. Health,
+ * exports, requests and drafts all ask this one function. The answer, a `Holding`, is one of:
  *
- * The first row that applies decides. "The join" is that of the stay, or else the coming one.
+ *   own       the data of a database that has never been in a room
+ *   room      the data of a room, which the device may have left
+ *   nothing   none yet: it waits for its first download, and may not found the room
+ *   former    only a staged copy: a file with the data from before the store was dropped
+ *   merging   the room's data, and a staged copy with rows that the room still lacks
+ *   vacant    a store whose data were given up or dropped, and not replaced by a room's
+ *
+ * The first row that applies decides. "The join" is the one that began the present room session, or
+ * else one that is about to begin.
  *
  *       if                                                                       then
  *   1   a copy is staged, and the room's data have not arrived                   former
@@ -14,14 +24,14 @@
  *   8   the peer has been a member, or its cluster has other members             room
  *   9   otherwise                                                                own
  *
- * The state is not stored. That write would not be atomic with the drop of the store, and an
- * earlier release would leave it stale.
+ * The answer is computed, and never stored. That write would not be atomic with the drop of the
+ * store, and an earlier release would leave it stale.
  */
 import { type Home, hasBeenMember, isAtHome, isElsewhere, roomHashOf } from '../../../engine/cluster/lifecycle/home.ts'
 import type { Holding } from '../../ports/holding.ts'
 import type { CoreJoin } from '../../ports/ports.ts'
 
-/** The superblock, the staged file and the stay, as in the `View` of `machine.ts`. */
+/** The part of `View` (`machine.ts`) that decides the answer. It is documented there. */
 interface Facts {
   readonly home: Home
   readonly copy: { readonly isRedundant: boolean } | undefined
@@ -33,7 +43,7 @@ interface Facts {
   readonly isReplaced: boolean
 }
 
-/** @param coming A join that has no stay yet, or none at the moment. */
+/** @param coming A join that has been called, but has no room session at the moment. */
 export function holdingOf(view: Facts, coming?: Pick<CoreJoin, 'room' | 'bootstrap'>): Holding {
   const { copy, home, session, hasData, hasOtherMembers, isAdmitted } = view
   if (copy !== undefined) {
@@ -42,14 +52,15 @@ export function holdingOf(view: Facts, coming?: Pick<CoreJoin, 'room' | 'bootstr
   }
   const join = session ?? coming
   const hasHome = hasBeenMember(home)
-  // To another room, the part that a device has left with counts as data.
+  // A partial download counts as nothing for its own room, but as data in a join of another room.
   const hasPart = home.isPartial === true && (join === undefined || !isElsewhere(home, roomHashOf(join)))
-  // The store is that of the room's cluster, and has at most a part of its data.
+  // The store already belongs to the room's cluster, but has at most a part of its data.
   if (!isAdmitted && (home.status === 'asked' || hasPart || (!hasData && (session !== undefined || !hasHome))))
     return 'nothing'
   if (join !== undefined) {
     const room = roomHashOf(join)
-    // LIFE10. Also, a store of release 0.1 has no home.
+    // A peer with other members is in the room even if its superblock does not say so: it may have
+    // crashed right after its admission (LIFE10), and release 0.1 recorded no room.
     if (isAtHome(home, room) || (hasOtherMembers && !isElsewhere(home, room))) return 'room'
     if (join.bootstrap === false && !hasData) return 'nothing'
   }

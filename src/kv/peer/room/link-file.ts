@@ -1,10 +1,16 @@
 /**
- * The file `link`: the link of a peer's room, and its options there. Each record is an encoded
- * value, and the last one counts. Releases before 0.3 ignore the file.
+ * The file `link`, in which a device remembers its room across restarts: the link (an invitation
+ * with the room's name, secret and servers), and the options of the join. Releases before 0.3
+ * ignore the file.
  *
- * `compress` is a record of its own before the last one, because 0.4 refuses an unknown option. So
- * are the other `Links`, the passages, discards and merges, and `sought`, in a list of one element.
- * They hold only for the record that follows them. Without a link, that record is no value.
+ * The file is a log of encoded values. A save appends up to three records, and the last save
+ * counts:
+ *
+ *   boolean     `compress`. It has a record of its own, because 0.4 refuses an unknown option
+ *   [object]    the other `Links`, and `passages`, `discards`, `merges` and `sought`
+ *   object      the link and its options. Without a link, a byte that encodes no value
+ *
+ * The list applies only to the link record that follows it.
  */
 
 import type { LinkJoinOptions } from '../../../api/types.ts'
@@ -18,40 +24,45 @@ import type { PastMerge } from '../../merge/verdicts.ts'
 import { RecordFile, removeFile, TaskQueue } from '../record-file.ts'
 
 export interface Remembered extends Pick<LinkJoinOptions, 'link' | 'rtc' | 'tcp' | 'role' | 'onConflict'> {
-  /** The stage of a move. `moved`: another device has sealed the room. */
+  /**
+   * How far a move has come. `sealing`: this device is closing the room for writes. `founding`: it
+   * is creating the room of this link. `moved`: another device has sealed the room.
+   */
   readonly move?:
     | { readonly stage: 'sealing'; readonly to: string; readonly force: boolean }
-    /** `isSplit`: the old room goes on, because this device has only left it. */
+    /** `isSplit`: this device has only left the old room, which goes on without it. */
     | { readonly stage: 'founding'; readonly isSplit?: true }
     | { readonly stage: 'moved' }
 }
 
 export interface Links {
   readonly remembered?: Remembered | undefined
-  /** The link from before the last switch (SWITCH2). */
+  /** The link from before the last switch, to return to if that fails (SWITCH2). */
   readonly before?: Remembered | undefined
   /** The links of the last rooms that this device has sealed on a witness, the latest first. */
   readonly sealed?: readonly string[]
-  /** The cluster in which the device has last made sure of those seals (SEAL9). */
+  /** The cluster in which the device has last confirmed that those rooms are sealed (SEAL9). */
   readonly resealedIn?: string
 }
 
-/** See `passages.ts`. */
+/** A change of room that the device has begun (`passages.ts`). */
 export interface Passage {
   /** The cluster of the data when the join began. */
   readonly cluster: string
   readonly from: RoomHash
   readonly to: RoomHash
-  /** Which drafts come along. Undefined: none, unless the whole cluster has changed its room. */
+  /**
+   * Which drafts follow the device. Undefined: none, unless its whole cluster has changed rooms.
+   */
   readonly takes: 'all' | 'inserts' | undefined
 }
 
-/** See `discards.ts`. */
+/** Data that a join with `discard-local` throws away (`discards.ts`). */
 export interface Discard {
   readonly cluster: string
   /** The room of the data. Undefined for a lone database. */
   readonly from: RoomHash | undefined
-  /** That of the store when the join began. */
+  /** The generation of the store when the join began. Each new store has a higher one. */
   readonly generation: number
 }
 
@@ -68,13 +79,13 @@ export class LinkFile {
   passages: readonly Passage[] = []
   discards: readonly Discard[] = []
   merges: readonly PastMerge[] = []
-  /** The room that `serve` may not found, and has not joined yet. */
+  /** The room that `serve` has yet to join, and is not allowed to found. */
   sought: string | undefined
   /** The links as of the last call, which may not be durable yet. */
   private links: Links = {}
   private readonly directory: Directory
   private readonly queue = new TaskQueue()
-  /** The records of the last save. Empty: there may be a file, with any content. */
+  /** The bytes of the last save. Undefined: there is no file. Empty: its content is unknown. */
   private stored: Uint8Array | undefined
 
   constructor(directory: Directory) {
@@ -112,7 +123,7 @@ export class LinkFile {
       const bytes = records.length === 0 ? undefined : concatBytes(...records)
       if (bytes === undefined ? stored === undefined : stored !== undefined && equalBytes(bytes, stored)) return
       this.stored = new Uint8Array()
-      // Earlier records have the secret of the room.
+      // Delete the file when the link is forgotten: earlier records contain the room's secret.
       if (links.remembered === undefined) await removeFile(directory, linkFile)
       if (bytes !== undefined) {
         const file = await RecordFile.open(directory, linkFile)

@@ -1,34 +1,58 @@
 /**
- * How a device changes rooms, as a pure state machine. It owns the stored link, and decides what
- * becomes of the staged copy of the device's data (`policyOf`). Admission and identity are in
- * `cluster/lifecycle/`. `driver.ts` runs the jobs.
+ * How a device enters, leaves and changes rooms, as a pure state machine. A room is one database
+ * that is replicated on several devices. Its link is an invitation with its name and secret, which
+ * the device stores so that it can rejoin after a restart.
  *
- * A call becomes a *change*: a list of jobs that run in order. If one fails, `undo` replaces the
- * rest. One change runs at a time. Other calls queue behind it, unless it waits for the network.
+ * `join`, `leave`, `share` and `move` each take several durable steps. Any step can fail, the
+ * device can crash between two, and other tabs make calls meanwhile. Some joins also drop the
+ * device's store, after saving its data in a file, the staged copy. If the link were then
+ * forgotten, the only copy of the data could be lost. So this one machine owns both the link and
+ * the decision about the copy (`policyOf`). `driver.ts` does its input and output.
  *
- *   join      store → enter
- *   share     enter → note → store
- *   leave     leave → store
- *   switch    compare → store → abandon → leave → enter
- *   sealing   probe → store → seal, and then founding
- *   founding  abandon → flush → store → leave → abandon → recover → enter → store
+ * The machine is idle, or runs one `Change`: a list of jobs that run in order. If a job fails,
+ * `undo` replaces the rest. Other calls queue, but may interrupt a change that waits for the
+ * network. The main changes are:
+ *
+ *   join       store the link → enter the room
+ *   share      enter a new room → record where its data came from → store the link
+ *   leave      leave the room → store that there is no link
+ *   sealing    probe the new server → store → seal; continues with founding
+ *   founding   abandon → flush → store → leave → abandon → recover → enter → store
+ *   switch     compare → store → abandon → leave → enter
+ *
+ * The last three make up a move, which locks out a lost device by changing the secret. Say a phone
+ * is stolen, and a laptop and a tablet remain in room A:
+ *
+ *   1. The laptop calls `move`. It stores that it is `sealing`, and seals A: no write commits
+ *      there any more. If A has a witness (a server that votes, and stores the encrypted log),
+ *      the witness records the seal.
+ *   2. It stores that it is `founding`, abandons A's cluster, recovers a new cluster from its own
+ *      data, and founds room B with it. B's link also says where A's log ended.
+ *   3. The tablet calls `join` with that link, which starts a `switch`. It checks that it has no
+ *      commit beyond that end, stages a copy of its data, drops its store, and downloads B.
+ *
+ * See docs/internals/sharing.md. Admission to a cluster is in `engine/cluster/lifecycle/`.
  *
  * INVITE1  `share` founds a room at most once. In a room, it returns the link of that room, unless
- *       that is sealed.
- * INVITE3  A link is remembered from the start of its join until that fails, or the peer leaves.
- *       So after a crash, the join goes on. Only `discard-local` is never repeated.
- * INVITE6  A new device that seeks its room commits nothing alone, also if another join takes over
- *       the search. Its pending drafts are for the room to decide. If that join fails, the device
- *       leaves the room, as after any failed join.
- * SEAL6  Each stage of a move is durable before it begins, and can be repeated.
- * SEAL7  Without `onConflict`, a switch brings no commit that the new room lacks, because it may
- *       be a thief's. The numbers in the new link refuse it early, and the room's epochs decide.
- * SEAL8  A device that is in the new room never returns to the old one by its link.
- * SEAL9  A mover seals its last rooms again after their witness may have been put back.
- * SWITCH1  The staged copy is deleted only when a member has a store with all of it, or for
- *       `discard-local`.
+ *       the room is sealed.
+ * INVITE3  A link is remembered from the start of its join until that fails, or the peer leaves. So
+ *       the join continues after a crash. Only `discard-local` is never repeated.
+ * INVITE6  A new device that is looking for its room commits nothing by itself, even while another
+ *       join takes over the search: only the room may commit its pending drafts. If that join
+ *       fails, the device leaves the room, as after any failed join.
+ * SEAL6  Each stage of a move is stored before it begins, and can be repeated after a crash.
+ * SEAL7  Without `onConflict`, a switch brings along no commit that the new room lacks, because a
+ *       thief may have made it. The log position in the new link catches most such commits early.
+ *       The new room's history of leaders (its epochs) decides in the end.
+ * SEAL8  A device that is in the new room never returns to the old one by the old link.
+ * SEAL9  Restoring a witness from a backup can erase a seal, and so reopen an old room. So the
+ *       device that moved seals its recent rooms again: when the witness turns out to have lost
+ *       data, and once in each new cluster.
+ * SWITCH1  The staged copy is deleted only when the device is a member and its store has all of the
+ *       copy, or for `discard-local`.
  * SWITCH2  A switch that fails before the store is dropped returns to the old link.
- * SWITCH3  After that only its call ends. The device keeps the new link until `leave`.
+ * SWITCH3  Once the store is dropped, a failure ends only the call. The device keeps the new link,
+ *       and keeps looking for that room, until `leave`.
  */
 import * as advice from '../../../base/advice.ts'
 import { assert, unreachable } from '../../../base/assert.ts'
@@ -58,30 +82,42 @@ export interface State {
   /** The links as of the last `store` job that has started. A leave forgets them at once. */
   readonly links: Links
   readonly change: Change | undefined
-  /** The calls that have yet to be taken up, the oldest first. */
+  /** The calls that wait for their turn, the oldest first. */
   readonly queue: readonly Call[]
-  /** Joins of the room that the peer is in. They change no link, so they run beside a change. */
+  /**
+   * Joins that were passed on to `room-session.ts`, mostly of the room that the peer is already in.
+   * They change no link while they run, so they need not wait for a change.
+   */
   readonly passed: readonly JoinCall[]
-  /** Joins count from their call on, even before they reach the queue (INVITE7). */
+  /**
+   * Joins that were called, and may not have reached the queue yet. A new device must hold its
+   * requests back from the moment of the call (INVITE7).
+   */
   readonly expected: readonly CoreJoin[]
-  /** The number that the last join has declared, until the application leaves (SERVERS5). */
+  /** The number of servers that the last join declared, until the application leaves (SERVERS5). */
   readonly servers: number | undefined
-  /** The room of the last first join. A cancellation may cross its answer. */
+  /**
+   * The room that the last join has begun to enter. It is kept because the caller's cancellation
+   * may arrive after the join has succeeded.
+   */
   readonly joined: string | undefined
   /** The cluster whose seal was reported to the application. */
   readonly told: string | undefined
-  /** The cluster and the status of its witness at the last attempt of SEAL9. */
+  /** The cluster, and the status of its witness, when old rooms were last sealed again (SEAL9). */
   readonly resealedAt: string | undefined
 }
 
 export interface Change {
-  /** `return` takes a failed change back. `resume` goes on with the stored link. */
+  /**
+   * The header lists the main kinds. `resume` rejoins by the stored link after a start. `remember`
+   * only updates the link file. `return` undoes a change that has failed.
+   */
   readonly kind: 'join' | 'share' | 'switch' | 'sealing' | 'founding' | 'leave' | 'resume' | 'remember' | 'return'
   /** The remaining jobs. The first one is running. */
   readonly jobs: readonly Job[]
   /** The calls that get the outcome of this change. */
   readonly callers: readonly Call[]
-  /** The links and the stay from before this change. */
+  /** The links and the room session from before this change, for `undo`. */
   readonly from: { readonly links: Links; readonly session: CoreJoin | undefined }
   /** The outcome of the change, once a job has failed. */
   readonly error?: HarmonyError | undefined
@@ -89,67 +125,75 @@ export interface Change {
 
 export type Job =
   | { readonly type: 'store'; readonly links: Links }
-  /** With `replaces`, the job also ends the search for a room, in the same turn (INVITE6). */
+  /** Joins the room. `replaces`: it also ends the running join, with no gap between (INVITE6). */
   | { readonly type: 'enter'; readonly join: CoreJoin; readonly replaces?: boolean }
-  /** Marks the peer's cluster as ended, or takes that back. */
+  /** Makes the peer treat its cluster as sealed, or takes that back. */
   | { readonly type: 'abandon'; readonly isAbandoned: boolean }
-  /** `compare`: SEAL7, by the numbers in this link. `probe`: whether its witness answers. */
+  /**
+   * `compare` fails if the peer has commits beyond the old room's end in this link (SEAL7). `probe`
+   * fails unless a witness answers at this link's addresses. `seal` closes the present room for
+   * writes, in favour of this link.
+   */
   | { readonly type: 'compare' | 'probe' | 'seal'; readonly link: string }
-  /** Notes in the data that they are a copy of this cluster, which goes on. */
+  /** Records in the data that they are an independent copy of this cluster, which goes on. */
   | { readonly type: 'noteSplit'; readonly cluster: string }
-  /** Like `noteSplit`, for data that have been in another room, or were merged from one. */
+  /** Like `noteSplit`, for data that have been in an unknown room, or were merged from one. */
   | { readonly type: 'noteOrigin'; readonly hasPast: boolean }
+  /** `flush` syncs the write-ahead log. `recover` makes a new cluster of this peer's data. */
   | { readonly type: 'leave' | 'flush' | 'recover' }
 
 /** The staged copy of the data from before the store was dropped. */
 export interface Copy {
   /** The cluster that the data belonged to. */
   readonly origin: string
-  /** The room for which the copy was made already has all its data (STAGE8). */
+  /** The room that the peer is joining already has all these data (STAGE8). */
   readonly isRedundant: boolean
   /** The peer's cluster was recovered from `origin`. */
   readonly isInherited: boolean
 }
 
-/** What the machine knows of its peer. Most steps read little of it. */
+/** What the machine can see of its peer. Each part is computed when it is read (`view.ts`). */
 export interface View {
   readonly cluster: string
+  /** The room that the store belongs to, and whether the peer was admitted or has left. */
   readonly home: Home
-  /** The join by which the peer is in a room, or is on its way there. */
+  /** The join that began the room session: the peer is in that room, or on its way there. */
   readonly session: CoreJoin | undefined
-  /** The last stay, also if it has ended. */
+  /** The join of the last room session, even if that has ended. */
   readonly last: CoreJoin | undefined
-  /** The stay looks for its room in the background, and has changed nothing yet. */
+  /** The peer is looking for its room in the background, and has changed nothing yet. */
   readonly isSearching: boolean
   /** The join is complete, so the store has all data of the room. */
   readonly isMember: boolean
-  /** The peer has left the room of its last stay. */
+  /** The peer has left the room of its last room session. */
   readonly hasLeft: boolean
   /** The peer is closing, or has stopped for good. */
   readonly isOver: boolean
   /** The store is being dropped, which nothing can stop. */
   readonly isDropping: boolean
-  /** The store has taken the place of an earlier one. */
+  /** The store has replaced an earlier one, which was dropped. */
   readonly isReplaced: boolean
+  /** The peer's history contradicts its room's, for example after old files were restored. */
   readonly isForked: boolean
-  /** The peer is forked, or is giving way to another cluster in its room. */
+  /** The peer is forked, or is giving up its cluster for another one in the same room. */
   readonly isRepairing: boolean
+  /** The peer's cluster is closed for writes, because its room has moved. */
   readonly isSealed: boolean
-  /** The witness of the present stay says that the room has moved. */
+  /** The witness of the present room session says that the room has moved. */
   readonly isTurnedAway: boolean
   /** The room was sealed without a commit, so the store has no record of the seal. */
   readonly isAbandoned: boolean
-  /** See `holdsRequests` in `cluster/lifecycle/health.ts`. */
+  /** The peer makes requests wait, because what it committed alone could later be discarded. */
   readonly holdsRequests: boolean
   readonly hasData: boolean
   /** The store is a cluster of its own, or has all that its cluster had when it was admitted. */
   readonly isAdmitted: boolean
   readonly hasOtherMembers: boolean
   readonly voters: CoreJoin['voters']
-  /** Undefined in a room without a witness. */
+  /** `lost`: the witness lacks commits that it once had. Undefined in a room without a witness. */
   readonly witness: 'ok' | 'lost' | 'other' | undefined
   readonly copy: Copy | undefined
-  /** Where the peer's history ends. */
+  /** Where the peer's history ends, in the form in which a new link names a former room. */
   readonly end: FormerRoom
   newRoom(signaling: readonly string[]): LinkedRoom
 }
@@ -164,7 +208,7 @@ export interface JoinCall {
 
 export type Call =
   | JoinCall
-  /** A passed join has succeeded, and its options are to be stored. */
+  /** A join in `State.passed` has succeeded, and its options are to be stored. */
   | { readonly type: 'remember'; readonly id: CallId; readonly join: CoreJoin }
   /** `isOverdue`: the call no longer waits for a seal, which needs the network. */
   | { readonly type: 'share'; readonly id: CallId; readonly options: CoreShare; readonly isOverdue?: true }
@@ -182,7 +226,7 @@ export interface Sealed {
 export type Event =
   | Call
   | { readonly type: 'loaded'; readonly links: Links }
-  /** `open` goes on with the stored link. `tick`: the view has changed. */
+  /** `open`: rejoin by the stored link. `tick`: the view has changed. */
   | { readonly type: 'open' | 'tick' }
   | {
       readonly type: 'done'
@@ -198,11 +242,14 @@ export type Effect =
   | { readonly type: 'start'; readonly job: Job }
   | { readonly type: 'answer'; readonly id: CallId; readonly result: HarmonyError | string | undefined }
   | { readonly type: 'pass'; readonly id: CallId; readonly join: CoreJoin }
-  /** Answers a join of this former cluster. It is refused if that room goes on beside this one. */
+  /**
+   * Answers a join of a room that the device's data have moved out of. It fails if the present room
+   * is only a copy of that one, which goes on.
+   */
   | { readonly type: 'answerUnlessSplit'; readonly id: CallId; readonly cluster: string }
   | { readonly type: 'reseal'; readonly links: readonly string[]; readonly cluster: string }
   | { readonly type: 'report'; readonly error: HarmonyError }
-  /** The `onConflict` of passed joins no longer decides anything. */
+  /** Forgets the `onConflict` of earlier joins, so that it cannot discard or merge data later. */
   | { readonly type: 'dropDecisions' }
   /** Another device has moved the room. */
   | { readonly type: 'tellMoved' }
@@ -224,7 +271,7 @@ export const initialState: State = {
 type Machine = { -readonly [Part in keyof State]: State[Part] } & { readonly view: View; readonly effects: Effect[] }
 
 export function step(state: State, event: Event, view: View): [State, readonly Effect[]] {
-  // This runs after each commit, and V8 adds properties behind a spread very slowly.
+  // Written out, because this runs after each commit, and V8 is slow to extend a spread object.
   const { links, change, queue, passed, expected, servers, joined, told, resealedAt } = state
   const machine: Machine = {
     links,
@@ -271,7 +318,7 @@ function handle(machine: Machine, event: Event): void {
     case 'tick':
       return
     case 'done':
-      // The job of a change that another one has superseded ends by itself.
+      // Ignore the result of a job whose change was interrupted by another one.
       if (change?.jobs[0] === event.job) finish(machine, change, event)
       return
     case 'passed': {
@@ -300,7 +347,10 @@ export type Expectation =
   | { readonly type: 'expect' | 'ended'; readonly join: CoreJoin }
   | { readonly type: 'givenUp'; readonly room: string }
 
-/** These events start no job, and must not queue: the caller's next request depends on them. */
+/**
+ * Handles the events that must not queue, because the caller's next request depends on them. They
+ * start no job. `failsRequests`: the join for which requests were held back is over.
+ */
 export function stepAtOnce(state: State, event: Expectation, view: View): [next: State, failsRequests: boolean] {
   if (event.type === 'expect') {
     const servers = (currentJoin(state, view) ?? event.join).servers?.count
@@ -316,10 +366,13 @@ export function stepAtOnce(state: State, event: Expectation, view: View): [next:
   return [next, endsHold && view.holdsRequests]
 }
 
-/** The join of the stay, or else one that is about to begin. */
+/** The join of the room session, or else one that is about to begin. */
 export const currentJoin = ({ expected }: State, view: View): CoreJoin | undefined => view.session ?? expected[0]
 
-/** INVITE7. This is one of the reasons for `View.holdsRequests`. */
+/**
+ * Whether requests have to wait because the device has none of its room's data yet (INVITE7). This
+ * is one of the reasons for `View.holdsRequests`.
+ */
 export function holdsRequests(state: State, view: View): boolean {
   const join = currentJoin(state, view)
   return join !== undefined && join.onConflict !== 'merge' && holdingOf(view, join) === 'nothing'
@@ -331,7 +384,7 @@ const store = (links: Links): Job => ({ type: 'store', links })
 const abandon = (isAbandoned: boolean): Job => ({ type: 'abandon', isAbandoned })
 const leave = (): Job => ({ type: 'leave' })
 
-/** A change that waits for the network is superseded. */
+/** Starts a change. A running one, which must be waiting for the network, is aborted. */
 function begin(machine: Machine, kind: Change['kind'], jobs: readonly Job[], callers: readonly Call[] = []): void {
   const { change, links, view } = machine
   assert(change === undefined || isInterruptible(change), 'a change has begun amid another one')
@@ -357,8 +410,8 @@ function proceed(machine: Machine, change: Change): void {
 }
 
 /**
- * The queued calls that fail with a change. A `share` that has waited for one room must not found
- * another, and a founding would only fail again.
+ * The queued calls that fail together with a change. A `share` that has waited for one room must
+ * not found another. After a failed founding, these calls would only repeat it, and fail again.
  */
 const failingAlong: Partial<Record<Change['kind'], readonly Call['type'][]>> = {
   join: ['share'],
@@ -370,7 +423,7 @@ const failingAlong: Partial<Record<Change['kind'], readonly Call['type'][]>> = {
 
 function end(machine: Machine, { kind, callers, error }: Change): void {
   machine.change = undefined
-  // ENTER1. A call after a leave has not waited for this room.
+  // Calls that were made after a `leave` have not waited for this room, so they stay (ENTER1).
   const leaveId = machine.queue.find(({ type }) => type === 'leave')?.id ?? Number.POSITIVE_INFINITY
   const failed = machine.queue.filter(({ type, id }) => error && id < leaveId && failingAlong[kind]?.includes(type))
   machine.queue = machine.queue.filter(call => !failed.includes(call))
@@ -392,7 +445,8 @@ function finish(machine: Machine, change: Change, { job, error, sealed }: Extrac
   const failed = { ...rest, error: change.error ?? error }
   // A leave and a return go on with their remaining jobs after a failure.
   if (change.kind === 'leave' || change.kind === 'return') return proceed(machine, failed)
-  // The next opening resumes the change. So does any call that needs the room to be founded.
+  // Nothing is undone. The next `open` resumes the change, and so does any call that needs the new
+  // room to exist.
   if (error.code === 'CLOSED' || change.kind === 'founding') return end(machine, failed)
   if (job.type === 'compare' && isInBackground(change)) {
     machine.effects.push({ type: 'report', error })
@@ -406,15 +460,16 @@ function finish(machine: Machine, change: Change, { job, error, sealed }: Extrac
 const isInBackground = ({ callers }: Change): boolean =>
   callers.every(call => call.type === 'join' && call.join.background === true)
 
-/** The jobs that take back a change whose `job` has failed, or is cancelled. */
+/** The jobs that undo a change whose `job` has failed, or was cancelled. */
 function undo(machine: Machine, { kind, from }: Change, job: Job): readonly Job[] {
   const { links, view } = machine
   if (kind === 'resume' || kind === 'remember' || job.type === 'compare' || job.type === 'probe') return []
   if (kind === 'share') return job.type === 'enter' ? [] : [leave(), store(from.links)]
-  // A seal whose answer was lost names this device, so its next call goes on from there.
+  // The seal may exist although its answer was lost. It names this device, so the next `move`
+  // continues from there.
   if (kind === 'sealing') return [store({ ...from.links, remembered: withoutOwnMove(from.links.remembered) })]
   if (job.type === 'store') return [store(from.links)]
-  // SWITCH3
+  // Once the store is dropped, there is no way back (SWITCH3).
   if (kind === 'switch' ? isDropped(machine) : isOnItsWay(machine, view)) return goOn(machine, job)
   if (kind === 'switch') return turnBack(machine, from.session)
   assert(job.type === 'enter', 'a join has other jobs')
@@ -425,14 +480,17 @@ function undo(machine: Machine, { kind, from }: Change, job: Job): readonly Job[
   if (way === 'return') return [...leaves, store(from.links), { type: 'enter', join: joinOf(before!, view) }]
   if (before === undefined || before.link !== job.join.link)
     return links === from.links ? leaves : [...leaves, store(from.links)]
-  // INVITE3. A device that had only sought this room forgets it.
+  // The join has failed, so a device that was never a member there forgets the link (INVITE3).
   if (!isAtHome(view.home, roomHashOf(job.join))) return [...leaves, store(only(undefined, links))]
   return job.replaces === true && leaves.length === 0 ? goOn(machine, job) : leaves
 }
 
 /**
- * SWITCH2 and SWITCH3 for a device with data that was looking for the moved room. A member that has
- * taken its data back (ROOM14) has no home, so its switch runs as a join.
+ * Applies SWITCH2 and SWITCH3 to a device with data that was still looking for the old room when it
+ * got the new link. Its store belongs to no room, also if it has taken its data back from an
+ * interrupted merge (ROOM14), so its switch runs as a `join`.
+ * @returns `return`: search for the old room again. `none`: keep the new link. Undefined: this is
+ * no such case.
  */
 function wayBackToSearch({ links: { remembered }, view }: Machine, { links, session }: Change['from']) {
   if (!links.remembered || !session || !formerRoomIn(remembered?.link, session)) return undefined
@@ -447,7 +505,10 @@ function goOn({ links: { remembered }, view }: Machine, failed: Job): readonly J
   return failed.type === 'enter' ? [{ type: 'enter', join: repeated(failed.join) }] : []
 }
 
-/** SWITCH2. @param session From before the switch, for a room that has no stored link. */
+/**
+ * The jobs that return to the old room after a failed switch (SWITCH2).
+ * @param session The join from before the switch, for a room that has no stored link.
+ */
 function turnBack({ links, view }: Machine, session: CoreJoin | undefined): readonly Job[] {
   const { before } = links
   const isOld = (join: CoreJoin | undefined) => join !== undefined && roomHashOf(join) === view.home.room
@@ -462,7 +523,10 @@ function turnBack({ links, view }: Machine, session: CoreJoin | undefined): read
 
 // Calls
 
-/** Stops when a job is about to start, because a job changes the view. A tick follows. */
+/**
+ * Handles the queued calls that need not wait. It stops once a job is about to start, because a job
+ * changes the view. The driver then sends a `tick`, which continues here.
+ */
 function takeUpCalls(machine: Machine): void {
   for (let at = 0; at < machine.queue.length && !machine.effects.some(({ type }) => type === 'start'); ) {
     const { change, queue } = machine
@@ -484,15 +548,16 @@ function takeUpCalls(machine: Machine): void {
       if (!isHarmonyError(error)) throw error
       answer(machine, call, error)
     }
-    // A change that was superseded may have had calls that waited for it.
+    // Start over, because calls may have waited for a change that was just interrupted.
     at = 0
   }
 }
 
 function mustWait(machine: Machine, change: Change, call: Call): boolean {
-  // A second move shares the running one, but may correct its address while that is only probed.
+  // A second move shares the running one. It waits out a probe, though: if the first address is
+  // wrong, this call may have the right one.
   if (call.type === 'move' && isMoving(change)) return change.jobs[0]!.type === 'probe'
-  // The database has to open, also if a full disk holds up its move.
+  // The join that opens the database must not wait, even if a full disk holds up the move.
   if (call.type === 'join' && change.kind === 'founding') return !changesNothing(machine, call.join)
   if (!isInterruptible(change)) return true
   if (call.type !== 'share') return false
@@ -506,7 +571,7 @@ function takeUp(machine: Machine, call: Call): void {
   const { links, change, view } = machine
   switch (call.type) {
     case 'join':
-      // An earlier leave may have been taken up since this join was expected.
+      // Set it again: an earlier `leave` may have cleared it since this join was announced.
       machine.servers = (view.session ?? call.join).servers?.count
       return join(machine, call)
     case 'remember': {
@@ -521,7 +586,7 @@ function takeUp(machine: Machine, call: Call): void {
       machine.change = { ...change, callers: [...change.callers, call] }
       return
     case 'leave': {
-      // ENTER1. The calls that still wait end with the change, and later ones outlast it.
+      // A `share` or `move` from before this call is aborted. Later calls stay queued (ENTER1).
       const isOvertaken = ({ type, id }: Call): boolean => id < call.id && (type === 'share' || type === 'move')
       const { queue } = machine
       machine.queue = []
@@ -560,7 +625,7 @@ function cancel(machine: Machine, call: Extract<Call, { type: 'cancel' }>): void
     const callers = [...change!.callers, call]
     return proceed(machine, { ...change!, kind: 'return', jobs, callers, error: leftWhileJoining() })
   }
-  // A first join or a repair ends with a leave. A member stays, and only its call ends.
+  // Cancelling a first join or a repair leaves the room. A member stays, and only its call ends.
   const hasBegunSession = isOfRoom(machine.joined) || (machine.passed.some(isMeant) && !isSettled(view))
   if (way === 'leave' && (isOwn || (hasBegunSession && isOfRoom(view.session?.room)))) return leaveRoom(machine, call)
   const ended = [...(isOwn ? change!.callers : []), ...machine.passed].filter(isMeant)
@@ -572,7 +637,8 @@ function cancel(machine: Machine, call: Extract<Call, { type: 'cancel' }>): void
 }
 
 /**
- * How a cancelled join can be taken back (SWITCH2, SWITCH3).
+ * How a cancelled join is undone: by a return to the old room (SWITCH2), by a leave, or not at all
+ * (SWITCH3).
  * @param change The change that runs for that join.
  */
 function wayBack(machine: Machine, change: Change | undefined): 'return' | 'leave' | 'none' {
@@ -587,7 +653,7 @@ const isSettled = (view: View): boolean => !view.isRepairing && ['room', 'mergin
 
 // Joins
 
-/** Whether the join is for a room that has moved. */
+/** Whether the join can be answered at once, because its room has moved or is moving. */
 function changesNothing({ links: { remembered }, view }: Machine, join: CoreJoin): boolean {
   if (formerRoomIn(remembered?.link, join) !== undefined) return true
   if (remembered?.move === undefined) return false
@@ -599,13 +665,14 @@ function join(machine: Machine, given: JoinCall): void {
   const { links, view } = machine
   const { session } = view
   if (changesNothing(machine, given.join)) return joinFormer(machine, given)
-  // A tab that only opens must not cancel the merge by which this device follows a move.
+  // A tab that only opens the database must not cancel the merge by which the device follows a
+  // move.
   const isFollowing = formerOf(given.join.link).length > 0 && session?.link === given.join.link && !view.isMember
   const inherits = isFollowing && given.join.onConflict === 'fail'
   const call = inherits ? { ...given, join: { ...given.join, onConflict: session!.onConflict } } : given
   const { join } = call
   const isAgain = isIn(session, join) && (join.link ?? links.remembered) !== undefined
-  // Nothing has happened yet, so the caller's join takes the place of the search.
+  // The background search has changed nothing yet, so the caller's join takes its place.
   const replaces = isAgain && view.isSearching && (join.background !== true || join.onConflict !== session!.onConflict)
   if (view.isOver || (isAgain && !replaces)) return pass(machine, call)
   if (leadsAway(join.link, view.home) && !replaces) return switchTo(machine, call)
@@ -617,8 +684,8 @@ function join(machine: Machine, given: JoinCall): void {
     machine.effects.push({ type: 'report', error })
     return answer(machine, call)
   }
-  // The device's data were being merged into the room that has moved.
-  // A member asks for that by a join that begins no stay.
+  // If the device's data were being merged into the room that has moved, the merge continues in the
+  // new one. The request for it is in the room session's join, or in a later, passed join.
   const merging =
     machine.passed.find(one => isIn(session, one.join) && one.join.onConflict === 'merge')?.join ?? session
   const asked = isRedirected && join.onConflict === 'fail' ? { ...join, onConflict: ownMerge(merging) } : join
@@ -632,7 +699,7 @@ function join(machine: Machine, given: JoinCall): void {
 
 const foreignCopy = `this device has data of a room that it has left: ${advice.bringOrDiscard} to discard them`
 
-/** SEAL8 */
+/** Answers a join of a room that has moved, without returning to that room (SEAL8). */
 function joinFormer(machine: Machine, call: JoinCall): void {
   const { join, id } = call
   const former = formerRoomIn(machine.links.remembered?.link, join)
@@ -647,19 +714,22 @@ function pass(machine: Machine, call: JoinCall): void {
   machine.effects.push({ type: 'pass', id: call.id, join: call.join })
 }
 
-/** Callers that only open the database need not know that another join goes on in their place. */
+/**
+ * Ends a background change without an error, because another change is about to replace it. Its
+ * callers only open the database, and need not know.
+ */
 function takeOver(machine: Machine): void {
   const { change } = machine
   if (change !== undefined && change.error === undefined && change.kind !== 'sealing' && isInBackground(change))
     end(machine, change)
 }
 
-/** SEAL7 */
+/** Follows a move to its new room. Without `onConflict`, it first compares histories (SEAL7). */
 function switchTo(machine: Machine, call: JoinCall): void {
   const { links, view } = machine
   const { link, onConflict } = call.join
   const isOwn = formerOf(link).some(({ cluster }) => cluster === view.cluster)
-  // The device's own data were being merged into the old room.
+  // If the device's own data were being merged into the old room, that continues in the new one.
   const isMerging = !isOwn && view.home.status !== 'member' && onConflict === 'fail'
   const join = isMerging ? { ...call.join, onConflict: ownMerge(view.session) } : call.join
   const before = isSwitching(links, view) ? links.before : withoutOwnMove(links.remembered)
@@ -681,7 +751,7 @@ const leaveFor = (join: CoreJoin, replaces: boolean): readonly Job[] => [
   { type: 'enter', join, replaces },
 ]
 
-/** Goes on with the stored link, in the background. Its problems are events. */
+/** Rejoins by the stored link in the background, and continues an interrupted move or switch. */
 function resume(machine: Machine): void {
   const { links, view } = machine
   const { remembered } = links
@@ -694,7 +764,7 @@ function resume(machine: Machine): void {
   if (statusIn(join, view) === 'left' && !isReturning(links)) return forget(machine)
   const enter: Job = { type: 'enter', join }
   if (move?.stage === 'sealing') return begin(machine, 'sealing', [enter, { type: 'seal', link: move.to }])
-  // The peer may meet the lost device before the witness.
+  // Mark the cluster as sealed first: the peer may meet the lost device before the witness.
   begin(machine, 'resume', move?.stage === 'moved' ? [abandon(true), enter] : [enter])
 }
 
@@ -705,7 +775,7 @@ function forget(machine: Machine): void {
 
 // Sharing and moving
 
-/** INVITE1 */
+/** Returns the link of the present room, or founds a room if the peer is in none (INVITE1). */
 function share(machine: Machine, call: Extract<Call, { type: 'share' }>): void {
   const { links, view } = machine
   const { session, home } = view
@@ -725,7 +795,7 @@ function share(machine: Machine, call: Extract<Call, { type: 'share' }>): void {
     throw invalid("share needs via: where the devices find each other, such as { via: 'wss://app.example/signal' }")
   const room = view.newRoom(signaling)
   if (home.status === 'left' && (view.isSealed || view.hasOtherMembers)) {
-    // The old room goes on without this peer.
+    // The old room goes on without this peer, so the new one needs a cluster of its own.
     const link = encodeLink({ ...room, former: [view.end] })
     const remembered = { ...rememberedOf({ ...options, onConflict: 'fail' }, link), move: splitting }
     return found(machine, only(remembered, links), [call])
@@ -771,6 +841,7 @@ function move(machine: Machine, call: Extract<Call, { type: 'move' }>): void {
   begin(machine, 'sealing', jobs, [call])
 }
 
+/** Continues a move once the old room is sealed. */
 function foundAfter(machine: Machine, { callers }: Change, { link, isOnWitness }: Sealed): void {
   const { remembered: old, sealed = [] } = machine.links
   assert(old?.move?.stage === 'sealing', 'SEAL6: a room was sealed before that stage was stored')
@@ -789,7 +860,8 @@ function found(machine: Machine, links: Links, callers: readonly Call[]): void {
   const given = coreJoin(remembered)
   const background = view.home.room === roomHashOf(given)
   const isSplit = move?.stage === 'founding' && move.isSplit === true
-  // The recovery reads the pulled entries from the disk. A leave may start another peer.
+  // Flush, because the recovery reads from disk the entries that were pulled from the witness.
+  // Abandon twice, because the leave may start a new `Peer`, which lacks the mark.
   const recovery: Job[] = [abandon(true), { type: 'flush' }, store(links), leave(), abandon(true), { type: 'recover' }]
   const jobs: Job[] = [
     ...(view.cluster === cluster || view.isForked ? recovery : []),
@@ -802,12 +874,12 @@ function found(machine: Machine, links: Links, callers: readonly Call[]): void {
 
 // Without a call
 
-/** Follows what has happened to the peer. No change runs. */
+/** Reacts to what has happened to the peer by itself. Called only while no change runs. */
 function look(machine: Machine): void {
   const { links, view } = machine
   const { remembered } = links
   if (remembered !== undefined && view.session === undefined && view.last?.link === remembered.link) {
-    // The life machine has given up a switch in the background, and has reported why.
+    // The lifecycle has given up a switch in the background, and has reported why.
     if (isSwitching(links, view) && !isDropped(machine)) return begin(machine, 'return', turnBack(machine, undefined))
     // Another member has removed this peer.
     if (view.hasLeft && remembered.move?.stage !== 'founding' && !isOnItsWay(machine, view)) return forget(machine)
@@ -821,7 +893,10 @@ function look(machine: Machine): void {
   if (links.sealed !== undefined) reseal(machine, links.sealed)
 }
 
-/** SEAL9. A witness that has answered once is not asked again until something else has happened. */
+/**
+ * Seals the old rooms again if that is due (SEAL9). It makes one attempt, and the next only after
+ * the cluster or the status of its witness has changed.
+ */
 function reseal(machine: Machine, links: readonly string[]): void {
   const { witness, cluster } = machine.view
   const isDue = witness === 'lost' || (witness === 'ok' && machine.links.resealedIn !== cluster)
@@ -841,7 +916,7 @@ function reseal(machine: Machine, links: readonly string[]): void {
  */
 export type StagedDataPolicy = 'wait' | 'add' | 'prove' | 'delete'
 
-/** SWITCH1 */
+/** The only place that allows the staged copy to be deleted (SWITCH1). */
 export function policyOf({ remembered }: Links, view: View): StagedDataPolicy | undefined {
   const { copy } = view
   if (copy === undefined) return undefined
@@ -851,7 +926,8 @@ export function policyOf({ remembered }: Links, view: View): StagedDataPolicy | 
     return isFollowed || copy.isInherited || view.session?.onConflict === 'discard-local' ? 'delete' : 'add'
   }
   if (!isFollowed) return 'add'
-  // The copy's drafts would commit in a lone cluster (ROOM14), and then conflict with the room.
+  // Before it is admitted, the peer is a cluster of its own (ROOM14). Its drafts would commit
+  // there, and then conflict with the room.
   if (view.home.status !== 'member') return 'wait'
   return remembered!.onConflict === 'merge' ? 'add' : 'prove'
 }
@@ -860,11 +936,14 @@ export function policyOf({ remembered }: Links, view: View): StagedDataPolicy | 
 export const isSwitching = ({ remembered }: Links, { home }: View): boolean =>
   remembered !== undefined && remembered.move === undefined && leadsAway(remembered.link, home)
 
-/** The device waits for the new link, or for the room of that link. */
+/** Another device has moved the room. This one waits for the new link, or for that link's room. */
 export const hasMoved = ({ change }: State, view: View): boolean =>
   (change === undefined || !isMoving(change)) && (view.isSealed || (view.copy !== undefined && view.isTurnedAway))
 
-/** Undefined once the move was given up. A seal with no caller to retry it keeps waiting. */
+/**
+ * The options of a running `seal` job. Undefined once the move was given up. A seal that is not
+ * awaited has no caller to retry it, so it keeps waiting for the network.
+ */
 export function sealOptions({ change, links }: State, job: Job): { force: boolean; isAwaited: boolean } | undefined {
   const move = links.remembered?.move
   if (change?.jobs[0] !== job || move?.stage !== 'sealing') return undefined
@@ -882,14 +961,17 @@ function isOnItsWay({ links }: State, view: View): boolean {
   )
 }
 
+/** Whether this room can be the one for which the staged copy was made. */
 const leadsToCopy = ({ room, link }: Pick<CoreJoin, 'room' | 'link'>, { home, copy }: View): boolean =>
   home.status === 'none' || home.room === roomHash(room) || formerOf(link).some(one => one.cluster === copy?.origin)
 
+/** Whether a switch is past its point of no return, the drop of the store. */
 const isDropped = ({ links, view }: Machine): boolean => !isSwitching(links, view) || policyOf(links, view) === 'wait'
 
-/** SWITCH2. The peer has left its room for a switch that has failed, and is on its way back. */
+/** The peer has left its room for a switch that has failed, and is on its way back (SWITCH2). */
 const isReturning = ({ before, remembered }: Links): boolean => before !== undefined && before.link === remembered?.link
 
+/** Whether the link is that of a room to which the store's room has moved. */
 const leadsAway = (link: string | undefined, home: Home): boolean =>
   formerOf(link).some(({ room }) => room === home.room)
 
@@ -909,19 +991,19 @@ const rememberedOf = (
   link: string,
 ): Remembered => ({ link, rtc, tcp, role, onConflict: onConflict === 'merge' ? onConflict : 'fail' })
 
-/** The seals of a device outlast its stay in a room (SEAL9). */
+/** Forgets all other links except those of sealed rooms, which outlast any room session (SEAL9). */
 const only = (remembered: Remembered | undefined, { sealed }: Links): Links => ({
   remembered,
   ...(sealed && { sealed }),
 })
 
-/** What the store remembers for this join. The same object if nothing changes. */
+/** The links to store for this join. Returns the same object if nothing changes. */
 function linksFor({ links, view }: Machine, join: CoreJoin): Links {
   const { remembered } = links
   if (join.link === undefined)
     return remembered === undefined || isIn(decodeLink(remembered.link), join) ? links : only(undefined, links)
   if (remembered?.link !== join.link) return only(rememberedOf(join, join.link), links)
-  // The merge that the application has asked for is not over.
+  // Keep `merge` while the merge that the application has asked for is unfinished.
   const goesOn = view.copy !== undefined && remembered.onConflict === 'merge'
   const next = { ...remembered, ...rememberedOf(goesOn ? { ...join, onConflict: 'merge' } : join, join.link) }
   return JSON.stringify(next) === JSON.stringify(remembered) ? links : { ...links, remembered: next }
@@ -933,7 +1015,7 @@ const withoutOwnMove = (remembered: Remembered | undefined): Remembered | undefi
   return rest
 }
 
-/** @throws VALIDATION for an option of a later release. */
+/** The background join for a stored link. @throws VALIDATION for an option of a later release. */
 export function joinOf({ move: _, ...remembered }: Remembered, view: View, status?: 'left'): CoreJoin {
   const join = coreJoin(remembered)
   const at = status ?? statusIn(join, view)

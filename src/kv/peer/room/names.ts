@@ -1,4 +1,7 @@
-/** Meets the peers of a room under all Unicode forms of its name. */
+/**
+ * A name such as "café" has several Unicode forms, and devices may type different ones. So a peer
+ * looks for its room under each form.
+ */
 import { textForms } from '../../../base/text-forms.ts'
 import type { Rendezvous } from '../../../platform.ts'
 

@@ -1,8 +1,13 @@
 /**
- * How a device has got from one room into the next, which decides whose drafts it may send (D33).
+ * Decides which drafts (writes that are not committed yet) may follow a device into another room. A
+ * draft was made for the data of one room, and must not run in a room that those data never reached
+ * (D33).
  *
- * A passage is noted when a join begins, and counts only once the data are in its target. So a join
- * that fails needs no undoing: the next one for that room replaces the note.
+ * So the device records each change of room as a `Passage`: from where, to where, and which drafts
+ * come along. All do if the data do, as in a merge or a move. After `discard-local`, none do.
+ *
+ * A passage is recorded when its join begins, and takes effect only once the data are in the target
+ * room. So a join that fails needs no undoing: the next one for that room replaces the record.
  */
 import { type RoomHash, roomHashOf } from '../../../engine/cluster/lifecycle/home.ts'
 import { formerOf } from '../../encoding/link.ts'
@@ -22,14 +27,14 @@ export function roomOfData(passages: readonly Passage[], view: View): RoomHash |
   const passage = passages.find(({ cluster }) => cluster === copy?.origin)
   if (passage !== undefined) return passage.from
   if (home.status === 'member' || home.status === 'left') return home.room
-  // A store of release 0.1 has no home.
+  // Release 0.1 did not record the room in the store.
   if (session !== undefined && view.hasOtherMembers) return roomHashOf(session)
   // The data have come back from a merge that has not reached its room.
   const [last] = passages
   return last?.takes !== undefined || last?.cluster === view.cluster ? last.from : undefined
 }
 
-/** Undefined if the join leads to no other room, or goes on with a passage. */
+/** The passage that this join begins. Undefined if it stays in the room, or continues a passage. */
 export function passageOf(passages: readonly Passage[], join: CoreJoin, view: View): Passage | undefined {
   const [from, to] = [roomOfData(passages, view), roomHashOf(join)]
   const { copy } = view
@@ -40,7 +45,7 @@ export function passageOf(passages: readonly Passage[], join: CoreJoin, view: Vi
   return { cluster: copy?.origin ?? view.cluster, from, to, takes: isTaken ? 'all' : undefined }
 }
 
-/** The latest comes first. An earlier passage to the same room only tells where the device was. */
+/** Adds a passage at the front. Earlier ones into the same room no longer take drafts along. */
 export function withPassage(passages: readonly Passage[], passage: Passage): readonly Passage[] {
   const earlier = passages.flatMap(one =>
     one.to !== passage.to ? one : one.from === passage.from ? [] : { ...one, takes: undefined },
@@ -48,13 +53,16 @@ export function withPassage(passages: readonly Passage[], passage: Passage): rea
   return [passage, ...earlier].slice(0, passagesMax)
 }
 
-/** Lets only inserts come along into this room, also under the names that it had before a move. */
+/** Lets only drafts that insert follow into this room, also under its names from before a move. */
 export function onlyInserts(passages: readonly Passage[], link: string | undefined, view: View): readonly Passage[] {
   const names = [view.session && roomHashOf(view.session), view.home.room, ...formerOf(link).map(({ room }) => room)]
   return passages.map(one => (one.takes === 'all' && names.includes(one.to) ? { ...one, takes: 'inserts' } : one))
 }
 
-/** @param link The stored link, which names the room's moves. */
+/**
+ * The room that new drafts are for, and the former rooms whose drafts are restricted.
+ * @param link The stored link, which lists the rooms from which this one has moved.
+ */
 export function draftRooms(
   passages: readonly Passage[],
   link: string | undefined,
@@ -66,7 +74,7 @@ export function draftRooms(
   // An emptied store has the data of no room, unless a part of a download has arrived.
   const own = session === undefined && isSought && !view.home.isPartial ? undefined : roomOfData(passages, view)
   const sought = session === undefined ? own : roomHashOf(session)
-  // On the way to another room, the user edits the former data, unless the app has given them up.
+  // On the way to another room, the user still edits the former data, unless they are discarded.
   const current = isSought || session?.onConflict === 'discard-local' ? sought : (own ?? sought)
   if (current === undefined || passages.length === 0) return { current, isSought, left: [] }
   const rooms = new Map<RoomHash, Passage['takes']>([[own ?? current, 'all']])

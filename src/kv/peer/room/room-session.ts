@@ -1,15 +1,38 @@
 /**
- * The stay of a peer in its room: the join that has begun it, and later joins of the same room. The
- * life machine knows nothing of links. To it, a link is a room, a secret and `bootstrap: false`.
+ * A room session is a peer's time in one room (one replicated database). It begins when a join
+ * starts to look for the room, and ends when that join fails or the peer leaves.
  *
- * INVITE2  A join by link founds no room. Only a peer whose own cluster is at home in the room
+ * The peer's lifecycle (`engine/cluster/lifecycle/`) takes one join, and refuses a second one. But
+ * applications join again all the time: each tab does when it opens, and a user repeats a join with
+ * `onConflict` to end a conflict. This file gives those later joins their meaning:
+ *
+ *   the peer                      a later join by the room's link
+ *   has no session                goes to the lifecycle
+ *   is still joining              waits for the first join, unless it runs in the background
+ *   is a member                   succeeds. With `onConflict`, it first looks for a rival
+ *   has a rival: another          with `onConflict`, gives up the peer's cluster, and joins the
+ *     cluster is in the room        rival by a merge or by discarding its data
+ *   is forked: its history        with `onConflict`, begins a new session, which repairs that
+ *     contradicts the room's
+ *
+ * For example, a laptop and a phone each recover the room while the other is off, so it has two
+ * clusters. The phone starts, and calls `join(link, { onConflict: 'merge' })`. It is a member
+ * already, of its own cluster. So the call waits a moment for connections (`discoverRival`), finds
+ * the laptop's cluster, and merges into that (`giveWay`). If the laptop is still off, the call
+ * succeeds. A phone without other members then keeps the decision (`decided`) until a rival
+ * appears.
+ *
+ * The lifecycle knows nothing of links. To it, a link is a room, a secret and `bootstrap: false`.
+ *
+ * INVITE2  A join by link founds no room. Only a peer whose own cluster already belongs to the room
  *       enters it without meeting a member.
  * INVITE4  A peer that is in the room of a link may join by that link again, any number of times.
  * INVITE5  With `merge` or `discard-local`, such a join ends a conflict in the room, or is rejected
- *       (ROOM15). `open` does so only for a peer without other members: all devices of an app
- *       pass the same options.
- * INVITE7  A device with nothing yet (`holding.ts`) commits and confirms nothing alone, from the
- *       call of `join` on. Only a join with `merge` lets it: its writes then come along.
+ *       (ROOM15). `open` does so only for a peer without other members, because all devices of an
+ *       app pass the same options.
+ * INVITE7  A device that has none of the room's data yet commits no write and confirms no read by
+ *       itself, from the call of `join` on. Only a join with `merge` allows it, because its writes
+ *       then come along.
  */
 import { databaseClosed, HarmonyError } from '../../../base/errors.ts'
 import type { Lifecycle } from '../../../engine/cluster/lifecycle/driver.ts'
@@ -34,7 +57,7 @@ export interface RoomSessionDeps {
   report(error: unknown): void
 }
 
-/** The join that has made the life machine aim for its room. */
+/** The join that has sent the lifecycle looking for its room. */
 interface RoomSession {
   /** The join as the application has asked for it. */
   readonly join: CoreJoin
@@ -45,9 +68,12 @@ interface RoomSession {
 export class RoomSessions {
   last: RoomSession | undefined
   private readonly deps: RoomSessionDeps
-  /** A lone member is in its room before it has met any peer, so its decision has to wait. */
+  /**
+   * An `onConflict` that waits for a conflict. A sole member is in its room before it has met any
+   * peer, so a rival may show up after the join has succeeded.
+   */
   private decided: { readonly join: CoreJoin; readonly onConflict: Decision; readonly untilMs: number } | undefined
-  /** Counts the calls of `dropDecisions`. */
+  /** Counts the calls of `dropDecisions`, so that a join can tell that it was cancelled. */
   private round = 0
   /** Callbacks that check whether a join in the background has ended. */
   private readonly waiting = new Set<() => void>()
@@ -60,7 +86,7 @@ export class RoomSessions {
     return this.deps.lifecycle.current.desired.type === 'room' ? this.last : undefined
   }
 
-  /** The stay looks for its room in the background, and has changed nothing yet. */
+  /** The peer is looking for its room in the background, and has changed nothing yet. */
   get isSearching(): boolean {
     const { peer, current } = this.deps.lifecycle
     const join = this.current?.join
@@ -69,47 +95,56 @@ export class RoomSessions {
     return status !== 'member' && (status !== 'asked' || current.phase.type === 'looking')
   }
 
-  /** @param given What the life machine gets, if that differs. */
+  /** Begins a room session. @param given The join that the lifecycle gets, if that differs. */
   enter(join: CoreJoin, given = join): Promise<void> {
     this.last = { join, sinceMs: this.deps.platform.clock.now(), joined: this.deps.join(given) }
     return this.last.joined
   }
 
-  /** What earlier joins have asked for must not take effect later. */
+  /** Forgets the `onConflict` of earlier joins, so that it cannot take effect later. */
   dropDecisions(): void {
     this.decided = undefined
     this.round++
   }
 
-  /** A join that begins no stay, unless the peer is forked. */
+  /**
+   * Handles a later join, as in the header's table. It begins no session unless the peer is forked.
+   */
   join(join: CoreJoin, hasLink: boolean): Promise<void> {
     if (this.deps.lifecycle.peer.isForked) return this.joinForked(join)
     const session = this.current
     if (session === undefined) return this.deps.join(join)
-    // FORK7. No join can help before a member has recovered.
+    // The sole voter has lost commits (FORK7). No join can help before a member has recovered.
     const { verdict } = this.deps.lifecycle.peer.voteCheck
     if (verdict !== undefined && join.background !== true && !this.hasConflict)
       return Promise.reject(lostVoteError('ROOM_CONFLICT', verdict))
     const decides = join.onConflict !== 'fail' && this.hasConflict
-    // The life machine refuses any other join.
+    // The lifecycle refuses any other join, with the right error.
     return (hasLink || decides) && isIn(session.join, join) ? this.joinAgain(session, join) : this.deps.join(join)
   }
 
-  /** FORK5. Whatever fails, the peer keeps its link, with which the application can try again. */
+  /**
+   * Only a join with `merge` or `discard-local` repairs a fork (FORK5). If it fails, the peer keeps
+   * its link, so that the application can try again.
+   */
   private async joinForked(join: CoreJoin): Promise<void> {
-    // The life machine refuses this join.
+    // The lifecycle refuses this join, with the right error.
     if (join.onConflict === 'fail' && join.background !== true) return this.deps.join(join)
     const session = this.current
-    // A tab that only opens must not cancel the decision of another one.
+    // A tab that only opens the database must not cancel the repair that another tab has begun.
     if (join.onConflict === 'fail' && session !== undefined) return
-    // The life machine takes one join at a time, and that of a remembered link waits for the log.
+    // The lifecycle takes one join at a time, and the join by the stored link may still be waiting
+    // for the log.
     const { round } = this
     if (session?.join.background === true && session.join.onConflict === 'fail') await session.joined
     if (this.round !== round) throw leftWhileJoining()
     await this.enter(join)
   }
 
-  /** FORK5. The join of a remembered link has begun without the options of `open`. */
+  /**
+   * Applies this join's `onConflict` if the peer turns out to be forked before it is a member
+   * (FORK5). The join by the stored link has begun without the options of `open`.
+   */
   private decideFork(join: CoreJoin, isWanted: () => boolean): void {
     const { lifecycle } = this.deps
     const look = (): void => {
@@ -122,7 +157,7 @@ export class RoomSessions {
     look()
   }
 
-  /** INVITE4 */
+  /** Joins the room that the peer is already in, or is entering (INVITE4). */
   private async joinAgain(session: RoomSession, join: CoreJoin): Promise<void> {
     const { round } = this
     const isWanted = (): boolean => this.current === session && this.round === round
@@ -137,21 +172,25 @@ export class RoomSessions {
     if (isAwaited && onConflict !== 'fail' && isMember) await this.discoverRival(session, join.timeoutMs)
     if (onConflict === 'fail' || !isMember || !isWanted()) return
     if (isAwaited && this.deps.lifecycle.peer.witness.isDiverged) {
-      // WIT6: the application has chosen the history of the witness.
+      // The histories of the peer and its witness differ, and no device resolves that by itself
+      // (WIT6). With this call, the application has chosen the witness's.
       this.deps.lifecycle.peer.forked(false)
       return this.joinForked(join)
     }
     if (isAwaited && this.hasConflict) return this.giveWay(onConflict)
     const witness = this.deps.lifecycle.peer.witness.report
-    // There is nothing to follow before a device has recovered.
+    // The witness has lost data, so there is no history to adopt before a device has recovered.
     if (isAwaited && witness?.status === 'lost') throw new HarmonyError('NO_QUORUM', witness.explanation)
-    // What is written long after the call must not be discarded.
+    // `discard-local` expires, because what is written long after the call must not be discarded.
     const validMs = onConflict === 'merge' ? Number.POSITIVE_INFINITY : linkingMsMax.answered
     this.decided = { join, onConflict, untilMs: this.deps.platform.clock.now() + validMs }
     this.applyDecision()
   }
 
-  /** INVITE5. Right after an opening or a recovery, the other cluster is not linked yet. */
+  /**
+   * Waits a limited time for another cluster to show up in the room (INVITE5). Right after a start
+   * or a recovery, the peer is not connected to it yet.
+   */
   private async discoverRival(session: RoomSession, timeoutMs = Number.POSITIVE_INFINITY): Promise<void> {
     const { lifecycle, platform } = this.deps
     const { clock } = platform
@@ -163,7 +202,7 @@ export class RoomSessions {
       const isCutOff = !links.reachable() && links.troubles.outages.length > 0
       const isSettled = peer.health() === 'ok' && clock.now() - session.sinceMs >= waitMs.discovery
       const limitMs = linking !== 'none' ? linkingMsMax[linking] : isCutOff || isSettled ? 0 : waitMs.discovery
-      // A member must not lose its room over this wait.
+      // Use at most half of the join's time limit: a timeout could make a member leave its room.
       if (clock.now() - startMs >= Math.min(limitMs, timeoutMs / 2 - lookEveryMs)) return
       await pause(clock, lookEveryMs)
     }
@@ -185,7 +224,7 @@ export class RoomSessions {
     return membershipOf(peer.id, peer.summary().raft).hasOtherMembers
   }
 
-  /** INVITE5 */
+  /** Gives up the peer's cluster for its rival, and waits to be a member there (INVITE5). */
   private async giveWay(onConflict: Decision): Promise<void> {
     const { lifecycle } = this.deps
     const { cluster } = lifecycle.peer
@@ -202,7 +241,7 @@ export class RoomSessions {
     if (!isOver && !this.hasConflict) return
     this.decided = undefined
     if (isOver) return
-    // The conflict has ended the stay if it came before the peer had entered the configuration.
+    // If the conflict came before the peer was in the Raft configuration, it has ended the session.
     const joining = this.current ? this.giveWay(decided.onConflict) : this.enter({ ...decided.join, background: true })
     joining.catch(this.deps.report)
   }
@@ -222,7 +261,7 @@ export class RoomSessions {
         else if (desired.type !== 'room') end(leftWhileJoining())
       }
       let cancel: Cancel
-      // A download on a slow line may take much longer.
+      // The time limit starts again while data arrive, because a download may take much longer.
       const awaitData = (): void => {
         const { received } = lifecycle.peer
         const check = (): void => (lifecycle.peer.received === received ? end(notAdmitted()) : awaitData())

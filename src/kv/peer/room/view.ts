@@ -1,4 +1,7 @@
-/** What the machine that changes rooms sees of its peer. Each part is found out when it is read. */
+/**
+ * What the state machine that changes rooms (`machine.ts`) sees of its peer. Each part is a getter,
+ * because the machine steps after each commit, and mostly reads few of them.
+ */
 import { generateSecret } from '../../../base/secret.ts'
 import type { Lifecycle } from '../../../engine/cluster/lifecycle/driver.ts'
 import { decodeHome, roomHashOf } from '../../../engine/cluster/lifecycle/home.ts'

@@ -26,10 +26,10 @@ interface Seeking {
 }
 
 /**
- * What the application is told. Raft may have a leader before the device has the room's data, and
- * that may be the device itself. The life machine needs to know that, but to an operator `ok` means
- * that another server can be stopped. Conversely, a device that refuses calls during its first
- * download misses no quorum, and its user is not offline.
+ * Adjusts Raft's view for the application. Raft may have a leader before the device has the room's
+ * data, and that may be the device itself. The lifecycle needs to know that, but to an operator
+ * `ok` means that another server can be stopped. Conversely, a device that refuses calls during its
+ * first download lacks no quorum, and its user is not offline.
  */
 export function asShown<S extends PeerSummary>(summary: S, seeking: Seeking): S {
   const { holding, isStranger, holdsRequests, isDownloading } = seeking
@@ -118,7 +118,7 @@ export const observedOf = (status: PeerSummary): ObservedStatus => ({
   configuration: status.raft.configuration,
 })
 
-/** The events that lead from one standing to the next. */
+/** The events that lead from one status to the next. */
 export function differences(before: ObservedStatus, after: ObservedStatus, term: number): DatabaseEvent[] {
   const events: DatabaseEvent[] = []
   if (before.role !== after.role) events.push({ type: 'role', role: after.role, term: electionOf(term) })

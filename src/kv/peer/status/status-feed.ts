@@ -12,7 +12,10 @@ import type { CoreStatus, DraftData, DraftRooms, StatusSnapshot } from '../../po
 import { clusterStatus, differences, members, type ObservedStatus, observedOf } from './cluster-status.ts'
 
 const pushEveryMs = 5
-/** While all listeners are patient. Each push that waits for its time wakes the process. */
+/**
+ * The interval while all listeners are "patient", so need no prompt updates. It is longer because
+ * each delayed push wakes the process.
+ */
 const patientEveryMs = 50
 const earlyMax = 100
 
@@ -78,7 +81,7 @@ export class StatusFeed {
   private readonly listeners = new Set<(statusSnapshot: StatusSnapshot) => void>()
   private readonly patient = new Set<(statusSnapshot: StatusSnapshot) => void>()
   private latest: StatusSnapshot
-  /** As of the last events. */
+  /** The status for which events were last emitted. */
   private observed: ObservedStatus
   private holding: Holding | undefined
   /** Cancels the push that is due. Undefined: nothing has changed since `latest`. */
@@ -117,7 +120,7 @@ export class StatusFeed {
   }
 
   /**
-   * Every commit is a change, and telling of it costs as much as a put. So changes within a few
+   * Every commit changes the status, and a push costs as much as a put. So changes within a few
    * milliseconds share one push.
    */
   onChange(): void {
@@ -162,7 +165,7 @@ export class StatusFeed {
 
   private makeStatusSnapshot(): StatusSnapshot {
     const { source } = this
-    // Both are of one moment, so that a reason never contradicts the health.
+    // Compute both at the same time, so that what `servers` says never contradicts the health.
     let made: Pick<StatusSnapshot, 'cluster' | 'servers'> | undefined
     const both = () => {
       made ??= this.clusterAndServers()

@@ -1,9 +1,9 @@
 /**
- * The watch of an app, which outlasts the peer below it. A move, a recovery, a repair and a full
- * disk each replace that peer, while the database stays open.
+ * Keeps an app's watch (change feed) running when the peer below it is replaced. A move, a
+ * recovery, a repair and a full disk each replace that peer, while the database stays open.
  *
- * WATCH5  At the next peer it goes on with a `resync`. That waits until local reads leave the
- *       former state (STAGE7), because the app answers it by reading.
+ * WATCH5  On the next peer, the watch continues with a `resync`. The app answers that by reading,
+ *       so it is sent only once local reads no longer show the data from before a merge (STAGE7).
  */
 import { HarmonyError, isHarmonyError } from '../../../base/errors.ts'
 import type { Lifecycle } from '../../../engine/cluster/lifecycle/driver.ts'

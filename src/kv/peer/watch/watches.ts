@@ -1,4 +1,7 @@
-/** The cursors over the watches of a peer, in one space. */
+/**
+ * Starts watches (change feeds) on a local peer, and wraps each in a `Cursor` that the caller pulls
+ * commits from. It keeps the open ones, to end them when the peer or its data are replaced.
+ */
 
 import { HarmonyError } from '../../../base/errors.ts'
 import type { Watching } from '../../../engine/cluster/clients/clients.ts'
@@ -30,7 +33,7 @@ export interface WatchesDeps {
 export class Watches {
   private readonly deps: WatchesDeps
   private readonly open = new Set<Watching | MergedWatch>()
-  /** Those of live results on the store. */
+  /** The watches of live queries that read the store, and not the data from before a merge. */
   private readonly live = new WeakSet<Watching | MergedWatch>()
 
   constructor(deps: WatchesDeps) {
@@ -47,7 +50,10 @@ export class Watches {
     this.open.clear()
   }
 
-  /** The store was emptied, and reports that only with its next data. Live results read anew. */
+  /**
+   * Ends the watches of live queries, so that those read again. A store that was emptied would
+   * report that only with its next data.
+   */
   endLive(): void {
     for (const watching of this.open) if (this.live.has(watching) && this.open.delete(watching)) watching.close()
   }
@@ -131,7 +137,8 @@ export class Watches {
       })
     const flush = (): void => {
       if (!open.has(watching)) return
-      // A store that waits for the room's data makes no progress. The caller reads anew (STAGE7).
+      // A store that waits for the room's data makes no progress, so end the watch. Its caller then
+      // reads again, and sees the data from before the merge (STAGE7).
       if (deps.isStaging() && !(watching instanceof FormerWatch)) close()
       // Only live results flush, and they are of one space.
       else if ('requestProgress' in watching) watching.requestProgress()

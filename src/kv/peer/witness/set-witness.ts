@@ -1,4 +1,8 @@
-/** `Cluster.setWitness` for a peer in this realm: the refusals, and the wait for the move. */
+/**
+ * `Cluster.setWitness`, which gives a room a witness (a server that votes, and stores the encrypted
+ * log) or takes it away. The leader makes the change. This file checks that it is possible, sends
+ * the request, and waits for the result.
+ */
 import { HarmonyError, isHarmonyError } from '../../../base/errors.ts'
 import { formatLevels } from '../../../base/levels.ts'
 import type { Lifecycle } from '../../../engine/cluster/lifecycle/driver.ts'
@@ -12,13 +16,13 @@ import { pause } from '../../clocks/pause.ts'
 import { invalid } from '../../options/options.ts'
 
 const lookEveryMs = 20
-/** Without a sign of life from the witness. */
+/** How long a call waits without a sign of progress. */
 const patienceMs = 10_000
 
 const settled = (run: (done: Done) => void): Promise<void> =>
   new Promise((resolve, reject) => run(error => (error === undefined ? resolve() : reject(error))))
 
-/** @param waits False: it is enough that the room remembers the wish. */
+/** @param waits False: resolve once the room has the request, without waiting for the witness. */
 export async function setWitness(
   lifecycle: Lifecycle,
   isWanted: boolean,
@@ -34,7 +38,7 @@ export async function setWitness(
   if (!(await until(lifecycle, () => !isNewcomer(lifecycle))))
     throw new HarmonyError('NO_QUORUM', 'this peer has not found its room yet: call again once it has joined')
   if (lifecycle.current.desired.type !== 'room') throw new HarmonyError('ABORTED', 'this peer has not entered its room')
-  // This device may have slept through a move.
+  // The room may have moved to a new link while this device was asleep.
   const refusal = lifecycle.peer.refusal()
   if (refusal !== undefined) throw refusal
   await settled(done => lifecycle.peer.clients.reads.barrier(patienceMs, done))
@@ -62,8 +66,9 @@ function isNewcomer({ current: { desired, phase }, store }: Lifecycle): boolean 
 }
 
 /**
- * A device that reloads for its update may leave its vote to one of 0.3. That leader takes it for
- * departing a moment longer, and refuses to give the vote back meanwhile.
+ * Raises the room's format level, with one retry. A device that reloads for its update may hand its
+ * vote to a device of 0.3. That leader regards it as departing for a moment longer, and refuses to
+ * give the vote back meanwhile.
  */
 async function raiseLevel(lifecycle: Lifecycle, level: number): Promise<void> {
   const raise = () => settled(done => lifecycle.peer.requireLevel(level, patienceMs, done))
@@ -79,6 +84,7 @@ async function raiseLevel(lifecycle: Lifecycle, level: number): Promise<void> {
 
 const hasSpaces = (): HarmonyError => invalid('a room with spaces cannot have a witness: drop them first')
 
+/** Whether the witness has been added, or removed. @throws if that can no longer happen. */
 function hasMoved({ peer }: Lifecycle, isWanted: boolean): boolean {
   const { raft, health } = peer.summary()
   const { witness } = raft.configuration
@@ -96,7 +102,7 @@ function hasMoved({ peer }: Lifecycle, isWanted: boolean): boolean {
   )
 }
 
-/** False if the time is over. The upload of another device counts as progress. */
+/** Waits for `isDone`. False after a time without progress, such as another device's upload. */
 async function until(lifecycle: Lifecycle, isDone: () => boolean): Promise<boolean> {
   const clock = lifecycle.clientClock
   for (let sinceMs = clock.now(); !isDone(); await pause(clock, lookEveryMs)) {

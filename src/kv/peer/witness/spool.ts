@@ -3,10 +3,11 @@
  * restart, and in another term.
  *
  *   file    records: the encrypted manifest, then the encrypted chunks
- *   chunks  of one stream: u32 length | piece (`raft-group/snapshot/wire.ts`), and so on
+ *   chunks  one stream, cut up: u32 length | piece (`engine/raft-group/snapshot/wire.ts`), …
  *
- * From level 4 on, the highest bit of a length marks a packed piece. All share one row codec.
- * Only the last chunk is short, so the witness cannot cut the stream.
+ * The manifest describes the snapshot, and a piece is a run of its rows. From level 4 on, the
+ * highest bit of a length marks a compressed piece. All pieces share one row codec. Only the last
+ * chunk is short, so a witness cannot truncate the stream unnoticed.
  */
 
 import { ByteReader, ByteWriter } from '../../../base/byte-codec.ts'
@@ -32,7 +33,7 @@ export class Spool {
   /** Undefined: the file is empty, or of another room. */
   manifest: Manifest | undefined
   encryptedManifest: Uint8Array | undefined
-  /** Of all chunks. */
+  /** The size of all chunks together. */
   bytes = 0
   private offsets: number[] = []
   private file: RecordFile | undefined
@@ -136,6 +137,7 @@ export class Spool {
     }
   }
 
+  /** Authenticated with each chunk, so that a witness cannot reorder or swap chunks. */
   private placeOf(number: number): string {
     const { cluster, snapshot, position } = this.manifest!
     return `chunk ${cluster} ${snapshot} ${position.index} ${position.term} ${number}`

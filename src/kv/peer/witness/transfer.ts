@@ -1,6 +1,10 @@
 /**
- * One attempt to upload or download a snapshot (WIT4). It ends with its pipe, and the next attempt
- * goes on where the spool and the witness are.
+ * One attempt to upload a snapshot to a witness, or to download one. A witness stores only
+ * ciphertext, so it cannot compact its log itself: it drops entries only once a device has given it
+ * a complete snapshot (WIT4). A device that is behind those entries downloads that snapshot.
+ *
+ * The snapshot passes through a file (`spool.ts`). An attempt ends with its connection, and the
+ * next one continues with the chunks that the file and the witness already have.
  */
 
 import { type ErrorCode, HarmonyError, unwrap } from '../../../base/errors.ts'
@@ -47,7 +51,7 @@ class SpooledTransfer implements Transfer {
   readonly kind: TransferKind
   readonly deps: TransferDeps
   storedBytes: number | undefined
-  /** An installation has dropped the old state, so it ends only with its replica. */
+  /** `installing` has dropped the old state, so it is cancelled only if its replica stops. */
   private stage: 'moving' | 'installing' | 'cancelled' = 'moving'
   private readonly spool: Spool
   private readonly inbox: Answer<'stored' | 'declined' | 'chunk'>[] = []
@@ -150,7 +154,10 @@ class SpooledTransfer implements Transfer {
     }
   }
 
-  /** The witness or this replica must have the entries that follow the snapshot. */
+  /**
+   * Whether the file has a complete snapshot that is still worth uploading. The witness or this
+   * replica must have the entries that follow it.
+   */
   private isSpooled({ id }: WitnessConfiguration): boolean {
     const { manifest, isComplete } = this.spool
     const { log } = this.deps.report.state
@@ -179,7 +186,7 @@ class SpooledTransfer implements Transfer {
     }
   }
 
-  /** It needs no pipe, so it goes on without one. */
+  /** Filling the file needs no connection, so it continues even if the attempt is cancelled. */
   private async *piecesOf({ snapshot, base, metadata }: TakenSnapshot): AsyncGenerator<SnapshotPiece> {
     for (let after: Uint8Array | undefined; ; ) {
       if (this.deps.replica.isStopped) this.assertWanted()

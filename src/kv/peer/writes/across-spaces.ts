@@ -1,4 +1,11 @@
-/** Transactions across spaces on a peer in this realm. */
+/**
+ * Commits a transaction that touches several spaces (shards). Each space is a Raft group, so this
+ * takes two-phase commit, which the engine's coordinator runs. The transaction has one part in each
+ * space, and the part in its home space decides.
+ *
+ * This file is the client's side. It finds or creates the group of each part, retries where that is
+ * safe, and turns the outcome into a version or an error.
+ */
 
 import { backoffMs } from '../../../base/backoff.ts'
 import { type HarmonyError, withoutStack } from '../../../base/errors.ts'
@@ -50,7 +57,7 @@ export async function commitAcrossIn(
       if (earlier !== undefined) return earlier
     }
     if (found.type === 'refusedAddition') await assertCurrent(spaces, all, leftMs())
-    // Callers that add do not conflict: they take turns at the lock that a part has on its number.
+    // Additions to a number never conflict with each other, so retry if another one has the lock.
     const mayPass = found.type === 'outdated' || (found.type === 'busy' && part.additions !== undefined)
     const pauseMs = (randomUint32(spaces.random) / 2 ** 32) * backoffMs({ minMs: 1, maxMs: pauseMsMax }, attempt)
     if (!mayPass || leftMs() <= pauseMs + pauseMsMax) throw withoutStack(() => refusalAcross(found, part.checks))
@@ -62,12 +69,14 @@ export async function commitAcrossIn(
 const pauseMsMax = 256
 
 /**
- * ADD10  Only the home knows the idempotency key. So before the bound of another space refuses a
- *       transaction, the home is asked whether this one repeats a commit.
+ * ADD10  Only the home space knows the idempotency key. So before a transaction is refused because
+ *       an addition in another space exceeds its bound, the home is asked whether the transaction
+ *       repeats an earlier commit.
  */
 async function earlierCommit(spaces: Spaces, { home, idempotencyKey }: AcrossSpaces, timeoutMs: number) {
   if (idempotencyKey === undefined) return undefined
-  // The home answers a known key before it looks at conditions. These two cannot both hold.
+  // The home answers a known idempotency key before it checks conditions. These two conditions
+  // cannot both hold, so the write returns the earlier result, or has no effect.
   const checks = [0, 1].map(at => ({ key: firstKey, at: timestamp(at) }))
   const request = { ops: [], checks, ranges: [], idempotencyKey }
   const result = await new Promise<WriteResult>(resolve => spaces.writeIn(home.group, request, timeoutMs, resolve))
@@ -76,12 +85,13 @@ async function earlierCommit(spaces: Spaces, { home, idempotencyKey }: AcrossSpa
 }
 
 /**
- * An addition that was computed from outdated reads in another space must not count as refused.
+ * Checks that a transaction's reads are still current. An addition that was computed from outdated
+ * reads in another space must be retried, and not reported as refused.
  * @throws CONFLICT
  */
 export async function assertCurrent(spaces: Spaces, parts: readonly CorePart[], timeoutMs: number): Promise<void> {
   const read = parts.filter(({ checks, ranges }) => checks.length + ranges.length > 0)
-  // Until they are rolled back, its own parts look like changes of what it has read.
+  // Wait until the transaction's own parts are rolled back: they look like changes of what it read.
   const settling = read.map(async ({ space }) => {
     const clients: DataClients = space === undefined ? spaces.home : spaces.clientsOf(space)
     const all = { from: undefined, to: undefined }
@@ -97,15 +107,15 @@ export async function assertCurrent(spaces: Spaces, parts: readonly CorePart[], 
 /** The error for a transaction across spaces, or a part of one, that had no effect. */
 export function refusalAcross(found: WriteOutcome, checks: readonly WriteCheck[], id?: string): HarmonyError {
   if (found.type === 'unknown') return conflict('a space of this transaction was dropped meanwhile; run it again')
-  // Its home was asked for the decision before it was asked to commit.
+  // A participant has asked the home for the decision before the commit arrived, which aborted it.
   return refusalOf(found.type === 'decided' ? { type: 'late' } : found, checks, id)
 }
 
 type Parts = Pick<CoreAcross, 'home' | 'others'>
 
 /**
- * A space that was only read, and does not exist, is not created for that. Instead, the database is
- * asked whether it still does not exist: so nothing that was read there has changed. If this peer
+ * Leaves out the spaces that were only read, and do not exist, so that a read creates no space.
+ * Instead, the transaction gets a condition in space 0 that they still do not exist. If this peer
  * does not know of a new space yet, that condition fails, and the transaction runs again.
  * @throws HarmonyError CONFLICT if something was found in a space that was dropped since.
  */

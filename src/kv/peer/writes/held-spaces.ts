@@ -1,7 +1,11 @@
 /**
- * Prepared transactions with parts in several spaces, on a peer in this realm. Each space holds its
- * part, so that readers do not wait for a decision that may take minutes. Only for the commit they
- * become an ordinary transaction across spaces (`raft-group/state-machine/phase.ts`).
+ * Transactions that the application prepares and later decides itself, when they touch several
+ * spaces (shards). The decision may take minutes, and ordinary two-phase commit would block readers
+ * for that long. So each space only "holds" its part, as a prepared transaction of its own, which
+ * readers need not wait for. The home space holds the part that lists the others.
+ *
+ * Only the commit turns the parts into an ordinary two-phase commit
+ * (`engine/raft-group/state-machine/phase.ts`).
  */
 
 import { HarmonyError, isHarmonyError } from '../../../base/errors.ts'
@@ -39,8 +43,8 @@ export interface HeldSpacesDeps {
 }
 
 /**
- * Prepares the parts in the other spaces first, and the home's part last: it makes the transaction
- * one that users can decide.
+ * Prepares the parts in the other spaces first. The home's part comes last, because it makes the
+ * transaction one that users can decide.
  * @param part The id of the parts.
  */
 export async function prepareAcrossIn(
@@ -62,7 +66,10 @@ export async function prepareAcrossIn(
     if (error instanceof AdditionError) await assertCurrent(spaces, [home, ...others], leftMs())
     throw error
   })
-  /** In the group that the parts name. If that was dropped, no successor must hold this. */
+  /**
+   * Writes to the very group that the parts name. If that space was dropped, a new one with the
+   * same name must not hold the transaction.
+   */
   const inHome: Pick<DataClients, 'write'> = {
     write: (request, timeoutMs, done) => {
       if (spaces.cluster() !== cluster) return done({ error: discardedError() })
@@ -73,7 +80,7 @@ export async function prepareAcrossIn(
     },
   }
   try {
-    // The first part may be dropped after this time, if the home does not hold the transaction.
+    // After this time, the other parts may be dropped unless the home holds the transaction.
     return await prepareIn(inHome, { ...write, timeoutMs: leftMs() }, { ...as, parts })
   } catch (error) {
     if (!isHarmonyError(error) || !error.maybeCommitted) dropPartsIn(spaces, parts)
@@ -90,7 +97,8 @@ async function preparePartsIn(
 ): Promise<HeldParts> {
   const parts = await located(spaces, others, leftMs())
   const timeoutMs = leftMs()
-  // So long the home may take to prepare its part. From then on, it decides how long they are held.
+  // The home has this long to prepare its part. From then on, it decides how long the parts are
+  // held.
   const phase: Prepare = { type: 'prepare', id, holdMs: Math.ceil(timeoutMs), partOf }
   const writes = parts.map(({ ops, additions, checks, ranges }) => ({
     ops,
@@ -114,7 +122,7 @@ async function preparePartsIn(
   const refusal = refused(result)
   if ('error' in refusal) throw refusal.error
   const { outcome: found } = refusal
-  // The parts of a transaction that is prepared again are locked by itself.
+  // A transaction that is prepared a second time runs into the locks of its own parts.
   const isOwn = found.type === 'held' && found.by === partOf.id
   const isKnown = isOwn && (await findHeld(clients, partOf.id, leftMs())) !== undefined
   throw refusalAcross(isKnown ? { type: 'exists' } : found, parts[failed]!.checks, partOf.id)
@@ -145,7 +153,7 @@ export async function decideAcrossIn(deps: HeldSpacesDeps, request: CoreDecide):
   const decide = (commit: boolean): Promise<{ readonly version: string }> =>
     decideIn(clients, { id, commit, timeoutMs: leftMs() })
   const found = await findHeld(clients, id, leftMs())
-  // Asking by a write would create a space that does not exist.
+  // Look it up by a read first, because a write would create a space that does not exist.
   if (found === undefined) throw refusalOf({ type: 'unknown' }, [], id)
   const phase = typeof found === 'object' ? found.write.phase : undefined
   const parts = phase?.parts
@@ -179,7 +187,8 @@ async function commitHeldIn(
   const nothing = { checks: [], ranges: [], ops: [] }
   const home = await homeOf(deps, timeoutMs)
   const own = { ...nothing, group: home }
-  // Should it be held again, the home has prepared its part already.
+  // If this attempt is aborted, the parts are held again. They need no time of their own then,
+  // because the home has prepared its part already.
   const held = { id: parts.id, holdMs: 1, partOf: { home, id } }
   const others = parts.others.map(group => ({ ...nothing, group, held }))
   for (;;) {

@@ -1,6 +1,7 @@
 /**
- * Writes of a peer in this realm: committed at once, prepared, or decided. Translates requests and
- * outcomes between `Core` and the peer's clients.
+ * The writes of a local peer: those that commit at once, and the preparing and deciding of prepared
+ * transactions. Each function sends one request to the engine, and turns its outcome into a result
+ * or an error.
  *
  * Ids of prepared transactions are checked again here, because they may arrive over a socket or a
  * port. A malformed id would become a log entry that no peer can read.
@@ -23,8 +24,9 @@ import { refusalOf, tooLargeToPrepare } from '../../ports/refusals.ts'
 type Way = Pick<Clients, 'write' | 'prepared'>
 
 /**
+ * Sends a write. Resolves with its version, or rejects with the reason why it had no effect.
  * @param id Id of the transaction that is prepared or decided.
- * @param again Takes over if the first condition has failed.
+ * @param again Takes over if the first condition has failed, which guards against an import.
  */
 export function settled(
   clients: Pick<Clients, 'write'>,
@@ -44,7 +46,7 @@ export function settled(
   })
 }
 
-/** Like `settled`, for a write that its client has named (WRITE5). */
+/** Like `settled`, for a write that its client has named by a session and a serial (WRITE5). */
 export function settledNamed(
   clients: Pick<Clients, 'write'>,
   request: WriteRequest,
@@ -54,7 +56,7 @@ export function settledNamed(
 ): Promise<NamedAnswer> {
   return new Promise((resolve, reject) => {
     clients.write(request, timeoutMs, result => {
-      // Only an outcome tells what became of an earlier sending.
+      // Only an outcome from the state machine tells what became of an earlier attempt.
       if ('error' in result) return reject(request.name?.isRepeated ? asUnknown(result.error) : result.error)
       const { outcome } = result
       const { type } = outcome
