@@ -11,7 +11,7 @@
  *   merge/staging.ts       during a merge, local reads may see the data from before it
  *   readable/              calls wait while the data are not "whole": half replaced by an import,
  *                          or half restored. In this file, such a read yields undefined
- *   reads/                 large reads go to other threads, and reads of old versions to the history
+ *   reads/                 large reads go to other threads, those of old versions to the history
  *
  * `reads/held-snapshots.ts` bounds how long, and how many, snapshots are retained.
  */

@@ -89,7 +89,7 @@ export interface LocalCoreOptions {
   /** Undefined: no lease reads. */
   readonly leaseDriftMax?: number | undefined
   readonly levelMax?: number | undefined
-  /** The joins of this core pass the room and the secret of a link, with options of their own. */
+  /** Treats each join as one by link, for callers that pass a link's room and secret themselves. */
   readonly joinsByLink?: boolean | undefined
   readonly limits?: PeerOptions['limits']
   readonly timing?: PeerOptions['timing']

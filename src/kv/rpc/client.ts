@@ -39,7 +39,7 @@ import type {
   SpaceCore,
   StatusSnapshot,
 } from '../ports/ports.ts'
-import { Gathered } from './gathered.ts'
+import { MessageBatcher } from './message-batcher.ts'
 import {
   acknowledgement,
   answersIn,
@@ -73,7 +73,7 @@ export interface OpeningOptions {
 }
 
 export interface ConnectOptions extends OpeningOptions {
-  /** The clock of this realm. */
+  /** The clock of this thread. */
   readonly clock: Data['clock']
   /**
    * Reports that the other side is gone for good (the worker died), if the port itself does not.
@@ -262,7 +262,7 @@ export class Connection {
   awaitsPong = false
   private readonly port: RpcPort
   private readonly listener: ConnectionListener
-  private readonly calls: Gathered<Call>
+  private readonly calls: MessageBatcher<Call>
   private readonly pending = new Map<number, Pending>()
   private lastId = 0
   private hasState = false
@@ -271,7 +271,7 @@ export class Connection {
   constructor(port: RpcPort, listener: ConnectionListener) {
     this.port = port
     this.listener = listener
-    this.calls = new Gathered(
+    this.calls = new MessageBatcher(
       port,
       calls => ({ harmonydb: 'calls', calls }),
       ([id], error) => this.take(id)?.reject(error),

@@ -48,7 +48,7 @@ import { type Args, type MethodName, methods } from '../ports/methods.ts'
 import type { Core, CoreScan, CoreWatch, Cursor, Data, StatusSnapshot } from '../ports/ports.ts'
 import { ResumingCursor } from '../ports/resuming-cursor.ts'
 import { Connection, coreOver, Feed, type OpeningOptions, type Peek, type SpaceName } from './client.ts'
-import { endingsOf } from './holdings.ts'
+import { releasesOf } from './client-resources.ts'
 import type { KnownRoom, RpcPort } from './protocol.ts'
 import { insertInOrder, TabCall, unanswered } from './tab-call.ts'
 import { changedBy, findCommit, hasKey } from './tab-commits.ts'
@@ -278,7 +278,7 @@ export class ReconnectingClient {
         if (this.finish(call)) return resolve(result)
         // The caller has given up, so nothing else would release the watch or the snapshots.
         if (method === 'watch') return (result as Cursor).close()
-        for (const [where, ending, name] of endingsOf(space, method, result)) this.tell(where, ending, [name])
+        for (const [where, release, name] of releasesOf(space, method, result)) this.tell(where, release, [name])
       }
       this.run(call).then(answered, error => {
         if (this.finish(call)) reject(error)

@@ -6,8 +6,8 @@
  * A `Service` is `new` until the client's first message, `opening` while the core starts, `serving`
  * after that, and `closed` once either side has ended it.
  *
- * RPC4  A client owns the snapshots, watches and locks that it has taken (`holdings.ts`). They end
- *       with its port, or with its `close`. Only the end of the owner closes the core.
+ * RPC4  A client owns the snapshots, watches and locks that it has taken (`client-resources.ts`).
+ *       They end with its port, or with its `close`. Only the end of the owner closes the core.
  * RPC5  Before the core closes, its other clients are ended. So they never get an error that stems
  *       from the closing, and a tab repeats their calls at the next tab that runs the peer.
  */
@@ -18,8 +18,8 @@ import type { Holding } from '../ports/holding.ts'
 import { type MethodName, methods } from '../ports/methods.ts'
 import { buffersOf } from '../ports/pack.ts'
 import type { Core, CoreJoin, StatusSnapshot } from '../ports/ports.ts'
-import { Gathered } from './gathered.ts'
-import { Holdings } from './holdings.ts'
+import { ClientResources } from './client-resources.ts'
+import { MessageBatcher } from './message-batcher.ts'
 import {
   type Answer,
   acknowledgement,
@@ -71,7 +71,7 @@ interface Served {
   lastTransaction: number
 }
 
-/** Above all numbers that transactions in the realm of the core can reach. */
+/** Above all numbers that transactions in the thread of the core can reach. */
 const firstTransaction = 2 ** 50
 
 const servedCores = new WeakMap<Core, Served>()
@@ -125,19 +125,24 @@ interface ServiceDeps {
 type State =
   | { readonly type: 'new' }
   | { readonly type: 'opening'; readonly opening: Promise<OpenedCore> }
-  | { readonly type: 'serving'; readonly opened: OpenedCore; readonly holdings: Holdings; readonly pusher: Pusher }
+  | {
+      readonly type: 'serving'
+      readonly opened: OpenedCore
+      readonly resources: ClientResources
+      readonly pusher: Pusher
+    }
   | { readonly type: 'closed'; readonly closing: Promise<void> }
 
 class Service {
   private readonly port: RpcPort
   private readonly deps: ServiceDeps
-  private readonly answers: Gathered<Answer>
+  private readonly answers: MessageBatcher<Answer>
   private state: State = { type: 'new' }
 
   constructor(port: RpcPort, deps: ServiceDeps) {
     this.port = port
     this.deps = deps
-    this.answers = new Gathered(
+    this.answers = new MessageBatcher(
       port,
       answers => ({ harmonydb: 'answers', answers }),
       ([id], error) => port.postMessage({ harmonydb: 'answers', answers: [[id, failure(error)]] }, []),
@@ -169,7 +174,7 @@ class Service {
     this.state = { type: 'closed', closing }
     if (state.type === 'serving') {
       state.pusher.stop()
-      state.holdings.close()
+      state.resources.close()
     }
     return closing
   }
@@ -203,8 +208,8 @@ class Service {
     const { core, about, room } = opened
     if (known !== undefined) room?.repeat(known)
     const served = servedOf(core)
-    const holdings = new Holdings(core, () => ++served.lastTransaction)
-    this.state = { type: 'serving', opened, holdings, pusher: new Pusher(opened, this.port) }
+    const resources = new ClientResources(core, () => ++served.lastTransaction)
+    this.state = { type: 'serving', opened, resources, pusher: new Pusher(opened, this.port) }
     return { mirror: core.statusSnapshot(), about, room: room?.known }
   }
 
@@ -233,7 +238,7 @@ class Service {
     const { core, room, refused } = state.opened
     if (refused?.methods.includes(name)) throw new HarmonyError('VALIDATION', refused.message)
     if (name === 'leave') return (room ?? core).leave(typeof args[0] === 'string' ? args[0] : undefined)
-    if (name !== 'join') return state.holdings.call(space, name, args)
+    if (name !== 'join') return state.resources.call(space, name, args)
     const [options, signaling] = args as [CoreJoin, number | undefined]
     const ownSignaling = signaling === undefined ? undefined : signalingBehind(this.port, signaling)
     return (room ?? core).join({ ...options, ownSignaling })

@@ -180,7 +180,7 @@ describe.each([true, false])('with witness: %s', witness => {
     expect(await w.keysOf(phone)).toBe('note,photo')
   })
 
-  test.runIf(!witness).each(['leaves', 'is lost'])('FORK10 holds if the last other member %s amid it', async fate => {
+  test.runIf(!witness).each(['leaves', 'is lost'])('FORK10 holds if the last other member %s amid it', async how => {
     const { laptop, phone, run, link, ...w } = await household('copy alone', witness)
     await run(phone.db.cluster.leave())
     await run(phone.db.cluster.share({ via }))
@@ -189,7 +189,7 @@ describe.each([true, false])('with witness: %s', witness => {
     await run(phone.db.cluster.leave())
     void resultOrCode(phone.db.cluster.join(link, merging))
     await w.until(phone, { merge: 'adding', health: 'ok' })
-    if (fate === 'leaves') await run(laptop.db.cluster.leave())
+    if (how === 'leaves') await run(laptop.db.cluster.leave())
     else {
       laptop.crash()
       await w.until(phone, { health: 'no-quorum' })

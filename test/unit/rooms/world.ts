@@ -1,6 +1,6 @@
 /**
  * A device for the search through the machine that changes rooms. The machine is real. The disk,
- * the life machine and the staged copy are models, and each of their moves can come at any time.
+ * the lifecycle and the staged copy are models, and each of their moves can come at any time.
  */
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { type Home, roomHash } from '../../../src/engine/cluster/lifecycle/home.ts'
@@ -38,7 +38,7 @@ export type Request = Call extends infer C ? (C extends Call ? Omit<C, 'id'> : n
 export interface World {
   state: State
   disk: Links
-  /** The room whose cluster the store has, and its standing there. */
+  /** The room whose cluster the store has, and its status there. */
   room: string
   home: Home
   hasData: boolean
@@ -243,9 +243,9 @@ function progressOf(scene: Scene, world: World): readonly Move<World>[] {
   }
   const ticking = (name: string, make: (w: World) => void) =>
     moves.push([name, w => [make(w), send(w, { type: 'tick' })]])
-  const fate = policyOf(world.state.links, viewOf(world))
-  if (fate !== undefined && fate !== 'wait' && (phase === 'member' || session === undefined))
-    ticking(`the copy: ${fate}`, w => settleCopy(w, fate))
+  const policy = policyOf(world.state.links, viewOf(world))
+  if (policy !== undefined && policy !== 'wait' && (phase === 'member' || session === undefined))
+    ticking(`the copy: ${policy}`, w => settleCopy(w, policy))
   if (session === undefined || phase === 'member') return moves
   const at = (status: 'asked' | 'member') => ({ room: session.room, home: { status, room: hashes.get(session.room) } })
   const isOwn = world.hasData ? session.room === world.room : session.room >= 'c'
@@ -262,11 +262,11 @@ function progressOf(scene: Scene, world: World): readonly Move<World>[] {
   return moves
 }
 
-function settleCopy(world: World, fate: 'add' | 'prove' | 'delete'): void {
+function settleCopy(world: World, policy: 'add' | 'prove' | 'delete'): void {
   const hasLeft = world.asked.includes('leave')
-  if (fate === 'delete') rule('SWITCH1', world.hasData, 'the only copy of the data is deleted')
+  if (policy === 'delete') rule('SWITCH1', world.hasData, 'the only copy of the data is deleted')
   else rule('SWITCH3', world.room === 'b' || hasLeft, 'the device goes on alone')
-  if (fate === 'add') rule('SEAL7', hasLeft || world.asked.includes('merge'), 'commits come along without a request')
+  if (policy === 'add') rule('SEAL7', hasLeft || world.asked.includes('merge'), 'commits come along without a request')
   Object.assign(world, { copy: undefined, hasData: true })
 }
 
@@ -279,7 +279,7 @@ function faultsOf(world: World): readonly Move<World>[] {
   const moves = world.jobs
     .filter(([{ type }, error]) => error === undefined && type !== 'enter' && type !== 'abandon')
     .map(([job]) => failing(`${job.type} fails`, w => end(w, job, job.type === 'seal' ? errors.late : errors.full)))
-  // In the background, the life machine gives up only before it has dropped the store.
+  // In the background, the lifecycle gives up only before it has dropped the store.
   const mayEnd = session?.background ? session.room === 'b' && world.hasData && world.room === 'a' : phase !== 'member'
   const timeOut = (w: World) => [endStay(w, errors.late), send(w, { type: 'tick' })]
   return session !== undefined && mayEnd ? [...moves, failing('the join fails', timeOut)] : moves

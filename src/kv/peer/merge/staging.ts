@@ -11,15 +11,15 @@
  *   adding      the application's thread, which has the schemas, fetches one batch after another
  *               and commits it (`app/collections/transfer/merge.ts`)
  *
- * For example, a phone has 250 notes in its own cluster P, and joins a room with the cluster R:
+ * For example, a phone has 250 documents in its own cluster P. It joins a room whose cluster is R:
  *
- *   1. `stageData` holds back writes, and copies the notes to `merge-1` in three batches. The file
+ *   1. `stageData` holds back writes, and copies the data to `merge-1` in three batches. The file
  *      names P as its origin. After a crash now, the peer is still in P, and deletes the file.
  *   2. The store is dropped. The peer is no longer in P, so the file is now in effect. Local reads
  *      use it while the peer downloads R.
  *   3. Each batch commits together with the watermark: a row in the room that holds the file
  *      offset of the next batch. After a crash, the merge continues there.
- *   4. The room refuses one note. It is appended to the file as a conflict.
+ *   4. The room refuses one document. It is appended to the file as a conflict.
  *   5. `merge-1` is replaced by `merge-2`, which has only that conflict, until it is dismissed.
  *
  * `kv/peer/room/machine.ts` decides whether the file waits, is added, or is deleted.
@@ -43,8 +43,8 @@
  *       only that state, and shows it until it is a member again, also after a restart. If it ends
  *       up in another cluster, the rows of that state become the items.
  * STAGE9  A merge waits in a full room, and drafts wait for the merge. So it gives way to a draft
- *       that frees space: it halves its batches, and a single item that does not fit
- *       becomes a conflict. Watermarks never do: they use the space that a witness reserves.
+ *       that frees space: it halves its batches, and a single item that does not fit becomes a
+ *       conflict. Watermarks never do: they use the space that a witness reserves.
  */
 
 import type { ClusterStatus } from '../../../api/types.ts'
@@ -141,7 +141,7 @@ export class Staging {
   }
 
   /** The peer has its data back, and still looks for the room to merge them (ROOM14). */
-  private get isSetBack(): boolean {
+  private get isSearchingAgain(): boolean {
     const { peer, current } = this.deps.lifecycle
     if (this.addedTo !== peer.cluster) return false
     return current.phase.type === 'looking' && current.phase.visit.desired.options.onConflict === 'merge'
@@ -163,7 +163,7 @@ export class Staging {
    */
   get state(): ClusterStatus['merge'] {
     if (this.deps.gate.isShut) return 'waiting'
-    if (this.copy === undefined) return this.isSetBack ? 'waiting' : undefined
+    if (this.copy === undefined) return this.isSearchingAgain ? 'waiting' : undefined
     if (this.deps.room.policy === 'wait') return 'waiting'
     const { desired, phase } = this.deps.lifecycle.current
     if (this.isAlone && !this.isDiscarding && this.hasItems) return 'adding'
@@ -363,8 +363,8 @@ export class Staging {
       this.refresh(from)
       if (current.isRedundant && policy === 'add') return this.makeItemsOfPages(current)
       if (policy !== 'delete') {
-        const host = { core, lifecycle, isAlone: this.isAlone, former: formerOf(room.link) }
-        const comparison = new Comparison(host, current, policy === 'prove')
+        const deps = { core, lifecycle, isAlone: this.isAlone, former: formerOf(room.link) }
+        const comparison = new Comparison(deps, current, policy === 'prove')
         const batch = await comparison.nextBatch(from)
         if (batch !== undefined && isUnrelated(batch)) await room.noteMerge(current.origin)
         if (batch !== undefined) return batch

@@ -4,8 +4,8 @@
  * writing its own data back from a file (STAGE6). `ReadableState` finds out whether it is, and
  * queues the calls that have to wait.
  *
- * An import puts a mark into one row, `importRow`, for as long as it runs. A read looks at that row
- * in the state that it reads. A write cannot rely on that, because this peer may be behind:
+ * An import puts a mark into one row, `importRow`, while it replaces the data. A read looks at that
+ * row in the state that it reads. A write cannot rely on that, because this peer may be behind:
  *
  *   1. A phone sees no mark, and sends a write with the condition that the row is unchanged.
  *   2. A laptop's import has committed the mark just before, so the condition fails.

@@ -287,8 +287,8 @@ export function step(state: State, event: Event, view: View): [State, readonly E
     effects: [],
   }
   handle(machine, event)
-  if (machine.queue.length > 0) takeUpCalls(machine)
-  if (machine.change === undefined && !view.isOver) look(machine)
+  if (machine.queue.length > 0) handleQueuedCalls(machine)
+  if (machine.change === undefined && !view.isOver) reactToPeer(machine)
   const next = stateOf(machine)
   assert(next.change !== undefined || next.queue.length === 0, 'a call waits although no change runs')
   return [next, machine.effects]
@@ -413,7 +413,7 @@ function proceed(machine: Machine, change: Change): void {
  * The queued calls that fail together with a change. A `share` that has waited for one room must
  * not found another. After a failed founding, these calls would only repeat it, and fail again.
  */
-const failingAlong: Partial<Record<Change['kind'], readonly Call['type'][]>> = {
+const callsFailingWith: Partial<Record<Change['kind'], readonly Call['type'][]>> = {
   join: ['share'],
   share: ['share'],
   switch: ['share'],
@@ -425,7 +425,7 @@ function end(machine: Machine, { kind, callers, error }: Change): void {
   machine.change = undefined
   // Calls that were made after a `leave` have not waited for this room, so they stay (ENTER1).
   const leaveId = machine.queue.find(({ type }) => type === 'leave')?.id ?? Number.POSITIVE_INFINITY
-  const failed = machine.queue.filter(({ type, id }) => error && id < leaveId && failingAlong[kind]?.includes(type))
+  const failed = machine.queue.filter(({ type, id }) => error && id < leaveId && callsFailingWith[kind]?.includes(type))
   machine.queue = machine.queue.filter(call => !failed.includes(call))
   for (const call of [...callers, ...failed]) {
     const hasLink = call.type === 'share' || call.type === 'move'
@@ -470,19 +470,19 @@ function undo(machine: Machine, { kind, from }: Change, job: Job): readonly Job[
   if (kind === 'sealing') return [store({ ...from.links, remembered: withoutOwnMove(from.links.remembered) })]
   if (job.type === 'store') return [store(from.links)]
   // Once the store is dropped, there is no way back (SWITCH3).
-  if (kind === 'switch' ? isDropped(machine) : isOnItsWay(machine, view)) return goOn(machine, job)
-  if (kind === 'switch') return turnBack(machine, from.session)
+  if (kind === 'switch' ? isDropped(machine) : isOnItsWay(machine, view)) return keepSearching(machine, job)
+  if (kind === 'switch') return returnToOldRoom(machine, from.session)
   assert(job.type === 'enter', 'a join has other jobs')
   const leaves = isIn(view.session, job.join) ? [leave()] : []
   const before = from.links.remembered
   const way = wayBackToSearch(machine, from)
-  if (way === 'none') return goOn(machine, job)
+  if (way === 'none') return keepSearching(machine, job)
   if (way === 'return') return [...leaves, store(from.links), { type: 'enter', join: joinOf(before!, view) }]
   if (before === undefined || before.link !== job.join.link)
     return links === from.links ? leaves : [...leaves, store(from.links)]
   // The join has failed, so a device that was never a member there forgets the link (INVITE3).
-  if (!isAtHome(view.home, roomHashOf(job.join))) return [...leaves, store(only(undefined, links))]
-  return job.replaces === true && leaves.length === 0 ? goOn(machine, job) : leaves
+  if (!isAtHome(view.home, roomHashOf(job.join))) return [...leaves, store(withOnlyLink(undefined, links))]
+  return job.replaces === true && leaves.length === 0 ? keepSearching(machine, job) : leaves
 }
 
 /**
@@ -499,7 +499,7 @@ function wayBackToSearch({ links: { remembered }, view }: Machine, { links, sess
 }
 
 /** Keeps the link, and looks for its room in the background. */
-function goOn({ links: { remembered }, view }: Machine, failed: Job): readonly Job[] {
+function keepSearching({ links: { remembered }, view }: Machine, failed: Job): readonly Job[] {
   if (view.session !== undefined) return []
   if (remembered !== undefined) return [{ type: 'enter', join: joinOf(remembered, view) }]
   return failed.type === 'enter' ? [{ type: 'enter', join: repeated(failed.join) }] : []
@@ -509,7 +509,7 @@ function goOn({ links: { remembered }, view }: Machine, failed: Job): readonly J
  * The jobs that return to the old room after a failed switch (SWITCH2).
  * @param session The join from before the switch, for a room that has no stored link.
  */
-function turnBack({ links, view }: Machine, session: CoreJoin | undefined): readonly Job[] {
+function returnToOldRoom({ links, view }: Machine, session: CoreJoin | undefined): readonly Job[] {
   const { before } = links
   const isOld = (join: CoreJoin | undefined) => join !== undefined && roomHashOf(join) === view.home.room
   const join = before === undefined ? (isOld(session) ? repeated(session!) : undefined) : joinOf(before, view, 'left')
@@ -527,7 +527,7 @@ function turnBack({ links, view }: Machine, session: CoreJoin | undefined): read
  * Handles the queued calls that need not wait. It stops once a job is about to start, because a job
  * changes the view. The driver then sends a `tick`, which continues here.
  */
-function takeUpCalls(machine: Machine): void {
+function handleQueuedCalls(machine: Machine): void {
   for (let at = 0; at < machine.queue.length && !machine.effects.some(({ type }) => type === 'start'); ) {
     const { change, queue } = machine
     const call = queue[at]!
@@ -543,7 +543,7 @@ function takeUpCalls(machine: Machine): void {
     }
     machine.queue = queue.filter(other => other !== call)
     try {
-      takeUp(machine, call)
+      handleCall(machine, call)
     } catch (error) {
       if (!isHarmonyError(error)) throw error
       answer(machine, call, error)
@@ -567,7 +567,7 @@ function mustWait(machine: Machine, change: Change, call: Call): boolean {
 }
 
 /** @throws HarmonyError to refuse the call. */
-function takeUp(machine: Machine, call: Call): void {
+function handleCall(machine: Machine, call: Call): void {
   const { links, change, view } = machine
   switch (call.type) {
     case 'join':
@@ -605,7 +605,7 @@ function takeUp(machine: Machine, call: Call): void {
 
 /** The link is removed last. If a crash keeps it, the next start sees that the peer has left. */
 function leaveRoom(machine: Machine, call: Call): void {
-  machine.links = only(undefined, machine.links)
+  machine.links = withOnlyLink(undefined, machine.links)
   machine.joined = undefined
   machine.effects.push({ type: 'dropDecisions' })
   begin(machine, 'leave', [leave(), store(machine.links)], [call])
@@ -769,7 +769,7 @@ function resume(machine: Machine): void {
 }
 
 function forget(machine: Machine): void {
-  machine.links = only(undefined, machine.links)
+  machine.links = withOnlyLink(undefined, machine.links)
   begin(machine, 'remember', [store(machine.links)])
 }
 
@@ -798,7 +798,7 @@ function share(machine: Machine, call: Extract<Call, { type: 'share' }>): void {
     // The old room goes on without this peer, so the new one needs a cluster of its own.
     const link = encodeLink({ ...room, former: [view.end] })
     const remembered = { ...rememberedOf({ ...options, onConflict: 'fail' }, link), move: splitting }
-    return found(machine, only(remembered, links), [call])
+    return found(machine, withOnlyLink(remembered, links), [call])
   }
   const link = encodeLink(room)
   const join: CoreJoin = { ...options, ...room, link, ownSignaling: undefined, bootstrap: true, onConflict: 'fail' }
@@ -807,7 +807,7 @@ function share(machine: Machine, call: Extract<Call, { type: 'share' }>): void {
   const jobs: Job[] = [
     { type: 'enter', join },
     { type: 'noteOrigin', hasPast },
-    store(only(rememberedOf(join, link), links)),
+    store(withOnlyLink(rememberedOf(join, link), links)),
   ]
   begin(machine, 'share', jobs, [call])
 }
@@ -875,12 +875,13 @@ function found(machine: Machine, links: Links, callers: readonly Call[]): void {
 // Without a call
 
 /** Reacts to what has happened to the peer by itself. Called only while no change runs. */
-function look(machine: Machine): void {
+function reactToPeer(machine: Machine): void {
   const { links, view } = machine
   const { remembered } = links
   if (remembered !== undefined && view.session === undefined && view.last?.link === remembered.link) {
     // The lifecycle has given up a switch in the background, and has reported why.
-    if (isSwitching(links, view) && !isDropped(machine)) return begin(machine, 'return', turnBack(machine, undefined))
+    if (isSwitching(links, view) && !isDropped(machine))
+      return begin(machine, 'return', returnToOldRoom(machine, undefined))
     // Another member has removed this peer.
     if (view.hasLeft && remembered.move?.stage !== 'founding' && !isOnItsWay(machine, view)) return forget(machine)
   }
@@ -992,7 +993,7 @@ const rememberedOf = (
 ): Remembered => ({ link, rtc, tcp, role, onConflict: onConflict === 'merge' ? onConflict : 'fail' })
 
 /** Forgets all other links except those of sealed rooms, which outlast any room session (SEAL9). */
-const only = (remembered: Remembered | undefined, { sealed }: Links): Links => ({
+const withOnlyLink = (remembered: Remembered | undefined, { sealed }: Links): Links => ({
   remembered,
   ...(sealed && { sealed }),
 })
@@ -1001,8 +1002,8 @@ const only = (remembered: Remembered | undefined, { sealed }: Links): Links => (
 function linksFor({ links, view }: Machine, join: CoreJoin): Links {
   const { remembered } = links
   if (join.link === undefined)
-    return remembered === undefined || isIn(decodeLink(remembered.link), join) ? links : only(undefined, links)
-  if (remembered?.link !== join.link) return only(rememberedOf(join, join.link), links)
+    return remembered === undefined || isIn(decodeLink(remembered.link), join) ? links : withOnlyLink(undefined, links)
+  if (remembered?.link !== join.link) return withOnlyLink(rememberedOf(join, join.link), links)
   // Keep `merge` while the merge that the application has asked for is unfinished.
   const goesOn = view.copy !== undefined && remembered.onConflict === 'merge'
   const next = { ...remembered, ...rememberedOf(goesOn ? { ...join, onConflict: 'merge' } : join, join.link) }

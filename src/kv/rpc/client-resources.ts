@@ -10,10 +10,10 @@ import { invoke, type MethodName, type Result } from '../ports/methods.ts'
 import type { Core, CoreLock, CoreWatch, Cursor, SpaceCore } from '../ports/ports.ts'
 
 /** The call that releases a snapshot. */
-export type Ending = readonly [space: Uint8Array | undefined, method: 'release', name: string]
+export type Release = readonly [space: Uint8Array | undefined, method: 'release', name: string]
 
 /** The calls that release the snapshots in a call's result. */
-export function endingsOf(space: Uint8Array | undefined, method: MethodName, result: unknown): readonly Ending[] {
+export function releasesOf(space: Uint8Array | undefined, method: MethodName, result: unknown): readonly Release[] {
   if (method === 'snapshot') return [[space, 'release', (result as Result<'snapshot'>).name]]
   return method === 'moment' ? (result as Result<'moment'>).map(one => [one.space, 'release', one.state.name]) : []
 }
@@ -26,13 +26,13 @@ interface Locker {
 }
 
 const placeOf = (space: Uint8Array | undefined): string => (space === undefined ? '' : keyText(space))
-const keyOf = ([space, method, name]: Ending): string => `${method} ${name} ${placeOf(space)}`
+const keyOf = ([space, method, name]: Release): string => `${method} ${name} ${placeOf(space)}`
 
-export class Holdings {
+export class ClientResources {
   private readonly core: Core
   private readonly nextTransaction: () => number
   /** With a count, because two snapshots of one state have the same name. */
-  private readonly held = new Map<string, { readonly ending: Ending; count: number }>()
+  private readonly held = new Map<string, { readonly release: Release; count: number }>()
   /** By the client's own numbers. */
   private readonly lockers = new Map<number, Locker>()
   /** The ids under which the client has announced its presence. */
@@ -52,14 +52,14 @@ export class Holdings {
       case 'snapshot':
       case 'moment': {
         const keep = (result: unknown): unknown => {
-          for (const ending of endingsOf(name, method, result)) this.keep(ending)
+          for (const release of releasesOf(name, method, result)) this.keep(release)
           return result
         }
         const taken = invoke(space, method, args)
         return taken instanceof Promise ? taken.then(keep) : keep(taken)
       }
       case 'release':
-        return this.giveBack([name, method, args[0] as string])
+        return this.releaseHeld([name, method, args[0] as string])
       case 'watch':
         return space.watch(args[0] as CoreWatch).then(cursor => this.keepCursor(cursor))
       case 'watched':
@@ -84,7 +84,7 @@ export class Holdings {
   close(): void {
     this.isClosed = true
     for (const { number, spaces } of this.lockers.values()) for (const space of spaces.values()) space.unlock(number)
-    for (const { ending, count } of this.held.values()) for (let i = 0; i < count; i++) this.end(ending)
+    for (const { release, count } of this.held.values()) for (let i = 0; i < count; i++) this.end(release)
     for (const tab of this.tabs) this.core.presence?.(tab, new Uint8Array(0)).catch(() => {})
     for (const cursor of this.cursors.values()) cursor.close()
     this.cursors.clear()
@@ -104,25 +104,25 @@ export class Holdings {
     return versions === undefined ? { watch, version } : { watch, version, versions }
   }
 
-  private keep(ending: Ending): void {
+  private keep(release: Release): void {
     // The core has answered a call that the client made before it ended.
-    if (this.isClosed) return this.end(ending)
-    const key = keyOf(ending)
+    if (this.isClosed) return this.end(release)
+    const key = keyOf(release)
     const known = this.held.get(key)
-    if (known === undefined) this.held.set(key, { ending, count: 1 })
+    if (known === undefined) this.held.set(key, { release, count: 1 })
     else known.count++
   }
 
   /** Ignores what the client does not hold, because another client may hold it. */
-  private giveBack(ending: Ending): void {
-    const key = keyOf(ending)
+  private releaseHeld(release: Release): void {
+    const key = keyOf(release)
     const known = this.held.get(key)
     if (known === undefined) return
     if (--known.count === 0) this.held.delete(key)
-    this.end(ending)
+    this.end(release)
   }
 
-  private end([space, , name]: Ending): void {
+  private end([space, , name]: Release): void {
     this.spaceOf(space).release(name)
   }
 

@@ -13,7 +13,7 @@ const quietStepsMax = 16
 /** A long loop of calls must not keep the other side waiting until it ends. */
 const itemsMax = 64
 
-export class Gathered<T> {
+export class MessageBatcher<T> {
   private readonly port: RpcPort
   private readonly messageOf: (items: readonly T[]) => unknown
   private readonly fail: (item: T, error: unknown) => void
