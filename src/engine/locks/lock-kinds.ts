@@ -1,4 +1,7 @@
-/** The names that callers choose from when they lock. */
+/**
+ * The lock modes and deadlock policies that a caller can choose (`lock-table.ts` explains them). A
+ * name's position in its list is its number on the wire.
+ */
 
 export const lockModes = ['shared', 'exclusive'] as const
 export type LockMode = (typeof lockModes)[number]

@@ -20,8 +20,9 @@ import type { Clock } from '../../platform.ts'
 import { type AbortReason, type LockCounters, LockTable } from './lock-table.ts'
 import { type LockMessage, type LockOutcome, lockSpansMax } from './lock-wire.ts'
 
+/** A peer that is silent for longer loses its locks (HOLD2). */
 const silentMsMax = 3000
-/** Spans of all transactions together. */
+/** The most spans in the table, held or waited for, of all transactions together. */
 const tableMax = 200_000
 const waitingMax = 4096
 
@@ -40,7 +41,7 @@ interface Owner {
   /** Requests that are waiting. */
   readonly requests: Set<number>
   /** Set once the transaction was aborted: the reason, which answers every later request. */
-  gone: string | undefined
+  abortReason: string | undefined
 }
 
 export interface LockStatus extends LockCounters {
@@ -74,7 +75,7 @@ export class LockService {
     this.heardMs.set(from, this.deps.clock.now())
     const name = nameOf(from, transaction)
     const owner = this.owners.get(name) ?? this.ownerOf(name, from, transaction, startOrder)
-    if (owner.gone !== undefined) return this.answer(owner, request, 'aborted', owner.gone)
+    if (owner.abortReason !== undefined) return this.answer(owner, request, 'aborted', owner.abortReason)
     if (owner.requests.has(request)) return
     const isTooMuch =
       this.table.size + spans.length > tableMax ||
@@ -114,7 +115,7 @@ export class LockService {
     return this.owners.size === 0
   }
 
-  /** HOLD3: also empties the table when the term has changed. */
+  /** Whether this peer leads. Also empties the table when the term has changed (HOLD3). */
   private isLeading(): boolean {
     const term = this.deps.leads()
     if (term !== this.term) {
@@ -122,19 +123,20 @@ export class LockService {
       this.table = this.makeTable()
       this.owners = new Map()
       this.heardMs.clear()
-      // The term comes first, so that transactions of a later leader are younger.
+      // The term is the high part of a start order, so transactions of a later leader are younger.
       this.newest = (term ?? 0) * 2 ** 32
     }
     return term !== undefined
   }
 
   private ownerOf(name: string, peer: PeerId, transaction: number, startOrder: number): Owner {
-    // A retry brings its number from an earlier leader, and a transaction that locks in several
-    // spaces that of the first one. New transactions are younger than all that were seen here, or
-    // they could overtake such a transaction for ever.
+    // A retry brings the start order of its first attempt, perhaps from an earlier leader. A
+    // transaction that locks in several spaces brings the one from its first space. New
+    // transactions must be younger than all that were seen here, or they could overtake such a one
+    // for ever.
     const given = startOrder === 0 ? this.newest + 1 : startOrder
     this.newest = Math.max(this.newest, given)
-    const owner: Owner = { peer, transaction, startOrder: given, requests: new Set(), gone: undefined }
+    const owner: Owner = { peer, transaction, startOrder: given, requests: new Set(), abortReason: undefined }
     this.owners.set(name, owner)
     return owner
   }
@@ -155,8 +157,8 @@ export class LockService {
       aborted: (name, why) => {
         const owner = this.owners.get(name)
         assert(owner !== undefined, 'an aborted owner is known')
-        owner.gone = textOf(name, why)
-        for (const request of owner.requests) this.answer(owner, request, 'aborted', owner.gone)
+        owner.abortReason = textOf(name, why)
+        for (const request of owner.requests) this.answer(owner, request, 'aborted', owner.abortReason)
         owner.requests.clear()
       },
     })
@@ -168,7 +170,8 @@ export class LockService {
 }
 
 /**
- * Starts with the number within the peer's current run: it is the part that people can tell apart.
+ * The owner's name in the table. It begins with what error messages show (`shownName`): the start
+ * of the peer's id, and the transaction's number without its random high bits.
  */
 const nameOf = (peer: PeerId, transaction: number): string =>
   `${peer.slice(0, 8)}/${transaction % 2 ** 32}.${Math.floor(transaction / 2 ** 32)}.${peer.slice(8)}`

@@ -1,32 +1,44 @@
 /**
- * Shared and exclusive locks of transactions on spans of keys, and the queue of requests that wait
- * for them. One table in memory, at the leader of a group. Correctness does not depend on it,
- * because commits are validated. Locks let transactions wait for each other that would otherwise
- * abort each other.
+ * The lock table, and its handling of deadlocks. Transactions that contend for a key would keep
+ * aborting each other at commit. With locks they take turns instead. The leader of a group keeps
+ * one table in memory. Correctness does not depend on it, because every commit is validated anyway.
+ *
+ * An *owner* (one attempt of a transaction) requests shared or exclusive locks on *spans* (keys or
+ * key ranges), and keeps them until it ends. Waiting can deadlock. Here T1 is older than T2:
+ *
+ *   T1 locks a     T2 locks b     T1 requests b     T2 requests a
+ *
+ *   wait-for graph:   T1 ──waits for──► T2 ──waits for──► T1
+ *
+ * Each owner chooses a policy. The last two prevent cycles by letting owners wait in only one
+ * direction of age (Rosenkrantz, Stearns and Lewis, 1978):
+ *
+ *   detect       Both wait. T2's request closes a cycle in the graph, and the youngest owner in
+ *                the cycle, T2, is aborted.
+ *   wound-wait   An older owner aborts ("wounds") a younger one that blocks it, and a younger
+ *                owner waits. T2 is aborted as soon as T1 requests b.
+ *   wait-die     An older owner waits, and a younger one is aborted ("dies") instead of waiting.
+ *                T1 waits for b, and T2 is aborted when it requests a.
+ *
+ * Age is the `startOrder` that the caller gives each owner: the smaller, the older. A transaction
+ * keeps it when it is retried, so it becomes the oldest at some point, and is no longer aborted.
+ * See docs/internals/locks.md.
  *
  * LOCK1  Two owners never hold conflicting locks: overlapping spans, at least one of them
- *       exclusive.
+ *        exclusive.
  * LOCK2  A request gets all its spans at once, or waits. It waits for conflicting locks of other
- *       owners, and for conflicting requests ahead of it in the queue, so that none starves. The
- *       queue is in order of arrival. A request passes conflicting ones only if they already wait
- *       for its owner (behind them it would wait for itself), or, under wound-wait, if they are of
- *       younger owners.
- * LOCK3  An owner does not request again what it holds.
- * LOCK4  No cycle of waiting outlives the call that closed it. The policies (Rosenkrantz, Stearns
- *       and Lewis, 1978):
- *   detect      searches the wait-for graph; the youngest owner of a cycle is aborted, and no owner
- *               outside a cycle
- *   wound-wait  an older owner aborts a younger one that blocks it; a younger owner waits
- *   wait-die    an older owner waits; a younger one is aborted
- * Where owners of different policies meet, prevention alone is not enough, so the graph is searched
- * as well.
+ *        owners, and for conflicting requests ahead of it in the queue, so that none starves. The
+ *        queue is in order of arrival. A request passes conflicting ones only if they already wait
+ *        for its owner (behind them it would wait for itself), or, under wound-wait, if their
+ *        owners are younger.
+ * LOCK3  Spans that the owner already holds in a sufficient mode are left out of its request.
+ * LOCK4  No cycle of waiting outlives the call that closed it. Detection aborts no owner outside a
+ *        cycle. Where owners of different policies meet, prevention alone is not enough, so the
+ *        graph is searched as well.
  * LOCK5  An aborted owner loses all its locks and requests in the same call.
- * LOCK6  No table sees a cycle of waiting that runs through several tables. So while a transaction
- *       that also locks in another table has locks here, wound-wait applies to all owners. An owner
- *       has the same start order in each table, so no cycle can close.
- *
- * The caller gives each owner its start order: the smaller, the older. A transaction keeps its
- * start order when it is retried, so it is the oldest at some point and succeeds.
+ * LOCK6  Each space has its own table, and no table sees a cycle that runs through several. So
+ *        while a transaction that also locks in another table has locks here, wound-wait applies to
+ *        all owners. An owner has the same start order in each table, so no such cycle can close.
  */
 import { assert } from '../../base/assert.ts'
 import type { DeadlockPolicy, LockMode } from './lock-kinds.ts'
@@ -37,7 +49,7 @@ export interface LockOwner {
   readonly name: string
   readonly startOrder: number
   readonly policy: DeadlockPolicy
-  /** The transaction locks in other tables, too. An owner that has said so cannot take it back. */
+  /** The transaction locks in other tables, too (LOCK6). Once set, it stays set for this owner. */
   readonly isAcross?: boolean
 }
 
@@ -52,8 +64,9 @@ export interface LockRequest {
 export type AbortReason =
   /** Each owner waited for the next, and the last one for the first. The first one was aborted. */
   | { readonly type: 'deadlock'; readonly cycle: readonly string[] }
-  /** Aborted by an older owner. */
+  /** Aborted under wound-wait, because it blocked this older owner. */
   | { readonly type: 'wounded'; readonly by: string }
+  /** Aborted under wait-die, instead of waiting for this older owner. */
   | { readonly type: 'died'; readonly for: string }
 
 /** These callbacks must not call the table. */
@@ -76,13 +89,16 @@ interface Owner extends LockOwner {
   readonly waiting: Map<number, Waiting>
 }
 
+/** A request in the wait queue. */
 interface Waiting {
   readonly owner: Owner
   readonly id: number
   readonly items: readonly Item[]
+  /** Its index in the queue. */
   place: number
 }
 
+/** One span of a lock, held or requested. */
 interface Item {
   readonly owner: Owner
   readonly span: Span
@@ -98,10 +114,14 @@ export class LockTable {
   private readonly items = new SpanIndex<Item>()
   /** The wait queue. The first request is served first. */
   private readonly queue: Waiting[] = []
+  /** The number of owners with each policy. */
   private readonly policies = new Map<DeadlockPolicy, number>()
-  /** Owners that lock in other tables, too. */
+  /** The number of owners that lock in other tables, too. */
   private across = 0
-  /** Some requests may still wait that queued when there were owners of different policies. */
+  /**
+   * The queue may have requests that were queued under different policies, so prevention cannot be
+   * trusted, and each request searches for cycles (LOCK4).
+   */
   private isMixed = false
 
   constructor(listener: LockListener) {
@@ -137,8 +157,8 @@ export class LockTable {
   request(by: LockOwner, { id, mode, spans }: LockRequest): void {
     const owner = this.ownerOf(by)
     if (by.isAcross === true && !owner.isAcross) {
-      this.spread(owner)
-      // It may have been in the way of an older owner.
+      this.markAcross(owner)
+      // The switch to wound-wait may have aborted this very owner, if it blocked an older one.
       if (this.owners.get(by.name) !== owner) return
     }
     if (owner.waiting.has(id)) return
@@ -158,8 +178,8 @@ export class LockTable {
       else if (policy === 'wait-die') this.dieUnlessOldest(waiting)
     } else {
       this.grant(waiting)
-      // Only wound-wait passes requests that did not wait for this owner before, and only another
-      // request of the owner can wait for them.
+      // A granted request closes a cycle only if it made others wait that did not wait for this
+      // owner before, which only wound-wait allows, and if the owner has another request waiting.
       if (policy !== 'wound-wait' || owner.waiting.size === 0) return
     }
     if (policy === 'detect' || this.isMixed) this.breakCycles(owner)
@@ -175,8 +195,11 @@ export class LockTable {
     return this.across > 0 ? 'wound-wait' : policy
   }
 
-  /** LOCK6: from now on, no older owner waits for a younger one. */
-  private spread(owner: Owner): void {
+  /**
+   * Marks an owner as locking in other tables, too. The first such owner switches this table to
+   * wound-wait (LOCK6), which is also applied to the requests that already wait.
+   */
+  private markAcross(owner: Owner): void {
     owner.isAcross = true
     this.across++
     if (this.across > 1) return
@@ -205,6 +228,7 @@ export class LockTable {
     )
   }
 
+  /** Inserts a request at the end of the queue, or ahead of those that it may pass (LOCK2). */
   private enqueue(waiting: Waiting): void {
     const { queue } = this
     const { owner } = waiting
@@ -213,8 +237,9 @@ export class LockTable {
     const waiters = this.waitersAhead(waiting, at)
     if (waiters === undefined) queue.splice(at, 0, waiting)
     else {
-      // No request that stays ahead waits for one that moves back, or it would be a waiter as well.
-      // So this changes only the place of the new request.
+      // Moves the requests that wait for this owner behind the new one. None that stays ahead waits
+      // for one that moves back, or it would wait for this owner as well. So no other dependency
+      // changes.
       const first = queue.findIndex(one => waiters.has(one.owner))
       const ahead = queue.slice(first, at)
       const [staying, passed] = [
@@ -232,7 +257,10 @@ export class LockTable {
     for (let i = from; i < queue.length; i++) (queue[i] as Waiting).place = i
   }
 
-  /** The owners that wait for this one, if it would queue behind any of them at this place. */
+  /**
+   * If the request, inserted at `at`, would queue behind an owner that waits for the request's own
+   * owner: all owners that wait for that one. Otherwise undefined.
+   */
   private waitersAhead({ owner, items }: Waiting, at: number): Set<Owner> | undefined {
     if (at === 0 || (owner.held.size === 0 && owner.waiting.size === 0)) return undefined
     // Under wound-wait alone, the waiters are younger, and so behind this place.
@@ -292,7 +320,7 @@ export class LockTable {
     return waiting.items.some(item => this.items.some(item.span, other => blocks(other, item, waiting)))
   }
 
-  /** In the order found, which is deterministic. */
+  /** The owners that block a request: its edges in the wait-for graph, in a deterministic order. */
   private blockersOf(waiting: Waiting): Set<Owner> {
     const blockers = new Set<Owner>()
     for (const item of waiting.items) {
@@ -324,6 +352,7 @@ export class LockTable {
     return found
   }
 
+  /** Deadlock detection: aborts the youngest owner of each cycle that runs through this one. */
   private breakCycles(owner: Owner): void {
     for (;;) {
       const cycle = this.cycleThrough(owner)
@@ -338,8 +367,8 @@ export class LockTable {
   }
 
   /**
-   * Every new edge of the graph begins or ends at the owner of the new request, so a search from
-   * there finds every new cycle.
+   * A depth-first search of the wait-for graph. Every new edge begins or ends at the owner of the
+   * new request, so a search from there finds every new cycle.
    */
   private cycleThrough(owner: Owner): Owner[] | undefined {
     if (!this.isAwaited(owner)) return undefined
@@ -366,6 +395,7 @@ export class LockTable {
     return held.size > 0 || [...waiting.values()].some(({ place }) => place < this.queue.length - 1)
   }
 
+  /** Wound-wait: aborts the younger owners that block this request. */
   private wound(waiting: Waiting): void {
     const { owner } = waiting
     for (const blocker of this.blockersOf(waiting)) {
@@ -377,6 +407,7 @@ export class LockTable {
     }
   }
 
+  /** Wait-die: aborts the request's owner if an older one blocks it. */
   private dieUnlessOldest(waiting: Waiting): void {
     const { owner } = waiting
     for (const blocker of this.blockersOf(waiting)) {

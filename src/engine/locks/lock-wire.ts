@@ -1,10 +1,18 @@
-/** Encoding of the lock messages between peers; see `wire.ts`. */
+/**
+ * The messages between a peer that wants locks and the leader that has the lock table, and their
+ * encoding. `cluster/network/wire.ts` adds the message type and the group.
+ *
+ *   lock      to the leader    requests locks for a transaction
+ *   locked    to the peer      the answer: granted, aborted, or the table is full
+ *   unlock    to the leader    the transaction has ended
+ *   locking   to the leader    lists the peer's running transactions, and shows that it is alive
+ */
 import type { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
 import { keyText } from '../../base/key-map.ts'
 import { type DeadlockPolicy, deadlockPolicies, type LockMode, lockModes } from './lock-kinds.ts'
 import type { Span } from './spans.ts'
 
-/** Limit for one request, and for one transaction. */
+/** The most spans in one request, and in all requests of one transaction. */
 export const lockSpansMax = 10_000
 
 /**
@@ -38,7 +46,7 @@ export type LockMessage =
   | { readonly type: 'unlock'; readonly transaction: number }
   | { readonly type: 'locking'; readonly transactions: readonly number[] }
 
-/** Added to the number of the policy. Peers that do not know spaces never see it. */
+/** The bit for `isAcross`, in the policy's byte. Releases without spaces never receive it. */
 const acrossFlag = 0x80
 
 export const lockOutcomes = ['granted', 'aborted', 'full'] as const

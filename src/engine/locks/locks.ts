@@ -1,7 +1,10 @@
 /**
- * Locks of this peer's transactions. Requests go to the leader, and are repeated until a leader
- * answers, also after a change of leader. If this peer leads, it also runs the lock service
- * (`locks/lock-service.ts`).
+ * The client side of locking: takes locks for this peer's transactions in one group. The lock table
+ * is in the leader's memory, so each request goes to the leader, and is repeated until one answers,
+ * also after a change of leader. Once a second the peer also reports which of its transactions are
+ * still running, so that the leader can release the locks of the others.
+ *
+ * If this peer leads, this class also runs the leader's side (`lock-service.ts`).
  */
 
 import * as advice from '../../base/advice.ts'
@@ -33,7 +36,10 @@ export interface LockParameters {
   readonly transaction: number
   readonly mode: LockMode
   readonly policy: DeadlockPolicy
-  /** The transaction locks in other spaces, too: ask in all of them before it waits in two. */
+  /**
+   * The transaction locks in other spaces, too. The caller must say so in each of them before the
+   * transaction waits in two, or a deadlock across them could go unnoticed (LOCK6).
+   */
   readonly isAcross: boolean
   /** The start order that an earlier attempt was given; 0 for a first attempt. */
   readonly startOrder: number
@@ -54,9 +60,10 @@ interface Pending {
   readonly done: (answer: LockAnswer) => void
 }
 
+/** The locking state of one running transaction. */
 interface Held {
   nextRequest: number
-  /** Keys and ranges of all its requests. */
+  /** The number of keys and ranges in all its requests. */
   spans: number
   isAcross: boolean
   readonly pending: Map<number, Pending>
@@ -66,7 +73,9 @@ export class Locks {
   private readonly deps: LocksDeps
   /** Undefined before the first lock. */
   private service: LockService | undefined
-  /** Random high bits, so that numbers from before a restart are not used again. */
+  /**
+   * Random high bits for transaction numbers, so that those from before a restart are not reused.
+   */
   private readonly run: number
   private readonly transactions = new Map<number, Held>()
   private reportedMs = Number.NEGATIVE_INFINITY
@@ -76,8 +85,8 @@ export class Locks {
   constructor(deps: LocksDeps) {
     this.deps = deps
     const { random } = deps
-    const drawn = randomBytes(random, 2)
-    this.run = (drawn[0]! * 256 + drawn[1]!) * 2 ** 32
+    const bytes = randomBytes(random, 2)
+    this.run = (bytes[0]! * 256 + bytes[1]!) * 2 ** 32
   }
 
   /** The status of the lock table, if this peer leads. */
@@ -113,7 +122,8 @@ export class Locks {
     this.transactions.delete(transaction)
     const { self } = this.deps
     const leader = this.deps.leader()
-    // Also if this peer does not count as the leader for a moment: it sends itself no list later.
+    // Release locally even if this peer is not known as the leader right now. It sends no reports
+    // to itself, so nothing else would release the locks.
     this.service?.unlock(self, transaction)
     if (leader !== undefined && leader !== self) this.deps.send(leader, { type: 'unlock', transaction })
     for (const { done } of held.pending.values()) done(transactionEnded())
@@ -124,7 +134,8 @@ export class Locks {
       case 'lock':
         return this.startedService().take(from, message)
       case 'locked':
-        // A deposed leader may send this, too. That equals a lock that is lost a moment later.
+        // A deposed leader may send this, too. That is harmless: it is like a lock that is lost a
+        // moment later, and the commit is validated anyway.
         return this.answered(message)
       case 'unlock':
         return this.service?.unlock(from, message.transaction)
@@ -142,7 +153,7 @@ export class Locks {
         else if (now - one.askedMs >= repeatAfterMs) this.ask(one)
       }
     }
-    if (now - this.reportedMs >= reportEveryMs) this.tell(now)
+    if (now - this.reportedMs >= reportEveryMs) this.report(now)
   }
 
   get isIdle(): boolean {
@@ -177,7 +188,8 @@ export class Locks {
     const leader = this.deps.leader()
     if (leader === undefined) return
     pending.askedMs = clock.now()
-    // A new leader has to know it from the first request on.
+    // Use the transaction's current flag, which a later request may have set: a new leader must see
+    // it in whichever request arrives first.
     const isAcross = this.transactions.get(pending.message.transaction)?.isAcross === true
     const message = { ...pending.message, isAcross }
     if (leader === self) this.startedService().take(self, message)
@@ -188,10 +200,11 @@ export class Locks {
   }
 
   /**
-   * The last list is empty. Without it, a lock whose release was lost would stay while this peer
-   * keeps asking for others, but has none when it could tell.
+   * Sends the leader the list of running transactions (HOLD1). After a request it is sent even if
+   * it is empty. Otherwise a lock whose `unlock` was lost could stay for ever: short transactions
+   * would keep this peer from counting as silent, yet none might run when a report is due.
    */
-  private tell(now: number): void {
+  private report(now: number): void {
     const { self } = this.deps
     const leader = this.deps.leader()
     const isDue = this.transactions.size > 0 || this.isReportDue
@@ -215,7 +228,7 @@ export class Locks {
   }
 }
 
-/** The transaction knows a better reason. */
+/** For the requests that wait when their transaction ends. The transaction knows the real cause. */
 export const transactionEnded = (): HarmonyError => new HarmonyError('ABORTED', 'the transaction has ended')
 
 function late({ timeoutMs, message }: Pending): HarmonyError {

@@ -1,6 +1,6 @@
 /**
- * What is reported without a lock table: the peer does not lead, or there is no peer. Kept apart
- * from the tables, because pages that only visit a host report it too.
+ * The lock status of a peer that has no lock table. It has a file of its own, so that a browser
+ * page that only connects to a host can report it without loading the table's code.
  */
 import type { LockStatus } from './lock-service.ts'
 

@@ -1,8 +1,12 @@
 /**
- * Reads that meet an undecided transaction. Until its decision arrives here, it is not known
- * whether the present value of a key that it writes is still current: its home may have committed
- * it, and others may have seen that. So to a read, such a key is what a missing page is: the read
- * stops, and runs again from its beginning after the decision.
+ * Tracks the *undecided* transactions of a replica: those that have prepared here in a two-phase
+ * commit, and whose decision has not arrived. The decision is made in another group, the
+ * transaction's home. So the transaction may be committed already, and other clients may have seen
+ * its writes in other spaces, while this replica still has the old values.
+ *
+ * A read must not return such an old value. `UndecidedKeys.guard` runs it over a view that stops at
+ * the first key which an undecided transaction writes. The caller waits for the decision, and runs
+ * the read again from its beginning (`cluster/clients/guarded-reads.ts`).
  */
 
 import type { GroupId } from '../../base/ids.ts'
@@ -15,15 +19,18 @@ import type { Write, WriteOp } from './state-machine/command.ts'
 import type { Decide, Phase, PrepareParticipant } from './state-machine/phase.ts'
 import type { Kept } from './state-machine/prepared.ts'
 
-/** One transaction. All states in which it is undecided share this object. */
+/**
+ * The outcome of one transaction, filled in when its decision arrives. Snapshots that were taken
+ * while it was undecided share this object, and so learn the decision, too.
+ */
 export interface PendingOutcome {
   readonly id: string
-  /** The space that decides. */
+  /** The space whose log has the decision. */
   readonly home: GroupId
   decision: 'committed' | 'rolledBack' | undefined
 }
 
-/** What a read returns if it has met a key of this transaction. */
+/** Returned in place of a read's result if the read met a key that this transaction writes. */
 export class MetUndecided {
   readonly outcome: PendingOutcome
 
@@ -37,7 +44,7 @@ interface Writing {
   readonly ops: readonly WriteOp[]
 }
 
-/** The keys that transactions write which are undecided in one state. */
+/** The keys that undecided transactions write, as of one state of the replica. Immutable. */
 export class UndecidedKeys {
   private readonly writing: readonly Writing[]
   /** Key and transaction, in the order of the keys. Undefined until the first read. */
@@ -56,14 +63,14 @@ export class UndecidedKeys {
     return this.writing.some(({ outcome }) => matters(outcome))
   }
 
-  /** The ids of those that matter. */
+  /** The ids of the transactions that `matters` selects. */
   ids(matters: (outcome: PendingOutcome) => boolean): readonly string[] {
     return this.writing.flatMap(({ outcome }) => (matters(outcome) ? outcome.id : []))
   }
 
   /**
    * Runs the operation over a view that stops at these keys.
-   * @param matters Which transactions count.
+   * @param matters Selects the transactions whose keys stop it.
    */
   guard<T>(view: View, operation: (view: View) => T, matters: (outcome: PendingOutcome) => boolean): T | MetUndecided {
     try {
@@ -124,7 +131,7 @@ class GuardedView implements View {
     return this.view.find(key)
   }
 
-  /** Stops when it passes an undecided key, also one that is not there yet. */
+  /** Stops when it reaches an undecided key, even one that the transaction has yet to insert. */
   scan(...[from, to, reverse, visit, leavesLong]: Parameters<View['scan']>): void {
     const span = rangeSpan(from, to)
     const first = this.first(span.from, span.to, reverse)
@@ -158,11 +165,12 @@ const none = new UndecidedKeys([])
 const isDecided = (phase: Phase): phase is Decide => phase.type === 'decide' && phase.isParticipant === true
 
 /**
- * @param committed True also if the replica does not know it: a snapshot has replaced the state.
+ * Called when a transaction is no longer undecided.
+ * @param committed Also true if the decision is unknown, because a snapshot replaced the state.
  */
 export type Decided = (committed: boolean) => void
 
-/** Follows the undecided transactions of one replica, and those that wait for a decision. */
+/** The undecided transactions of one replica, and the callers that wait for their decisions. */
 export class Undecided {
   /** As of the newest entry that has taken effect. */
   keys = none
@@ -184,8 +192,9 @@ export class Undecided {
   }
 
   /**
-   * For readers that look at the state without this object: undefined if a transaction is
-   * undecided, otherwise a number that changes with the next one.
+   * For readers that bypass `guard`, such as worker threads. Undefined while an undecided
+   * transaction writes here. Otherwise a counter: if it is the same before and after a read, no
+   * transaction prepared in between.
    */
   get calm(): number | undefined {
     return this.size === 0 ? this.changes : undefined
@@ -201,7 +210,10 @@ export class Undecided {
     return [...this.acknowledged]
   }
 
-  /** What clients were told by the peer that this one replaces. Its log may not be applied yet. */
+  /**
+   * Takes over `acknowledgedIds` from the peer object that this one replaces. The ids are not
+   * checked, because the log may not be replayed yet.
+   */
   remember(ids: readonly string[]): void {
     for (const id of ids) this.acknowledged.add(id)
   }
@@ -214,7 +226,11 @@ export class Undecided {
     if (this.keys.some(outcome => outcome.id === id)) this.acknowledged.add(id)
   }
 
-  /** Writes with these phases have taken effect together. */
+  /**
+   * Called after a batch of writes was applied.
+   * @param phases The phases of those writes.
+   * @param undecided All transactions that are undecided afterwards.
+   */
   applied(phases: readonly Phase[], undecided: readonly Kept<PrepareParticipant>[]): void {
     const decided = phases.filter(isDecided)
     if (decided.length === 0 && !phases.some(({ type }) => type === 'prepareParticipant')) return

@@ -1,38 +1,48 @@
 /**
- * Finishes transactions across spaces whose coordinator is gone. It runs on the leader of each
- * group, as a pure state machine: it is told the time and what its group remembers, and returns
- * what to ask and to tell other groups.
+ * The recovery half of two-phase commit (`coordinator.ts`): finishes the transactions that a dead
+ * or slow coordinator has left. The leader of each group runs one resolver, in both of the group's
+ * roles:
  *
- * A participant never decides by itself. When a transaction has been undecided for `askAfterMs`,
- * its leader asks the home to roll it back. The first decision in the home's log wins, and the
- * answer is that decision. A home tells its commits to the participants that may not have applied
- * them yet.
+ * - As a *participant*, the group has prepared a part and holds its locks. It must not decide by
+ *   itself, because the transaction's *home* (the space that records the decision) may have
+ *   committed. After `askAfterMs` the resolver asks the home to abort. The first decision in the
+ *   home's log wins, so the answer is "aborted" or "committed", and the group applies that.
+ * - As a *home*, the group has recorded a commit. After `tellAfterMs` the resolver sends it to each
+ *   participant that has not acknowledged it, and then deletes the record.
  *
- * A new leader counts from when it took over. An unanswered command is repeated.
+ * This is a pure state machine: `tick` gets the time and the group's unfinished transactions, and
+ * returns the commands to send. An unanswered command is repeated. The timers are not replicated,
+ * so a new leader starts them from zero.
  */
 import type { GroupId } from '../../base/ids.ts'
 
+/** How long a participant waits for the coordinator before it asks the home to abort. */
 const askAfterMs = 1000
-/** For transactions that another client waits for. */
+/** The same, if another client is blocked on the transaction's keys. */
 const askSoonAfterMs = 100
+/** How long a home waits for the coordinator before it sends a commit to the participants. */
 const tellAfterMs = 300
 
-/** What the state machine of the group remembers. */
+/** The transactions that the group's replicated state still has. */
 export interface Unfinished {
+  /** Prepared here as a participant. */
   readonly undecided: Iterable<{ readonly id: string; readonly home: GroupId }>
+  /** Committed here as the home. `others` are the participants. */
   readonly committed: Iterable<{ readonly id: string; readonly others: readonly GroupId[] }>
 }
 
 export type ResolverCommand =
-  /** Asks the home to roll back, unless it has committed. */
+  /** Asks the home to abort, unless it has committed. */
   | { readonly type: 'abort'; readonly id: string; readonly home: GroupId }
-  /** `to` undefined: this group itself. */
+  /** Tells a participant the decision. `to` is undefined if that is this group itself. */
   | { readonly type: 'commitParticipant' | 'abortParticipant'; readonly id: string; readonly to: GroupId | undefined }
+  /** Deletes this group's record of a commit that all participants have applied. */
   | { readonly type: 'forget'; readonly id: string }
 
+/** The resolver's progress with one unfinished transaction. */
 interface Task {
   readonly sinceMs: number
-  /** Commands without an answer. */
+  /** The number of commands in flight. No new ones are sent until it is 0. */
   waiting: number
   /** Another client waits for keys of the transaction. */
   isWanted: boolean
@@ -45,7 +55,8 @@ export class Resolver {
 
   /**
    * Called regularly while this peer leads the group.
-   * @param graceMs A live coordinator on the slowest connection needs this long for its next step.
+   * @param graceMs The time that a live coordinator on the slowest connection needs for its next
+   *   step. The resolver never steps in sooner.
    */
   tick(nowMs: number, { undecided, committed }: Unfinished, graceMs = 0): readonly ResolverCommand[] {
     const commands: ResolverCommand[] = []
@@ -87,7 +98,10 @@ export class Resolver {
     return []
   }
 
-  /** The answer to `decide`, or to `forget` with `to` undefined. */
+  /**
+   * The answer to `commitParticipant`, `abortParticipant` or `forget`.
+   * @param to Undefined if the command went to this group itself.
+   */
   answered(id: string, to: GroupId | undefined, isApplied: boolean): void {
     const task = this.tasks.get(id)
     if (task === undefined) return

@@ -678,7 +678,7 @@ export abstract class LocalSpace implements SpaceCore {
     const { cluster, clients } = this.lifecycle.peer
     // The name differs for each run of the peer, so that a client that outlives this process cannot
     // find another snapshot under a name that it still has.
-    const run = clients.writes.own.lifeNumber.toString(36)
+    const run = clients.writes.own.runId.toString(36)
     this.lifecycle.runs.all.add(run)
     const state = `${cluster.slice(0, 8)}.${run}.${space}${snapshot.applied.toString(36)}`
     if (this.clients.calm !== undefined) return state

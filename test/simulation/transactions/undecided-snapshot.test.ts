@@ -19,9 +19,9 @@ test('reads of a received state know at once what is undecided there', async () 
   const [{ id }] = [...spaces.groups] as [Group]
   const part = { group: id, checks: [], ranges: [], ops: [{ type: 'delete', key: Uint8Array.of(40) } as const] }
   // No peer knows its home yet, so nobody decides.
-  const joining = prepareOf('7'.repeat(32), groupId(99), part)
-  const joined = new Promise(resolve => spaces.writeIn(id, joining, 1000, resolve))
-  expect(await cluster.run(joined)).toMatchObject({ outcome: { type: 'committed' } })
+  const prepare = prepareOf('7'.repeat(32), groupId(99), part)
+  const prepared = new Promise(resolve => spaces.writeIn(id, prepare, 1000, resolve))
+  expect(await cluster.run(prepared)).toMatchObject({ outcome: { type: 'committed' } })
   for (let n = 0; n < 10; n++)
     await cluster.run(Promise.all([1, 2, 3, 4].map(key => room.put(key, 'x'.repeat(20_000)))))
 

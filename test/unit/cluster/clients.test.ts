@@ -12,7 +12,7 @@ const key = Uint8Array.of(40)
 function clientsOver<R extends { readonly applied: Index }>(replica: R) {
   const time = new HandClock()
   const clock = Object.assign(time, { wall: () => 0, soon: (run: () => void) => run() })
-  const idle = { prepared: { size: 0, joined: 0 }, decisionRecords: { open: new Map() }, status: () => ({}) }
+  const idle = { prepared: { size: 0, undecidedCount: 0 }, decisionRecords: { open: new Map() }, status: () => ({}) }
   const clients = new Clients({
     clock,
     hostClock: clock,
@@ -76,12 +76,12 @@ it('what a call waits for first is a part of its time', () => {
     answers.push(`${name} ${result instanceof HarmonyError ? result.code : 'answered'}`)
   const everything = { from: undefined, to: undefined }
   clients.snapshot({ consistency: 'linearizable' }, 1000, answer('snapshot'), { ...everything, waitMs: 1000 })
-  clients.whenSettled(phase.id, 1000, answer('settled'))
+  clients.whenDecided(phase.id, 1000, answer('decided'))
   time.nowMs = 600
   for (const context of contexts) clients.reads.onReadIndex(context, index(9))
   expect(answers).toEqual([])
   time.goTo(1000)
-  expect(answers.sort()).toEqual(['settled TIMEOUT', 'snapshot TIMEOUT'])
+  expect(answers.sort()).toEqual(['decided TIMEOUT', 'snapshot TIMEOUT'])
 })
 
 it('a watch from a version ends with its time if the log that it searches is given up', () => {

@@ -10,7 +10,10 @@ const key = Uint8Array.of(40)
 const id = '7'.repeat(32)
 const phase = { type: 'prepareParticipant', id, home: groupId(3) } as const
 const op = { type: 'put', key, value: Uint8Array.of(1) } as const
-const joined = { sinceMs: 0, write: { serial: 1, idempotencyKey: undefined, checks: [], ranges: [], ops: [op], phase } }
+const prepared = {
+  sinceMs: 0,
+  write: { serial: 1, idempotencyKey: undefined, checks: [], ranges: [], ops: [op], phase },
+}
 
 /** A read of a key that an undecided transaction writes, and the timers that it sets. */
 function waitingRead(timeoutMs: number) {
@@ -26,16 +29,16 @@ function waitingRead(timeoutMs: number) {
     soon: run => run(),
   }
   const undecided = new Undecided()
-  undecided.applied([phase], [joined])
+  undecided.applied([phase], [prepared])
   const results: string[] = []
-  const host = { obstacle: undefined as HarmonyError | undefined }
+  const home = { obstacle: undefined as HarmonyError | undefined }
   const reads = new GuardedReads({
     clock,
     engine: new MemoryEngine(),
     undecided,
     isInstalling: () => false,
     onWait: () => {},
-    obstacleTo: of => (undecided.homeOf(of) === phase.home ? host.obstacle : undefined),
+    obstacleTo: of => (undecided.homeOf(of) === phase.home ? home.obstacle : undefined),
   })
   reads.read(
     { consistency: 'linearizable' },
@@ -50,14 +53,14 @@ function waitingRead(timeoutMs: number) {
       run()
     }
   }
-  return { host, undecided, results, pass, timers, reads }
+  return { home, undecided, results, pass, timers, reads }
 }
 
 test('a read that waits for a decision says why the decision cannot come', () => {
-  const { host, results, pass, timers } = waitingRead(30_000)
+  const { home, results, pass, timers } = waitingRead(30_000)
   pass(250)
   expect(results).toEqual([])
-  host.obstacle = new HarmonyError('NO_QUORUM', 'the home has no majority')
+  home.obstacle = new HarmonyError('NO_QUORUM', 'the home has no majority')
   pass(250)
   expect(results).toEqual(['NO_QUORUM: the home has no majority'])
   expect(timers.size).toBe(0)
@@ -84,7 +87,7 @@ test('its time is over once, however many transactions follow each other', () =>
       decision: 'rolledBack',
       isParticipant: true,
     } as const
-    undecided.applied([decided, next], [{ ...joined, write: { ...joined.write, phase: next } }])
+    undecided.applied([decided, next], [{ ...prepared, write: { ...prepared.write, phase: next } }])
     pass(250)
   }
   expect(results).toEqual([expect.stringContaining('TIMEOUT')])

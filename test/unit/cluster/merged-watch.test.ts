@@ -23,7 +23,7 @@ class Space {
     close() {},
   }
   readonly clients = {
-    whenSettled: (_id: string, _timeoutMs: number, done: Done): void =>
+    whenDecided: (_id: string, _timeoutMs: number, done: Done): void =>
       done(this.hasMajority ? undefined : new HarmonyError('NO_QUORUM', 'no majority')),
   }
 

@@ -1,6 +1,19 @@
 /**
- * The operations of this process's clients on the peer's replica: reads at a chosen consistency,
- * writes, locks and watches.
+ * The entry point for this process's operations on one Raft group. `Clients` owns one object for
+ * each kind of operation, and passes the replica's events on to them: applied entries, a new
+ * leader, an installed snapshot, the tick.
+ *
+ *   reads      wait at `barrier` for their consistency level (`reads.ts`), and then for
+ *              undecided two-phase commits (`guarded-reads.ts`)
+ *   writes     are sent to the leader until this replica has applied them (`writes.ts`)
+ *   locks      are requested from the leader (`locks/locks.ts`)
+ *   watches    follow the log (`watchers.ts`)
+ *
+ * While this peer leads, it also finishes abandoned two-phase commits (`unfinished-commits.ts`),
+ * and expires prepared transactions (`prepared-deadlines.ts`).
+ *
+ * A peer *starts a new history* when it gives up its data and log to join another cluster. It has
+ * no replica for a moment, and old indexes and versions mean nothing afterwards.
  */
 
 import * as advice from '../../../base/advice.ts'
@@ -42,6 +55,7 @@ export interface TakenSnapshot {
 
 /** See `Clients.watchFrom`. */
 export interface WatchStart {
+  /** The watch starts after this entry. Undefined: it starts with a `resync`. */
   readonly from: Index | undefined
   /** The watch already has the commits up to this one, even of entries after `from`. */
   readonly behind: Timestamp
@@ -52,9 +66,9 @@ export interface WatchStart {
 export type Watching = Pick<Watcher, 'next' | 'requestProgress' | 'close'>
 
 export interface ClientsDeps {
-  /** For time limits; see `AwakeClock`. */
+  /** For timeouts. It does not count the time in which the process is suspended (`AwakeClock`). */
   readonly clock: Clock
-  /** For the age of data. */
+  /** For the staleness of data. It keeps running while the process is suspended. */
   readonly hostClock: Clock
   readonly random: Random
   readonly engine: GroupEngine
@@ -65,13 +79,15 @@ export interface ClientsDeps {
   send(to: PeerId, message: PeerMessage): void
   /** Undefined while the peer starts a new history. */
   replica(): Replica | undefined
-  /** Local reads wait for this index. Undefined: for the first catch-up. */
+  /**
+   * Local reads wait until this index is applied. Undefined: until the replica has caught up once.
+   */
   localFrom(): Index | undefined
   /** Why every operation is refused (the peer is closed, or an error stopped it). */
   unusable(): HarmonyError | undefined
   /** Why operations that need a quorum are refused. */
   refusal(): HarmonyError | undefined
-  /** This replica belongs to no room yet: nothing is written or confirmed here. */
+  /** The peer is still looking for its room's cluster, so it must not write or confirm reads. */
   seeks(): boolean
   /** The room has moved, so even its leader may lack the newest state. */
   isSealed(): boolean
@@ -99,14 +115,14 @@ export interface ClientsDeps {
   damaged(error: HarmonyError): void
 }
 
-/** With room for the headers of its message, and for the error of `bytesOf`. */
+/** The largest write. It leaves room for message headers, and `bytesOf` is only an estimate. */
 const writeBytesMax = messageBytesMax.bulk - 128 * 1024
 
 const readableMsMax = 2 ** 31 - 1
 
 const unready = (): HarmonyError => new HarmonyError('TIMEOUT', 'this peer is joining another cluster; try again')
 
-/** A few ticks. */
+/** `failDue` fails the calls that would time out within this time, which is a few ticks. */
 const dueWithinMs = 250
 
 export class Clients {
@@ -122,9 +138,12 @@ export class Clients {
   private readonly transient = new TransientWrites()
   private readonly unfinished: UnfinishedCommits
   private readonly deadlines: PreparedDeadlines
-  /** Calls that wait for the replay of the log, or search it, and until when. */
+  /** Calls that wait for the log to be replayed or searched, with their deadlines. */
   private readonly locals = new Map<Done, number>()
-  /** Local reads that wait for the first catch-up, or until they need none (SHOWN3). */
+  /**
+   * Local reads that wait for the replica's first catch-up. They also pass if the replica becomes
+   * readable without one (SHOWN3).
+   */
   private readonly early = new Set<Done>()
 
   constructor(deps: ClientsDeps) {
@@ -167,7 +186,7 @@ export class Clients {
       obstacleTo: id => this.obstacleTo(id),
     })
     this.reads = new Reads({
-      firstContext: 1 + this.writes.own.lifeNumber,
+      firstContext: 1 + this.writes.own.runId,
       clock,
       hostClock: deps.hostClock,
       readIndex: context => {
@@ -357,7 +376,7 @@ export class Clients {
     return deps.replica()?.readable === true && deps.unusable() === undefined && !deps.seeks() && !deps.isSealed()
   }
 
-  /** Names the term in which this peer leads the group. Undefined if it does not lead. */
+  /** A string that identifies this peer's present term as leader. Undefined if it does not lead. */
   get leadership(): string | undefined {
     const { deps } = this
     const replica = deps.replica()
@@ -366,8 +385,9 @@ export class Clients {
   }
 
   /**
-   * PRESUME1. The `leadership`, if this replica has the newest state unless it was replaced, and a
-   * linearizable read would wait for a round to find that out.
+   * The `leadership`, if a transaction should skip the ReadIndex round: this peer leads without a
+   * lease, and nothing suggests that it was deposed. The transaction must have its reads confirmed
+   * afterwards (PRESUME1).
    */
   get presumedLeadership(): string | undefined {
     const replica = this.deps.replica()
@@ -403,9 +423,9 @@ export class Clients {
   }
 
   /**
-   * For a transaction that only read, in several spaces: whether everything that it read here is
-   * current, and was so at the time of this call. Call it after the last read in any of them, and
-   * for all of them at once.
+   * Validates a read-only transaction across spaces: whether everything that it read here is
+   * current, and was so at the time of this call. Call it after the last read in any space, and for
+   * all spaces at once.
    */
   areCurrent(reads: ReadsOf, timeoutMs: number, done: (result: boolean | HarmonyError) => void): void {
     const isWritten = this.transient.follow(reads)
@@ -423,16 +443,18 @@ export class Clients {
    * Calls back once this replica has applied the decision about a transaction across spaces that is
    * committed elsewhere, or if the transaction has no part here.
    */
-  whenSettled(id: string, timeoutMs: number, done: Done): void {
+  whenDecided(id: string, timeoutMs: number, done: Done): void {
     const untilMs = this.deps.clock.now() + timeoutMs
-    // All its parts had joined before it was committed.
+    // Every participant prepared before the commit. So after the barrier, this replica has the
+    // prepare if there is one.
     this.barrier({ consistency: 'linearizable' }, timeoutMs, error => {
       if (error !== undefined) return done(error)
       this.unfinished.wanted(id)
       const { clock } = this.deps
       const late = new HarmonyError('TIMEOUT', 'a transaction across spaces was not decided in time')
       this.undecided.within(clock, id, this.leftMs(untilMs), () => {
-        // Watches learn of the decision after those that wait for it.
+        // Waiters are told of the decision before the watches are. The delay lets the watches get
+        // the commit first.
         clock.soon(() => done(this.undecided.homeOf(id) === undefined ? undefined : late))
       })
     })
@@ -444,7 +466,10 @@ export class Clients {
     this.uploads.write(request, timeoutMs, done)
   }
 
-  /** The keys that a transaction has read come on top of its 20 MiB. A lone peer sends nothing. */
+  /**
+   * Refuses a write that fits in no message. A transaction writes at most 20 MiB, but the keys that
+   * it has read come on top. A peer without other members sends nothing, and has no such limit.
+   */
   private tooLarge(request: WriteRequest): HarmonyError | undefined {
     if (bytesOf(request) <= writeBytesMax) return undefined
     const { voters = [], learners = [] } = this.deps.replica()?.status().configuration ?? {}
@@ -453,7 +478,7 @@ export class Clients {
     return new HarmonyError('TOO_LARGE', message)
   }
 
-  /** Lists the prepared and undecided transactions, with a linearizable read. */
+  /** Lists the transactions that users have prepared and not decided, with a linearizable read. */
   prepared(timeoutMs: number, done: (result: readonly Kept<Prepare>[] | HarmonyError) => void): void {
     this.barrier({ consistency: 'linearizable' }, timeoutMs, error => {
       done(error ?? this.deps.replica()?.prepared.held ?? unready())
@@ -482,7 +507,7 @@ export class Clients {
     this.locks.unlock(transaction)
   }
 
-  /** Returns free space of the storage to the host. */
+  /** Returns the storage's free space to the file system. */
   compact(done: (result: Compacted | HarmonyError) => void): void {
     const unusable = this.deps.unusable()
     const replica = this.deps.replica()
@@ -493,7 +518,7 @@ export class Clients {
 
   /**
    * Resumes the operations that wait for a leader.
-   * @param isNew It is another one than the last, or leads in another term.
+   * @param isNew The leader or its term has changed, so writes in flight are sent again.
    */
   leaderKnown(isNew: boolean): void {
     this.writes.kick(isNew)
@@ -529,8 +554,10 @@ export class Clients {
   }
 
   /**
-   * ADOPT13. Fails the calls that are about to time out, here or in their transaction, so that they
-   * learn the cause. Locks end with their leader, so they do not wait.
+   * For a group without a quorum whose calls may still wait, because stored replicas are about to
+   * restore it (ADOPT13). Fails only the calls that are about to time out, here or in their
+   * transaction, so that they report the cause instead of a timeout. Lock requests fail at once,
+   * because locks end with their leader.
    */
   failDue(why: (maybeCommitted: boolean) => HarmonyError): void {
     const dueMs = this.deps.clock.now() + dueWithinMs
@@ -590,6 +617,7 @@ export class Clients {
     }
   }
 
+  /** Calls back once this replica is fresh enough for a read at this level (`reads.ts`). */
   private barrier(level: ReadLevel, timeoutMs: number, done: Done): void {
     if (level.consistency === 'local') {
       const unusable = this.deps.unusable()

@@ -1,18 +1,24 @@
 /**
- * Brings the clients' commands to the leader: proposes them here if this peer leads, and forwards
- * them otherwise.
+ * Brings the clients' commands into the Raft log. A follower forwards them to the leader. The
+ * leader appends them, makes them wait, or *returns* them with a reason, so that the client
+ * (`writes.ts`) can send them again or fail them. Success needs no reply: the client's own replica
+ * applies the entry.
  *
  * A link that is up loses nothing, so a command is normally sent again only to another leader, or
- * over a new link. A timer remains for a leader that has dropped it, such as one that had not
- * started the group yet. That timer waits for everything that could hold up the answer.
+ * over a new link. A timer covers the remaining case, a leader that has dropped the command, for
+ * example because it had not started the group yet. The timer allows for slow links, and stands
+ * still while large messages make progress.
  *
- * A command that waits for space on a witness, or for an entry to be applied (SEQ3), stays on the
- * leader, with later ones behind it. If it were returned, others could take its turn for ever.
+ * A command that waits for storage on a witness, or for an entry to be applied (SEQ3), stays on the
+ * leader, with later ones behind it. If it were returned, others could overtake it for ever.
+ *
+ * An *addition* (`db.add`) never reaches the log. The leader reads the stored number, and replaces
+ * the addition by a put of the sum.
  *
  * ADD8  While the numbers of a command are read from the disk, later commands wait behind it. So
  *       writes keep their order.
- * ADD9  A leader of release 0.2 is sent no additions. The client's own peer replaces them, so
- *       they need no level.
+ * ADD9  A leader of release 0.2 does not know additions, so the client's own peer replaces them
+ *       before it forwards the command. Therefore additions work at every format level.
  */
 import { unwrap } from '../../../base/errors.ts'
 import type { GroupId, PeerId } from '../../../base/ids.ts'
@@ -46,18 +52,24 @@ import type { PostResult } from './writes.ts'
 const resendMs = 2000
 /** Slower than the slowest connection on which a write meets its default deadline. */
 const slowBytesPerMs = 32
-/** Then the commands are returned, so those whose callers have given up do not pile up. */
+/**
+ * The longest wait on the leader. Then the commands are returned, so that those whose callers have
+ * given up do not pile up.
+ */
 const spaceWaitMsMax = 30_000
 
-/** A command that still meets a lock then is returned, so its client can name the cause. */
+/** How long a command waits for a lock. Then it is returned, so its client can report the cause. */
 const lockWaitMs = 1000
 
-/** More than any key of a user or an index has, and no more than an engine takes. */
+/**
+ * The longest key that is accepted: above all keys of users and indexes, within the engine's limit.
+ */
 const keyBytesMax = 0xf000
 
 /**
- * Whether every replica can execute it. One that no replica can execute would stop them all, and
- * again at each start. Another member may be of another version, or broken.
+ * Whether the state machine can execute the command. If one that it cannot were in the log, it
+ * would stop all replicas, and again at each start. The sender may be of another version, or
+ * broken.
  */
 const isExecutable = (command: Command): boolean =>
   command.type !== 'writes' ||
@@ -70,13 +82,13 @@ interface Passing {
   readonly session: SessionId
   readonly serial: number
   readonly command: Command
-  /** Only for an ordered command (SEQ1). */
+  /** Only for an ordered command: the serial of the write that must be appended first (SEQ1). */
   readonly after: number | undefined
   /** Undefined for a command of this peer. */
   readonly forwarded?: { readonly from: PeerId; readonly body: Uint8Array } | undefined
-  /** Set once it has met a lock: when it is returned. */
+  /** Set once it has met a lock: the time at which it is returned to its client. */
   readonly lockedUntilMs?: number
-  /** See `kept`. */
+  /** It owns its bytes already; see `kept`. */
   readonly isKept?: boolean
 }
 
@@ -111,7 +123,10 @@ export interface ForwardingDeps {
   readonly clock: Pick<Clock, 'now' | 'soon'>
   readonly links: Pick<Links, 'send' | 'qualityOf' | 'bulkBytesFrom' | 'unsentBulkBytes' | 'adverts' | 'keepsOrder'>
   replica(): Replica | undefined
-  /** Asked on the leader, before it appends. `pending`: it is asked again at `resume`. */
+  /**
+   * Asked on the leader before it appends. After `pending`, the command waits, and `resume` asks
+   * again.
+   */
   refusalOf?(command: Command): Refusal
   /** Changes while a large entry is on its way to a witness. */
   witnessProgress?(): number
@@ -121,9 +136,12 @@ export interface ForwardingDeps {
 
 export class Forwarding {
   private readonly deps: ForwardingDeps
-  /** The counters of large messages at the last look, and when they last showed progress. */
+  /** The byte counters of large messages at the last check, and when they last showed progress. */
   private transfer = { arrived: 0, unsent: 0, atMs: Number.NEGATIVE_INFINITY }
-  /** Present while numbers are being read (ADD8), or with `untilMs` during any other wait. */
+  /**
+   * The commands that are held up, in order. Without `untilMs` they wait for numbers to be read
+   * from the disk (ADD8). With it, they wait until the first one is no longer `pending`.
+   */
   private waiting: { readonly replica: Replica; readonly behind: Passing[]; readonly untilMs?: number } | undefined
   private sequencer: Sequencer | undefined
   /** Ordered commands that wait for the decision of a transaction across spaces (SEQ2). */
@@ -159,7 +177,8 @@ export class Forwarding {
     if (!isOver && this.refusalOf(replica, behind[0]!) === 'pending') return
     this.waiting = undefined
     if (!isCurrent) return
-    // Other commands bring new doubt. Between those, each ordered one would wait for a commit.
+    // Ordered commands go first. An unordered one may take locks, and each ordered command behind
+    // it would have to wait for another commit (SEQ3).
     const sorted = [...behind.filter(isOrdered), ...behind.filter(next => !isOrdered(next))]
     const due = isOrdered(behind[0]!) ? sorted : behind
     for (const next of due) this.giveBack(next, isOver ? 'pending' : this.pass(replica, next))
@@ -191,7 +210,7 @@ export class Forwarding {
     )
   }
 
-  /** On the leader. */
+  /** On the leader: proposes the command, unless it has to wait or is refused. */
   private append(replica: Replica, passing: Passing, numbers: StoredNumbers | undefined): Refusal {
     const refusal = this.refusalOf(replica, passing)
     if (refusal !== undefined) return this.refuse(replica, passing, refusal)
@@ -217,7 +236,10 @@ export class Forwarding {
     return undefined
   }
 
-  /** Each write is refused by itself, so that a delete does not fail with the put beside it. */
+  /**
+   * Makes a `pending` command wait. Splits one that exceeds the quota, so that each write is judged
+   * by itself, and a delete does not fail with the put beside it.
+   */
   private refuse(replica: Replica, passing: Passing, refusal: ReturnReason): Refusal {
     const { clock } = this.deps
     const { command } = passing
@@ -229,7 +251,7 @@ export class Forwarding {
     return this.split(replica, { ...passing, command }, command.writes.length >> 1)
   }
 
-  /** Passes the writes before this position, and then the others. */
+  /** Splits the command in two at this position, and passes on both halves in order. */
   private split(replica: Replica, passing: Passing & { readonly command: WritesCommand }, at: number): Refusal {
     const { command } = passing
     let { after } = passing
@@ -243,13 +265,16 @@ export class Forwarding {
       })
       const reason = this.pass(replica, part)
       if (reason !== undefined) this.deps.clock.soon(() => this.giveBack(part, reason))
-      // The client then takes back the later writes, too.
+      // The client treats the later writes as returned, too, so the second half is not passed on.
       if (reason !== undefined && reason !== 'quota') break
       if (after !== undefined) after = writes.at(-1)!.serial
     }
     return undefined
   }
 
+  /**
+   * Takes a command: queues it behind those that are held up, or reads its numbers and delivers it.
+   */
   private pass(replica: Replica, passing: Passing): Refusal {
     if (this.waiting?.replica === replica) {
       const { behind, untilMs } = this.waiting
@@ -276,7 +301,7 @@ export class Forwarding {
     return undefined
   }
 
-  /** ADD9 */
+  /** Whether this peer replaces additions: it leads, or the leader is too old to do so (ADD9). */
   private addsHere({ leader }: Replica): boolean {
     const { self, links } = this.deps
     const advert = leader === undefined ? undefined : links.adverts.get(leader)
@@ -295,6 +320,7 @@ export class Forwarding {
     return links.send(leader, { type: 'forward', group, session, serial, after, body }) ? undefined : 'not-leader'
   }
 
+  /** Returns the command to its client, if there is a reason to. */
   private giveBack(
     { session, serial, forwarded }: Pick<Passing, 'session' | 'serial' | 'forwarded'>,
     reason: Refusal,
@@ -342,11 +368,14 @@ export class Forwarding {
   }
 }
 
-/** A follower sends a command again while it waits. Both copies would take space. */
+/**
+ * Whether `next` is a resend of a command that waits here. It is dropped, because both copies would
+ * take space.
+ */
 const repeats = (next: Passing, { session, serial, forwarded }: Passing): boolean =>
   next.serial === serial && next.session === session && next.forwarded?.body.length === (forwarded?.body.length ?? -1)
 
-/** With bytes of its own: those of a caller or a link may be used again while it waits. */
+/** Copies a command that has to wait, because the caller or the link may reuse its buffers. */
 function kept(passing: Passing): Passing {
   if (passing.isKept) return passing
   const body = encodeBody(passing.command)
@@ -359,7 +388,10 @@ function kept(passing: Passing): Passing {
   }
 }
 
-/** Only the leader knows the versions that writes will get, so each adds to the stored number. */
+/**
+ * Replaces additions on a follower (ADD9). Only the leader knows the versions that earlier writes
+ * will get, so each addition builds on the stored number, and not on the sum before it.
+ */
 const unchained = (command: WritesCommand, numbers: StoredNumbers): WritesCommand => ({
   ...command,
   writes: command.writes.map(write => plainWrite(write, key => numbers.get(keyText(key))!)),

@@ -1,13 +1,16 @@
 /**
- * Reads of one group that take undecided transactions into account (`raft-group/undecided.ts`).
- * While nothing is undecided, they cost one comparison.
+ * Keeps reads consistent with two-phase commit. A transaction across spaces takes effect when its
+ * home commits it, but a participant learns that a little later. In between, the transaction is
+ * *undecided* here, and the stored value of a key that it writes may be stale. So a read that meets
+ * such a key (`raft-group/undecided.ts`) waits for the decision, and runs again. While nothing is
+ * undecided, this costs one comparison.
  *
  * GUARD1  A read that meets a key which an undecided transaction writes waits for the decision, if
- *        it is `linearizable` or `bounded`, or if this process was told that the transaction is
- *        committed.
- * GUARD2  A snapshot never shows a state without the writes of a transaction that may have taken
- *        effect before. Where it would, the read waits for the decision, and fails with
- *        SNAPSHOT_TOO_OLD after a commit.
+ *         it is `linearizable` or `bounded`. A `local` read waits only if this process was told
+ *         that the transaction is committed, so that it sees its own writes.
+ * GUARD2  A snapshot may lack the writes of a transaction that was undecided when it was taken,
+ *         although the home had committed it. A read of such a key waits for the decision. It
+ *         continues after an abort, and fails with SNAPSHOT_TOO_OLD after a commit.
  */
 import type { ByteRange } from '../../../base/bytes.ts'
 import { HarmonyError } from '../../../base/errors.ts'
@@ -26,6 +29,7 @@ export type Reads = Pick<Write, 'checks' | 'ranges'>
 
 /** A range that will be read from a snapshot. */
 export interface Covers extends ByteRange {
+  /** How long to wait for the range to have no undecided key. Default: `calmWaitMs`. */
   readonly waitMs?: number
 }
 
@@ -33,7 +37,10 @@ export interface GuardedReadsDeps {
   readonly clock: Clock
   readonly engine: ReadableEngine
   readonly undecided: Undecided
-  /** The state machine has not taken over the state that the engine holds. */
+  /**
+   * A Raft snapshot is being installed: the engine has its data, but the state machine does not
+   * know its undecided transactions yet.
+   */
   isInstalling(): boolean
   /** A client waits for the decision about this transaction. */
   onWait(id: string): void
@@ -44,17 +51,17 @@ export interface GuardedReadsDeps {
 /** How long a scan waits for a moment in which nothing in its range is undecided. */
 const calmWaitMs = 500
 
-/** How often a waiting read looks whether the decision can come at all. */
+/** How often a waiting read checks whether the home has lost its quorum. */
 const lookEveryMs = 250
 
-/** Stands for all transactions of a state that is being installed. */
+/** A placeholder to wait on while a Raft snapshot is being installed. */
 const unknown: PendingOutcome = { id: '', home: groupId(0), decision: undefined }
 
 const isAny = (): boolean => true
 
 export class GuardedReads {
   private readonly deps: GuardedReadsDeps
-  /** Ends reads that wait for a decision. */
+  /** For each read that waits for a decision: the function that fails it. */
   private readonly waiting = new Set<(error: HarmonyError) => void>()
 
   constructor(deps: GuardedReadsDeps) {
@@ -69,15 +76,15 @@ export class GuardedReads {
     return peeked?.value instanceof MetUndecided ? undefined : (peeked as { readonly value: T } | undefined)
   }
 
-  /** Fails reads that wait: no decision arrives here any more, or not for a while. */
+  /** Fails the waiting reads. For when no decision can arrive here, at least for a while. */
   failAll(why: () => HarmonyError): void {
     for (const end of [...this.waiting]) end(why())
   }
 
-  /** @param untilMs For all decisions together, by the clock of clients. */
+  /** @param untilMs The deadline for all waits together, on `deps.clock`. */
   read<T>(level: ReadLevel, untilMs: number, operation: (view: View) => T, done: Completion<T>): void {
     const { engine, undecided } = this.deps
-    // Decided in each run: it may have waited for a page meanwhile.
+    // Checked in each run, because the engine runs it again after it has waited for a page.
     const run = (view: View): T | MetUndecided => {
       if (this.deps.isInstalling()) return new MetUndecided(unknown)
       return undecided.size === 0 ? operation(view) : undecided.keys.guard(view, operation, this.matters(level))
@@ -95,10 +102,11 @@ export class GuardedReads {
   }
 
   /**
-   * @param covers What will be read. Waits for a moment in which nothing there is undecided, but
-   *   not for long: where transactions across spaces follow each other closely, there is none.
-   * @param timeoutMs For each read of the snapshot.
-   * @param untilMs For taking it, by the clock of clients.
+   * Takes a snapshot whose reads follow GUARD2.
+   * @param timeoutMs How long each read of the snapshot may wait for a decision.
+   * @param covers The range that will be read. The call waits until no key in it is undecided, but
+   *   only briefly: under a steady stream of transactions across spaces, that may never happen.
+   * @param untilMs The deadline for taking the snapshot, on `deps.clock`.
    */
   snapshot(
     level: ReadLevel,
@@ -124,7 +132,8 @@ export class GuardedReads {
       const { keys } = undecided
       const matters = this.matters(level)
       if (!keys.some(matters)) return done(taken)
-      // What this process was told later is not missing in an earlier state.
+      // A `local` snapshot waits only for the commits that this process knows of now. Those that it
+      // learns of later need not be in it.
       const own = matters === isAny ? undefined : new Set(keys.ids(matters))
       const wait = (id: string, next: (error: HarmonyError | undefined) => void): void =>
         this.wait(id, clock.now() + timeoutMs, next)
@@ -139,15 +148,15 @@ export class GuardedReads {
   areCurrent(reads: Reads, done: Completion<boolean>): void {
     const { engine, undecided } = this.deps
     let isWritten = false
-    // The undecided transactions of the moment in which the snapshot is taken.
-    const noting: Pick<ReadableEngine, 'snapshot'> = {
+    // Checks the undecided keys at the very moment at which validation takes its snapshot.
+    const checking: Pick<ReadableEngine, 'snapshot'> = {
       snapshot: next =>
         engine.snapshot(taken => {
           isWritten = this.deps.isInstalling() || undecided.keys.touches(reads)
           next(taken)
         }),
     }
-    validate(noting, reads, found => {
+    validate(checking, reads, found => {
       done(found.ok ? { ok: true, value: found.value === undefined && !isWritten } : found)
     })
   }
@@ -161,6 +170,7 @@ export class GuardedReads {
     return undefined
   }
 
+  /** Selects the transactions that a read at this level waits for (GUARD1). */
   private matters({ consistency }: ReadLevel): (outcome: PendingOutcome) => boolean {
     return consistency === 'local' ? this.deps.undecided.own : isAny
   }
@@ -234,7 +244,10 @@ class GuardedSnapshot implements EngineSnapshot {
     return this.snapshot.applied
   }
 
-  /** Others do not share it, and threads do not read it. */
+  /**
+   * Never `present` while it may lack a commit. That keeps other readers from sharing it, and
+   * worker threads from reading it without the guard.
+   */
   status(): 'present' | 'past' | 'gone' {
     const status = this.snapshot.status()
     return status === 'present' && this.keys.some(this.matters) ? 'past' : status

@@ -1,10 +1,14 @@
 /**
- * Rolls back prepared transactions whose time is up. The leader measures the time on its own
- * monotonic clock, from when it applied the prepare or was elected. This releases the locks of a
- * coordinator that died. The rollback is an ordinary decision: the first decision in the log wins.
+ * Expires the transactions that users have prepared and not decided in time, so that a dead caller
+ * does not hold its locks for ever. The state machine has no clock. So the leader measures the time
+ * on its own monotonic clock, and proposes the rollback as an ordinary decision. If the user's
+ * commit races with it, the first one in the log wins.
  *
  * A new leader, and a sole peer after a restart, count from zero: a transaction may be held for
  * longer than it asked for, but never for less.
+ *
+ * If a transaction spans several spaces, only its home expires it. The leaders of the other spaces
+ * poll the home, and drop their parts once it no longer holds the transaction (PREP6).
  */
 import { HarmonyError } from '../../../base/errors.ts'
 import type { GroupId, Term } from '../../../base/ids.ts'
@@ -39,6 +43,7 @@ export class PreparedDeadlines {
   private term: Term | undefined
   /** When this leader first saw each transaction. */
   private readonly sinceMs = new Map<string, number>()
+  /** Transactions to skip for now: a request about them is in flight, or was a moment ago. */
   private readonly asked = new Set<string>()
   /** Parts whose home held the transaction when it was asked. */
   private readonly confirmed = new Set<string>()
@@ -72,7 +77,11 @@ export class PreparedDeadlines {
     for (const id of this.confirmed) if (!there.has(id)) this.confirmed.delete(id)
   }
 
-  /** Drops a part if its home has decided, or was not asked to hold the transaction in time. */
+  /**
+   * Asks the home whether it still holds the transaction, and drops the part if not. The parts are
+   * prepared before the home, so a transaction that the home has never been seen to hold gets until
+   * `isLate` to arrive there.
+   */
   private ask(id: string, { home, id: whole }: Whole, isLate: boolean): void {
     const { clock, heldIn } = this.deps
     this.asked.add(id)
@@ -100,8 +109,8 @@ export class PreparedDeadlines {
 type WriteIn = (group: GroupId, request: WriteRequest, timeoutMs: number, done: (result: WriteResult) => void) => void
 
 /**
- * Releases the locks in other spaces, once the home has rolled the transaction back. If this is
- * lost, the leaders there find out.
+ * Releases the locks in other spaces, once the home has rolled the transaction back. If these
+ * writes are lost, the leaders there find out by polling the home.
  */
 export function dropParts({ id, others }: Pick<HeldParts, 'id' | 'others'>, writeIn: WriteIn): void {
   for (const group of others) writeIn(group, decisionOf(id, 'rolledBack'), askTimeoutMs, () => {})

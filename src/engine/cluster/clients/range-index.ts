@@ -19,13 +19,15 @@ export class RangeIndex<T> {
   private sorted: Item<T>[] = []
   /** The greatest end in the subtree with this item as its root; undefined: unbounded. */
   private ends: (Uint8Array | undefined)[] = []
+  /** Added since the last rebuild, and not sorted in yet. */
   private young: Item<T>[] = []
+  /** Removed, but still in `sorted` until the next rebuild. */
   private readonly gone = new Set<ByteRange>()
 
   /** Ranges are compared by identity: pass the same object to `remove`. */
   add(range: ByteRange, value: T): void {
     this.young.push({ range, value })
-    if (this.young.length > youngMin + Math.sqrt(this.sorted.length) * 4) this.settle()
+    if (this.young.length > youngMin + Math.sqrt(this.sorted.length) * 4) this.rebuild()
   }
 
   remove(range: ByteRange): void {
@@ -35,7 +37,7 @@ export class RangeIndex<T> {
       return
     }
     this.gone.add(range)
-    if (this.gone.size > youngMin + this.sorted.length / 4) this.settle()
+    if (this.gone.size > youngMin + this.sorted.length / 4) this.rebuild()
   }
 
   /** Calls `visit` for each range that contains the key. */
@@ -57,7 +59,7 @@ export class RangeIndex<T> {
     this.search(key, middle + 1, high, visit)
   }
 
-  private settle(): void {
+  private rebuild(): void {
     this.sorted = [...this.sorted.filter(({ range }) => !this.gone.has(range)), ...this.young].sort((a, b) =>
       compareStarts(a.range.from, b.range.from),
     )
@@ -67,6 +69,7 @@ export class RangeIndex<T> {
     if (this.sorted.length > 0) this.measure(0, this.sorted.length)
   }
 
+  /** Fills in `ends` for the subtree over low ≤ index < high, and returns its greatest end. */
   private measure(low: number, high: number): Uint8Array | undefined {
     const middle = (low + high) >>> 1
     let end = this.sorted[middle]!.range.to

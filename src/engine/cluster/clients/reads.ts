@@ -1,18 +1,42 @@
 /**
- * Linearizable reads from any peer with ReadIndex (Ongaro's thesis, section 6.4). All reads of one
- * event-loop turn share one round. A round returns an index, and once this replica has applied it,
- * it has everything that was acknowledged before the round began.
+ * Reads from any replica. Every peer has a full copy of the data, also a learner, which has no
+ * vote. But a copy may be stale: a follower lags behind, and a leader may have been deposed without
+ * knowing it. So each read chooses a consistency model, and first passes a *barrier* that waits
+ * until this copy is fresh enough:
  *
- * READ1  A context is used once. After a refused round, the reads ask again under a new one. Each
- *       life of a peer begins at a random one: the leader may still answer to the life before.
- * READ2  A `bounded` read may use the last successful round if that round *began* within the
- *       allowed staleness.
+ *   linearizable   sees every write that was acknowledged anywhere before the read began
+ *   bounded        sees every write that was acknowledged `maxStalenessMs` before it began
+ *   local          sees what this replica has applied, which includes this peer's own
+ *                  acknowledged writes. After the replica's first catch-up, it needs no barrier
+ *
+ * The linearizable barrier is a *round* of ReadIndex (Ongaro's thesis, 6.4), which writes nothing
+ * to the log. For a follower that has applied the log up to index 40:
+ *
+ *   follower                             leader (`raft/read-index.ts`)
+ *   asks for the read index ───────────► notes its commit index, 42, and confirms with a
+ *                                        majority that it still leads
+ *   waits until it has applied 42 ◄───── answers 42
+ *   reads its own copy
+ *
+ * Every write that was acknowledged before the round began has an index of at most 42, so the read
+ * sees it. All reads of one event-loop turn share a round. A read cannot share a round that has
+ * already begun, whose index could miss a write that was acknowledged since.
+ *
+ * `Clients.barrier` in `clients.ts` picks the barrier, and skips it on a leader that holds a lease
+ * or is the only voter. See docs/internals/cluster.md#reads.
+ *
+ * READ1  A round's id, its *context*, is used once. After a refused round, the reads ask again
+ *        under a new one. A peer begins with a random context each time it starts, because the
+ *        leader may still answer a request from before the restart.
+ * READ2  A `bounded` read needs no new round if the last successful one *began* within the allowed
+ *        staleness. Both times are from this peer's clock, so clocks need not agree.
  */
 import * as advice from '../../../base/advice.ts'
 import { HarmonyError } from '../../../base/errors.ts'
 import type { Index } from '../../../base/ids.ts'
 import type { Clock } from '../../../platform.ts'
 
+/** The pause after a refused round, for example while there is no leader. */
 const askAgainAfterMs = 50
 const readsMax = 100_000
 
@@ -30,8 +54,9 @@ export interface ReadsDeps {
   /** Random, and at least 1. */
   readonly firstContext: number
   readonly clock: Clock
-  /** For the age of what this replica has, which also grows while the process is suspended. */
+  /** Measures staleness. Unlike `clock`, it keeps running while the process is suspended. */
   readonly hostClock: Pick<Clock, 'now'>
+  /** Asks Raft for a read index. The answer arrives in `onReadIndex`. */
   readIndex(context: number): void
   whenApplied(index: Index, run: () => void): void
 }
@@ -39,10 +64,13 @@ export interface ReadsDeps {
 export class Reads {
   private readonly deps: ReadsDeps
   private nextContext: number
+  /** Reads that wait for the next round to begin. */
   private gathering: Waiter[] = []
+  /** Rounds that wait for their index, by context. */
   private readonly rounds = new Map<number, Round>()
   /** Rounds that have their index and wait for this replica to apply it. */
   private readonly applying = new Set<Round>()
+  /** When the newest successful round began (READ2). */
   private lastFreshMs = Number.NEGATIVE_INFINITY
   private asking = false
 
@@ -58,7 +86,10 @@ export class Reads {
     return count
   }
 
-  /** `done(undefined)`: this replica may answer now, in the same event-loop turn. */
+  /**
+   * The barrier of a linearizable read. After `done(undefined)`, the caller may read this replica
+   * in the same event-loop turn.
+   */
   barrier(timeoutMs: number, done: (error: HarmonyError | undefined) => void): void {
     if (this.gathering.length >= readsMax) {
       return done(
@@ -69,11 +100,13 @@ export class Reads {
     this.askSoon()
   }
 
+  /** The barrier of a `bounded` read: passes at once after a recent round (READ2). */
   boundedBarrier(maxStalenessMs: number, timeoutMs: number, done: (error: HarmonyError | undefined) => void): void {
     if (this.deps.hostClock.now() - this.lastFreshMs <= maxStalenessMs) done(undefined)
     else this.barrier(timeoutMs, done)
   }
 
+  /** Raft's answer to a round. `index` is undefined if the round was refused. */
   onReadIndex(context: number, index: Index | undefined): void {
     const round = this.rounds.get(context)
     if (round === undefined) return
@@ -96,6 +129,7 @@ export class Reads {
     this.askSoon()
   }
 
+  /** Called regularly: fails the reads whose time is up. */
   tick(): void {
     const now = this.deps.clock.now()
     const late = (waiter: Waiter): boolean => waiter.deadlineMs <= now
@@ -111,7 +145,10 @@ export class Reads {
     this.drop(({ deadlineMs }) => deadlineMs <= dueMs, error)
   }
 
-  /** The replica starts a new history, in which the rounds of the old one are void. */
+  /**
+   * The replica has given up its log for another cluster's. Indexes of the old log mean nothing
+   * there, so all waiting reads ask again.
+   */
   restart(): void {
     for (const round of [...this.rounds.values(), ...this.applying]) this.gathering.push(...round.waiters)
     this.rounds.clear()

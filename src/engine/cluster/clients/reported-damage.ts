@@ -1,4 +1,7 @@
-/** Reads of clients that report the damaged pages they meet, also later in a snapshot. */
+/**
+ * Wraps the storage engine for clients' reads. A read that hits a corrupt page still fails, but the
+ * peer hears of it too, and can recover. Reads of snapshots are wrapped in the same way.
+ */
 import type { HarmonyError } from '../../../base/errors.ts'
 import type { Completion } from '../../../platform.ts'
 import type { GroupEngine } from '../../storage/engine.ts'

@@ -1,14 +1,20 @@
 /**
- * The leader's half of the order of writes. `writes.ts` has the client's half (WRITE6).
+ * Makes a client's *ordered* writes enter the log in the order of its calls, although many are in
+ * flight at once, and messages may be lost, returned or overtaken. This is the leader's half:
+ * `forwarding.ts` asks it before each append. `writes.ts` has the client's half (WRITE6). See
+ * docs/internals/cluster.md#the-order-of-writes.
  *
  * SEQ1  An ordered command names the unanswered write before it. The leader appends the command
- *       only if it has appended that write in this term. So a command that was lost, returned or
- *       is still in another lane holds up those behind it, and Raft keeps the order from there on.
- * SEQ2  The leader appends no ordered write that would have to be repeated, because the repetition
- *       would follow the writes behind it. That is an addition to a number that the leader guesses
- *       wrong, and a write that meets the lock of a transaction across spaces. Such a write waits
- *       for the decision, and comes before the next lock.
- * SEQ3  If an entry that is not applied yet leaves that in doubt, the command waits for it.
+ *       only if it has appended that write in this term. So a command that was lost, returned or is
+ *       still in a slower lane of the link holds up those behind it. Once they are in the log, Raft
+ *       keeps their order.
+ * SEQ2  The leader appends no ordered write that would be refused and sent again, because the
+ *       second attempt would land after later writes. There are two such cases: an addition to a
+ *       number whose value the leader predicts wrongly, and a write that meets the lock of a
+ *       transaction across spaces. The latter waits for the decision, and is appended before the
+ *       next lock is taken.
+ * SEQ3  If the leader cannot tell that yet, because it depends on an entry that is not applied, the
+ *       command waits until that entry is applied.
  */
 import type { Index, Term } from '../../../base/ids.ts'
 import { roughOps } from '../../raft-group/additions/addition.ts'
@@ -37,7 +43,7 @@ export class Sequencer {
   readonly term: Term
   /** For each session: the highest serial of its ordered commands. */
   private readonly serials = new Map<SessionId, number>()
-  /** The last entry that takes or releases locks. */
+  /** The index of the last appended entry that takes or releases locks. */
   private locksIndex = 0
 
   constructor(replica: Replica, term: Term) {
@@ -45,18 +51,21 @@ export class Sequencer {
     this.term = term
   }
 
-  /** SEQ1. @param after The serial of the write before; 0 if all of those have an answer. */
+  /**
+   * Whether the write before this command has been appended (SEQ1).
+   * @param after The serial of that write; 0 if all earlier ones have their answers.
+   */
   isNext({ session }: WritesCommand, after: number): boolean {
     return after <= (this.serials.get(session) ?? 0)
   }
 
-  /** SEQ3 */
+  /** Whether an entry that is not applied yet may make this command fail (SEQ3). */
   isInDoubt(command: WritesCommand): boolean {
     const { replica } = this
     return this.locksIndex > replica.applied || (isAdding(command) && !replica.foresees(command))
   }
 
-  /** SEQ2. The position of the first write that would meet a lock, or -1. */
+  /** The position of the first write that would meet a lock (SEQ2), or -1. */
   firstLocked({ writes }: WritesCommand): number {
     const { replica } = this
     return replica.prepared.undecidedCount === 0 ? -1 : writes.findIndex(write => lockOn(replica, write) !== undefined)

@@ -1,20 +1,23 @@
 /**
- * Notices what comes and goes between the last read of a transaction in several spaces and its
- * check there.
+ * Detects keys that are inserted and deleted again while a read-only transaction across spaces is
+ * being validated (an ABA problem).
  *
- * A key that still has its version has not changed since it was read. But where a key was absent,
- * or a range had no others, something may have been for a while. Each space is checked at a time of
- * its own, so a reader could miss what moves from one space to another and back.
+ * A key that still has its version has not changed since it was read. But a key that was absent,
+ * and is absent again, may have existed in between, and so may a key in a scanned range. Each space
+ * is validated at a different time. So if an item moves from one space to another and back, the
+ * reader could find it in neither and still pass both validations. Therefore such keys and ranges
+ * are watched from the transaction's last read until its validation.
  */
 import { keyText } from '../../../base/key-map.ts'
 import { overlap, rangeSpan, type Span } from '../../locks/spans.ts'
 import type { AppliedWrite } from '../../raft-group/state-machine/apply.ts'
 import type { Reads } from './guarded-reads.ts'
 
+/** The absent keys and the ranges that one transaction has read. */
 class Followed {
   private readonly absent: ReadonlySet<string>
   private readonly ranges: readonly Span[]
-  /** Something was written where nothing was read. */
+  /** One of the absent keys, or a key in one of the ranges, was written. */
   isWritten = false
 
   constructor({ checks, ranges }: Reads) {
@@ -30,7 +33,7 @@ class Followed {
 export class TransientWrites {
   private readonly followed = new Set<Followed>()
 
-  /** Returns a function that ends this, and says whether something was written there. */
+  /** Starts watching. The returned function stops it, and says whether a write was seen. */
   follow(reads: Reads): () => boolean {
     const one = new Followed(reads)
     this.followed.add(one)
@@ -50,7 +53,7 @@ export class TransientWrites {
     }
   }
 
-  /** Another state has replaced the present one, and what was written in between is unknown. */
+  /** A snapshot has replaced the state. The writes in between are unknown, so assume the worst. */
   replaced(): void {
     for (const one of this.followed) one.isWritten = true
   }

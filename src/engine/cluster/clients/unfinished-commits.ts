@@ -1,6 +1,8 @@
 /**
- * Finishes commits across spaces whose coordinator is gone, while this peer leads a group: carries
- * out what `two-phase-commit/resolver.ts` decides. One object for each group.
+ * Runs the resolver of one group while this peer leads it. The resolver
+ * (`two-phase-commit/resolver.ts`) finishes two-phase commits whose coordinator is gone. It is a
+ * pure state machine, and this file does its I/O: it sends the commands as writes, and feeds the
+ * results back.
  */
 import type { GroupId, Term } from '../../../base/ids.ts'
 import type { Clock } from '../../../platform.ts'
@@ -37,7 +39,7 @@ export class UnfinishedCommits {
     if (isIdle && this.term === undefined) return
     const status = isIdle ? undefined : replica.status()
     const term = status?.role === 'leader' ? status.term : undefined
-    // Answers to an earlier resolver are ignored.
+    // Each term starts with a new resolver. Late answers still go to the one that asked.
     if (term !== this.term) this.resolver = new Resolver()
     this.term = term
     if (replica === undefined || term === undefined) return

@@ -111,7 +111,7 @@ export class Watchers {
     }
     if (commits.length === 0) return
     this.recent.push(commits)
-    // A quarter at once, because what stays has to be moved each time.
+    // Evicts a quarter at once, because each eviction moves the rest of the array.
     if (this.recentBytes > recentBytesMax) this.forgetOldest(0.75 * recentBytesMax, 1)
     this.deps.commitBudget?.charge(this)
     for (const watcher of concerned) watcher.wake(commits)
@@ -121,6 +121,7 @@ export class Watchers {
     return this.recentBytes
   }
 
+  /** Evicts half of the cache. Called by the memory budget that it shares with other caches. */
   halve(): void {
     this.forgetOldest(this.recentBytes / 2, 0)
   }
@@ -170,8 +171,8 @@ export class Watchers {
   }
 
   /**
-   * An entry after which all commits newer than `since` are. Undefined if the recent commits do not
-   * tell, and the log has to be searched.
+   * An index such that all commits newer than `since` come after it. Undefined if the cache of
+   * recent commits does not go back that far, and the log has to be searched.
    */
   find(since: Timestamp): Index | undefined {
     if (this.all.size === 0 || since < this.recentSince) return undefined
@@ -202,6 +203,7 @@ export class Watchers {
     for (const run of due) run()
   }
 
+  /** Empties the cache of recent commits, which then starts at the applied state. */
   private forget(): void {
     this.recent = []
     this.recentBytes = 0
@@ -228,7 +230,9 @@ export class Watcher {
   private parked = false
   private isProgressRequested = false
   private why: HarmonyError | undefined
-  /** Incremented by each jump, which cancels the reads in progress. */
+  /**
+   * Incremented when the state is replaced or the watch ends, which cancels the reads in progress.
+   */
   private generation = 0
 
   constructor(owner: Watchers, ranges: readonly ByteRange[], from: Index | undefined, behind: Timestamp) {
@@ -282,6 +286,7 @@ export class Watcher {
     this.finish(why)
   }
 
+  /** The state was replaced, so the position means nothing. The next answer is a `resync`. */
   jump(): void {
     this.generation++
     this.lose()
@@ -353,6 +358,9 @@ export class Watcher {
     })
   }
 
+  /**
+   * The part of a commit that lies in the watched ranges; undefined if it has nothing new there.
+   */
   private within({ at, ops, transaction }: Commit): WatchedCommit | undefined {
     if (at <= this.behind) return undefined
     const mine = ops.filter(({ key }) => this.ranges.some(range => isInRange(key, range)))
@@ -362,7 +370,7 @@ export class Watcher {
 }
 
 export const bytesOf = (op: WriteOp): number => op.key.length + 32 + (op.type === 'put' ? op.value.length : 0)
-/** In memory. The objects of a small operation take more than its bytes. */
+/** The memory that a cached operation takes. For a small one, that is mostly object overhead. */
 const heldBytes = (op: WriteOp): number => bytesOf(op) + 600
 
 /** If a commit writes a key twice, keeps the last operation. */

@@ -1,6 +1,7 @@
 /**
- * The writes of one group in all sessions here: that of this process, and those of clients
- * (WRITE5).
+ * The write sessions of one group on this peer. A session numbers writes, so that each is executed
+ * once however often it is sent (`writes.ts`). This process has one of its own. A client that can
+ * outlive the process, such as another tab, brings its own (WRITE5).
  */
 import type { SessionId } from '../../raft-group/state-machine/command.ts'
 import { type WriteName, Writes, type WritesDeps } from './writes.ts'
@@ -19,7 +20,7 @@ export class WriteSessions {
     return [this.own, ...this.ofClients.values()]
   }
 
-  /** Takes a new write with this name. */
+  /** The session that sends a write with this name. Without a name, it is this process's own. */
   for(name: WriteName | undefined): Writes {
     if (name === undefined) return this.own
     const writes = this.ofClients.get(name.session) ?? new Writes(this.deps, name)
@@ -27,7 +28,7 @@ export class WriteSessions {
     return writes
   }
 
-  /** Takes the answers of a session. `own` ignores those of other peers. */
+  /** The receiver of a session's outcomes. For other peers' sessions `own`, which ignores them. */
   of(session: SessionId): Writes {
     return this.ofClients.get(session) ?? this.own
   }

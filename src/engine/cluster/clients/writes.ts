@@ -1,30 +1,50 @@
 /**
- * The client side of exactly-once writes. Every write of this process gets a serial in the
- * process's session. It is sent to the leader until this replica has applied it, and the caller
- * gets the outcome from there. Sending a write twice is harmless, because the state machine
- * executes each serial once (`raft-group/state-machine/sessions.ts`).
+ * Linearizable writes: each takes effect exactly once, at some moment between the call and its
+ * answer. Raft alone does not give that. If the leader dies before it answers, the client cannot
+ * know whether its write was committed. If it gives up, the write may be lost. If it sends the
+ * write again, the log may have it twice, and the second copy may undo another client's later
+ * write.
  *
- * Writes submitted in one event-loop turn go out together, in as few commands as can hold them
- * (`raft-group/state-machine/command.ts`).
+ * So each process opens a *session* in the log, and gives each write a *serial* number in it
+ * (Ongaro's thesis, 6.3). The replicated state machine executes a serial once, and answers further
+ * copies with the stored outcome (`raft-group/state-machine/sessions.ts`). This file is the client
+ * side, which can therefore resend freely:
  *
- * WRITE1  At most `inflightMax` writes or `inflightBytesMax` bytes are with the leader. The rest
- *       wait here in order, up to `queuedBytesMax`.
+ *   this peer sends put(x, 1) as serial 7     leader A commits it, and dies     x = 1
+ *   another client writes x = 2               new leader B commits it           x = 2
+ *   this peer resends serial 7                B commits it, but 7 is known      x = 2
+ *
+ * The caller is answered when *this peer's* replica has applied the write, so a local read sees it
+ * at once. Each command also carries a *floor*, the lowest serial without an answer. The state
+ * machine forgets the outcomes below it.
+ *
+ * A write moves through these collections. Those of one event-loop turn leave together, in as few
+ * commands (log entries) as can hold them. See docs/internals/cluster.md#writes.
+ *
+ *   queue     waits for the session to open, or for room in the window of writes in flight
+ *   pending   has its serial, and is sent until it is applied here or times out
+ *   busy      was refused because of a two-phase commit's lock, and returns to the queue later
+ *
+ * WRITE1  At most `inflightMax` writes or `inflightBytesMax` bytes are in flight. The rest wait
+ *         here in order, up to `queuedBytesMax`.
  * WRITE2  Each caller gets one answer: the outcome, or an error that says whether the write may
- *       still be committed.
- * WRITE3  A write that meets a lock of an undecided transaction (`busy`) is sent again, as a new
- *       one, until its time is over. Parts of a commit across spaces are not: the whole transaction
- *       starts again.
+ *         still be committed.
+ * WRITE3  A write that meets a lock of an undecided transaction (`busy`) is sent again under a new
+ *         serial, until its time is over. Parts of a commit across spaces are not: the whole
+ *         transaction starts again.
  * WRITE4  Nothing here survives a restart. The callers of a dead process get no answer, and its
- *       session expires.
- * WRITE5  A client that outlives this process owns a session, and names its writes (`WriteName`).
- *       Each such session has its own `Writes`, which never changes a name: a write that needs
- *       another one is answered with `busy`, `outdated` or `noSession`. These prove that it was not
- *       executed.
- * WRITE6  Ordered writes enter the log in the order of their serials. A command names the
- *       unanswered one before it, and the leader does the rest (`sequencer.ts`). A leader of 0.8 or
- *       older cannot, so it gets the next command only when the last one has its answer.
- * WRITE7  An ordered write waits for such a lock at the leader, and the later ones behind it may
- *       fill the window. The parts of commits across spaces then pass, because they release locks.
+ *         session expires.
+ * WRITE5  A client that outlives this process, such as another tab, owns a session and chooses its
+ *         serials (`WriteName`). Each such session has its own `Writes`, which never renumbers a
+ *         write. One that needs a new serial is answered with `busy`, `outdated` or `noSession`,
+ *         which prove that it was not executed.
+ * WRITE6  Ordered writes enter the log in the order of their serials. Each command names the
+ *         unanswered write before it, and the leader appends it only after that one
+ *         (`sequencer.ts`). A leader of 0.8 or older cannot do that, so it gets the next command
+ *         only when the last one has its answer.
+ * WRITE7  An ordered write that meets the lock of an undecided transaction waits at the leader, and
+ *         the writes behind it may fill the window. The writes of two-phase commit then bypass the
+ *         window, because they are what releases such locks.
  */
 
 import * as advice from '../../../base/advice.ts'
@@ -47,7 +67,10 @@ import { witnessIsFull } from '../witness/report.ts'
 
 const inflightMax = 1024
 const inflightBytesMax = 4 * 1024 * 1024
-/** A session forgets its oldest answers, and would then refuse a write that has waited. */
+/**
+ * The largest gap between pending serials. A session stores a limited number of outcomes, and would
+ * refuse a write as `stale` if too many later ones had passed it.
+ */
 const serialSpanMax = outcomesPerSessionMax / 2
 /** The serial of a write of this process until it leaves the queue. */
 const noSerial = -1
@@ -64,14 +87,17 @@ const returnedPauseMs = 5
 const busyPauseMs = 100
 /** A batch closes after this many microtasks without another write. */
 const quietStepsMax = 6
-/** A limit up to this one is never extended. The default limit of a large write is above it. */
+/** A timeout up to this is never extended by `deadlineOf`. A large write's default is longer. */
 export const strictTimeoutMsMax = 10_000
-/** To the leader and back at 32 kbit/s. */
+/** The slowest transfer that a large write waits for: to the leader and back at 32 kbit/s. */
 const slowestBytesPerMs = 2
 
 export type WriteOutcome = Outcome | AdditionOutcome
 
-/** `sum`: of the first number that the write adds to, if this peer has just applied the write. */
+/**
+ * `sum`: the new value of the first number that the write adds to. It is known only if this peer
+ * has just applied the write.
+ */
 export type WriteResult =
   | { readonly outcome: WriteOutcome; readonly sum?: Integer | undefined }
   | { readonly error: HarmonyError }
@@ -79,7 +105,7 @@ export type WriteResult =
 /** The identity of a write in the session of a client (WRITE5). */
 export interface WriteName {
   readonly session: SessionId
-  /** 0 is no write: it opens the session. */
+  /** Serial 0 stands for the request that opens the session. */
   readonly serial: number
   /** The client waits for no answer below this serial. */
   readonly floor: number
@@ -89,9 +115,12 @@ export interface WriteName {
 
 /** The changes that a client submits together; all or none of them take effect. */
 export interface WriteRequest extends Omit<Write, 'serial'> {
-  /** Must not be made in another history, even if it has no condition that depends on this one. */
+  /**
+   * The write must fail if this peer gives up its data to join another cluster, even if it has no
+   * condition on that data.
+   */
   readonly isBound?: boolean | undefined
-  /** WRITE6. Only for a write without a phase. */
+  /** Keeps its order among the session's ordered writes (WRITE6). Only for one without a phase. */
   readonly isOrdered?: boolean | undefined
   readonly name?: WriteName | undefined
 }
@@ -107,9 +136,12 @@ interface Pending extends Write, WriteRequest {
   sent: Sent | undefined
   /** Sent at least once. After that, a missing answer does not prove that the write failed. */
   everSent: boolean
-  /** It may have been executed in an entry that this replica does not apply while it waits. */
+  /**
+   * It may have been executed without this object seeing it: by way of an earlier process, or in
+   * entries that a snapshot has skipped.
+   */
   mayBeMissed: boolean
-  /** Copies that were sent, and that no leader has returned. */
+  /** The number of copies that were sent and not returned by a leader. Each may be executed. */
   copies: number
 }
 
@@ -129,8 +161,10 @@ export interface WritesDeps {
   readonly clock: Clock
   readonly random: Random
   /**
-   * Passes a command to the leader. `serial` is that of the first write in it; 0: there is none.
-   * @param after Only for an ordered command, and a leader that keeps the order (SEQ1).
+   * Passes a command to the leader.
+   * @param serial That of the command's first write; 0 if it has none.
+   * @param after The serial of the unanswered ordered write before it, or 0. Only for an ordered
+   *   command, and a leader that keeps the order (SEQ1).
    */
   post(session: SessionId, serial: number, command: Command, after?: number): PostResult
   /** False for a leader of 0.8 or older. */
@@ -146,7 +180,7 @@ export interface WritesDeps {
    * else after that time.
    */
   whenDecided(id: string, limitMs: number, run: () => void): void
-  /** Why its decision cannot come now; undefined if it can. */
+  /** Why this undecided transaction cannot be decided now; undefined if it can. */
   obstacleTo(id: string): HarmonyError | undefined
 }
 
@@ -179,8 +213,8 @@ export class Writes {
     this.clientFloor = first?.floor
   }
 
-  /** 32 random bits of this life of the process. */
-  get lifeNumber(): number {
+  /** 32 random bits that tell this run of the peer from earlier ones. */
+  get runId(): number {
     return Number.parseInt(this.session.slice(0, 8), 16)
   }
   isOf(session: SessionId): boolean {
@@ -282,7 +316,8 @@ export class Writes {
       // The leader may have split the command, and taken its other writes.
       if (reason === 'quota' ? write.serial !== serial : write.serial < serial) continue
       this.unsend(write)
-      // A write with fewer copies was not in the first command, which may be the returned one.
+      // It is unknown which copy was returned. A write with fewer copies was not in the earliest
+      // command, so its own copy may still be in flight.
       if (write.copies >= copies) write.copies--
       const error = finalRefusal(reason, mayBeExecuted(write)) ?? this.obstacleTo(write)
       if (error !== undefined) this.fail(write, error)
@@ -307,8 +342,9 @@ export class Writes {
   }
 
   /**
-   * A snapshot has replaced the state. The writes that it includes get their answers now. After the
-   * end of the group, the caller could not tell them from those that were not executed.
+   * A snapshot has replaced the state, so its entries are never applied here. Answers the writes
+   * that it includes from the session's stored outcomes. That cannot wait for a resend: if the
+   * group ends first, their callers could not tell them from writes that were not executed.
    */
   installed(answersOf: (session: SessionId) => ReadonlyMap<number, Outcome> | undefined): void {
     const answers = answersOf(this.session)
@@ -323,6 +359,7 @@ export class Writes {
     this.applied(this.session, found)
   }
 
+  /** This replica has applied these writes: answers their callers. */
   applied(session: SessionId, writes: readonly Answer[]): void {
     if (session !== this.session) return
     for (const applied of writes) {
@@ -345,7 +382,9 @@ export class Writes {
     if (undecided !== undefined) return this.answer(write, { type: 'busy', by: undecided })
     if (outcome.type !== 'conflict') return this.answer(write, outcome, ops?.[0] && numberAfter(ops[0]))
     const meaning = meaningOf(write, additions, outcome, marker)
-    // A refused settlement has rolled its transaction back (SET1), so all of that starts again.
+    // `outdated`: the leader added to a number that has changed since, so the write is repeated.
+    // That cannot be done for a client's serial (WRITE5), nor for the home's commit, whose refusal
+    // has aborted its transaction (SET1).
     if (meaning.type !== 'outdated' || this.clientFloor !== undefined || write.phase?.type === 'decideAtHome')
       return this.answer(write, meaning)
     this.remove(write)
@@ -365,7 +404,10 @@ export class Writes {
     else write.done(sum === undefined ? { outcome } : { outcome, sum })
   }
 
-  /** The write was not executed. Its serial has an answer, so it needs another one. */
+  /**
+   * Resends a `busy` write after the decision about the transaction `by`, or after a pause. The
+   * refusal is stored under its serial, so it needs a new one (WRITE3).
+   */
   private sendLater(write: Pending, by: string): void {
     this.busy.add(write)
     this.deps.whenDecided(by, busyPauseMs, () => {
@@ -379,13 +421,19 @@ export class Writes {
     })
   }
 
-  /** Why a write that the leader has returned cannot get past a lock, as long as that holds. */
+  /**
+   * The error for a returned ordered write that meets a lock which cannot be released now, because
+   * the lock's home has no quorum. Undefined: the write is sent again.
+   */
   private obstacleTo(write: Pending): HarmonyError | undefined {
     const by = write.isOrdered && !mayBeExecuted(write) ? this.deps.lockOn(write) : undefined
     return by === undefined ? undefined : this.deps.obstacleTo(by)
   }
 
-  /** Fails every write with `why`, which receives whether the write ever left this peer. */
+  /**
+   * Fails the writes whose deadline is `dueMs` or earlier; by default, all.
+   * @param why Receives whether the write ever left this peer.
+   */
   failAll(why: (everSent: boolean) => HarmonyError, dueMs = Number.POSITIVE_INFINITY): void {
     const due = [...this.pending, ...this.queue].filter(({ deadlineMs }) => deadlineMs <= dueMs)
     this.failEach(due, write => why(write.everSent))
@@ -393,10 +441,10 @@ export class Writes {
   }
 
   /**
-   * The replica starts a new history. Writes without an answer were not executed there, so they are
-   * sent again. Those that depend on the old history fail: conditions, because the same versions
-   * name other data in the new one, and parts of transactions across spaces, whose other parts are
-   * gone.
+   * The replica has given up its data and log, and starts with those of another cluster (a new
+   * *history*). Writes without an answer were not executed there, so they are sent again. Those
+   * that depend on the old history fail: conditional writes, because the same versions name other
+   * data now, and parts of transactions across spaces, whose other parts are gone.
    */
   restart(): void {
     const old = [...this.pending, ...this.queue, ...this.busy].filter(
@@ -407,7 +455,7 @@ export class Writes {
   }
 
   private restartSession(): void {
-    // The writes of a client's session learn from the new history that it is gone.
+    // A client's session keeps its id. The new history answers its writes with `noSession`.
     if (this.clientFloor === undefined) {
       this.session = randomId(this.deps.random)
       this.sessionOpen = false
@@ -431,13 +479,15 @@ export class Writes {
     for (const write of sent) {
       write.everSent = opened
       // A write with an idempotency key is executed at most once in any session, so it can be
-      // resent. The home of a transaction across spaces answers in another way.
+      // resent. Writes with a phase are not resent: the home of a two-phase commit does not answer
+      // a used key with the stored outcome, but by the rules of its decision records.
       if (opened && (write.idempotencyKey === undefined || write.phase !== undefined))
         this.fail(write, unknownError('its session expired, after thousands of newer ones'))
     }
     this.pump()
   }
 
+  /** Moves writes from the queue into the window, and sends all that are due. */
   private pump(): void {
     if (this.queue.length === 0 && !this.unsent) return
     if (!this.sessionOpen) return this.openSession()
@@ -452,7 +502,7 @@ export class Writes {
     this.unsent = !this.send(going)
   }
 
-  /** WRITE7 */
+  /** Whether the oldest pending ordered write meets an undecided transaction's lock (WRITE7). */
   private get isLocked(): boolean {
     for (const write of this.pending) if (write.isOrdered) return this.deps.lockOn(write) !== undefined
     return false
@@ -491,7 +541,7 @@ export class Writes {
     }
   }
 
-  /** The first write does this, unless a caller has done it ahead. */
+  /** Opens the session. The first write does that, but an earlier call saves it a round trip. */
   openSession(): void {
     if (this.sessionOpen || this.sessionSentAtMs !== undefined) return
     const { session } = this
@@ -507,7 +557,7 @@ export class Writes {
     const keepsOrder = this.deps.leaderKeepsOrder()
     const last = this.inTurn(unsent, keepsOrder).at(-1)?.serial ?? 0
     const due = unsent.filter(({ isOrdered, serial }) => !isOrdered || serial <= last)
-    // The ordered ones must then be one command.
+    // A leader that keeps no order must get the ordered writes in one command, so they go first.
     const writes = keepsOrder ? due : due.sort((a, b) => Number(b.isOrdered) - Number(a.isOrdered))
     for (let from = 0; from < writes.length; ) {
       const sent = { atMs, writes: writes.slice(from, commandEnd(writes, from, keepsOrder)) }
@@ -531,7 +581,8 @@ export class Writes {
     const ordered = unsent.filter(({ isOrdered }) => isOrdered)
     const [first] = ordered
     if (first === undefined) return ordered
-    // A leader that has returned a write would do so again, until it has the one before.
+    // Wait for the answer to the write before, if the leader keeps no order or if this is a resend.
+    // The leader would keep returning a resent write until it has the one before.
     if ((!keepsOrder || first.everSent) && this.before(first) !== undefined) return []
     const end = ordered.findIndex((write, at) => at > 0 && this.before(write) !== ordered[at - 1])
     const free = end < 0 ? ordered : ordered.slice(0, end)
@@ -552,7 +603,7 @@ export class Writes {
     this.unsent = true
   }
 
-  /** In one pass over the queue, which may have hundreds of thousands of writes. */
+  /** Fails many writes in one pass over the queue, which may have hundreds of thousands. */
   private failEach(writes: readonly Pending[], errorOf: (write: Pending) => HarmonyError): void {
     if (writes.length === 0) return
     const failed = new Set(writes)
@@ -594,14 +645,20 @@ export function bytesOf({ ops, additions, checks, ranges }: WriteRequest): numbe
   return bytes
 }
 
-/** Whether the write means nothing in another history. */
+/** Whether the write depends on this cluster's data, and so must not be made in another cluster. */
 export const needsHistory = (write: Pick<WriteRequest, 'checks' | 'ranges' | 'isBound'>): boolean =>
   write.isBound === true || hasFound(write)
 
-/** The window of a relay hides the progress of 512 KiB. This is their time at 128 kbit/s. */
+/**
+ * Extra time for a large write. A relay buffers up to 512 KiB, whose progress the sender cannot
+ * see. This is how long those bytes take at 128 kbit/s.
+ */
 export const hiddenMs = (bytes: number): number => (bytes < commandBytesMax ? 0 : Math.min(bytes, 512 * 1024) / 16)
 
-/** The limit of a large write counts from the last progress. That may be of other traffic, too. */
+/**
+ * The timeout of a large write counts from the last progress of its transfer. That progress may
+ * belong to other traffic, so `slowestBytesPerMs` caps the extension.
+ */
 function deadlineOf({ deadlineMs, timeoutMs, bytes, everSent }: Pending, progressMs: number): number {
   if (!everSent || bytes < commandBytesMax || timeoutMs <= strictTimeoutMsMax) return deadlineMs
   return Math.min(
@@ -615,8 +672,8 @@ const isPart = ({ phase }: Pending): boolean => isAcrossSpaces(phase)
 const mayBeExecuted = ({ copies, mayBeMissed }: Pending): boolean => copies > 0 || mayBeMissed
 
 /**
- * The end of the command that starts with writes[from].
- * @param keepsOrder If not, an ordered command is the only one under way, and may fill the window.
+ * The index after the last write of the command that starts with `writes[from]`.
+ * @param keepsOrder If false, only one ordered command is in flight, so it may fill the window.
  */
 function commandEnd(writes: readonly Pending[], from: number, keepsOrder: boolean): number {
   const first = writes[from] as Pending
@@ -633,7 +690,7 @@ function commandEnd(writes: readonly Pending[], from: number, keepsOrder: boolea
   return to
 }
 
-/** Undefined: the write is sent again. */
+/** The error for a write that the leader returned for good. Undefined: it is sent again. */
 function finalRefusal(reason: ReturnReason, maybeCommitted: boolean): HarmonyError | undefined {
   if (reason === 'quota')
     return withDetails(new HarmonyError('QUOTA', witnessIsFull, { maybeCommitted }), { limit: 'bytes' })

@@ -1,7 +1,8 @@
 /**
- * Commits transactions across spaces for this peer's clients: sends the coordinator's commands
- * (`two-phase-commit/coordinator.ts`) as writes of the groups, and returns their results to it.
- * Each write is repeated until its group answers or its time is up (`writes.ts`).
+ * Runs two-phase commit for the transactions of this peer's clients. The coordinator
+ * (`two-phase-commit/coordinator.ts`) is a pure state machine, and this file does its I/O: it turns
+ * each command into a write to a Raft group, and feeds the result back. Each write is resent until
+ * its group answers or its time is up (`clients/writes.ts`).
  */
 import { HarmonyError } from '../../../base/errors.ts'
 import type { GroupId, Timestamp } from '../../../base/ids.ts'
@@ -23,27 +24,34 @@ import {
 } from '../clients/commit-requests.ts'
 import type { WriteRequest, WriteResult } from '../clients/writes.ts'
 
-/** After that, the leaders finish a transaction that was decided (`unfinished-commits.ts`). */
+/**
+ * The timeout of the writes that the caller does not wait for. After it, the groups' leaders finish
+ * the transaction (`clients/unfinished-commits.ts`).
+ */
 const tellTimeoutMs = 5000
-/** How long the end of a commit waits for another commit with the same home, to travel with it. */
+/**
+ * How long a `forget` waits to piggyback on the next commit at the same home. After that it gets a
+ * log entry of its own.
+ */
 const forgetAfterMs = 1000
-/** Rule of the format: a home remembers no more commits than this. */
+/** The most ids in one `forget`. The home's resolver forgets the commits that do not fit. */
 const forgetIdsMax = 1024
 
+/** A transaction across spaces, split into one part for each space. */
 export interface AcrossSpaces {
-  /** May be empty: the home decides anyway. */
+  /** The part in the space that records the decision. It may have no reads and no writes. */
   readonly home: Part
-  /** At least one. */
+  /** The parts of the participants; at least one. */
   readonly others: readonly Part[]
   readonly idempotencyKey: string | undefined
-  /** The home's part is this transaction, which a user has prepared. */
+  /** If a user has prepared the transaction earlier: the id under which the home holds its part. */
   readonly held?: string | undefined
 }
 
-/** A moment in which several groups do not change. */
+/** What `freeze` locks, and what it does while the locks are held. */
 export interface Moment {
   readonly groups: readonly GroupId[]
-  /** Called once in each group while nothing changes there. */
+  /** Called once for each group, when it is locked. `next(false)` aborts the freeze. */
   look(group: GroupId, next: (isDone: boolean) => void): void
 }
 
@@ -57,6 +65,7 @@ export interface CoordinatorDriverDeps {
   onCommitted(id: string, others: readonly GroupId[]): void
 }
 
+/** Commits that wait for their `forget`, and since when the oldest one does. */
 interface Applied {
   readonly sinceMs: number
   readonly ids: string[]
@@ -71,16 +80,19 @@ export class CoordinatorDriver {
     this.deps = deps
   }
 
-  /** @param done Receives the home's answer, or the refusal of the part that is named with it. */
+  /**
+   * @param done Receives the home's answer, or a part's refusal, and the part that it came from.
+   */
   commit(transaction: AcrossSpaces, timeoutMs: number, done: (result: WriteResult, part: Part) => void): void {
     this.run(transaction, undefined, timeoutMs, done)
   }
 
   /**
-   * Looks at several groups at one moment: a transaction without writes joins them all and keeps
-   * everything as it is. Writes wait meanwhile, and none of them fails.
-   * @param done Receives false if the moment passed before `look` was done everywhere. Then try
-   *   again.
+   * Runs `moment.look` on several groups as of one instant. A transaction without writes prepares
+   * in all of them, with a shared lock on every key. Its commit proves that all groups were locked
+   * at the same time. Other writes wait for it instead of failing.
+   * @param done Receives false if the transaction was aborted before `look` was done everywhere.
+   *   The caller then tries again.
    */
   freeze(home: GroupId, moment: Moment, timeoutMs: number, done: (result: boolean | HarmonyError) => void): void {
     const part = (group: GroupId): Part => ({ group, checks: [], ranges: [], ops: [] })
@@ -98,7 +110,8 @@ export class CoordinatorDriver {
   ): void {
     const { clock, random } = this.deps
     const id = randomId(random)
-    // Before the first `prepare`, so that no rollback of this transaction can be older.
+    // Read before the first prepare, so that any abort of this transaction in the home's log is
+    // newer. The home needs that to recognize a commit whose abort it may have forgotten (SET3).
     const startTimestamp = this.deps.newest(home.group)
     const deadlineMs = clock.now() + timeoutMs
     const coordinator = new Coordinator(others.map(({ group }) => group))
@@ -160,11 +173,11 @@ export class CoordinatorDriver {
         }
       }
     }
-    // No answer follows from the beginning, which has no result yet.
+    // `start` returns only prepares, so the placeholder result never reaches the caller.
     run(coordinator.start(), noResult, home)
   }
 
-  /** Called regularly. */
+  /** Called regularly. Sends the `forget`s that found no commit to piggyback on. */
   tick(): void {
     const nowMs = this.deps.clock.now()
     for (const [home, { sinceMs }] of this.applied) {
@@ -189,7 +202,11 @@ export class CoordinatorDriver {
 
 const noResult: WriteResult = { outcome: { type: 'unknown' } }
 
-/** A participant that may have prepared is rolled back, so nothing is committed. */
+/**
+ * The caller's result for an aborted transaction. A prepare that timed out reports
+ * `maybeCommitted`, but the home was never asked to commit, so it is certain that nothing was
+ * written.
+ */
 export function refused(result: WriteResult): WriteResult {
   if (!('error' in result) || !result.error.maybeCommitted) return result
   const message = 'a space of the transaction did not answer in time; nothing was written. Try again'

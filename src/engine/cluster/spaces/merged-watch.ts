@@ -1,19 +1,22 @@
 /**
- * One watch on several spaces. The commits of each space arrive in its order, and are counted by
- * its own versions. Between spaces there is no order.
+ * Merges the watches on several spaces into one stream. The commits of each space arrive in its own
+ * order, with its own versions. Between spaces there is no order.
  *
- * If it is `whole`, it delivers all watched parts of a transaction across spaces together. A part
- * waits until every other space has delivered its own, or is known to have none:
+ * A transaction across spaces appears as one commit, a *part*, in each space that it wrote. If the
+ * watch is `whole`, it delivers all watched parts together, so that the consumer never sees half a
+ * transaction. A part is then buffered until every other space has produced its own, or is known to
+ * have none.
  *
  * MERGE1  A space has no further part of a committed transaction once its replica has applied the
- *        decision (`Clients.whenSettled`), and the watch there has delivered everything up to then.
+ *         decision (`Clients.whenDecided`), and the watch there has delivered everything up to
+ *         then.
  * MERGE2  Two transactions may take effect in opposite orders in two spaces, if they do not depend
- *        on each other. Then they are delivered together, so that no space's order changes.
- * MERGE3  What waits takes memory. If that is too much, the watch goes on with a `resync` of the
- *        spaces concerned.
+ *         on each other. Then they are delivered together, so that no space's order changes.
+ * MERGE3  The buffer is bounded. If it overflows, its commits are replaced by a `resync` of their
+ *         spaces, which tells the consumer to read them again.
  * MERGE4  Nothing waits for a space that has lost its majority while others have theirs. Its parts
- *        arrive by themselves, once it is back. If no space has a majority, this peer is probably
- *        cut off, and everything waits.
+ *         are delivered separately, once it is back. If no space has a majority, this peer is
+ *         probably cut off, and everything waits.
  */
 import { HarmonyError } from '../../../base/errors.ts'
 import type { Clock } from '../../../platform.ts'
@@ -30,16 +33,16 @@ export interface MergedCommit extends WatchedCommit {
 
 export interface MergedSource {
   readonly watching: Watching
-  readonly clients: Pick<DataClients, 'whenSettled'>
+  readonly clients: Pick<DataClients, 'whenDecided'>
 }
 
 type Next = (result: readonly MergedCommit[] | HarmonyError) => void
 
-const settledTimeoutMs = 5000
+const decidedTimeoutMs = 5000
 const againAfterMs = 250
 /**
- * After a break in the network, spaces find their leaders one after the other. So one is only left
- * out after this many looks, `againAfterMs` apart, that find a majority elsewhere and none in it.
+ * After a network outage, the spaces find their leaders one after the other. So a space is left out
+ * only after this many probes, `againAfterMs` apart, found a majority elsewhere but none in it.
  */
 const looksMax = 12
 const heldCommitsMax = 4096
@@ -50,11 +53,13 @@ interface Source extends MergedSource {
   /** Received, but not delivered yet. */
   commits: WatchedCommit[]
   isAsked: boolean
-  /** Transactions that are settled here, whose part may still be on its way to the watch. */
-  readonly settled: Set<string>
-  /** It may have lost its majority. Further looks will tell (MERGE4). */
+  /**
+   * Transactions that are decided in this space, but whose part may not have left its watch yet.
+   */
+  readonly decided: Set<string>
+  /** The space may have lost its majority, and is being probed (MERGE4). */
   isDoubted: boolean
-  /** MERGE4 */
+  /** The space has lost its majority, so no transaction waits for its part (MERGE4). */
   isLeftOut: boolean
 }
 
@@ -72,7 +77,7 @@ export class MergedWatch {
 
   constructor(sources: readonly MergedSource[], isWhole: boolean, clock: Pick<Clock, 'after'>) {
     this.sources = sources.map((source, number) => {
-      return { ...source, number, commits: [], isAsked: false, settled: new Set(), isDoubted: false, isLeftOut: false }
+      return { ...source, number, commits: [], isAsked: false, decided: new Set(), isDoubted: false, isLeftOut: false }
     })
     this.isWhole = isWhole
     this.clock = clock
@@ -124,20 +129,21 @@ export class MergedWatch {
     let hasArrived = false
     for (const source of this.sources) {
       if (this.why !== undefined) return false
-      // What is behind a part that waits may be the part that another space waits for.
+      // Keep reading from a space with buffered commits while parts are missing: one of those parts
+      // may come later in its stream.
       if (source.isAsked || (source.commits.length > 0 && this.missing.size === 0)) continue
       source.isAsked = true
-      const settled = [...source.settled]
+      const decided = [...source.decided]
       source.watching.next(result => {
         source.isAsked = false
         if (this.why !== undefined) return
         if (result instanceof HarmonyError) return this.end(result)
         hasArrived = true
-        if (result.length === 0) for (const id of settled) this.rule(id, source)
+        if (result.length === 0) for (const id of decided) this.stopWaitingFor(id, source)
         for (const commit of result) this.take(source, commit)
         this.advance()
       })
-      if (settled.length > 0) source.watching.requestProgress()
+      if (decided.length > 0) source.watching.requestProgress()
     }
     return hasArrived
   }
@@ -150,35 +156,41 @@ export class MergedWatch {
     const { transaction: id } = commit
     if (id !== undefined) {
       if (!this.missing.has(id)) this.expect(id)
-      this.rule(id, source)
+      this.stopWaitingFor(id, source)
     }
     if (this.heldCommits > heldCommitsMax || this.heldBytes > heldBytesMax) this.giveUp()
   }
 
+  /** The first part of a transaction has arrived: finds out which other spaces have one. */
   private expect(id: string): void {
     const missing = new Set(this.sources.filter(({ isLeftOut }) => !isLeftOut))
     this.missing.set(id, missing)
     const ask = (source: Source): void => {
       if (!this.missing.get(id)?.has(source)) return
-      source.clients.whenSettled(id, settledTimeoutMs, error => {
+      source.clients.whenDecided(id, decidedTimeoutMs, error => {
         if (!this.missing.get(id)?.has(source)) return
         if (error !== undefined) {
           if (error.code === 'NO_QUORUM') this.doubt(source, id)
           return void this.clock.after(againAfterMs, () => ask(source))
         }
-        source.settled.add(id)
-        // A call that began before says nothing about this transaction.
+        source.decided.add(id)
+        // Only an empty answer to a `next` that begins from now on proves that there is no part
+        // (MERGE1). So end the one that is in progress.
         if (source.isAsked) source.watching.requestProgress()
         else this.advance()
       })
     }
-    // Most parts arrive together, and need no question.
+    // Parts usually arrive together, so wait a turn before asking the spaces.
     this.clock.after(0, () => {
       for (const source of missing) ask(source)
     })
   }
 
-  /** @param id Of any transaction that has happened. */
+  /**
+   * Probes a space that has reported `NO_QUORUM` until it answers otherwise, and leaves it out if
+   * other spaces keep answering meanwhile (MERGE4).
+   * @param id Any committed transaction: waiting for its decision serves as the probe.
+   */
   private doubt(source: Source, id: string): void {
     if (source.isDoubted) return
     source.isDoubted = true
@@ -188,7 +200,7 @@ export class MergedWatch {
         looks = 0
         return void this.clock.after(againAfterMs, look)
       }
-      other.clients.whenSettled(id, settledTimeoutMs, error => {
+      other.clients.whenDecided(id, decidedTimeoutMs, error => {
         if (error !== undefined) return lookElsewhere(rest)
         if (++looks === looksMax) this.leaveOut(source)
         this.clock.after(againAfterMs, look)
@@ -196,7 +208,7 @@ export class MergedWatch {
     }
     const look = (): void => {
       if (this.why !== undefined) return
-      source.clients.whenSettled(id, settledTimeoutMs, error => {
+      source.clients.whenDecided(id, decidedTimeoutMs, error => {
         if (error?.code === 'NO_QUORUM') return lookElsewhere(this.sources.filter(one => one !== source))
         source.isDoubted = false
         source.isLeftOut = false
@@ -208,13 +220,13 @@ export class MergedWatch {
   private leaveOut(source: Source): void {
     if (source.isLeftOut || this.why !== undefined) return
     source.isLeftOut = true
-    for (const id of this.missing.keys()) this.rule(id, source)
+    for (const id of this.missing.keys()) this.stopWaitingFor(id, source)
     this.advance()
   }
 
   /** The space has delivered its part of the transaction, or has none. */
-  private rule(id: string, source: Source): void {
-    source.settled.delete(id)
+  private stopWaitingFor(id: string, source: Source): void {
+    source.decided.delete(id)
     this.missing.get(id)?.delete(source)
   }
 
@@ -267,11 +279,11 @@ export class MergedWatch {
     }
   }
 
-  /** MERGE3 */
+  /** The buffer has overflowed: replaces each space's buffered commits by a `resync` (MERGE3). */
   private giveUp(): void {
     for (const source of this.sources) {
       const last = source.commits.at(-1)
-      source.settled.clear()
+      source.decided.clear()
       source.commits = last === undefined ? [] : [{ at: last.at, ops: [], resync: true }]
     }
     this.missing.clear()

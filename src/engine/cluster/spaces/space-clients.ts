@@ -1,7 +1,8 @@
 /**
- * The operations of this process on a space with a name. The space need not exist: then reads find
- * nothing, and the first write creates it. If it is dropped, operations continue with what follows
- * it under the same name.
+ * The operations of this process on a space, addressed by its name. Each call looks up the space's
+ * present Raft group, and passes on to that group's `Clients`. The space need not exist: reads then
+ * find nothing, and the first write creates it. If the space is dropped during a call, the call
+ * starts again, and finds no space or a new one of the same name.
  */
 import type { ByteRange } from '../../../base/bytes.ts'
 import { databaseClosed, HarmonyError } from '../../../base/errors.ts'
@@ -22,7 +23,9 @@ import { endSpace, type SpaceEndDeps } from './space-end.ts'
 import type { DirectoryChanges } from './space-list-changes.ts'
 import { SpaceWatch, type WatchedSpace } from './space-watch.ts'
 
-/** What a user of one space needs. */
+/**
+ * The operations on one space. `Clients` has them for space 0, and `SpaceClients` for the others.
+ */
 export type DataClients = Pick<
   Clients,
   | 'stateTimestamp'
@@ -39,7 +42,7 @@ export type DataClients = Pick<
   | 'unlock'
   | 'watch'
   | 'areCurrent'
-  | 'whenSettled'
+  | 'whenDecided'
   | 'calm'
 >
 
@@ -63,9 +66,9 @@ const emptySnapshot: EngineSnapshot = {
   release: () => {},
 }
 
-/** The spaces of a peer, as one of them sees the others. */
+/** What one space needs from the peer's `Spaces`. */
 export interface SpaceClientsDeps extends SpaceEndDeps {
-  /** Of space 0. */
+  /** The operations on space 0, which has the directory. */
   readonly home: DataClients
   readonly changes: Pick<DirectoryChanges, 'create' | 'remove'>
   /** Changes whenever a space or its group comes or goes. */
@@ -91,7 +94,7 @@ interface Locking {
 export class SpaceClients implements DataClients, WatchedSpace {
   private readonly name: Uint8Array
   private readonly deps: SpaceClientsDeps
-  /** As of `revision`. */
+  /** The space's group, cached until `deps.revision` differs from `revision`. */
   private group: Group | undefined
   private revision = -1
   /** Callers that wait until the space is created. */
@@ -99,7 +102,7 @@ export class SpaceClients implements DataClients, WatchedSpace {
   /** Locks that wait until the space is created. */
   private readonly locking = new Set<Locking>()
 
-  /** @param name Encoded. */
+  /** @param name The space's name, encoded as in its row. */
   constructor(name: Uint8Array, deps: SpaceClientsDeps) {
     this.name = name
     this.deps = deps
@@ -166,7 +169,7 @@ export class SpaceClients implements DataClients, WatchedSpace {
           leftMs,
           taken => {
             if (!group.isOver || taken instanceof HarmonyError) return next(taken)
-            // Another one follows, and no caller would release this one.
+            // The read starts again with another snapshot, so no caller would release this one.
             taken.snapshot.release()
             next(new HarmonyError('TIMEOUT', 'this space was dropped while it was read; try again'))
           },
@@ -181,21 +184,22 @@ export class SpaceClients implements DataClients, WatchedSpace {
   }
 
   areCurrent(reads: Reads, timeoutMs: number, done: (result: boolean | HarmonyError) => void): void {
-    // A space that came and went has raised the number of the next one.
+    // An absent space is identified by the next group number, which rises if a space is created and
+    // dropped again in between.
     const markOf = (group: Group | undefined) => group ?? this.deps.directory.spaces.next
     const mark = markOf(this.present)
     this.reading({ consistency: 'linearizable' }, timeoutMs, done, (group, leftMs, next) => {
-      // The space was created or dropped, and no watcher has seen what came and went there.
+      // A space was created or dropped meanwhile, and nothing has watched it for transient writes.
       if (markOf(group) !== mark) done(false)
       else if (group === undefined) done(!hasFound(reads))
       else group.clients.areCurrent(reads, leftMs, next)
     })
   }
 
-  whenSettled(id: string, timeoutMs: number, done: Done): void {
+  whenDecided(id: string, timeoutMs: number, done: Done): void {
     this.reading<undefined>({ consistency: 'linearizable' }, timeoutMs, done, (group, leftMs, next) => {
       if (group === undefined) done(undefined)
-      else group.clients.whenSettled(id, leftMs, next)
+      else group.clients.whenDecided(id, leftMs, next)
     })
   }
 
@@ -362,7 +366,7 @@ export class SpaceClients implements DataClients, WatchedSpace {
     else this.findNewest(level, byMs, done)
   }
 
-  /** As the list of spaces says at this level. */
+  /** Looks the space up in the directory, after a read barrier of this level in space 0. */
   private findNewest(level: ReadLevel, byMs: number, done: (found: Found) => void): void {
     const { deps } = this
     deps.home.read(
@@ -379,7 +383,9 @@ export class SpaceClients implements DataClients, WatchedSpace {
     )
   }
 
-  /** The space exists, and its group is about to start here. */
+  /**
+   * Waits until the group of a listed space has started here and caught up, or the space is gone.
+   */
   private whenRunning(byMs: number, done: (found: Found) => void): void {
     const { clientClock: clock } = this.deps
     let stopLooking: Cancel | undefined
@@ -419,7 +425,7 @@ export class SpaceClients implements DataClients, WatchedSpace {
       this.creating = undefined
       const isLate = found instanceof HarmonyError && found.code === 'TIMEOUT'
       for (const one of waiting) {
-        // It was the time of the first one that has run out.
+        // The attempt ran with the first caller's deadline. Callers with time left try again.
         if (isLate && one.byMs > Math.max(byMs, this.deps.clientClock.now())) this.create(one.byMs, one.done)
         else one.done(found)
       }

@@ -1,9 +1,11 @@
 /**
- * Ends a space that is dropped (SPACE3 in `cluster/spaces/spaces.ts`).
+ * Drops a space: appends a last entry to the space's own log, and then removes its row from the
+ * directory (SPACE3 in `spaces.ts`).
  *
- * Its log refuses the end while a transaction across spaces is undecided there. If many of them use
- * the space, there is always one. Then everything there is locked for a moment, so that no further
- * one joins and the others come to an end. The end of the space follows right behind that lock.
+ * The state machine refuses that entry while a two-phase commit is unfinished in the space, and in
+ * a busy space there is always one. So the space is first *frozen*: a transaction locks all its
+ * keys, which keeps new transactions from preparing while the others finish. The last entry is
+ * proposed right after that lock is released.
  */
 import { databaseClosed, HarmonyError } from '../../../base/errors.ts'
 import type { ClusterId, GroupId } from '../../../base/ids.ts'
@@ -18,7 +20,7 @@ import type { DirectoryChanges } from './space-list-changes.ts'
 
 /** How often the end of a space is proposed until its log has it. */
 const proposeEveryMs = 200
-/** After a second, the leader would have the lock released. */
+/** How long the freeze lasts at most. After a second, the leader's resolver would abort it. */
 const lockMsMax = 500
 const lookEveryMs = 2
 
@@ -34,7 +36,7 @@ export interface SpaceEndDeps {
   cluster(): ClusterId
 }
 
-/** @param name Encoded. */
+/** @param name The space's name, encoded as in its row. */
 export function endSpace(deps: SpaceEndDeps, name: Uint8Array, group: Group, byMs: number, done: Done): void {
   const { clientClock: clock, directory, changes } = deps
   let isLocking = false
@@ -45,9 +47,10 @@ export function endSpace(deps: SpaceEndDeps, name: Uint8Array, group: Group, byM
     isLocking = true
     const untilMs = clock.now() + lockMsMax
     const look = (_: GroupId, next: (isDone: boolean) => void): void => {
+      // The freeze itself counts as one unfinished transaction.
       if (clock.now() < untilMs && !group.isOver && undecidedIn(group) > 1)
         return void clock.after(lookEveryMs, () => look(_, next))
-      // This releases the lock, with a message that leaves in this turn of the event loop.
+      // Aborts the freeze. That write leaves in this turn of the event loop, before the proposal.
       next(false)
       clock.after(0, propose)
     }
@@ -58,7 +61,7 @@ export function endSpace(deps: SpaceEndDeps, name: Uint8Array, group: Group, byM
 
   const step = (): void => {
     const row = directory.find(name)
-    // In another cluster, the same number is another group.
+    // The space is gone, or the name now belongs to another group, perhaps in another cluster.
     if (row === undefined || deps.groupOf(row) !== group) return done(undefined)
     if (group.isOver) return changes.remove(row, group.stateTimestamp, byMs, done)
     if (clock.now() >= byMs) return done(new HarmonyError('TIMEOUT', 'no leader ended the space in time'))
@@ -77,6 +80,6 @@ export function endSpace(deps: SpaceEndDeps, name: Uint8Array, group: Group, byM
   step()
 }
 
-/** Transactions across spaces that this one has to decide, or to hear of. */
+/** The number of unfinished two-phase commits in the group, as a participant or as the home. */
 const undecidedIn = ({ replica }: Group): number =>
   replica === undefined ? 0 : replica.prepared.undecidedCount + replica.decisionRecords.open.size

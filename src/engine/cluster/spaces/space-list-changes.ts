@@ -1,6 +1,8 @@
 /**
- * Adds spaces to the directory and removes them, with ordinary writes that have conditions. So if
- * two peers create the same one at once, one of them wins.
+ * Creates and removes spaces in the directory, which is stored in rows of space 0. Each change
+ * reads the rows, and writes them on the condition that they are unchanged (compare-and-set). So if
+ * two peers create the same space at once, one wins, and the other finds that space when it
+ * retries.
  */
 import * as advice from '../../../base/advice.ts'
 import { HarmonyError } from '../../../base/errors.ts'
@@ -24,9 +26,9 @@ import type { WriteRequest } from '../clients/writes.ts'
 
 export interface DirectoryChangesDeps {
   readonly clock: Pick<Clock, 'now'>
-  /** Of space 0. */
+  /** The operations on space 0, which has the directory. */
   readonly home: Pick<Clients, 'read' | 'write'>
-  /** It changes if this peer gives up its data. Waiting calls then go on in the new one. */
+  /** Changes if this peer gives up its data to join another cluster. Waiting calls go on there. */
   cluster(): ClusterId
   /** Why no space can be created now, for example because of a peer with an old version. */
   obstacle(): HarmonyError | undefined
@@ -117,10 +119,11 @@ export class DirectoryChanges {
   }
 }
 
-/** A user holds a transaction that has found nothing in this space. */
+/** The error if a prepared transaction has locked the space's row, by reading that it is absent. */
 function neededAbsent(by: string): HarmonyError {
   const message = `the prepared transaction ${JSON.stringify(by)} has read that this space does not exist; commit it or roll it back (${advice.decidePrepared}), or wait until it expires, then retry`
   return new HarmonyError('CONFLICT', message, { retryable: true })
 }
 
+/** The result, if nothing has to be written, or else the write. */
 type Plan<T> = { readonly is: T | HarmonyError } | Pick<WriteRequest, 'ops' | 'ranges'>

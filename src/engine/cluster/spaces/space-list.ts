@@ -1,6 +1,8 @@
 /**
- * The list of all spaces, in rows of space 0 (`raft-group/space-rows.ts`). This peer knows it as
- * far as its replica of space 0 has applied the log. `space-list-changes.ts` changes it.
+ * The directory of spaces: which spaces exist, and which Raft group each has. It is stored in rows
+ * of space 0 (`raft-group/space-rows.ts`). This class caches those rows, and reads them again
+ * whenever this peer's replica of space 0 applies a change. `space-list-changes.ts` makes the
+ * changes.
  */
 import type { HarmonyError } from '../../../base/errors.ts'
 import type { GroupId } from '../../../base/ids.ts'
@@ -18,7 +20,11 @@ export interface DirectoryDeps {
 export class Directory {
   private readonly deps: DirectoryDeps
   private rows: SpaceRows = noSpaces
-  /** `overtaken`: the rows have changed since the pending read began, which may have missed it. */
+  /**
+   * The state of the cache. `unread`: no read has begun, or the last one failed. `reading`: a read
+   * is in progress. `overtaken`: the rows changed during that read, so it has to be repeated.
+   * `current`: the cache matches the applied state.
+   */
   private state: 'unread' | 'reading' | 'overtaken' | 'current' = 'unread'
   private waiting: (() => void)[] = []
 
@@ -40,9 +46,9 @@ export class Directory {
   }
 
   /**
-   * Whether the space with this group was dropped. A group that does not run here may only not have
-   * started yet, and one with a greater number is newer than this state. Group 0, the database
-   * itself, has no row and cannot be dropped.
+   * Whether the directory proves that this group's space was dropped. That the group does not run
+   * here proves nothing, because it may not have started yet. A group from `next` on is newer than
+   * this copy of the directory. Group 0, the database itself, has no row and cannot be dropped.
    */
   hasDropped(group: GroupId): boolean {
     const { next, byName } = this.rows

@@ -1,6 +1,7 @@
 /**
- * A watch on a space with a name. It follows the space from one group to the next, with a `resync`
- * between them, and waits while there is none.
+ * A watch on a space, addressed by its name. While the space does not exist, the watch waits for
+ * it. If the space is dropped, the consumer gets a `resync`, which tells it to read the state
+ * again, and the watch continues with the next space of that name.
  */
 import type { ByteRange } from '../../../base/bytes.ts'
 import { HarmonyError } from '../../../base/errors.ts'
@@ -43,7 +44,8 @@ export class SpaceWatch implements Watching {
     this.ranges = ranges
     this.current = current
     this.isBehind = isBehind
-    // The log of a new space is kept for this watch, even if its consumer asks much later.
+    // Attach as soon as the space is created, so that its log is retained for this watch even if
+    // the consumer calls `next` much later.
     if (current === undefined && !isBehind) this.follow()
   }
 

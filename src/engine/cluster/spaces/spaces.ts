@@ -1,17 +1,24 @@
 /**
- * The spaces of this peer besides space 0. Each has a group of its own, and all of them have the
- * same members. This peer runs those that its directory lists (`space-list.ts`).
+ * Starts and stops the Raft groups of this peer's spaces. A *space* is a named shard of the
+ * database, with a Raft group and a log of its own. All groups have the same members. Space 0 is
+ * the database itself, and has the *directory*: one row for each other space (`space-list.ts`).
+ * Each peer runs the groups that its copy of the directory lists. See
+ * docs/internals/cluster.md#spaces.
+ *
+ * The field `home` is space 0. The home of a transaction is something else: the space that decides
+ * its two-phase commit, which may be any.
  *
  * SPACE1  A group starts when its row arrives: with the configuration in the row, if that includes
- *       this peer, and empty otherwise. All members of that configuration start from the same
- *       state, so any of them may campaign. A peer that has just started must read its directory
- *       with a linearizable read first: an older state could list a space that was dropped since,
- *       and whose votes this peer has forgotten.
- * SPACE2  A replica that has started without its data serves no local reads until it has caught up
- *       (pitfall 29).
+ *         this peer, and empty otherwise. All members of that configuration start from the same
+ *         state, so any of them may campaign. A peer that has just started must read its directory
+ *         with a linearizable read first: an older state could list a space that was dropped since,
+ *         and whose votes this peer has forgotten.
+ * SPACE2  A replica that has started without its data serves no local reads until it has caught up.
+ *         It would report keys as absent that exist (pitfall 29).
  * SPACE3  A space is dropped in two steps: an entry in its own log, after which its group executes
- *       nothing more, and then the removal of its row. So no write is acknowledged after the drop.
- *       If the peer that drops it fails in between, the leader of space 0 removes the row.
+ *         nothing more (`isOver`), and then the removal of its row. So no write is acknowledged
+ *         after the drop. If the peer that drops it fails in between, the leader of space 0 removes
+ *         the row.
  */
 
 import { HarmonyError } from '../../../base/errors.ts'
@@ -37,7 +44,9 @@ import { type DataClients, SpaceClients, type SpaceClientsDeps } from './space-c
 import type { Directory } from './space-list.ts'
 import { DirectoryChanges } from './space-list-changes.ts'
 
-/** A dropped space whose row is still there after this time has been forgotten by its peer. */
+/**
+ * If a dropped space still has its row after this time, the leader of space 0 removes it (SPACE3).
+ */
 const forgottenMs = 2000
 const removalMs = 5000
 const catchUpMs = 5000
@@ -56,15 +65,15 @@ export interface SpacesDeps {
   shown(name: Uint8Array): string
   readonly shared: SharedDeps
   cluster(): ClusterId
-  /** A join has just begun, so calls wait for it. */
+  /** The peer has just begun to join a room, so calls wait instead of failing without a quorum. */
   isArriving(): boolean
-  /** ADOPT13 */
+  /** Stored replicas are about to restore the group's majority, so its calls may wait (ADOPT13). */
   awaitsAdoption(group: Group): boolean
-  /** For a group without a quorum. */
+  /** Fails the waiting calls of a group that has no quorum. */
   failCalls(group: Group): void
-  /** SERVERS2 */
+  /** The cluster has fewer voters than the servers that were declared, so calls fail (SERVERS2). */
   isPaused(): boolean
-  /** This peer's own departure. */
+  /** How this peer is leaving the cluster, or `no`. */
   departure(): DepartureKind | 'no'
   /** Why operations that need a quorum are refused in all spaces. */
   inactive(): HarmonyError | undefined
@@ -84,12 +93,12 @@ export class Spaces implements SpaceClientsDeps {
   /** Groups that the store has, but that the directory has not named yet. */
   private readonly found = new Map<GroupId, OpenedGroup>()
   private readonly starting = new Set<GroupId>()
-  /** The directory is no older than in an earlier life of this peer (SPACE1). */
+  /** A linearizable read has confirmed the directory since this peer started (SPACE1). */
   private isFresh = false
   private isRefreshing = false
   private revisions = 0
   private waiting = new Set<() => void>()
-  /** Since when the rows of dropped spaces should be gone. */
+  /** For each dropped space that still has its row: since when this peer waits for the removal. */
   private readonly overSinceMs = new Map<GroupId, number>()
   private readonly catchingUp = new Set<Group>()
   private closed: HarmonyError | undefined
@@ -127,7 +136,7 @@ export class Spaces implements SpaceClientsDeps {
     return this.running.get(id)
   }
 
-  /** Transactions across spaces that some space still has to hear of, or to decide. */
+  /** The number of undecided participants and open decision records in all groups of this peer. */
   get unfinished(): number {
     let count = 0
     for (const { replica } of [this.deps.home, ...this.groups])
@@ -149,7 +158,8 @@ export class Spaces implements SpaceClientsDeps {
     const { phase } = request
     const dropped: WriteResult = { outcome: { type: 'unknown' } }
     if (group !== undefined && !(group.isOver && id > 0)) {
-      // Only a commit of the home may have taken effect for good before the space was dropped.
+      // In a dropped space, a failed write is known to have no lasting effect. The exception is the
+      // home's commit: the participants may have applied it before the drop.
       const mayLast = phase?.type === 'decideAtHome' && phase.commit !== undefined
       return group.clients.write(request, timeoutMs, result => {
         if (!('error' in result)) return done(result)
@@ -244,7 +254,7 @@ export class Spaces implements SpaceClientsDeps {
     })
   }
 
-  /** All groups have the configuration of space 0 (RECON2). */
+  /** Whether all groups have the members of space 0. Further changes wait for that (RECON2). */
   get haveFollowed(): boolean {
     const { byName } = this.directory.spaces
     const isComplete = this.directory.isCurrent && [...byName.values()].every(({ group }) => this.running.has(group))
@@ -309,7 +319,7 @@ export class Spaces implements SpaceClientsDeps {
     this.changed()
   }
 
-  /** This peer gives up its history. The store is emptied by the caller. */
+  /** This peer gives up its data to join another cluster. The caller empties the store. */
   discard(): void {
     for (const group of this.running.values()) {
       group.end()
@@ -323,7 +333,7 @@ export class Spaces implements SpaceClientsDeps {
     this.changed()
   }
 
-  /** Stops all groups in order: the last checkpoint may include them. */
+  /** Closes all groups cleanly, so that the last checkpoint may include them. */
   close(why: (sent: boolean) => HarmonyError): void {
     this.end(why)
     for (const { replica } of this.running.values()) replica?.close()
@@ -352,14 +362,15 @@ export class Spaces implements SpaceClientsDeps {
   reconcile(): void {
     if (this.closed !== undefined) return
     const { byName, next } = this.directory.spaces
-    // Peers of version 1 know only one group.
+    // Peers of protocol version 1 know only one group, so links need version 2 from now on.
     if (byName.size > 0) this.deps.links.require(2)
     const listed = new Set<GroupId>()
     for (const row of byName.values()) {
       listed.add(row.group)
       if (!this.isHere(row)) this.start(row)
     }
-    // A group with a greater number was created after the state that this peer has.
+    // Groups that are not listed were dropped. Those from `next` on are kept: they are newer than
+    // this copy of the directory.
     for (const id of [...this.running.keys(), ...this.found.keys()]) if (id < next && !listed.has(id)) this.remove(id)
     this.changed()
   }
@@ -385,7 +396,7 @@ export class Spaces implements SpaceClientsDeps {
       cluster,
       isMember ? initialConfiguration : { ...initialConfiguration, voters: [], learners: [] },
       created => {
-        // The peer has given up its history meanwhile.
+        // The peer has given up its data, or has closed, while the group was being created.
         if (!this.starting.delete(id) || this.closed !== undefined) return
         if (!created.ok) return this.deps.shared.onFatal(created.error)
         this.run(row, created.value)
@@ -419,7 +430,7 @@ export class Spaces implements SpaceClientsDeps {
 
   private makeGroup({ group: id, floor }: SpaceRow, engine: GroupEngine): Group {
     const { shared, inactive, noQuorum, onInstalled } = this.deps
-    // Earlier versions are those of a former space with this name.
+    // Versions start above `floor`, because a dropped space of this name may have used those below.
     if (engine.applied === 0) engine.restored(floor)
     const group: Group = new Group(
       id,
@@ -433,11 +444,12 @@ export class Spaces implements SpaceClientsDeps {
           if (leader !== undefined) this.catchUp(group)
         },
         onFirstData: () => {},
-        // What is still waiting was not executed before.
+        // The drop is applied in log order, so the writes that still wait were not executed.
         onDissolved: () => this.onOver(group, spaceEnded),
         onInstalled: at => {
           onInstalled(at)
-          // What is still waiting was not executed, unless its session was forgotten.
+          // The drop came with a snapshot. A write that still waits may have been executed, if the
+          // snapshot no longer has its session.
           if (group.isOver) this.onOver(group, lost)
         },
       },
@@ -446,13 +458,16 @@ export class Spaces implements SpaceClientsDeps {
     return group
   }
 
-  /** Every member must know spaces before there is one. After that, mesh links need version 2. */
+  /**
+   * Why the first space cannot be created: the cluster has a witness, or a member may be too old to
+   * know spaces. Undefined if it can, or if there are spaces already.
+   */
   private obstacle(): HarmonyError | undefined {
     if (this.directory.spaces.byName.size > 0) return undefined
     const { home, links, self } = this.deps
     const configuration = home.replica?.status().configuration
     if (configuration?.witness?.isLeaving === false) return noSpacesBesideWitness()
-    // Release 0.1 is in no room above level 1.
+    // The cluster has a level above 1, so no member runs release 0.1, which has no spaces.
     if (configuration?.level !== undefined) return undefined
     const others =
       configuration === undefined ? [] : membersOf(configuration).filter(id => id !== self && !isVacant(id))
@@ -480,8 +495,8 @@ export class Spaces implements SpaceClientsDeps {
   }
 
   /**
-   * The leader of space 0 leads a new space, too. The other members may not have started their
-   * groups yet, so it asks them again.
+   * The leader of space 0 campaigns in a new space at once. It repeats that until the first term
+   * begins, because the other members may not have started their groups yet.
    */
   private lead(group: Group): void {
     const { home, self } = this.deps
@@ -490,6 +505,7 @@ export class Spaces implements SpaceClientsDeps {
     if (status?.term === 0 && status.role !== 'candidate') group.replica?.campaign()
   }
 
+  /** Runs one linearizable barrier, after which the replica may serve local reads (SPACE2). */
   private catchUp(group: Group): void {
     if (group.hasCaughtUp || this.catchingUp.has(group)) return
     this.catchingUp.add(group)
@@ -501,7 +517,7 @@ export class Spaces implements SpaceClientsDeps {
     })
   }
 
-  /** SPACE3: the peer that dropped the space may be gone. */
+  /** Removes the row of a dropped space, in case the peer that dropped it is gone (SPACE3). */
   private finishDrop(group: Group, now: number): void {
     const sinceMs = this.overSinceMs.get(group.id)
     if (sinceMs === undefined) this.overSinceMs.set(group.id, now)
@@ -515,7 +531,7 @@ export class Spaces implements SpaceClientsDeps {
   }
 }
 
-/** For the clients of a space that is gone. */
+/** The error for calls to a dropped space. `sent`: the write had left this peer. */
 function lost(sent: boolean): HarmonyError {
   if (!sent) return spaceEnded()
   const message = 'the space was dropped before the answer came; it is unknown whether the write was committed before'

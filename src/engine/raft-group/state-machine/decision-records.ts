@@ -1,15 +1,22 @@
 /**
- * Decisions about transactions across spaces whose home is this group. Part of the replicated
- * state, so every rule here depends on the log alone.
+ * The decision records of two-phase commit (`two-phase-commit/coordinator.ts`). A transaction
+ * across spaces is decided in the log of one group, its *home*. Two requests can race there: the
+ * coordinator's commit, and an abort (a rollback) from a participant that has waited too long. This
+ * table remembers which came first, so that all later requests get the same answer.
  *
- * SET1  The first settlement of a transaction in the log decides it. A refused commit counts as a
- *       rollback: otherwise a second copy of it could commit what the participants have rolled back.
+ * It is part of the replicated state, so every rule here depends on the log alone.
+ *
+ * SET1  The first `decideAtHome` of a transaction in the log decides it. A refused commit counts as
+ *       a rollback: otherwise a second copy of it could commit what the participants have rolled
+ *       back.
  * SET2  A commit is remembered until all participants have applied it (`forget`). While
  *       `commitsMax` are remembered, further ones are refused.
- * SET3  The newest `rollbacksMax` rollbacks are remembered. A commit that may be older than a
- *       forgotten rollback is refused, because it may be about the same transaction.
+ * SET3  The newest `rollbacksMax` rollbacks are remembered. A commit whose transaction began no
+ *       later than the newest forgotten rollback is refused, because that rollback may have been
+ *       its own.
  *
- * A rollback after a forgotten commit changes nothing: no participant has the transaction any more.
+ * An abort that arrives after its commit was forgotten is recorded as a rollback. That does no
+ * harm: every participant has applied the commit, so none has anything left to roll back.
  */
 import { type GroupId, type Timestamp, timestamp } from '../../../base/ids.ts'
 import type { DecideAtHome } from './phase.ts'
@@ -50,14 +57,15 @@ export class DecisionRecords {
   }
 
   /**
-   * Answers a settlement; undefined for a commit that has to be validated first.
-   * @param earlier The answer to its idempotency key, if it was used before.
+   * Answers a request to commit or abort, and records the decision if it is the first. Returns
+   * undefined for a commit that has to be validated first: the caller then calls `decide`.
+   * @param earlier The outcome that is stored for the request's idempotency key, if any.
    */
   answer(phase: DecideAtHome, earlier: Outcome | undefined, at: Timestamp): Outcome | undefined {
     if (phase.commit !== undefined) this.forget(phase.commit.applied)
     const known = this.known(phase)
-    // The key is asked before a rollback counts: the commit of this very transaction may have been
-    // forgotten, and a late question of a participant then looks like its first decision.
+    // The idempotency key takes precedence over a recorded rollback. This very transaction may have
+    // been committed and forgotten, and a participant's late abort then left a rollback record.
     const isRepeated = known?.type !== 'committed' && earlier?.type === 'committed'
     if (known !== undefined && !isRepeated) return known
     const refusal: Outcome | undefined = isRepeated ? { type: 'repeated', at: earlier.at } : this.refusal(phase)
@@ -66,7 +74,11 @@ export class DecisionRecords {
     return refusal ?? { type: 'committed', at }
   }
 
-  /** The answer if the transaction was decided before; undefined if this settlement decides it. */
+  /**
+   * The answer if the transaction was decided before; undefined if this request decides it. A
+   * request that agrees with the record succeeds (`committed`, also for an abort). One that
+   * contradicts it gets `decided`.
+   */
   private known({ id, commit }: DecideAtHome): Outcome | undefined {
     const committed = this.commits.get(id)
     if (committed !== undefined) {
@@ -84,7 +96,10 @@ export class DecisionRecords {
     return this.commits.size < commitsMax ? undefined : { type: 'full' }
   }
 
-  /** @param isRefused The commit had no effect. */
+  /**
+   * Records the first decision about a transaction.
+   * @param isRefused The commit failed, so a rollback is recorded (SET1).
+   */
   decide({ id, commit }: DecideAtHome, isRefused: boolean, at: Timestamp): void {
     if (commit !== undefined && !isRefused) {
       this.commits.set(id, { at, others: commit.others })

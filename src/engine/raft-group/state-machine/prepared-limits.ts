@@ -1,9 +1,10 @@
 /** Limits for prepared transactions, in a file of their own because error messages name them. */
 
+/** The most transactions that a group keeps prepared at a time. */
 export const preparedMax = 1024
 /**
- * Size of keys, values and bounds, plus 32 for each. Every checkpoint and every snapshot carries
- * them. More than the largest transaction writes.
+ * The total size of their keys, values and range bounds, plus 32 bytes for each write, check and
+ * range. Every checkpoint and every snapshot carries them. The largest transaction's writes fit.
  */
 export const preparedBytesMax = 32 * 1024 * 1024
 /**
@@ -12,4 +13,5 @@ export const preparedBytesMax = 32 * 1024 * 1024
  */
 export const lockedKeysMax = 65_536
 export const lockedRangesMax = 1024
+/** How many decisions about held transactions are remembered, to answer repeated requests. */
 export const decidedMax = 4096

@@ -1,44 +1,48 @@
 /**
- * Prepared transactions: validated, and kept until they are committed or rolled back. This is the
- * participant's half of two-phase commit. It is part of the replicated state, so every rule here
- * depends on the log alone, and never on a clock. Even the expiry of a transaction is a decision in
- * the log, which the leader proposes (`cluster/clients/prepared-deadlines.ts`).
+ * The participant's half of two-phase commit (`two-phase-commit/coordinator.ts`). A prepared
+ * transaction has passed validation, and waits here until it is committed or rolled back. It locks
+ * what it read and what it will write, so that no later write can make its commit fail.
  *
- * Users hold some of them. The others have joined a transaction across spaces (`phase.ts`), and are
- * called undecided.
+ * There are two kinds:
+ *
+ * - A *held* transaction was prepared by a user, who also decides it, perhaps minutes later. The
+ *   decision is an entry in this log. If it spans several spaces, each of them holds a *part*.
+ * - An *undecided* transaction is a participant in a commit across spaces. It is decided in the log
+ *   of another group, its *home*, and may have committed there before this group learns of it.
+ *
+ * This table is part of the replicated state, so every rule here depends on the log alone, and
+ * never on a clock. Even the expiry of a transaction is a decision in the log, which the leader
+ * proposes (`cluster/clients/prepared-deadlines.ts`). All replicas must have the same limits.
  *
  * PREP1  Until it is decided, a prepared transaction holds exclusive locks on what it writes, and
- *       shared locks on what it was validated by (keys and ranges: at `serializable`, everything
- *       that it read).
- * PREP2  A write is refused (`held`) if it writes anything locked. A prepare is also refused if it
- *       was validated by anything locked exclusively.
- * PREP3  The first decision in the log wins. The newest `decidedMax` decisions are remembered, and
- *       answer repeated ones.
+ *        shared locks on the keys and ranges that its validation checked (at `serializable`,
+ *        everything that it read).
+ * PREP2  A write is refused (`held`) if it writes anything locked. A prepare is also refused if its
+ *        validation checks anything that is locked exclusively.
+ * PREP3  The first decision in the log wins. The newest `decidedMax` decisions about held
+ *        transactions are remembered, and answer repeated ones. For undecided transactions, the
+ *        home does that.
  *
  * So at its decision, everything that a prepared transaction read is as it was when it was
  * prepared, and no other prepared transaction has read what it will change. The effect is the same
  * as if all of it happened at the decision, whose timestamp its writes have. A plain write may have
- * read keys that are locked exclusively. It commits before the decision, and saw committed data.
+ * read keys that a held transaction locks exclusively: it saw committed data, and is serialized
+ * before the decision.
  *
  * PREP4  A write is refused (`busy`) if it writes anything that an undecided transaction has
- *       locked, or was validated by anything that such a transaction writes. For a transaction that
- *       a user holds, the second half is not needed: its decision is an entry of the same log, and
- *       comes after whatever was read before it. An undecided transaction already took effect when
- *       its home committed it, so a write must not depend on what it replaces.
+ *        locked, or if its validation checks anything that such a transaction writes. The second
+ *        condition is needed because the home may have committed already, which makes the old value
+ *        stale.
  *
- * For the same reason readers ignore the locks of held transactions, and wait for the decision when
- * they meet a key that an undecided one writes (`raft-group/undecided.ts`).
+ * For the same reason, readers wait for the decision when they meet a key that an undecided
+ * transaction writes (`raft-group/undecided.ts`), but ignore the locks of held transactions.
  *
- * Decisions about undecided transactions are not remembered. Their home does that.
- *
- * PREP5  A held part joins with the locks that it has, so it needs no validation. It is refused
- *       (`busy`) if anything else has locked what it changes: then its group is frozen. Until the
- *       decision it is an undecided transaction like others. After a rollback it is held again.
- * PREP6  Only `settle` commits a held transaction with parts, and only `join` takes its parts. A
- *       part has no time limit of its own. Its leader drops it when the home no longer holds the
- *       transaction.
- *
- * The limits are part of the state machine's definition: all replicas must have the same ones.
+ * PREP5  To be committed, a held part becomes a participant. It keeps its locks, so it needs no
+ *        validation. It is refused (`busy`) if another transaction has locked what it changes,
+ *        which only a freeze of the whole group can do. After a rollback it is held again.
+ * PREP6  A held transaction with parts commits only by two-phase commit: `prepareParticipant` for
+ *        the parts, then `decideAtHome`. A part has no time limit of its own. Its leader drops it
+ *        when the home no longer holds the transaction.
  */
 import { assert } from '../../../base/assert.ts'
 import { copyBytes, equalBytes } from '../../../base/bytes.ts'
@@ -59,12 +63,14 @@ import {
 import { decidedMax, lockedKeysMax, lockedRangesMax, preparedBytesMax, preparedMax } from './prepared-limits.ts'
 import type { Outcome } from './sessions.ts'
 
+/** A prepared transaction of either kind, as it is stored. */
 export interface Kept<P extends Prepare | PrepareParticipant = Prepare | PrepareParticipant> {
   /** Milliseconds since 1970, by the clock of the leader that proposed it. */
   readonly sinceMs: number
   readonly write: Write & { readonly phase: P }
 }
 
+/** The held transaction, `decided` if it has ended recently, or undefined if it is unknown. */
 export type FoundHeld = Kept<Prepare> | 'decided' | undefined
 
 interface Decided {
@@ -83,16 +89,17 @@ export interface PreparedTable {
 interface Lock extends Spanned {
   readonly owner: string
   readonly isExclusive: boolean
-  /** The owner has joined a transaction across spaces. */
+  /** The owner is a participant in a commit across spaces, and not held by a user. */
   readonly isUndecided: boolean
 }
 
+/** A prepared transaction of either kind, with what is derived from it in memory. */
 interface Held extends Kept {
   readonly cost: Cost
   readonly locks: readonly Lock[]
 }
 
-/** Size of the changes that a leader adds to one command, unless a single transaction has more. */
+/** The most bytes that `filled` copies into one command, unless a single transaction has more. */
 const filledBytesMax = 64 * 1024
 
 interface Cost {
@@ -145,7 +152,7 @@ export class PreparedTransactions {
     return this.decided.has(id) ? 'decided' : undefined
   }
 
-  /** Parts that have joined a transaction across spaces, in the order of the log. */
+  /** The participants in commits across spaces, in the order of the log. */
   get undecided(): readonly Kept<PrepareParticipant>[] {
     return this.undecidedCount === 0 ? [] : [...this.byId.values()].filter(isUndecided)
   }
@@ -185,8 +192,8 @@ export class PreparedTransactions {
   }
 
   /**
-   * For a prepare or join that was validated and not refused. Copies the write, because it is a
-   * view of its entry.
+   * Stores a prepare that was validated and not refused. Copies the write, because its bytes are a
+   * view of the log entry.
    */
   add(write: Write, phase: Prepare | PrepareParticipant, sinceMs: number): void {
     assert(!this.byId.has(phase.id), 'a transaction is prepared once')
@@ -206,8 +213,9 @@ export class PreparedTransactions {
   }
 
   /**
-   * @returns `committed` with `at` if this is the first decision, and with its earlier timestamp if
-   *   it repeats the first one.
+   * Commits or rolls back a prepared transaction. The caller applies `ops`.
+   * @returns `committed` if the decision stands, even if it is a rollback: with `at` if it is the
+   *   first one, and with the first one's timestamp if it repeats that.
    */
   decide({ id, decision, isParticipant }: Decide, ops: readonly WriteOp[], at: Timestamp): Outcome {
     const known = this.decided.get(id)
@@ -227,7 +235,7 @@ export class PreparedTransactions {
     return { type: 'committed', at }
   }
 
-  /** A held part joins a transaction (PREP5). */
+  /** Turns a held part into a participant of a commit across spaces (PREP5). */
   prepareHeld(phase: PrepareParticipant, { id }: HeldPart, at: Timestamp): Outcome {
     const held = this.byId.get(id)
     const earlier = this.undecided.find(({ write }) => write.phase.held?.id === id)
@@ -240,7 +248,7 @@ export class PreparedTransactions {
     return { type: 'committed', at }
   }
 
-  /** The home commits its part of a held transaction. Undefined: done. */
+  /** Commits the home's part of a held transaction. Returns the refusal; undefined on success. */
   commitHeld(id: string, ops: readonly WriteOp[], at: Timestamp): Outcome | undefined {
     const known = this.decided.get(id)
     if (known !== undefined) return { type: 'decided', decision: known.decision }
@@ -254,7 +262,9 @@ export class PreparedTransactions {
     return undefined
   }
 
-  /** Another lock on what a held transaction changes. Only a group that is frozen has one. */
+  /**
+   * Another owner's lock on a key that this held transaction writes. Only a freeze can have one.
+   */
   private obstacleTo({ locks }: Held): Lock | undefined {
     let found: Lock | undefined
     for (const own of locks) {
@@ -285,9 +295,10 @@ export class PreparedTransactions {
   }
 
   /**
-   * For the leader: adds the prepared changes to commits. If the leader does not know the
-   * transaction (yet), or has added much already, the write stays unchanged: its outcome will be
-   * `unready`, and the client sends it again, or `unknown`.
+   * Called by the leader before it proposes a command: copies the prepared changes into each write
+   * that commits them, so that readers of the log find them where they take effect. If the leader
+   * does not know the transaction (yet), or `filledBytesMax` is reached, the write stays unchanged.
+   * Its outcome is then `unready`, which makes the client send it again, or `unknown`.
    */
   filled(command: Command): Command {
     if (this.byId.size === 0 || command.type !== 'writes') return command
@@ -337,7 +348,7 @@ const isHeld = (kept: Held): kept is Held & Kept<Prepare> => kept.write.phase.ty
 const isUndecided = (kept: Held): kept is Held & Kept<PrepareParticipant> =>
   kept.write.phase.type === 'prepareParticipant'
 
-/** Undefined if no state machine can have this table. */
+/** Checks a decoded table. Undefined if it has duplicate ids or exceeds the limits. */
 export function tableOf(kept: PreparedTable['kept'], decided: PreparedTable['decided']): PreparedTable | undefined {
   const ids = new Set([...kept.map(({ write }) => write.phase.id), ...decided.map(([id]) => id)])
   if (ids.size < kept.length + decided.length || kept.length > preparedMax) return undefined
@@ -368,7 +379,7 @@ function costOf({ ops, checks, ranges, phase, additions = [] }: Omit<Write, 'ser
   for (const op of ops) bytes += op.key.length + (op.type === 'put' ? op.value.length : 0) + 32
   for (const { key } of checks) bytes += key.length + 32
   for (const { from, to } of ranges) bytes += (from?.length ?? 0) + (to?.length ?? 0) + 32
-  // Before the leader has made a put and a check of each.
+  // The leader will replace each addition by a put and a check.
   for (const { key } of additions) bytes += 2 * (key.length + 32)
   return { bytes, keys: ops.length + checks.length + 2 * additions.length, ranges: mergedSpans(ranges).length }
 }
@@ -394,7 +405,7 @@ function copied({ serial, ops, checks, ranges }: Write, phase: Prepare | Prepare
 }
 
 function locksOf({ ops, checks, ranges, phase }: Kept['write']): Lock[] {
-  // What a user holds is named as the user knows it.
+  // Errors name the lock's owner, so a part uses the id that the user gave the whole transaction.
   const name = phase.type === 'prepare' ? phase.partOf?.id : undefined
   const owner = { owner: name ?? phase.id, isUndecided: phase.type === 'prepareParticipant' }
   const written = new Map(ops.map(({ key }) => [keyText(key), key]))
@@ -407,8 +418,8 @@ function locksOf({ ops, checks, ranges, phase }: Kept['write']): Lock[] {
 }
 
 /**
- * Joins adjacent spans, as the pages of a scan are. The result does not depend on how a platform
- * sorts equal elements, because spans that begin with the same key are joined.
+ * Merges adjacent and overlapping ranges, such as the pages of a scan. The result does not depend
+ * on how a platform sorts equal elements, because spans that begin with the same key are merged.
  */
 function mergedSpans(ranges: readonly RangeCheck[]): Span[] {
   const spans = ranges

@@ -85,10 +85,10 @@ it('SET3 a commit that may be older than a forgotten rollback is refused, also a
   const { apply, commit, rollBack } = machine()
   const startTimestamp = apply.timestamp
   for (let n = 0; n <= rollbacksMax; n++) rollBack(n)
-  const note = decodeMetadata(apply.metadata(cluster))
-  if (!note.ok) throw note.error
+  const metadata = decodeMetadata(apply.metadata(cluster))
+  if (!metadata.ok) throw metadata.error
   const again = new ApplyMachine(new MemoryEngine(), cluster)
-  again.install(note.value, () => {})
+  again.install(metadata.value, () => {})
   expect(again.metadata(cluster)).toEqual(apply.metadata(cluster))
   // The first rollback is forgotten.
   expect(commit(0, startTimestamp)).toEqual({ type: 'late' })
@@ -118,22 +118,22 @@ it('a space is dropped only when no other one needs its decisions', () => {
   expect(apply.isDissolved).toBe(true)
 })
 
-it('without transactions across spaces, commands and notes have the formats of earlier builds', () => {
+it('without transactions across spaces, commands and metadata have the formats of earlier builds', () => {
   const { apply, entry, write, rollBack } = machine()
   write({ ops: put(1) })
   write({ ops: put(2), phase: { type: 'prepare', id: 'x', holdMs: 1 } })
   write({ phase: { type: 'decide', id: 'x', decision: 'rolledBack' } })
   expect([entry({ ops: put(1) })[0], apply.metadata(cluster)[0]]).toEqual([3, 5])
-  const joined = entry({ phase: { type: 'prepareParticipant', id: id(1), home: groupId(2) } })
-  expect(joined[0]).toBe(4)
-  const older = joined.slice()
+  const prepared = entry({ phase: { type: 'prepareParticipant', id: id(1), home: groupId(2) } })
+  expect(prepared[0]).toBe(4)
+  const older = prepared.slice()
   older[0] = 3
-  expect([decodeCommand(joined).ok, decodeCommand(older).ok]).toEqual([true, false])
+  expect([decodeCommand(prepared).ok, decodeCommand(older).ok]).toEqual([true, false])
   rollBack(1)
   expect(apply.metadata(cluster)[0]).toBe(6)
 })
 
-it('PREP5 PREP6 held parts join as they are, and are held again after a rollback', () => {
+it('PREP5 PREP6 held parts become participants as they are, and are held again after a rollback', () => {
   const { apply, write } = machine()
   const partOf = { home: groupId(0), id: 'order' }
   const held = { id: id(7), holdMs: 5, partOf }
@@ -145,10 +145,10 @@ it('PREP5 PREP6 held parts join as they are, and are held again after a rollback
   }
   /** The kept phases, as a restart reads them. */
   const phases = (): unknown[] => {
-    const note = decodeMetadata(apply.metadata(cluster))
-    if (!note.ok) throw note.error
+    const metadata = decodeMetadata(apply.metadata(cluster))
+    if (!metadata.ok) throw metadata.error
     const again = new ApplyMachine(new MemoryEngine(), cluster)
-    again.install(note.value, () => {})
+    again.install(metadata.value, () => {})
     expect(again.metadata(cluster)).toEqual(apply.metadata(cluster))
     return again.prepared.export().kept.map(({ write: { phase } }) => phase)
   }
@@ -180,7 +180,7 @@ it('PREP5 PREP6 held parts join as they are, and are held again after a rollback
 it('the home commits its part of a held transaction once, with the decision', () => {
   const { apply, write } = machine()
   const parts = { id: id(7), others: [groupId(3)], keys: 2 }
-  const settle = (n: number, ops: Write['ops']) => {
+  const decideAtHome = (n: number, ops: Write['ops']) => {
     const commit = { startTimestamp: apply.timestamp, others: parts.others, applied: [], held: 'order' }
     return write({ phase: { type: 'decideAtHome', id: id(n), commit }, ops })
   }
@@ -188,10 +188,10 @@ it('the home commits its part of a held transaction once, with the decision', ()
   expect(apply.metadata(cluster)[0]).toBe(6)
   expect(write({ phase: { type: 'decide', id: 'order', decision: 'committed' }, ops: put(1) })?.type).toBe('unknown')
   // The leader had to add the changes. Nothing is decided by this.
-  expect(settle(1, [])).toEqual({ type: 'unready' })
+  expect(decideAtHome(1, [])).toEqual({ type: 'unready' })
   const at = apply.timestamp + 1
-  expect(settle(1, put(1))).toEqual({ type: 'committed', at })
-  expect(settle(2, put(1))).toEqual({ type: 'decided', decision: 'committed' })
+  expect(decideAtHome(1, put(1))).toEqual({ type: 'committed', at })
+  expect(decideAtHome(2, put(1))).toEqual({ type: 'decided', decision: 'committed' })
   expect(write({ phase: { type: 'decide', id: 'order', decision: 'committed' } })).toEqual({ type: 'committed', at })
   expect([...apply.decisionRecords.open.keys()]).toEqual([id(1)])
 })

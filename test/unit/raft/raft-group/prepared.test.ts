@@ -317,24 +317,24 @@ describe('prepared transactions in the state machine', () => {
         const first: AppliedWrite[] = []
         const told: LoggedCommit[] = []
         one.run({ type: 'openSession', session })
-        let note: Uint8Array | undefined
+        let metadata: Uint8Array | undefined
         let content = new MemoryEngine()
-        for (const [i, drawn] of steps.entries()) {
+        for (const [i, generated] of steps.entries()) {
           if (i === cut) {
-            note = one.apply.metadata(cluster)
+            metadata = one.apply.metadata(cluster)
             content = copyOf(one.engine)
           }
-          if (drawn.kind === 'repeat') {
-            const repeated = commands[drawn.again]
+          if (generated.kind === 'repeat') {
+            const repeated = commands[generated.again]
             if (repeated === undefined) continue
-            const known = first[drawn.again] as AppliedWrite
+            const known = first[generated.again] as AppliedWrite
             if (known.outcome.type === 'unready') continue
             const answer = (one.run(repeated) as { writes: readonly AppliedWrite[] }).writes[0]
             expect(answer).toMatchObject({ outcome: known.outcome, ops: [] })
             continue
           }
-          const command = commandOf(model, commands.length + 1, one.apply.timestamp, drawn)
-          const whole = drawn.isFilled ? one.apply.prepared.filled(command) : command
+          const command = commandOf(model, commands.length + 1, one.apply.timestamp, generated)
+          const whole = generated.isFilled ? one.apply.prepared.filled(command) : command
           const [write] = (whole as Extract<Command, { type: 'writes' }>).writes as [Write]
           const at = one.apply.timestamp + 1
           const sinceMs = 1000 + one.apply.applied
@@ -384,12 +384,12 @@ describe('prepared transactions in the state machine', () => {
         const together = machine()
         applyAll(together.apply, one.entries)
         expect(together.apply.metadata(cluster)).toEqual(one.apply.metadata(cluster))
-        if (note === undefined) return
-        const decoded = decodeMetadata(note)
+        if (metadata === undefined) return
+        const decoded = decodeMetadata(metadata)
         if (!decoded.ok) throw decoded.error
         const restored = new ApplyMachine(content, cluster)
         restored.install(decoded.value, error => expect(error).toBeUndefined())
-        expect(restored.metadata(cluster)).toEqual(note)
+        expect(restored.metadata(cluster)).toEqual(metadata)
         applyAll(restored, one.entries.slice(restored.applied))
         expect(restored.metadata(cluster)).toEqual(one.apply.metadata(cluster))
         expect(contentOf(content)).toEqual(contentOf(one.engine))
@@ -463,8 +463,8 @@ describe('prepared transactions in the state machine', () => {
     }
     expect(decided('b')).toBe('unknown')
     expect(decided('late 0')).toBe('committed')
-    const note = apply.metadata(cluster)
-    const again = decodeMetadata(note)
+    const metadata = apply.metadata(cluster)
+    const again = decodeMetadata(metadata)
     expect(again.ok && again.value.prepared.decided.length).toBe(decidedMax)
   })
 
