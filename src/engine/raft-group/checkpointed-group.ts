@@ -2,6 +2,7 @@
  * One replica's part in the checkpoints of its peer (`raft-group/checkpoints.ts`): it describes its
  * state and where its log may start, and drops what a checkpoint has made unnecessary.
  */
+import { assert } from '../../base/assert.ts'
 import { type ClusterId, type GroupId, type Index, index, type Lsn } from '../../base/ids.ts'
 import type { Raft } from '../raft/raft.ts'
 import type { Change } from '../storage/engine.ts'
@@ -117,7 +118,7 @@ export class CheckpointedGroup implements CheckpointMember {
     // A cluster without data may still be given up for another one, which every member has to see
     // in the log of group 0.
     if (!machine.hasData && this.group === 0) return index(status.firstIndex - 1)
-    return chooseBase({
+    const base = chooseBase({
       status,
       endLsn: storage.wal.endLsn,
       before: at => log.before(at),
@@ -128,5 +129,7 @@ export class CheckpointedGroup implements CheckpointMember {
       watched: storage.watched(),
       kept: this.deps.keptAfter(),
     })
+    assert(base <= status.applied, 'CKPT1: only applied entries leave the log')
+    return base
   }
 }

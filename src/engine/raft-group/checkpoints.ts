@@ -3,7 +3,13 @@
  * checkpoint records where the log continues after it
  * (`raft-group/state-machine/checkpoint-metadata.ts`). Once it is durable, the log before that
  * point is dropped.
+ *
+ * CKPT1  A group's log is cut only up to an entry that the checkpoint includes.
+ * CKPT2  The start of a group's log never moves back.
+ * CKPT3  The front of the write-ahead log is dropped only up to the oldest record that any group
+ *       still needs.
  */
+import { assert } from '../../base/assert.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { type GroupId, groupId, type Index, type Lsn, lsn } from '../../base/ids.ts'
 import type { Clock, Completion, Done, Platform } from '../../platform.ts'
@@ -402,6 +408,7 @@ export class Checkpoints {
     for (const { restored } of groups.opened) if (!this.members.has(restored.group)) needed.push(restored.from)
     // Of a group whose replica is gone, the store only knows where its log began at first.
     const front = lsn(Math.max(this.front, Math.min(...needed)))
+    for (const { begin } of described) assert(begin.from >= front, 'CKPT3: no group needs the log that is dropped')
     this.unsaved = { ...this.unsaved, bytes: 0 }
     // Another compaction is worth a try, even if the file keeps its size.
     if (engine.removedBytes > wastedBytesMin && this.compactedTo !== undefined) this.compactedTo = 0

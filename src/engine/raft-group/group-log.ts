@@ -1,4 +1,9 @@
-/** One group's part of the write-ahead log: where its entries are, and where it starts. */
+/**
+ * One group's part of the write-ahead log: where its entries are, and where it starts.
+ *
+ * ENTRY1  An entry that the log records as committed is never replaced by another.
+ */
+import { assert } from '../../base/assert.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { type ClusterId, type GroupId, type Index, index, type Lsn, lsn, term } from '../../base/ids.ts'
 import { repeat } from '../../base/repeat.ts'
@@ -135,6 +140,7 @@ export class GroupLog {
    */
   storeCommit(commit: Index, done: Done): void {
     if (commit <= this.stored.commit) return done(undefined)
+    assert(commit <= this.positions.lastIndex, 'SHOWN1: an entry is logged before it is applied')
     this.writeHardState()
     this.stored = { commit, end: this.deps.wal.endLsn }
     this.deps.wal.write(done)
@@ -157,6 +163,11 @@ export class GroupLog {
 
   /** Replaces everything at or after the index of the first entry. */
   append(entries: readonly Entry[], isOptional = false): void {
+    assert(entries.length === 0 || entries[0]!.index > this.stored.commit, 'ENTRY1: committed entries stay')
+    this.write(entries, isOptional)
+  }
+
+  private write(entries: readonly Entry[], isOptional: boolean): void {
     const { group } = this
     this.changed = true
     this.appends += entries.length
@@ -182,7 +193,7 @@ export class GroupLog {
       const { positions } = this
       const isSame =
         appends === this.appends && positions.firstIndex === firstIndex && positions.lastIndex === lastIndex
-      if (isSame && entries.length === lastIndex + 1 - firstIndex) this.append(entries)
+      if (isSame && entries.length === lastIndex + 1 - firstIndex) this.write(entries, false)
     })
   }
 
@@ -206,6 +217,7 @@ export class GroupLog {
   beginBehind(at: Index, raft: RaftCore, shared: boolean): LogBegin {
     const { term: of, vote } = raft.status()
     const { positions, deps } = this
+    assert(at >= positions.firstIndex - 1, 'CKPT2: the start of a log never moves back')
     let { start: from } = this
     if (shared || at >= positions.firstIndex) {
       from = at < positions.lastIndex ? positions.get(index(at + 1)).lsn : deps.wal.endLsn
@@ -225,7 +237,9 @@ export class GroupLog {
 
   /** A checkpoint with this start is durable: the log before it is no longer needed. */
   begin({ from, base }: LogBegin): void {
-    this.positions.compact(base.index)
+    const { positions } = this
+    positions.compact(base.index)
+    assert(!this.keepsEntries || positions.get(positions.firstIndex).lsn >= from, 'CKPT3: kept entries are not dropped')
     this.start = lsn(Math.max(from, this.start))
   }
 

@@ -13,6 +13,7 @@
  * SHOWN2  That write is synced with the next entry, or within `commitMarkEveryTicks`.
  */
 
+import { assert } from '../../base/assert.ts'
 import { type HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import {
   type ClusterId,
@@ -641,9 +642,12 @@ export class Replica {
     // Entries that arrive during an installation are part of the snapshot, or will be handed out
     // again.
     if (entries.length === 0 || this.isReplaced) return
+    const through = entries[entries.length - 1]!.index
+    assert(!this.applying, 'APPLY1: earlier entries are applied first')
+    assert(through <= this.raft.commit, 'APPLY2: only committed entries are applied')
     this.applying = true
     if (this.raft.isAlone) return this.applyStored(entries)
-    this.log.storeCommit(entries[entries.length - 1]!.index, error => {
+    this.log.storeCommit(through, error => {
       if (error !== undefined) return this.fail(error)
       try {
         this.applyStored(entries)

@@ -1,5 +1,11 @@
-/** Collects one group's records, in log order, on top of the log state in the newest checkpoint. */
+/**
+ * Collects one group's records, in log order, on top of the log state in the newest checkpoint.
+ *
+ * REPLAY1  After replay, every entry from the start of the log to its end has a position in the
+ *       file.
+ */
 
+import { assert } from '../../base/assert.ts'
 import type { HarmonyError } from '../../base/errors.ts'
 import {
   type ClusterId,
@@ -151,6 +157,7 @@ export class GroupReplay {
     const { base, cluster, configurations, positions, termRuns } = this
     if (cluster === undefined) return undefined
     const lastIndex = index(this.lastIndex)
+    assert(positions.lastIndex === lastIndex, 'REPLAY1: every entry has a position')
     // The commit index is written lazily. Only in a damaged log can it exceed the last entry.
     const hardState = { ...this.hardState, commit: index(Math.min(this.hardState.commit, lastIndex)) }
     const log = { hardState, base, lastIndex, termRuns, configurations }

@@ -18,9 +18,12 @@
  * On disk the new identity comes first, then one checkpoint that names the new cluster and the
  * offset where the log continues. A crash in between leaves the old cluster's log with a peer that
  * is not a member of it; recovery can then run again.
+ *
+ * RECOVER1  The old log is dropped only when the new state includes all of it, in every group.
  */
 
 import * as advice from '../../base/advice.ts'
+import { assert } from '../../base/assert.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import {
   type ClusterId,
@@ -227,6 +230,7 @@ function beginOf(
   id: PeerId,
   { random, replaces }: RecoveryOptions,
 ): LogBegin {
+  assert(machine.applied >= restored.log.lastIndex, 'RECOVER1: the whole log is applied')
   const lastTerm = lastTermOf(restored)
   // The data stay, so their level does.
   const { level, witness: former } = configurationOf(restored)

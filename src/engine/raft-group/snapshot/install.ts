@@ -3,7 +3,11 @@
  *
  * On disk this is one atomic step: the checkpoint. A restart before it finds the old state; a
  * restart after it finds the new state, and a log that starts after it.
+ *
+ * SNAP1  A snapshot replaces only an older state, and never while entries are being applied.
+ * SNAP2  One snapshot is installed at a time, from the first row loaded to its durable checkpoint.
  */
+import { assert } from '../../../base/assert.ts'
 import { type ClusterId, index } from '../../../base/ids.ts'
 import { repeat } from '../../../base/repeat.ts'
 import type { Done } from '../../../platform.ts'
@@ -107,6 +111,11 @@ export class SnapshotInstaller {
     deps.begins()
     deps.whenIdle(() => {
       if (deps.stopped()) return
+      assert(
+        !deps.applying() && snapshot.base.index > deps.machine.applied,
+        'SNAP1: a snapshot replaces an older state',
+      )
+      assert(!this.loading && this.filled === undefined, 'SNAP2: one snapshot is installed at a time')
       this.loading = true
       fill(deps.machine, deps.engine, snapshot, error => {
         this.loading = false

@@ -18,7 +18,10 @@
  * Format of the file: records, each u32 length of the rows | u32 CRC-32C of the rows | rows
  * (`raft-group/snapshot/wire.ts`). In an encrypted store the rows are encrypted, with their offset
  * bound to them, and the other two fields describe them as they are stored.
+ *
+ * SNAP3  The file holds pieces of one snapshot only, in order and without a gap.
  */
+import { assert } from '../../../base/assert.ts'
 import { ByteReader, ByteWriter } from '../../../base/byte-codec.ts'
 import { crc32c } from '../../../base/checksum.ts'
 import { type Cipher, placeBytes, sealed } from '../../../base/encryption.ts'
@@ -206,6 +209,8 @@ export class SnapshotSink {
         this.metadata = new ByteWriter(1024)
         this.bytes = 0
       }
+      const isNext = first || (piece.snapshot === this.number && isSamePlace(piece.after, this.after))
+      assert(isNext, 'SNAP3: a piece follows the one before')
       if (piece.metadata !== undefined) this.metadata?.raw(piece.metadata)
       const { cipher } = this
       const rowsStored = cipher === undefined ? piece.rows : sealed(cipher, piece.rows, placeBytes(file.end))

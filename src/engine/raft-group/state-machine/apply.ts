@@ -5,6 +5,10 @@
  *
  * An entry that cannot be decoded stops the peer (CORRUPT or VERSION_MISMATCH is thrown), because
  * skipping it would let replicas diverge.
+ *
+ * APPLY1  Entries are applied in log order, without a gap, and one step at a time.
+ * APPLY2  Only committed entries are applied.
+ * APPLY3  Between two steps, the rows in the engine and the metadata describe the same entry.
  */
 
 import { assert } from '../../../base/assert.ts'
@@ -274,6 +278,7 @@ export class ApplyMachine {
    */
   metadata(cluster: ClusterId): Uint8Array {
     assert(!this.applying, 'a checkpoint in the middle of an entry')
+    assert(this.appliedIndex === this.engine.applied, 'APPLY3: rows and metadata are of one entry')
     return encodeMetadata({
       cluster,
       applied: this.appliedIndex,
@@ -328,6 +333,7 @@ export class ApplyMachine {
     let bytes = 0
     for (let next: Writes | undefined = first; next !== undefined; ) {
       batch.push(next)
+      assert(next.entry.index === this.appliedIndex + batch.length, 'APPLY1: a batch has no gap')
       bytes += next.entry.data.length
       const behind = entries[from + batch.length]
       const fits = behind !== undefined && bytes + behind.data.length <= batchBytesMax
