@@ -1,6 +1,8 @@
 /**
- * One replica's part in the checkpoints of its peer (`raft-group/checkpoints.ts`): it describes its
- * state and where its log may start, and drops what a checkpoint has made unnecessary.
+ * One replica's part in the checkpoints of its peer (`checkpoints.ts`). Before a checkpoint,
+ * `describe` encodes the group's metadata, and chooses where its log will start. When the
+ * checkpoint is durable, `inForce` makes the log and the Raft core forget the entries before that
+ * start. If a snapshot is being installed, its installer does both instead.
  */
 import { assert } from '../../base/assert.ts'
 import { type ClusterId, type GroupId, type Index, index, type Lsn } from '../../base/ids.ts'
@@ -20,7 +22,7 @@ export interface CheckpointedGroupDeps {
   readonly log: GroupLog
   readonly machine: ApplyMachine
   readonly storage: Pick<ReplicaDeps, 'engine' | 'wal' | 'checkpoints' | 'watched'>
-  /** Undefined if this replica has never given or needed a snapshot. */
+  /** Undefined if this replica has never sent or needed a snapshot. */
   exchange(): SnapshotExchange | undefined
   /** See `History.keptAfter`. */
   keptAfter(): Index | undefined
@@ -55,6 +57,8 @@ export class CheckpointedGroup implements CheckpointMember {
     const installer = this.deps.exchange()?.installer
     if (this.stopped) return this.closedWhole
     if (applying()) return false
+    // During an installation, the state is complete once all rows are loaded. Before that, it is
+    // complete only if the engine keeps the old rows while it loads the new ones.
     if (installer?.active !== true || installer.freezesCore) return true
     return installer.isLoading && storage.engine.loadsBeside
   }
@@ -94,7 +98,8 @@ export class CheckpointedGroup implements CheckpointMember {
   inForce(begin: LogBegin): void {
     const { log, machine, raft } = this.deps
     const installer = this.deps.exchange()?.installer
-    // A checkpoint that began before the snapshot was loaded has the old state.
+    // Only the checkpoint that the installer described has the new state. One that began earlier
+    // has the old state, and is handled as usual.
     if (installer?.describes(begin)) return installer.inForce()
     log.begin(begin)
     if (this.stopped) return
@@ -107,7 +112,7 @@ export class CheckpointedGroup implements CheckpointMember {
     this.deps.failed(error)
   }
 
-  /** A snapshot has replaced the state, and its checkpoint is not in force yet. */
+  /** A snapshot has replaced the state, and its checkpoint is not durable yet. */
   private get isReplaced(): boolean {
     return this.deps.exchange()?.installer.freezesCore === true
   }
@@ -115,8 +120,8 @@ export class CheckpointedGroup implements CheckpointMember {
   private chooseBase(): Index {
     const { raft, log, machine, storage } = this.deps
     const status = raft.status()
-    // A cluster without data may still be given up for another one, which every member has to see
-    // in the log of group 0.
+    // A cluster without data may still dissolve into another one. Every member has to see that
+    // entry in the log of group 0, so nothing is dropped.
     if (!machine.hasData && this.group === 0) return index(status.firstIndex - 1)
     const base = chooseBase({
       status,

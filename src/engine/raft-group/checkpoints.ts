@@ -1,8 +1,34 @@
 /**
- * Decides when a peer makes a checkpoint, and how much of the log each checkpoint lets go. A
- * checkpoint records where the log continues after it
- * (`raft-group/state-machine/checkpoint-metadata.ts`). Once it is durable, the log before that
- * point is dropped.
+ * Log compaction. A log that only grows would fill the disk, and a restart would have to replay all
+ * of it. So a peer makes a *checkpoint* from time to time: it makes the changed pages of its B-tree
+ * durable, with metadata that says where the log continues
+ * (`state-machine/checkpoint-metadata.ts`). Then it drops the front of the log. This file decides
+ * when to make one, and how much to drop.
+ *
+ * The checkpoint is what section 7 of the Raft paper calls a snapshot. Here, *snapshot* means the
+ * state that is sent to a follower whose next entry has been dropped (`snapshot/source.ts`). That
+ * is expensive, so the log keeps a *tail* of entries that the checkpoint already includes:
+ *
+ *   entries   1 ........ 700 | 701 ........ 1000 | 1001 ... 1003
+ *             dropped        | tail              | not applied yet
+ *                           base              checkpoint
+ *
+ * A restart loads the state after entry 1000, and applies only what follows. A follower that has
+ * entry 850 catches up from the log. One that has only entry 600 needs a snapshot. `chooseBase`
+ * picks the *base*, the last entry that is dropped.
+ *
+ * A checkpoint is due after 32 MiB of log. It is made sooner if it is cheap, if writes pause, or
+ * when the store closes. All groups of a peer share one tree and one log file, so one checkpoint
+ * covers them all:
+ *
+ * 1. Wait until no group is in the middle of an entry (`mayApply`, `step`).
+ * 2. Ask the groups for their metadata, and write the checkpoint (`write`). Applying goes on while
+ *    the pages are written. The log is synced before the checkpoint becomes valid.
+ * 3. Tell the groups, then drop the front of the log file (`tell`).
+ *
+ * A crash before the checkpoint is valid finds the previous one, and the log that it needs. This
+ * file also schedules the compaction of the page file, which works through checkpoints. See
+ * "Checkpoints and the log" in docs/internals/raft-group.md.
  *
  * CKPT1  A group's log is cut only up to an entry that the checkpoint includes.
  * CKPT2  The start of a group's log never moves back.
@@ -27,38 +53,46 @@ import type { LogBegin } from './state-machine/checkpoint-metadata.ts'
 /** Bytes of log that a restart may have to replay before a checkpoint is made. */
 const checkpointBytesDefault = 32 * 1024 * 1024
 /**
- * A checkpoint is made after an eighth of that if it is cheap: if the pages that it has to write
- * are at most this many times as large as the log that it saves.
+ * A checkpoint is made after an eighth of `checkpointBytes` if it is cheap: if the pages that it
+ * has to write are at most `cheapPages` times as large as the log that it saves.
  */
 const soonerShare = 8
 const cheapPages = 4
 /** If there is less log than this when the store closes, the next start replays it instead. */
 const checkpointBytesAtClose = 64 * 1024
-/** A peer that has had no writes for `idleMs` checkpoints this much log. */
+/**
+ * After `idleMs` without writes, a checkpoint is made if the log has grown by
+ * `checkpointBytesIdle`.
+ */
 const idleMs = 3000
 const checkpointBytesIdle = 1024 * 1024
 /**
- * A tab is ended without closing at every reload, and then replays its log in code that is not
- * compiled yet, while its user waits. So it checkpoints as little as `bytesMin`: once it has had no
- * writes for `pauses` times as long as the checkpoint would take, or else once that log is `ages`
- * times as old. Writers then lose about 1 / `ages` of their time at most.
+ * A reload ends a browser tab without closing the store. The next page then replays the log in code
+ * that is not compiled yet, while its user waits. So in a tab, `bytesMin` of log are worth a
+ * checkpoint. It begins when writes have paused for `pauses` times its estimated duration, or at
+ * the latest after `ages` times that duration. Writers then lose about 1 / `ages` of their time at
+ * most.
  */
 const inTabs = { bytesMin: 16 * 1024, waitMsMin: 300, pauses: 6, ages: 25 } as const
-/** The next page waits for the store while a tab makes its last checkpoint. */
+/**
+ * A tab that is ending skips a last checkpoint that would take longer than this, because the next
+ * page waits for the store meanwhile.
+ */
 const atOnceMsMax = 400
 /**
- * A lone tab keeps this share of a tail, 256 KiB. When another tab takes over, the watches of all
- * tabs continue from there.
+ * A tab that is the only member keeps this share of the usual tail: 256 KiB. When another tab takes
+ * over the store, the watches of all tabs continue from that log.
  */
 const loneTabShare = 1 / 128
 /**
- * A lone host keeps a tail for members that return. Opening the store reads it, and a small room is
- * cheaper to download again. So it is a multiple of the data, from 1 MiB up to a whole tail.
+ * A host that is the only member keeps a tail for the replicas of its users, which catch up from it
+ * when they return. But every start reads the tail, and a small room is cheaper to download again.
+ * So its size is a multiple of the data, from 1 MiB up to the usual tail.
  */
 const memberTail = { shareMin: 1 / 32, timesData: 4 } as const
 /**
- * The log keeps this many tails for a follower that is alive, before that follower has to get a
- * snapshot.
+ * For a follower that is alive but behind, the log keeps up to this many times the usual tail.
+ * Beyond that, the follower needs a snapshot.
  */
 const patienceTails = 4
 /**
@@ -67,27 +101,29 @@ const patienceTails = 4
  */
 const copiedAfter = 4
 
+/** See `heldLogBytesMax`. */
 const heldTails = 8
 const heldStates = 4
 
 /**
- * Each checkpoint of a growing database needs room beside the one before, so the page file may end
- * up twice as large as its content. If a quarter of it is free, a peer without other work compacts
- * it, until a tenth is.
+ * A checkpoint needs space beside the one before, so the page file may end up twice as large as its
+ * content. If `wastefulShare` of the file is free, an idle peer compacts it until only `freeShare`
+ * is.
  */
 const wastefulShare = 1 / 4
 const wastedBytesMin = 1024 * 1024
 const freeShare = 0.1
 /** Pages moved between two checkpoints while the database is closing, and has no other work. */
 const pagesPerRoundMax = 8192
-/** Callers wait for `close`. The next pause, or the next close, continues. */
+/**
+ * Limits the compaction at `close`, because the caller waits. The next pause or close continues it.
+ */
 const roundsAtClose = 4
 
 /**
- * Bytes of log kept for the receivers of a retained snapshot, and a multiple of that after one was
- * released (`raft-group/snapshot/source.ts`). Past the limit the snapshot is released, and its
- * receivers restart with a newer one. A large snapshot takes long to send, so four times its size
- * may be written meanwhile.
+ * How much log a leader keeps after a snapshot that it is sending. Past the limit, the snapshot is
+ * released, its receivers restart with a newer one, and the limit doubles (`snapshot/source.ts`). A
+ * large snapshot takes long to send, so four times its size may be written meanwhile.
  */
 export const heldLogBytesMax = (checkpointBytes: number, stateBytes: number): number =>
   Math.max(heldTails * checkpointBytes, heldStates * stateBytes)
@@ -103,22 +139,24 @@ export interface Description {
 /** A replica, as the checkpoints see it. */
 export interface CheckpointMember {
   readonly group: GroupId
-  /** The start of the log that the replica's newest note needs. */
+  /** The offset from which the replica's newest checkpoint needs the write-ahead log. */
   readonly from: Lsn
   readonly stopped: boolean
   /**
-   * The replica's state is the one after some entry, so it can be described. That still holds after
-   * a clean close.
+   * The replica is between two entries, and its state is complete, so a checkpoint can describe it.
+   * That still holds after a clean close.
    */
   readonly isWhole: boolean
   /** The replica is in the middle of an entry, and will soon be whole again. */
   readonly isApplying: boolean
-  /** The replica's newest note is out of date, or retains a part of the log. */
+  /**
+   * The replica's stored metadata is out of date, or keeps a part of the log from being dropped.
+   */
   readonly needsMetadata: boolean
   describe(): Description
-  /** The row in which the checkpoint keeps the note. */
+  /** The row in which the checkpoint keeps the metadata. */
   metadataRow(metadata: Uint8Array): Change
-  /** The checkpoint that has this description is durable. */
+  /** Called when the checkpoint that has this description is durable. */
   inForce(begin: LogBegin): void
   /** Appends what the group needs of the log again, so that the log before can be dropped. */
   copyLog(): void
@@ -129,7 +167,9 @@ export interface CheckpointsDeps {
   readonly engine: PagedEngine
   readonly wal: Wal
   readonly clock: Pick<Clock, 'now'>
-  /** The other groups of the store. Those without a replica keep their notes, and their log. */
+  /**
+   * The groups besides group 0. Those without a running replica keep their metadata and their log.
+   */
   readonly groups: { readonly opened: readonly { readonly restored: RestoredGroup }[] }
   /**
    * A checkpoint is made when a restart would have to replay this much log, or sooner. Default: 32
@@ -143,12 +183,12 @@ export interface CheckpointsDeps {
   readonly platform?: Pick<Platform, 'kind'>
   /** The storage accepts writes. */
   mayWrite(): boolean
-  /** Work in the background, which no client waits for, has met a damaged page. */
+  /** Called when background work, which no client waits for, has met a damaged page. */
   damaged(error: HarmonyError): void
 }
 
 export class Checkpoints {
-  /** Log between two checkpoints. About as much is kept for followers. */
+  /** Bytes of log between two checkpoints. It is also the size of the usual tail. */
   readonly bytesBetween: number
   readonly keepsLog: boolean
   private readonly deps: CheckpointsDeps
@@ -158,15 +198,20 @@ export class Checkpoints {
   private readonly held = new Map<CheckpointMember, () => void>()
   /** The log before this position was dropped, or never needed. */
   private front = lsn(0)
+  /** Callers of `make` that wait for the next checkpoint. */
   private wanted: Done[] = []
+  /** `step` will run again when the running checkpoint ends. */
   private awaiting = false
-  /** Some replicas do not know of the newest checkpoint yet. */
+  /** True during `tell`, while some replicas do not know of the newest checkpoint yet. */
   private telling = false
-  /** The log since the last checkpoint: its size, its last change, and when it became worth one. */
+  /**
+   * The log since the last checkpoint: its size, when that last changed, and when it became large
+   * enough for a checkpoint in a pause.
+   */
   private unsaved = { bytes: 0, sinceMs: 0, worthMs: 0 }
   /** Size of the page file after the last attempt to compact it; undefined during one. */
   private compactedTo: number | undefined = 0
-  /** The calls of `shrink` that are running. */
+  /** The number of running calls of `shrink`. */
   private shrinking = 0
   private readonly use: PageUse
 
@@ -187,8 +232,8 @@ export class Checkpoints {
   }
 
   /**
-   * Each replica adds itself when it starts. That of group 0 is the first, and begins a new history
-   * if there was one before.
+   * Each replica adds itself when it starts. That of group 0 is the first. If it starts again, the
+   * peer has begun another history, and the earlier replicas are forgotten.
    */
   add(member: CheckpointMember): void {
     if (member.group === 0) this.members.clear()
@@ -226,9 +271,10 @@ export class Checkpoints {
   }
 
   /**
-   * A replica asks this between two steps of applying entries. If several groups are busy, one of
-   * them is always in the middle of an entry. So those that are not wait until a checkpoint that is
-   * due has begun; `resume` is called then.
+   * A replica asks this between two steps of applying entries. A checkpoint needs all groups
+   * between entries at once, which busy groups hardly ever are. So while one is due, each replica
+   * waits here until it has begun. Returns false if the replica must wait; `resume` is called later
+   * then.
    */
   mayApply(member: CheckpointMember, resume: () => void): boolean {
     if (this.members.size < 2 || !this.isDue || this.deps.engine.checkpointing || !this.deps.mayWrite()) return true
@@ -272,7 +318,10 @@ export class Checkpoints {
     this.deps.engine.whenIdle(run)
   }
 
-  /** Called at intervals. */
+  /**
+   * Called at intervals. Starts a checkpoint, or a compaction of the page file, if writes have
+   * paused.
+   */
   tick(): void {
     const { engine, clock } = this.deps
     this.use.count(engine.pagesUsed, clock.now())
@@ -284,7 +333,8 @@ export class Checkpoints {
       const worthMs = this.unsaved.bytes < this.bytesWhenIdle ? nowMs : this.unsaved.worthMs
       this.unsaved = { bytes, sinceMs: nowMs, worthMs }
     }
-    // A checkpoint would fail, and stop the replicas: what is undamaged could not be read any more.
+    // The store is damaged. A checkpoint would fail and stop the replicas, and then the intact data
+    // could not be read either.
     if (refusal !== undefined) return
     if (nowMs - this.unsaved.sinceMs < idleMs && !this.isDueInTab(nowMs)) return
     if (!this.ready || engine.checkpointing || this.wanted.length > 0) return
@@ -334,7 +384,7 @@ export class Checkpoints {
     return this.shrinking > 0
   }
 
-  /** Returns the tail of the log to the file system, too. Errors: as `compact`. */
+  /** Like `compact`, but also drops the tail of the log. Errors: as `compact`. */
   shrink(done: Completion<Compacted>): void {
     this.shrinking++
     this.compact(compacted => {
@@ -371,7 +421,8 @@ export class Checkpoints {
   step(): void {
     const { engine } = this.deps
     if (!this.ready) {
-      // Nothing is gained by waiting for a group whose state is being replaced.
+      // Held replicas wait for a group that is applying an entry, but not for one that is
+      // installing a snapshot, which may take long.
       const isNear = [...this.members.values()].every(one => one.isWhole || one.isApplying)
       if (this.held.size > 0 && !isNear) this.release()
       return
@@ -396,6 +447,7 @@ export class Checkpoints {
     this.release()
   }
 
+  /** Makes one checkpoint of all groups. Each of them must be between two entries. */
   private write(done: Done): void {
     const { engine, wal, groups } = this.deps
     const described = [...this.members.values()]
@@ -403,14 +455,16 @@ export class Checkpoints {
       .map(member => ({ member, ...member.describe() }))
     const [own, ...others] = described
     if (own === undefined) return done(undefined)
-    // A replica that is not described needs no log.
+    // A replica that is not described keeps no entries, so it needs no log.
     const needed = described.map(({ begin }) => begin.from)
     for (const { restored } of groups.opened) if (!this.members.has(restored.group)) needed.push(restored.from)
-    // Of a group whose replica is gone, the store only knows where its log began at first.
+    // The front never moves back. For a group whose replica is gone, `restored.from` is only where
+    // its log began when it was opened.
     const front = lsn(Math.max(this.front, Math.min(...needed)))
     for (const { begin } of described) assert(begin.from >= front, 'CKPT3: no group needs the log that is dropped')
     this.unsaved = { ...this.unsaved, bytes: 0 }
-    // Another compaction is worth a try, even if the file keeps its size.
+    // Deletes have freed space, so another compaction is worth a try, even if the file keeps its
+    // size.
     if (engine.removedBytes > wastedBytesMin && this.compactedTo !== undefined) this.compactedTo = 0
     const rows = others.map(({ member, metadata }) => member.metadataRow(metadata))
     engine.checkpoint(
@@ -427,13 +481,16 @@ export class Checkpoints {
       engine.isShared ? [logStartRow(front), ...rows] : [],
     )
     if (this.members.size === 1) return
+    // A group that still needs old records copies them to the end, so that the next checkpoint can
+    // drop them.
     const tooOld = wal.endLsn - copiedAfter * this.bytesBetween
     for (const { member, begin } of described) if (begin.from < tooOld) member.copyLog()
   }
 
   /**
-   * A replica that is told of a checkpoint may ask for the next at once. Replicas not yet told
-   * still rely on the log before `front`, so they must neither be described nor lose that log.
+   * Tells the replicas that the checkpoint is durable, then drops the log before `front`. A replica
+   * that is told may ask for the next checkpoint at once. That has to wait (`telling`), because the
+   * replicas not yet told would describe a log that starts before `front`.
    */
   private tell(described: readonly (Description & { readonly member: CheckpointMember })[], front: Lsn): void {
     this.telling = true

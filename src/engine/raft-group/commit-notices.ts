@@ -1,7 +1,8 @@
 /**
- * Decides when a leader sends the commit index to followers without a waiting client: with the next
- * append, or a moment later if none follows. Clients usually write again as soon as they are
- * answered, so most of these messages and their answers are never sent.
+ * Decides when a leader tells its followers of a new commit index, if no client waits for it there.
+ * The index piggybacks on the next append, and gets a message of its own only if none follows
+ * within `waitMs`. Clients usually write again as soon as they are answered, so most of these
+ * messages and their answers are never sent.
  */
 import type { Clock } from '../../platform.ts'
 import type { RaftCore } from '../raft/types.ts'
@@ -11,7 +12,7 @@ const waitMs = 2
 export interface CommitNoticesDeps {
   readonly clock: Clock
   readonly raft: Pick<RaftCore, 'hasUnsentCommit' | 'sendCommit'>
-  /** A Ready is available. */
+  /** Called when the core has messages to send. */
   onSent(): void
 }
 
@@ -24,7 +25,7 @@ export class CommitNotices {
   }
 
   /** Call it after every change of the core. */
-  look(): void {
+  schedule(): void {
     const { clock, raft, onSent } = this.deps
     if (this.waiting || !raft.hasUnsentCommit) return
     this.waiting = true

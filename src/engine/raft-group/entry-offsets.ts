@@ -1,6 +1,7 @@
 /**
- * Offsets of one group's entries in the write-ahead log: twelve bytes an entry, in arrays that
- * double, without an object for each entry.
+ * Maps the index of each of a group's entries to its offset and length in the write-ahead log. A
+ * log may have millions of entries, so this uses two typed arrays that double when full: twelve
+ * bytes an entry, and no object.
  */
 import { assert } from '../../base/assert.ts'
 import { type Index, index, lsn } from '../../base/ids.ts'

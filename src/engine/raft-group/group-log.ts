@@ -1,7 +1,13 @@
 /**
- * One group's part of the write-ahead log: where its entries are, and where it starts.
+ * One group's Raft log on disk. All groups of a peer append to the same write-ahead log, so the
+ * entries of a group lie between records of others. This class remembers the position of each entry
+ * (`entry-offsets.ts`), and reads entries back when the Raft core no longer has them in memory.
  *
- * ENTRY1  An entry that the log records as committed is never replaced by another.
+ * It also writes the *hard state*: term, vote and commit index. The commit index changes with
+ * almost every entry and needs no sync, so a hard state is kept in memory until a record must be
+ * written anyway.
+ *
+ * COMMITTED1  An entry that the log records as committed is never replaced by another.
  */
 import { assert } from '../../base/assert.ts'
 import { HarmonyError } from '../../base/errors.ts'
@@ -88,7 +94,7 @@ export class GroupLog {
   private lazyHardState: HardState | undefined
   /** The commit index that a restart finds at least, and the end of its record. */
   private stored: { readonly commit: Index; readonly end: Lsn }
-  /** The newest note lacks something that was written since. */
+  /** The log has been written to since a checkpoint last described this group. */
   private changed = true
   private copying = false
   /** Counts the appended entries, and the snapshots that replace the log. */
@@ -112,7 +118,7 @@ export class GroupLog {
   }
 
   /** Keeps the hard state to be written later. */
-  metadata(hardState: HardState): void {
+  deferHardState(hardState: HardState): void {
     this.lazyHardState = hardState
   }
 
@@ -124,7 +130,7 @@ export class GroupLog {
     return this.positions.lastIndex >= this.positions.firstIndex
   }
 
-  /** A checkpoint takes what was written so far into account. */
+  /** Called when a checkpoint describes this group, with all that was written so far. */
   described(): void {
     this.changed = false
   }
@@ -135,8 +141,9 @@ export class GroupLog {
   }
 
   /**
-   * Completes once a process that follows this one would find the entries up to `commit`, and know
-   * that they are committed. The noted hard state covers them. One call at a time.
+   * Completes once a restart after a killed process would find the entries up to `commit`, and know
+   * that they are committed (SHOWN1 in `replica.ts`). The deferred hard state must cover them. One
+   * call at a time.
    */
   storeCommit(commit: Index, done: Done): void {
     if (commit <= this.stored.commit) return done(undefined)
@@ -147,7 +154,8 @@ export class GroupLog {
   }
 
   /**
-   * Writes the commit index, so that a restart knows what was committed.
+   * Appends the deferred hard state, if there is one.
+   * @param isOptional See `Wal.dropOptional`.
    * @param next The entries that are appended next. A crash may keep this record without them, so
    *   it must not commit the entries that they replace.
    */
@@ -163,7 +171,7 @@ export class GroupLog {
 
   /** Replaces everything at or after the index of the first entry. */
   append(entries: readonly Entry[], isOptional = false): void {
-    assert(entries.length === 0 || entries[0]!.index > this.stored.commit, 'ENTRY1: committed entries stay')
+    assert(entries.length === 0 || entries[0]!.index > this.stored.commit, 'COMMITTED1: committed entries stay')
     this.write(entries, isOptional)
   }
 
@@ -179,8 +187,8 @@ export class GroupLog {
 
   /**
    * Appends all entries again, in order and in one event-loop turn, so that the next checkpoint
-   * needs no earlier part of the log. Not if they have more than `bytesMax`, or if others are
-   * appended meanwhile.
+   * needs no earlier part of the log. Does nothing if they are larger than `bytesMax`, or if the
+   * log changes while they are being read.
    */
   copy(bytesMax: number): void {
     const { firstIndex, lastIndex } = this.positions
@@ -210,9 +218,9 @@ export class GroupLog {
   }
 
   /**
-   * Describes a log that starts after `at`.
-   * @param shared Other groups write to the log. What lies between the last note and the first
-   *   entry is then theirs, and may be gone.
+   * For a checkpoint: describes this log as if it started after the entry `at`.
+   * @param shared Other groups write to the log too. The records between the previous start and the
+   *   first entry are then theirs, and may be gone.
    */
   beginBehind(at: Index, raft: RaftCore, shared: boolean): LogBegin {
     const { term: of, vote } = raft.status()
@@ -228,7 +236,7 @@ export class GroupLog {
   /** Describes a log that continues from an installed snapshot. */
   beginAnew(base: LogBase, raft: { status(): Pick<RaftStatus, 'term' | 'vote'> }): LogBegin {
     const { term: known, vote } = raft.status()
-    // Copies of the old entries must not follow.
+    // Cancels a running `copy`, because the old entries must not follow the new start.
     this.appends++
     const { endLsn: from } = this.deps.wal
     // The term and vote that `restore` will set.
@@ -243,7 +251,7 @@ export class GroupLog {
     this.start = lsn(Math.max(from, this.start))
   }
 
-  /** Like `begin`, for a checkpoint whose entries the log does not have. */
+  /** Like `begin`, for a snapshot whose last entry is not in the log. All entries are forgotten. */
   replace(begin: LogBegin): void {
     this.positions = new EntryOffsets(begin.base.index)
     this.begin(begin)

@@ -1,6 +1,8 @@
 /**
- * Committed writes, read again from the log: as far back as the log goes, and up to what is
- * applied. Writes that changed nothing are left out (`raft-group/state-machine/idle-writes.ts`).
+ * Reads committed writes back from a group's Raft log, for watches and backups that continue from
+ * an earlier point. It reaches from the start of the log to the last applied entry. Writes that
+ * changed nothing are left out (`state-machine/idle-writes.ts`). For the past versions of keys, see
+ * `past.ts`.
  */
 import { type Index, index, type Timestamp, timestamp } from '../../base/ids.ts'
 import { repeat } from '../../base/repeat.ts'

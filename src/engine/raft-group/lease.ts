@@ -1,6 +1,8 @@
 /**
- * A leader's lease (thesis, 6.4.1). For a while after a majority has confirmed a read round, no
- * other peer can be elected, and reads need no round of their own.
+ * Leader leases (Ongaro's thesis, 6.4.1). Before a linearizable read, a leader must know that it
+ * has not been replaced. It learns that from a *round*: heartbeats that a majority answers. But for
+ * a while after a confirmed round, no other peer can be elected. During that lease, reads need no
+ * round of their own.
  *
  * A peer that hears a leader withholds its vote for at least `electionTicks` - 1 ticks of its own
  * clock, through restarts and later terms (`keepsVoteBack` in `raft/state.ts`). So the lease begins
@@ -46,8 +48,8 @@ export class Lease {
     return this.ms > 0
   }
 
-  /** A round is being sent, perhaps again. The first time counts. */
-  leaves(round: number): void {
+  /** Records when a round is sent. If it is sent again, the first time counts. */
+  sending(round: number): void {
     if (!this.isOffered || round <= (this.sent.at(-1)?.round ?? 0)) return
     this.sent.push({ round, nowMs: this.clock.now(), wallMs: this.clock.wall() })
     if (this.sent.length > sentMax) this.sent.shift()

@@ -1,7 +1,8 @@
 /**
- * The election of a peer that starts as the only member of its group. It enters the next term,
- * votes for itself, and appends an empty entry, which commits all of its log. After a crash it
- * would do exactly the same again. So a peer that only reads need not write anything.
+ * Lets a database with one peer open without a write to the disk. Such a peer elects itself at each
+ * start: it enters the next term, votes for itself, and appends an empty entry, which commits all
+ * of its log. Raft would sync all that first. But after a crash the peer would do exactly the same
+ * again, so losing these records costs nothing.
  *
  * LONE1  The records of this election count as durable at once. They wait in the buffer of the log,
  *       and are written with the first record that follows them. Without one, closing drops them.
@@ -21,7 +22,7 @@ export class LoneElection {
   private readonly result: { readonly term: number; readonly index: number } | undefined
   /** The log that was found says that all of it is committed. */
   private readonly wasCommitted: boolean
-  /** The end of its records in the log. */
+  /** The offset at which the election's records end in the log. */
   private endLsn = 0
 
   constructor(raft: Raft, { hardState, lastIndex }: RestoredLog, wal: Wal) {
@@ -42,18 +43,20 @@ export class LoneElection {
   }
 
   /**
-   * The commit index need not be written either. If the log that was found had entries beyond it,
-   * a tick writes it. No read waits for that, because opening has made those entries durable.
+   * Not even the commit index has to be written, because the log was fully committed at the start.
+   * Otherwise a tick writes it. No read waits for that, because opening has made the entries
+   * durable.
    */
   get leavesLogAsFound(): boolean {
     return this.wasCommitted && this.isAllThatHappened
   }
 
+  /** The election's records are not durable yet, so no message may leave (LONE2). */
   get isUnwritten(): boolean {
     return this.wal.durableLsn < this.endLsn
   }
 
-  /** Call it after each of its records. */
+  /** Call it after each append of the election's records. */
   appended(): void {
     this.endLsn = this.wal.endLsn
   }

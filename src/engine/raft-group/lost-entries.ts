@@ -22,7 +22,8 @@ export function loserIn(core: Core, message: Message): Loser | undefined {
   switch (message.type) {
     case 'heartbeat':
     case 'rest': {
-      // The leader names no entry that this peer has not confirmed.
+      // A leader sends no commit index beyond what this peer has acknowledged. If the log ends
+      // before it, this peer has lost entries.
       const { commit } = message
       return commit > core.commit && isOfLeader(core, message) && commit > core.status().lastIndex ? 'self' : undefined
     }
@@ -38,7 +39,10 @@ export function loserIn(core: Core, message: Message): Loser | undefined {
 
 const isOfLeader = (core: Core, { from, term }: Message): boolean => core.leader === from && core.status().term === term
 
-/** The last of the leader's entries at a place where this peer has a committed one. */
+/**
+ * The last entry that the message names at an index that is committed here. The two logs must agree
+ * on it.
+ */
 function lastSettled(commit: number, { prevIndex, prevTerm, entries }: Extract<Message, { type: 'append' }>) {
   if (entries.length === 0)
     return prevIndex > 0 && prevIndex <= commit ? { index: prevIndex, term: prevTerm } : undefined

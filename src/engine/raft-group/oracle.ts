@@ -1,7 +1,9 @@
 /**
- * Source of commit timestamps. Each timestamp is larger than every earlier one, whichever leader
- * issued it, and larger than any timestamp that was read: reads see only applied versions, and a
- * leader issues timestamps only once it has applied everything that earlier leaders stamped.
+ * The timestamp oracle, from which a leader takes commit timestamps. A timestamp is a counter, not
+ * a time, and becomes the version of the values that its commit writes. Each one is larger than
+ * every earlier one, whichever leader issued it, and larger than any timestamp that was read: reads
+ * see only applied versions, and a leader issues timestamps only once it has applied everything
+ * that earlier leaders stamped.
  *
  * Each group has an oracle of its own, in the memory of its leader, because the log is what
  * survives the leader. So timestamps compare only within one group. For one order of all groups,
@@ -37,7 +39,7 @@ export class LocalOracle {
     return timestamp(Math.max(known, this.newest) + 1)
   }
 
-  /** Everything up to `at` is issued. */
+  /** Records that all timestamps up to `at` are issued. */
   given(at: Timestamp): void {
     this.newest = at
   }

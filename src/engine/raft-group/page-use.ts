@@ -1,6 +1,7 @@
 /**
- * Tells whether callers keep a store busy, by how many pages they look at. Work that can wait, such
- * as compaction, would take half of their thread.
+ * Tells whether clients keep a store busy, by the rate at which pages are accessed. Work that can
+ * wait, such as compacting the page file, is put off while they do, because it would take half of
+ * their thread.
  */
 
 /** Some 3,000 gets or puts a second, which take a few percent of a thread. */
@@ -11,7 +12,9 @@ const intervalMsMin = 50
 export class PageUse {
   private pages = 0
   private countedMs: number
-  /** When the store was last found busy. Opening counts, because callers follow it. */
+  /**
+   * When the store was last found busy. Opening counts as busy, because calls usually follow it.
+   */
   busyMs: number
 
   constructor(nowMs: number) {
@@ -19,7 +22,7 @@ export class PageUse {
     this.busyMs = nowMs
   }
 
-  /** @param pages Looked at since the store was opened. */
+  /** @param pages The number of page accesses since the store was opened. */
   count(pages: number, nowMs: number): void {
     const passedMs = nowMs - this.countedMs
     if (passedMs < intervalMsMin) return

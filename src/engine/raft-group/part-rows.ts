@@ -1,5 +1,6 @@
 /**
- * The rows in which the parts of a large write wait for it (`cluster/traffic/uploads.ts`).
+ * A large write is uploaded in parts (`cluster/traffic/uploads.ts`). Each part is stored in a
+ * temporary row until the write that needs it commits. This is the format of those rows.
  *
  *   key     0e | digest | varint length | varint wall time, s | varint done | varint total
  *   value   a part of the write's encoded operations
@@ -20,7 +21,7 @@ export interface Progress {
   readonly total: number
 }
 
-/** Its progress is that of the upload, once this part has arrived. */
+/** `done` and `total` are the progress of the whole upload once this part has arrived. */
 export interface PartRow extends Progress {
   readonly key: Uint8Array
   /** As `keyText`. */

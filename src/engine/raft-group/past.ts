@@ -1,10 +1,16 @@
 /**
- * Reads the state as it was at an earlier version, and the versions of one key, from the tree and
- * from what the engine keeps of displaced versions (`storage/mvcc/`).
+ * Time travel: reads the state as it was at an earlier version, and lists the versions of one key.
+ * The tree has the newest version of each key, and the engine keeps the superseded ones apart
+ * (`storage/mvcc/`). This file merges the two.
  *
- * A version is visible from its own timestamp until the one of the commit that displaced it. So the
- * version at a moment is the one in the tree, if it is not newer; otherwise, of all that were
- * displaced later, the one that was displaced first, if it had begun by then.
+ * A version is visible from its own timestamp until that of the commit that superseded it. For a
+ * key that was put at 3, put at 7, deleted at 9, and put at 12:
+ *
+ *   superseded   [3, 7)  [7, 9)           in the tree   [12, ...)
+ *
+ * A read at some timestamp takes the version in the tree, unless that is newer. Otherwise it takes
+ * the first version that was superseded after the timestamp, if that one had begun by then. So a
+ * read at 8 finds [7, 9), and a read at 10 finds nothing.
  */
 import * as advice from '../../base/advice.ts'
 import { compareParts, copyBytes } from '../../base/bytes.ts'
@@ -29,7 +35,7 @@ function pastOf({ past }: View): PastVersions {
   throw new HarmonyError('VALIDATION', `this database keeps no past versions: ${advice.keepHistory}`)
 }
 
-/** So many rows of the tree count as one page. */
+/** For the limit on one scan, this many rows of the tree count as one page read. */
 const rowsOfPage = 32
 
 /** The state as it was after the commit `at`. For one operation of the engine. */

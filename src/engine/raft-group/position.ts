@@ -1,7 +1,9 @@
 /**
- * Where a replica stands in its history, and whether a leader's history contains that place. Raft
- * takes two entries with the same index and term for equal. That is wrong once a voter's files were
- * put back, so positions also have epochs (`state-machine/epochs.ts`).
+ * Detects a *fork*: a replica has applied entries that are not in its leader's history. Raft rules
+ * that out, and takes two entries with the same index and term for equal. But that no longer holds
+ * once a voter was restored from an old copy of its files. So a replica compares its *position*
+ * with the leader's: the last applied entry, its timestamp, and the epochs up to it
+ * (`state-machine/epochs.ts`).
  *
  * FORK1  Only a contradiction is a fork. What a replica does not know proves nothing.
  *
@@ -32,8 +34,8 @@ export interface LeaderPosition extends Position {
 
 /**
  * Whether the leader lacks an entry that this replica has applied.
- * @param own Of a replica that knows no later term, and has taken nothing that the leader sent
- *   after it described its position.
+ * @param own The replica's position. The replica must know no later term than the leader's, and
+ *   must have accepted nothing that the leader sent after `leader`.
  */
 export function contradicts(own: Position, leader: LeaderPosition): boolean {
   // A leader has every committed entry, and has itself committed those of its term.

@@ -41,7 +41,7 @@ export interface ReplicaDeps {
   readonly tickMs: number
   /** The state is that of a snapshot now. Called before any read can see it. */
   onReplaced(): void
-  /** That state is durable: the entries that it covers were not applied one by one. */
+  /** The snapshot is durable. `onApplied` was not called for the entries that it covers. */
   onInstalled(): void
   /** The leader sent an invalid snapshot, for this reason. It is asked for again later. */
   onRefused(problem: string): void
@@ -60,7 +60,9 @@ export interface ReplicaDeps {
   onFatal(error: unknown): void
 }
 
-/** Summary of a state. Equal states have equal marks. */
+/**
+ * Summary of a state. Replicas at the same index have equal summaries, unless they have diverged.
+ */
 export interface StateFingerprint {
   readonly index: Index
   readonly fingerprint: number

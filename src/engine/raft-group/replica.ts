@@ -1,15 +1,35 @@
 /**
- * One Raft group on this peer: drives the consensus core, writes its log, applies committed
- * entries, and tells when reads may be served. It knows nothing of links, clients or membership
- * policy, which are in `cluster/`.
+ * A replica: one peer's member of one Raft group. The Raft core (`raft/raft.ts`) does no I/O. It
+ * takes messages and ticks, and returns a `Ready`: what to send, what to log, and what to apply.
+ * The replica carries that out, and so joins the core to the log file (`group-log.ts`), the state
+ * machine (`state-machine/apply.ts`) and the network. It knows nothing of links, clients or
+ * membership policy, which are in `cluster/`.
  *
- * Order of effects for each Ready (duties RAFT1 to RAFT4 in `raft/types.ts`): send what may be sent
- * at once, append to the log, apply; once the append is durable, send what waited for it.
- * Everything that arrives in one turn of the event loop shares one Ready and one sync.
+ * The way of one write through the leader's replica:
+ *
+ *   propose       gives the command its commit timestamp, and passes it to the core
+ *   pump          takes the core's Ready, later in the same turn of the event loop
+ *     process     sends the entry to the followers, appends it to the log, and starts a sync
+ *   afterAppend   the sync is done, so the leader counts itself among those that have the entry
+ *   step          a follower's answer makes a majority, so the core commits the entry
+ *   pump          takes the next Ready, which has the committed entry
+ *     apply       logs the commit index, and runs the entry through the state machine.
+ *                 `onApplied` reports the outcome, with which the client is answered
+ *
+ * A follower runs the same code, beginning with `step`. Its answer to the leader is among the
+ * messages that wait for the sync. Everything that arrives in one turn of the event loop shares one
+ * Ready and one sync. RAFT1 to RAFT4 in `raft/types.ts` state the order that the core relies on.
+ *
+ * The replica also tells when a read may be served (`readable`, `readIndex`, `whenApplied`), takes
+ * part in checkpoints (`checkpoints.ts`), and sends and receives snapshots (`snapshot/source.ts`).
+ * After an error of the storage or the state machine it stops for good, as if it had crashed.
+ *
+ * Raft need not store the commit index. But a peer that restarts without a leader could then not
+ * show data that it has shown before:
  *
  * SHOWN1  A restart after a killed process applies at least what clients have seen here, without
  *       any other peer. So the commit index is written to the log file before entries are applied.
- *       An only member needs none, because all of its log is committed.
+ *       A group's only member skips that, because all of its log is committed.
  * SHOWN2  That write is synced with the next entry, or within `commitMarkEveryTicks`.
  */
 
@@ -68,9 +88,10 @@ import type { PreparedTransactions } from './state-machine/prepared.ts'
 
 /** How often a commit index is synced on its own if no entry follows it. */
 const commitMarkEveryTicks = 20
+/** How long a leader with a full disk tries to transfer leadership before it stops. */
 const handOverMsMax = 1000
 
-/** The state after one entry. The taker releases it. */
+/** A retained snapshot of the state after one entry. The caller must release it. */
 export interface TakenSnapshot {
   readonly snapshot: EngineSnapshot
   readonly base: LogBase
@@ -90,7 +111,7 @@ export class Replica {
   private readonly deps: ReplicaDeps
   private readonly machine: ApplyMachine
   private readonly random: () => number
-  /** Undefined until this replica gives a snapshot, or needs one. */
+  /** Undefined until this replica sends a snapshot, or needs one. */
   private exchange: SnapshotExchange | undefined
   private readonly pieceBytesMax: number
   private readonly checkpointed: CheckpointedGroup
@@ -220,8 +241,8 @@ export class Replica {
     return this.machine.epochs
   }
   /**
-   * This replica has the newest state, and no other peer can make a newer one. So reads need no
-   * round.
+   * This replica has the newest state, and no other peer can commit: it leads alone, or has a
+   * lease. So a read need not ask a majority first.
    */
   get readable(): boolean {
     return !this.stopped && this.machine.applied === this.raft.commit && (this.raft.leadsAlone || this.hasLease)
@@ -256,7 +277,10 @@ export class Replica {
     return this.stateIsWhole ? this.machine.fingerprint : undefined
   }
 
-  /** Undefined while an entry is being applied. */
+  /**
+   * A summary of the state, to compare with other replicas. Undefined while an entry is being
+   * applied or a snapshot is being installed.
+   */
   mark(): StateFingerprint | undefined {
     const { applied, fingerprint, settled } = this.machine
     if (this.stopped || this.isReplaced || !settled) return undefined
@@ -286,7 +310,7 @@ export class Replica {
     this.exchange?.sink.tick()
     if (this.isFrozen) return
     this.raft.tick()
-    this.leadersNeedNoState()
+    this.stopReceivingIfLeader()
     this.exchange?.source.tick()
     this.deps.checkpoints.tick()
     this.schedule()
@@ -299,19 +323,25 @@ export class Replica {
     })
   }
 
-  /** A sole voter syncs its commit index early, but not more often, so that its ticks can end. */
+  /**
+   * A sole voter syncs its commit index at the first tick that allows it, so that it can stop
+   * ticking sooner. It keeps the same distance between two such syncs.
+   */
   private get isMarkDue(): boolean {
     const { clock, tickMs } = this.deps
     if (!this.raft.leadsAlone) return this.ticks % commitMarkEveryTicks === 0
     return clock.now() - this.markedMs >= commitMarkEveryTicks * tickMs
   }
 
-  /** A tick will sync the commit index. */
+  /** The commit index is not durable yet, and a tick has to sync it (SHOWN2). */
   private get owesCommitMark(): boolean {
     return this.log.hasUnsyncedCommit && !this.election.leavesLogAsFound
   }
 
-  /** Returns which peer has lost entries, if the message proves that one has. */
+  /**
+   * Passes a message to the core. Returns which peer has lost entries, if the message proves that
+   * one has (`lost-entries.ts`).
+   */
   step(message: Message): Loser | undefined {
     if (this.stopped || this.isFrozen) return undefined
     this.raft.step(message)
@@ -341,11 +371,12 @@ export class Replica {
     const isLed = leader === undefined || leader === raft.status().id || all.has(leader)
     if (isMissed || !isLed) this.wake()
     if (linked !== undefined) this.exchange?.sink.linked(linked)
-    // A hasty voter may have begun a campaign.
+    // With fast elections, the loss of the leader may have started a campaign just now.
     if (linked !== undefined || (!isLed && raft.leader === undefined)) this.schedule()
   }
 
-  private leadersNeedNoState(): void {
+  /** A peer that has become leader has every committed entry, so it needs no snapshot. */
+  private stopReceivingIfLeader(): void {
     const { exchange } = this
     if (exchange?.sink.receivedBytes === undefined || this.isReplaced || this.raft.status().role !== 'leader') return
     exchange.installer.cancel()
@@ -365,10 +396,12 @@ export class Replica {
   }
 
   /**
-   * On the leader only. `body` is an encoded command body that takes `stamps` timestamps. The
-   * caller must have decoded it once, because a malformed entry would stop every replica. A leader
-   * accepts commands only once it has applied an entry of its own term, because before that it does
-   * not know the newest timestamp. A command with additions is given with its `readNumbers`.
+   * Appends a command to the log. On the leader only. A leader accepts commands only once it has
+   * applied an entry of its own term, because before that it does not know the newest timestamp.
+   * @param body An encoded command body. The caller must have decoded it once, because a malformed
+   *   entry would stop every replica. A command with additions is passed decoded instead, with the
+   *   result of `readNumbers`.
+   * @param stamps How many timestamps the command takes.
    */
   propose(
     body: Uint8Array | { readonly command: WritesCommand; readonly numbers: StoredNumbers },
@@ -456,7 +489,7 @@ export class Replica {
     return this.raft.pointAt(at)
   }
 
-  /** This and the next two: see `Raft`. */
+  /** This and the next two are for groups with a witness. See `Raft`. */
   pulled(pulled: Pulled): boolean {
     this.schedule()
     return !this.stopped && !this.isReplaced && this.raft.pulled(pulled)
@@ -487,12 +520,12 @@ export class Replica {
     })
   }
 
-  /** Installs a snapshot that did not come from a leader. */
+  /** Installs a snapshot that came from a witness instead of a leader. */
   install(snapshot: ReceivedSnapshot): void {
     if (!this.stopped) this.exchanging.installer.install(snapshot)
   }
 
-  /** A snapshot counts only when it is durable (SHOWN1). */
+  /** The entries in a snapshot count as applied only when it is durable (SHOWN1). */
   hasApplied(through: Index): boolean {
     return this.machine.applied >= through && !this.isReplaced
   }
@@ -543,8 +576,8 @@ export class Replica {
   }
 
   /**
-   * A leader without disk space stays until another peer leads. Until then a majority of the others
-   * has everything that it acknowledges.
+   * Stops the replica. A leader whose disk is full first tries to transfer leadership. Staying that
+   * long is safe: it commits only what a majority has without it.
    */
   private fail(error: unknown): void {
     if (this.stopped || this.leaving !== undefined) return
@@ -562,6 +595,7 @@ export class Replica {
     this.deps.engine.close()
   }
 
+  /** Runs `pump` soon, once for all inputs that arrive until then. */
   private schedule(): void {
     if (this.pumpScheduled || this.stopped) return
     this.pumpScheduled = true
@@ -571,6 +605,7 @@ export class Replica {
     })
   }
 
+  /** Carries out everything that the core has ready (RAFT1). */
   private pump(): void {
     if (this.stopped || this.pumping || this.isFrozen) return
     this.pumping = true
@@ -584,13 +619,13 @@ export class Replica {
     }
     if (this.leaving !== undefined && this.raft.status().role !== 'leader') this.end(this.leaving)
     if (this.stopped) return
-    this.notices.look()
+    this.notices.schedule()
     this.deps.onProgress()
   }
 
   private process(ready: Ready): void {
     for (const message of ready.messages) {
-      if (message.type === 'heartbeat') this.lease.leaves(message.context)
+      if (message.type === 'heartbeat') this.lease.sending(message.context)
       this.send(message)
     }
     this.append(ready)
@@ -605,7 +640,9 @@ export class Replica {
     })
   }
 
-  /** LONE2 */
+  /**
+   * No message leaves before the election of a lone peer is durable (LONE2 in `lone-election.ts`).
+   */
   private send(message: Message): void {
     if (!this.election.isUnwritten) return this.deps.send(message)
     this.deps.wal.flush(error => {
@@ -615,7 +652,7 @@ export class Replica {
   }
 
   private append(ready: Ready): void {
-    if (ready.hardState !== undefined) this.log.metadata(ready.hardState)
+    if (ready.hardState !== undefined) this.log.deferHardState(ready.hardState)
     if (ready.append === undefined) return
     const isOptional = this.election.isAllThatHappened
     this.log.writeHardState(isOptional, ready.entries)
@@ -625,11 +662,15 @@ export class Replica {
       return this.afterAppend(undefined, ready)
     }
     const flush = (): void => this.deps.wal.flush(error => this.afterAppend(error, ready))
-    // Some logs sync within the call. Messages that need not wait for that are sent first.
+    // On some platforms a sync blocks the thread. So the messages that need not wait for it get to
+    // leave first.
     if (ready.messages.length === 0) flush()
     else this.deps.clock.soon(flush)
   }
 
+  /**
+   * The append is durable: sends the messages that promise so, such as votes and acknowledgements.
+   */
   private afterAppend(error: HarmonyError | undefined, { append, messagesAfterAppend }: Ready): void {
     if (this.stopped || error !== undefined || append === undefined) return this.fail(error)
     for (const message of messagesAfterAppend) this.send(message)

@@ -1,6 +1,7 @@
 /**
- * The rows of space 0 that list the other spaces. Their keys are below those of users, whose first
- * byte is 0x10 or more (`kv/encoding/key.ts`). Their values are stored like any other.
+ * The catalog of spaces. A space is a set of keys with a Raft group of its own. Space 0 lists the
+ * others in rows, so that creating or dropping one is an ordinary replicated write. The keys of
+ * these rows are below those of users, whose first byte is 0x10 or more (`kv/encoding/key.ts`).
  *
  *   03               u8 format (1) | varint number of the next group | varint `floor`
  *   03 | name        u8 format (1) | varint group | varint `floor` | first configuration
@@ -32,7 +33,10 @@ const behindRows = Uint8Array.of(tag + 1)
 /** The range of all these rows. */
 export const spaceRows = { from: counterKey, to: behindRows } as const
 
-/** Every peer is in every space, and a peer that leaves has to leave them all. */
+/**
+ * Spaces are limited, because every peer is in all of them, and has to leave each one when it
+ * leaves.
+ */
 export const spacesMax = 64
 
 export interface SpaceRow {
@@ -114,8 +118,8 @@ export function readSpaces(view: View): SpaceRows {
 const malformed = (): HarmonyError => new HarmonyError('CORRUPT', 'the description of a space is malformed')
 
 /**
- * The condition that a row is still that of `at`; 0: that there is none. A write with it is alone
- * in its entry.
+ * The condition that the row of this space still has the version `at`, or is absent if `at` is 0.
+ * It is a range, so a write with it is alone in its entry.
  */
 export const unchanged = (name: Uint8Array, at: Timestamp): Write['ranges'][number] => {
   const from = rowKey(name)

@@ -1,6 +1,7 @@
 /**
- * The table of the rows with the tag 60. No key of a user has that tag, and it sorts after all of
- * them. Peers replicate every row. The table says what else happens to each:
+ * The table of the system's own rows, such as documents, timers and access rules. Their keys begin
+ * with the tag 0x60, which no key of a user has, and which sorts after all of those. Peers
+ * replicate every row. The table says what else happens to each:
  *
  *   data        It is the app's data. A database without such rows is empty, and members read them.
  *   exported    An export has it, and an import takes it.

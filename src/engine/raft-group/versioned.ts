@@ -1,9 +1,10 @@
 /**
- * A stored value, and the commit timestamp that wrote it.
+ * The format of a stored value: the user's bytes, behind the timestamp of the commit that wrote
+ * them. That timestamp is the value's version, which transactions check.
  *
  * Format 1: u8 format = 1 | u64 timestamp | value bytes. The timestamp comes first, so that a
- * version check reads eight bytes whatever the size of the value. There is one version for each
- * key. Chains of versions could keep this head.
+ * version check reads eight bytes whatever the size of the value. The tree has only the newest
+ * version of each key; superseded ones are in `storage/mvcc/`.
  */
 
 import { HarmonyError } from '../../base/errors.ts'
@@ -122,7 +123,10 @@ interface Conditions {
   readonly ranges: readonly { readonly count: number }[]
 }
 
-/** Whether a write depends on data that was there. What is absent can be so in any data. */
+/**
+ * Whether the conditions of a write require some key to exist. Conditions that only require absence
+ * may hold in any database.
+ */
 export const hasFound = ({ checks, ranges }: Conditions): boolean =>
   checks.some(({ at }) => at !== 0) || ranges.some(({ count }) => count > 0)
 

@@ -1,11 +1,14 @@
 /**
- * The names of a store's files: `pages` and `log`. If the store of a cluster member is damaged, the
- * peer rejoins as a new member with `pages-2` and `log-2`, and so on. The damaged pair stays as it
- * was found, for inspection, until the next one is damaged too.
+ * The names of a store's files. A store is a pair, `pages` and `log`. If the store of a cluster
+ * member is damaged, the peer rejoins as a new member with the next *generation*: `pages-2` and
+ * `log-2`, and so on. The damaged pair stays as it was found, for inspection, until the next one is
+ * damaged too.
  *
- * A store that takes the place of no damaged one skips a number.
+ * A new store that replaces an intact one skips a number. By that gap, a start tells the two cases
+ * apart.
  *
- * Two kinds of logs belong to no generation, because they outlast the data: `link`, and `merge-N`.
+ * Two kinds of files belong to no generation, because they outlast the data: `link`, and `merge-N`,
+ * which has data that were set aside for a merge.
  */
 
 export interface StorePair {
@@ -23,7 +26,7 @@ export const mergeFile = (number: number): string => `merge-${number}`
 export const mergeNumberOf = (name: string): number | undefined =>
   /^merge-[1-9]\d{0,8}$/.test(name) ? Number(name.slice('merge-'.length)) : undefined
 
-/** Such a file is outside the store, which may be empty while the file has all of the data. */
+/** Finds a `merge-N` file. It may have all of the data while the store itself is empty. */
 export const stagedFileIn = (names: readonly string[] = []): string | undefined =>
   names.find(name => mergeNumberOf(name) !== undefined)
 

@@ -1,5 +1,15 @@
 /**
- * Collects one group's records, in log order, on top of the log state in the newest checkpoint.
+ * Rebuilds the Raft state of one group at a start: its term, vote and commit index, and the term
+ * and file position of each entry. It begins with what the newest checkpoint says, and takes the
+ * group's records in the order of the file. No entry is applied here, and no command is kept in
+ * memory.
+ *
+ * The file is append-only, so Raft's truncation is implicit. A record with the index of an existing
+ * entry and another term replaces that entry and all later ones (index/term):
+ *
+ *   records   5/1  6/1  7/1  6/2        log afterwards   5/1  6/2
+ *
+ * With the same term, it is a copy of that entry (`copied`). A gap in the indexes is damage.
  *
  * REPLAY1  After replay, every entry from the start of the log to its end has a position in the
  *       file.
@@ -25,7 +35,7 @@ import { initialHardState, kindOf, type RestoredGroup } from '../raft-group/grou
 import type { CheckpointMetadata } from '../raft-group/state-machine/checkpoint-metadata.ts'
 import type { Position, WalRecord } from '../storage/wal/record.ts'
 
-/** The group that every store has. Its history is that of the peer. */
+/** The group that every store has. Its cluster and its members are those of the peer. */
 export const group0 = groupId(0)
 
 export type GroupRecord = Exclude<WalRecord, { type: 'removal' }>
@@ -45,7 +55,7 @@ export class GroupReplay {
   private configurations: { index: Index; configuration: Configuration }[] = []
   private lastIndex = 0
   private begunAt: Lsn
-  /** Entries that were appended again, from this index on, until the last one has been. */
+  /** The positions of copied entries from this index on, while the run of copies is incomplete. */
   private copies: { readonly from: Index; readonly positions: Position[] } | undefined
 
   constructor(checkpoint: CheckpointMetadata | undefined, group = group0) {
@@ -69,7 +79,7 @@ export class GroupReplay {
 
   /** Returns the problem with the record, if any. */
   visit(record: GroupRecord, position: Position): RecordProblem | undefined {
-    // Other groups may need an earlier part of the log.
+    // The file is read from an earlier offset if other groups need that.
     if (position.lsn < this.from) return undefined
     switch (record.type) {
       case 'bootstrap': {

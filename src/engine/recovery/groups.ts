@@ -1,6 +1,8 @@
 /**
- * The groups of a store besides group 0. They share its log, its page file and its tree
- * (`storage/parts.ts`).
+ * Opens, creates and removes the Raft groups of a store besides group 0: one for each further
+ * space. All groups share the store's log, its page file and its B-tree (`storage/parts.ts`), so
+ * one sync and one checkpoint serve them all. A group exists from its `bootstrap` record in the log
+ * to its `removal` record.
  */
 import type { HarmonyError } from '../../base/errors.ts'
 import type { ClusterId, GroupId } from '../../base/ids.ts'
@@ -22,7 +24,7 @@ export interface OpenedGroup {
   readonly engine: GroupEngine
 }
 
-/** Starts a group over in the log. Flush before telling any other peer. */
+/** Appends the record with which a group's log begins. Flush before telling any other peer. */
 export function writeBootstrapRecord(
   wal: Wal,
   group: GroupId,
@@ -62,8 +64,8 @@ export class Groups {
   }
 
   /**
-   * Opens the groups that are in the log, with what the checkpoint has of them. What it has of
-   * others is deleted: they were removed.
+   * Opens the groups that the replay has found, each with its rows in the checkpoint. Rows of any
+   * other group are deleted, because that group was removed.
    */
   open(restored: readonly RestoredGroup[], parts: readonly StoredPart[], done: Done): void {
     const { engine } = this.deps
@@ -76,7 +78,8 @@ export class Groups {
     }
     const isNeeded = (group: GroupId, turn: number): boolean => this.held.get(group)?.engine.turn === turn
     const removed = [...left.values()]
-    // Before any checkpoint: afterwards the log may have lost the record of their removal.
+    // Deletes the metadata of removed groups before any checkpoint is made. That checkpoint may
+    // drop their removal records, and the next start would bring them back.
     const removeNext = (then: () => void): void =>
       repeat(again => {
         const part = removed.pop()
@@ -93,9 +96,8 @@ export class Groups {
   }
 
   /**
-   * Starts a group whose log is empty, and whose first configuration is `initialConfiguration`. If
-   * this peer has the group, completes with it; if it joins another cluster meanwhile, never.
-   * Errors: those of the storage.
+   * Starts a group with an empty log. If this peer already has the group, completes with that one.
+   * Never completes if the peer joins another cluster meanwhile. Errors: those of the storage.
    */
   create(group: GroupId, cluster: ClusterId, initialConfiguration: Configuration, done: Completion<OpenedGroup>): void {
     const { superblock, wal, engine } = this.deps

@@ -6,7 +6,7 @@ import type { Completion } from '../../platform.ts'
 import type { SuperblockStore } from '../storage/page-file/superblock.ts'
 
 export interface HistoryLimit {
-  /** In force while the store is open. 0: it keeps no past versions. */
+  /** The limit while the store is open. 0: it keeps no past versions. */
   readonly bytes: number
   /** The store has kept past versions until now, and is to delete them. */
   readonly isDropped: boolean

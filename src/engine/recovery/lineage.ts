@@ -1,6 +1,7 @@
 /**
- * The id of a recovered cluster ends with the first digits of the id that it replaces. Every peer
- * announces its cluster's id, so a member can tell a recovery from an unrelated database.
+ * Relates the id of a cluster that was recovered from a lost majority (`lost-majority.ts`) to the
+ * id of the old cluster: the new id ends with the first digits of the old one. Every peer announces
+ * its cluster's id, so a member can tell a recovery from an unrelated database.
  */
 import { type ClusterId, clusterId } from '../../base/ids.ts'
 

@@ -1,7 +1,8 @@
 /**
- * Spaces that a survivor lists, but has no data of (`recover.ts`). It had not started them yet, or
- * was not yet a member when the others were lost. Their rows are removed, so that their names can
- * be used again. Otherwise each call to them would wait for members that no longer exist.
+ * Handles the spaces that a survivor lists, but has no data of (`lost-majority.ts`). It had not
+ * started their groups yet, or was not yet a member of them when the other peers were lost. Their
+ * rows are removed from the list, so that their names can be used again. Otherwise each call to
+ * them would wait for members that no longer exist.
  */
 import { type GroupId, index, type Term, timestamp } from '../../base/ids.ts'
 import { membersOf } from '../raft/configuration.ts'
@@ -11,7 +12,7 @@ import type { ApplyMachine } from '../raft-group/state-machine/apply.ts'
 import { type Command, encodeBody, noRanges, type SessionId, stampBody } from '../raft-group/state-machine/command.ts'
 import type { OpenedGroup } from './groups.ts'
 
-/** Versions that clients may remember from the lost members, above those that are known. */
+/** More versions than the lost members can have issued beyond the newest one known here. */
 export const unknownVersions = 2 ** 32
 
 /** Divides the spaces that are listed by whether the survivor has their groups. */

@@ -1,6 +1,7 @@
 /**
- * Replays the log of a peer, which all its groups share: each record goes to the replay of its
- * group.
+ * Replays a peer's write-ahead log at a start. All groups of the peer share that log, so each
+ * record is passed to the replay of its group (`group-replay.ts`). A group begins with a
+ * `bootstrap` record, or with its metadata in the checkpoint, and ends with a `removal` record.
  */
 import { type GroupId, type Lsn, lsn } from '../../base/ids.ts'
 import type { RestoredGroup } from '../raft-group/group-log.ts'
@@ -10,10 +11,10 @@ import { GroupReplay, group0, type RecordProblem } from './group-replay.ts'
 
 /** What the newest checkpoint says of the log. */
 export interface StoredMetadata {
-  /** The note of group 0. */
+  /** The metadata of group 0. */
   readonly own: CheckpointMetadata | undefined
   readonly others: ReadonlyMap<GroupId, CheckpointMetadata>
-  /** Where the log starts. Undefined: as the note of group 0 says. */
+  /** Where the log starts. Undefined: where the metadata of group 0 says. */
   readonly logStart: Lsn | undefined
 }
 
@@ -25,7 +26,10 @@ export class StoreReplay {
   private readonly own: GroupReplay
   private readonly others = new Map<GroupId, GroupReplay>()
   private readonly removed = new Set<GroupId>()
-  /** Groups with records, but without a beginning: they must be removed later in the log. */
+  /**
+   * Groups that have records, but neither metadata nor a bootstrap record. That is damage, unless a
+   * removal record follows.
+   */
   private readonly unknown = new Set<GroupId>()
 
   constructor({ own, others, logStart }: StoredMetadata) {
@@ -57,7 +61,10 @@ export class StoreReplay {
     return replay?.visit(record, position)
   }
 
-  /** A peer that joins another cluster gives up all its groups. */
+  /**
+   * A bootstrap record of group 0 means that the peer joined another cluster, and gave up all its
+   * groups.
+   */
   private beginAnew({ lsn: at }: Position): void {
     if (at < this.own.from) return
     for (const [group, { from }] of this.others) if (from < at) this.others.delete(group)
@@ -79,7 +86,8 @@ export class StoreReplay {
   otherResults(): readonly RestoredGroup[] {
     return [...this.others.values()].flatMap(replay => {
       const restored = replay.result()
-      // The note of a group that needed no log may be older than the front of the log.
+      // Checkpoints do not rewrite the metadata of an idle group, so its offset may lie before the
+      // front of the log.
       return restored === undefined ? [] : { ...restored, from: lsn(Math.max(restored.from, this.from)) }
     })
   }

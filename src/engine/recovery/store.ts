@@ -1,7 +1,39 @@
 /**
- * Opens a peer's storage. The superblock has the peer's identity; the checkpoint and the
- * write-ahead log have its state. Opening replays the log once and returns everything that a
- * `Replica` needs; a new store starts as a cluster of one.
+ * Crash recovery: opens a peer's files (its *store*), and rebuilds what the peer knew before it
+ * stopped. A process may die at any instruction, so every start takes the same steps, whether the
+ * last run ended cleanly or not.
+ *
+ *   file "pages"   superblock, twice   the peer's identity, the newest checkpoint, and an offset
+ *                                      up to which the log is known to have been synced
+ *                  checkpoint          the B-tree as it was after some entry, with metadata that
+ *                                      says at which offset the log continues
+ *   file "log"     write-ahead log     each group's Raft entries, term, vote and commit index
+ *
+ * A checkpoint never overwrites the pages of the one before, and has committed entries only. So
+ * recovery only redoes; there is nothing to undo. `openStore` takes these steps:
+ *
+ * 1. Read the newest valid superblock, and open the checkpoint that it names (`openEngine`).
+ * 2. Replay the log from the checkpoint's offset (`replayWal`). This applies nothing. It rebuilds
+ *    each group's Raft state, and remembers where its entries are (`group-replay.ts`).
+ * 3. Return that to the replicas (`raft-group/replica.ts`). They apply the committed entries after
+ *    the checkpoint in the same way as new ones.
+ *
+ * For example, the power fails while entry 104 is being written:
+ *
+ *   checkpoint   state after entry 100
+ *   log          ... | entry 101 | entry 102 | commit 102 | entry 103 | entry 1#%
+ *
+ * The start loads the state after 100, and applies 101 and 102. Entry 103 stays in the log until a
+ * leader commits or replaces it. The last record fails its checksum, and nothing shows that it was
+ * ever synced. So it is a *torn tail*, a write that this peer never acknowledged, and it is cut
+ * off.
+ *
+ * A bad record is *damage* instead if the superblock or a later record proves that it had been
+ * synced (`storage/wal/replay.ts`). Cutting there would forget acknowledged entries, or a vote. If
+ * other peers have the data and can lead without it, this one keeps the damaged files, and rejoins
+ * under a new id with an empty store (`replaceDamagedStore`). Otherwise opening fails with CORRUPT.
+ *
+ * An empty directory becomes a new peer in a cluster of one. See docs/internals/recovery.md.
  */
 
 import { viewOf } from '../../base/bytes.ts'
@@ -45,7 +77,7 @@ export interface Store {
   /** The engine of group 0, in the state of the newest checkpoint. */
   readonly engine: PagedEngine
   readonly restored: RestoredGroup
-  /** The others. */
+  /** All groups besides group 0. */
   readonly groups: Groups
   /** Descriptions of what recovery repaired; empty if nothing was wrong. */
   readonly repairs: readonly string[]
@@ -54,10 +86,13 @@ export interface Store {
   readonly generation: number
   /** The files took the place of damaged ones, whose data the other members have. */
   readonly isReplacement: boolean
-  /** The files that `openStore` has found beside all generations. */
+  /**
+   * Names of the files that outlast every pair of files (`isPermanentFile`), as found at opening.
+   */
   readonly permanentFiles?: readonly string[]
 }
 
+/** The configuration of a group whose only member is `id`. */
 export const sole = (id: PeerId): Configuration => ({ voters: [id], outgoing: [], learners: [], learnersNext: [] })
 
 export const randomId = (random: Random): string => hexEncode(randomBytes(random, 16))
@@ -78,9 +113,12 @@ export interface StoreOptions {
   /** Threads that help with large updates; they need `shared`. */
   readonly writeHelpers?: ((pool: SharedPool) => WriteHelpers) | undefined
   /**
-   * Space for past versions, which the store records. 0 deletes them. Undefined: as recorded.
-   * Infinity, for commands that read them: as recorded, but a store without any shows those in its
-   * log until it is closed.
+   * Space for past versions. The store records the limit.
+   * - 0 deletes them.
+   * - Undefined keeps the recorded limit.
+   * - Infinity is for commands that read past versions. It keeps the recorded limit too. But if
+   *   that is 0, the versions that applying the log supersedes can be read until the store is
+   *   closed.
    */
   readonly historyBytes?: number | undefined
   /** Fail with CORRUPT if the store is damaged, even if other members have its data. */
@@ -105,8 +143,8 @@ export function openStore(options: StoreOptions, done: Completion<Store>): void 
 
 /**
  * Opens a store, and gives it a new identity in one atomic write. No configuration lists the new
- * id, so no leader counts on what it has confirmed. The log and the term stay. So does a vote for
- * the old id, which now counts as one for another peer.
+ * id, so no leader relies on what the old id has acknowledged. The log and the term stay. So does a
+ * vote for the old id, which now counts as a vote for another peer.
  */
 export function openWithNewId(options: StoreOptions, done: Completion<Store>): void {
   openStore(options, opened => {
@@ -121,6 +159,10 @@ export function openWithNewId(options: StoreOptions, done: Completion<Store>): v
   })
 }
 
+/**
+ * Opens the first of these pairs of files (`files.ts`), or the next one if the first was never
+ * finished. Reads the superblock, or writes the first one.
+ */
 function openNewest(
   options: StoreOptions,
   [pair, next, ...older]: readonly [StorePair, ...StorePair[]],
@@ -155,7 +197,8 @@ function openNewest(
         files.push(log.value)
         const proceed = (self: Self): void =>
           removeAll(directory, [...leftovers], error => {
-            // An earlier peer of this process still has it open, and removes it when it closes.
+            // LOCKED is harmless: an earlier peer of this process still has the file open, and
+            // removes it when it closes.
             if (error !== undefined && error.code !== 'LOCKED') return finish({ ok: false, error })
             const { generation } = pair
             const isReplacement = next?.generation === generation - 1
@@ -180,11 +223,12 @@ interface FormerStore extends Pick<Store, 'generation' | 'superblock'> {
 }
 
 /**
- * Creates a store in the next pair of files, for a new peer without data that waits for admission
- * to `cluster`, or starts one of its own. The damaged pair stays; one that was set aside earlier is
- * removed.
- * @param why Undefined: the old pair is not damaged, but given up. It is removed, and a damaged one
- *   stays: it may be all that is left of its data.
+ * Creates an empty store in the next pair of files, with a new identity. The new peer waits for
+ * admission to `cluster`; if that is undefined, it starts a cluster of its own. The damaged pair
+ * stays for inspection. A pair that was set aside earlier is removed.
+ * @param why The damage. Undefined: the old pair is intact, but the peer gives up its data. Then
+ *   that pair is removed, and an earlier damaged pair stays, because it may be all that is left of
+ *   its data.
  */
 export function replaceDamagedStore(
   options: StoreOptions,
@@ -195,7 +239,7 @@ export function replaceDamagedStore(
 ): void {
   const { directory, platform } = options
   const isReplacement = why !== undefined
-  // By the gap, the next start knows that this pair takes the place of no damaged one.
+  // A skipped number tells the next start that this pair does not replace a damaged one.
   const pair = pairOf(damaged + (isReplacement ? 1 : 2))
   const stays = (generation: number): boolean => (isReplacement ? generation === damaged : generation <= damaged)
   directory.list(names => {
@@ -210,7 +254,7 @@ export function replaceDamagedStore(
           if (!opened.ok) return finish(opened)
           const { store: superblock } = opened.value
           superblock.historyBytes = historyBytes
-          // Damage may have hidden the data.
+          // A damaged store may have had data even if none could be read.
           superblock.countsAsNew = neverHadData && !isReplacement
           directory.openLog(pair.log, log => {
             if (!log.ok) return finish(log)
@@ -223,7 +267,7 @@ export function replaceDamagedStore(
               const old = pairOf(damaged)
               openEngine(options, files, self, store => {
                 if (!store.ok) return finish(store)
-                // Should that fail, they are removed when this pair is damaged.
+                // If the removal fails, the old files stay until this pair is found damaged.
                 if (why === undefined) return removeAll(directory, [old.pages, old.log], () => finish(store))
                 const message = `${why.message} This peer rejoins as the new member ${identity.value.id} and receives everything from the other members of its cluster; the damaged files are kept as "${old.pages}" and "${old.log}"`
                 finish({ ok: true, value: { ...store.value, repairs: [message] } })
@@ -238,7 +282,9 @@ export function replaceDamagedStore(
 
 type Closable = Pick<PageFile, 'close'>
 
-/** Includes files that are added to the list later. */
+/**
+ * Wraps `done` so that a failure closes the files first, including those added to the list later.
+ */
 const closingFailed =
   (files: readonly Closable[], done: Completion<Store>): Completion<Store> =>
   result =>
@@ -257,7 +303,7 @@ function removeAll(directory: Directory, names: string[], done: Done): void {
 
 interface Self {
   readonly identity: OwnKey
-  /** From the superblock. */
+  /** The superblock records that the log was synced up to here. */
   readonly durableLsn: Lsn
   /** The log may not have its first record yet. */
   readonly isNew: boolean
@@ -270,8 +316,9 @@ interface Files extends Pick<Store, 'directory' | 'superblock' | 'pages' | 'gene
 }
 
 /**
- * Writes the identity of a new store first: after a crash in between, the store is simply created
- * again.
+ * Generates the identity of a new store, and writes it before any log record. So a crash leaves a
+ * store that is still new, and a log with records but no identity proves that the page file was
+ * lost.
  */
 function createIdentity(superblock: SuperblockStore, log: LogFile, random: Random, done: Completion<OwnKey>): void {
   let records = 0
@@ -324,6 +371,10 @@ function openEngine(options: StoreOptions, files: Files, self: Self, done: Compl
   })
 }
 
+/**
+ * Replays the log on top of the opened checkpoint, and opens the groups that it finds. A new store
+ * gets its first record here.
+ */
 function replayOn(
   engine: PagedEngine,
   options: StoreOptions,
@@ -346,11 +397,11 @@ function replayOn(
       const finish = (): void => {
         if (restored !== undefined && isForgotten(restored, isReplacement, options)) {
           superblock.writeHome(0, error => {
-            if (error === undefined) found(opened, undefined, options.platform.random, done)
+            if (error === undefined) bootstrap(opened, undefined, options.platform.random, done)
             else done({ ok: false, error })
           })
         } else if (restored !== undefined) done({ ok: true, value: { ...opened, restored } })
-        else if (self.isNew) found(opened, self.waitsFor, options.platform.random, done)
+        else if (self.isNew) bootstrap(opened, self.waitsFor, options.platform.random, done)
         else done(lost('the log is empty, but the superblock records one'))
       }
       const others = replay.otherResults()
@@ -366,6 +417,10 @@ function replayOn(
 
 interface ReplayedWal extends Pick<Store, 'wal' | 'repairs'> {}
 
+/**
+ * Passes every record to `replay`, and cuts off a torn tail. A record that has a valid checksum but
+ * cannot follow the earlier ones is damage.
+ */
 function replayWal(
   { log, superblock }: Files,
   replay: StoreReplay,
@@ -394,9 +449,9 @@ function replayWal(
 }
 
 /**
- * True for a peer that has waited for a cluster without ever hearing from it. That cluster may be
- * gone, so the peer starts as a new one. A replacement, however, waits for data that this peer once
- * had.
+ * True for a peer that has waited to join a cluster without ever hearing from it. That cluster may
+ * be gone, so the peer starts one of its own. The replacement of a damaged store keeps waiting,
+ * because that cluster has the data that this peer once had.
  */
 const isForgotten = ({ log }: RestoredGroup, isReplacement: boolean, { refuseDamaged }: StoreOptions): boolean =>
   refuseDamaged !== true &&
@@ -406,17 +461,19 @@ const isForgotten = ({ log }: RestoredGroup, isReplacement: boolean, { refuseDam
   membersOf(log.base.configuration).length === 0
 
 /**
- * Starts a cluster of one, or an empty one, and then records in the superblock that the log exists.
- * So a log that is lost later is not mistaken for one that never existed.
+ * Writes the bootstrap record of group 0: for a cluster of one, or without members if the peer
+ * waits to join `waitsFor`. Then records in the superblock that the log exists, so that a log that
+ * is lost later is not mistaken for one that never existed.
  */
-function found(
+function bootstrap(
   opened: Omit<Store, 'restored'>,
   waitsFor: ClusterId | undefined,
   random: Random,
   done: Completion<Store>,
 ): void {
   const { identity, wal } = opened
-  // A cluster of its own answers reads at once, so its readers see that it is empty.
+  // The store follows an earlier one, but counts as new: a cluster of its own answers reads at
+  // once, so its readers see that it is empty.
   if (waitsFor === undefined && opened.generation > 1) opened.superblock.countsAsNew = true
   const cluster = waitsFor ?? clusterId(randomId(random))
   const initialConfiguration = waitsFor === undefined ? sole(identity.id) : noMembers

@@ -1,4 +1,8 @@
-/** Reads the notes that the newest checkpoint has of all groups. */
+/**
+ * Reads and decodes the metadata that the newest checkpoint has of each group
+ * (`raft-group/state-machine/checkpoint-metadata.ts`). It tells a start where to replay the log
+ * from.
+ */
 import type { GroupId } from '../../base/ids.ts'
 import type { Completion } from '../../platform.ts'
 import { type CheckpointMetadata, decodeCheckpointMetadata } from '../raft-group/state-machine/checkpoint-metadata.ts'

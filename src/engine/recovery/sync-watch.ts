@@ -1,7 +1,8 @@
 /**
- * Knows for how long the syncs of a directory have been running, in every file: the log, the pages
- * with their superblock, an incoming snapshot. A disk that hangs reports no error, so this is its
- * only sign. A sync reads no clock: its time counts from the first look that finds it.
+ * Detects a disk that hangs. Such a disk reports no error, so its only sign is a sync that does not
+ * end. This wraps a directory, and tracks the running syncs of every file: the log, the pages, an
+ * incoming snapshot. To keep syncs cheap, starting one reads no clock. Its time counts from the
+ * first call of `longestMs` that finds it running.
  */
 import type { Completion, Directory, PageFile } from '../../platform.ts'
 
@@ -9,9 +10,9 @@ type Synced = Pick<PageFile, 'sync'>
 type Kind = 'log' | 'pages'
 
 export class SyncWatch {
-  /** Use it in the place of the given one. */
+  /** The wrapped directory. Only files opened through it are watched. */
   readonly directory: Directory
-  /** The files with a running sync, and when a look first found it. */
+  /** The files with a running sync, and when `longestMs` first found it. */
   private readonly running = new Map<Synced, { readonly kind: Kind; sinceMs?: number }>()
 
   constructor(directory: Directory) {

@@ -40,7 +40,7 @@ export class GroupCheck {
   private failed = false
 
   constructor(restored: RestoredGroup, newest: StoredState | undefined, damaged: Damaged) {
-    // The peer may have joined another cluster since the checkpoint, whose state is void then.
+    // A checkpoint from before the peer joined another cluster does not count.
     const isVoid = newest?.metadata !== undefined && newest.metadata.cluster !== restored.cluster
     const stored = isVoid ? undefined : newest
     this.restored = restored
@@ -57,7 +57,7 @@ export class GroupCheck {
     }
   }
 
-  /** Applies the entry if it is committed and in force: a later record may have replaced it. */
+  /** Applies the entry if it is committed, and no later record has replaced it. */
   visit(record: WalRecord & { type: 'entry' }, position: Position): void {
     const { machine, restored } = this
     const { hardState, base } = restored.log

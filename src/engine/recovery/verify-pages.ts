@@ -57,7 +57,7 @@ export function checkPages(
     damaged(error.message, error)
     done(nothing)
   }
-  // Only its current block is read; it is never written.
+  // This `SuperblockStore` only supplies the current superblock. Nothing writes through it.
   PageStore.open(pages, new SuperblockStore(pages, 0, superblock), {}, opened => {
     if (!opened.ok) return give(opened.error)
     const { store, checkpoint } = opened.value
@@ -154,7 +154,7 @@ function checkHistory(
   )
 }
 
-/** @param otherRows Rows and notes of other groups. */
+/** @param otherRows The number of rows of other groups, including their metadata. */
 function checkTree(
   store: PageStore,
   meta: Meta,
@@ -169,7 +169,7 @@ function checkTree(
     if (tree.pages.has(page)) problems.push(`page ${page}: it belongs to the tree and to the history`)
   for (const problem of problems) damaged(problem)
   if (problems.length > 0) return
-  // The note is a key too.
+  // The metadata of group 0 is a row of the tree too.
   const keys = tree.keys - otherRows - 1
   if (keys !== meta.keys) damaged(`the checkpoint records ${meta.keys} keys, but the tree has ${keys}`)
   let lost = 0

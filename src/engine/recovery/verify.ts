@@ -177,7 +177,9 @@ class Verification {
     })
   }
 
-  /** Reads the log again, now that it is known which of its entries are in force. */
+  /**
+   * Reads the log again, now that it is known which entries are committed and which were replaced.
+   */
   private apply(log: LogFile, end: () => void): void {
     const own = this.replay.result()
     if (own === undefined) {

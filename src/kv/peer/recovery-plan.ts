@@ -1,7 +1,7 @@
 /** What `Cluster.recover` would keep and lose, found out without starting a peer. */
 
 import type { KeyPart } from '../../api/types.ts'
-import { planRecovery, type RecoveryPlan } from '../../engine/recovery/recover.ts'
+import { planRecovery, type RecoveryPlan } from '../../engine/recovery/lost-majority.ts'
 import { closeFiles, openStore, type StoreOptions } from '../../engine/recovery/store.ts'
 import { partsOf } from '../encoding/key.ts'
 import { outcome } from './outcome.ts'

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest'
 import { World } from '../../../platform/simulation/world.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
-import type { Recovery } from '../../../src/engine/recovery/recover.ts'
+import type { Recovery } from '../../../src/engine/recovery/lost-majority.ts'
 import { Host, hosts } from '../hosts/simulated-host.ts'
 import { someOf } from '../seeds.ts'
 
@@ -145,7 +145,7 @@ describe('recovery of a survivor', () => {
     }
   })
 
-  it('commits the whole log, which keeps acknowledged writes that this peer did not know to be committed', () => {
+  it('RECOVER1: commits the whole log, which keeps acknowledged writes that this peer did not know to be committed', () => {
     const { world, all } = three(21)
     expect(all[0]!.put('first', '1')).toBe('ok')
     world.run(3000)

@@ -19,7 +19,7 @@ import { type Command, encodeBody, type WriteOp } from '../../../src/engine/raft
 import { payloadOf } from '../../../src/engine/raft-group/versioned.ts'
 import { group0 } from '../../../src/engine/recovery/group-replay.ts'
 import { writeBootstrapRecord } from '../../../src/engine/recovery/groups.ts'
-import { recoverStore } from '../../../src/engine/recovery/recover.ts'
+import { recoverStore } from '../../../src/engine/recovery/lost-majority.ts'
 import { closeFiles, openStore, type Store } from '../../../src/engine/recovery/store.ts'
 import { type StoreReport, verifyStore } from '../../../src/engine/recovery/verify.ts'
 import type { GroupEngine, View } from '../../../src/engine/storage/engine.ts'

@@ -7,7 +7,7 @@ import { unreachable } from '../../../base/assert.ts'
 import type { HarmonyError } from '../../../base/errors.ts'
 import type { Cancel, Completion, Done } from '../../../platform.ts'
 import { probeSpace } from '../../recovery/disk-space-probe.ts'
-import { type Recovery, recoverStore } from '../../recovery/recover.ts'
+import { type Recovery, recoverStore } from '../../recovery/lost-majority.ts'
 import {
   abandonStore,
   closeFiles,
@@ -154,8 +154,8 @@ export class Lifecycle {
 
   /**
    * Starts a new cluster with this peer as its only member, after the majority was lost for good
-   * (`recovery/recover.ts`). Calls in flight fail. Errors: VALIDATION (there is a leader, or this
-   * peer is alone or has no data), CLOSED, CORRUPT, and those of the storage.
+   * (`recovery/lost-majority.ts`). Calls in flight fail. Errors: VALIDATION (there is a leader, or
+   * this peer is alone or has no data), CLOSED, CORRUPT, and those of the storage.
    */
   recover(done: (result: Recovery | HarmonyError) => void): void {
     this.send({ type: 'recover', id: this.callOf(error => done(error ?? this.recovery!)) })

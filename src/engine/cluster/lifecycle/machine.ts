@@ -237,7 +237,7 @@ export type Job =
   /** Closes the files and starts a paused peer from what is on disk. */
   | { readonly type: 'opening'; readonly full: FullDisk }
   /**
-   * Reopens the peer as the only member of a new cluster (`recovery/recover.ts`).
+   * Reopens the peer as the only member of a new cluster (`recovery/lost-majority.ts`).
    * `keeps`: the join that waits for it.
    */
   | { readonly type: 'recovering'; readonly caller: CallId; readonly replaces?: ClusterId; readonly keeps?: CallId }

@@ -1,5 +1,8 @@
 /**
- * An addition to the number under a key, and its arithmetic. The log never has one: see `plain.ts`.
+ * Atomic counters. An *addition* adds a delta to the number under a key, within optional bounds.
+ * The client does not read the number, so concurrent additions do not conflict. This file has their
+ * arithmetic and their encoding. An addition only travels to the leader, which turns it into a put
+ * (`plain.ts`), so the log never has one.
  *
  * ADD1  An absent key is 0. A sum is a bigint if the number or the delta is one. Otherwise it must
  *       be a safe integer.
@@ -29,7 +32,9 @@ export interface Addition {
   readonly total?: string | undefined
 }
 
-/** The position is the number in a marker (`plain.ts`). */
+/**
+ * A reason's position in this list is its number in a marker (`plain.ts`), so the order is fixed.
+ */
 export const refusalReasons = ['min', 'max', 'noInteger', 'unsafe'] as const
 
 export interface RefusedAddition {
@@ -52,7 +57,10 @@ const plus = (a: Integer, b: Integer): Integer =>
 
 const isExact = (sum: Integer): boolean => typeof sum === 'bigint' || Number.isSafeInteger(sum)
 
-/** @param number Undefined: the key holds something else. */
+/**
+ * The number after these additions, or the first one that is refused.
+ * @param number Undefined: the key holds something other than an integer.
+ */
 export function sumOf(number: Integer | undefined, additions: KeyAdditions): Integer | RefusedAddition {
   if (number === undefined) return { addition: additions[0], reason: 'noInteger' }
   let sum = number
@@ -76,7 +84,7 @@ export function append(byKey: KeyMap<[Addition, ...Addition[]]>, addition: Addit
   else earlier[earlier.length - 1] = { ...addition, delta }
 }
 
-/** In the order of their first additions. */
+/** Groups additions by key. The keys are in the order of their first additions. */
 export function byKey(additions: readonly Addition[]): readonly KeyAdditions[] {
   if (additions.length === 1) return [additions as KeyAdditions]
   const keys = new KeyMap<[Addition, ...Addition[]]>()

@@ -1,10 +1,12 @@
 /**
- * The numbers as they will be once the leader has applied its whole log. With that, additions to
- * one key follow each other without waiting for a commit.
+ * Predicts the values of counters as they will be once the leader has applied its whole log. The
+ * leader turns each addition into a put of the sum (`plain.ts`), so it must know the number that
+ * earlier, uncommitted writes will leave. With this forecast, additions to one key follow each
+ * other without waiting for a commit.
  *
- * The forecast may be wrong, because each sum is checked when it is applied (ADD4). It ignores
- * ranges, conditions on keys that are not in memory, and the locks of entries that are not applied
- * yet. A write that must not be repeated waits until there is no such doubt (SEQ3).
+ * A wrong forecast is harmless, because each sum is checked when it is applied (ADD4). The forecast
+ * ignores ranges, conditions on keys that are not in memory, and the locks of entries that are not
+ * applied yet. A write that must not be repeated waits until there is no such doubt (SEQ3).
  *
  * ADD6  The forecast includes every unapplied write of this leader, except those that will fail: by
  *       their checks, by a lock, or as a repetition.
@@ -53,13 +55,13 @@ export class Forecast {
   /** What this leader has proposed, in order. The first `included` are part of the forecast. */
   private entries: Unapplied[] = []
   private included = 0
-  /** The last change of each key in those. */
+  /** The last change of each key in the included entries. */
   private readonly changes = new Map<string, { readonly at: Timestamp; readonly op: WriteOp }>()
   private readonly idempotencyKeys = new Set<string>()
   private readonly sessions = new Map<SessionId, { readonly serials: Set<number>; floor: number }>()
   /** The keys that one of those writes may or may not change, and its timestamp. */
   private readonly doubtful = new Map<string, Timestamp>()
-  /** Of the command that `plain` has returned, until it is proposed. */
+  /** The expected writes of the command that `plain` has returned, until it is proposed. */
   private coming: Expected | undefined
 
   constructor(machine: ApplyMachine, engine: GroupEngine) {
@@ -165,7 +167,9 @@ export class Forecast {
     this.reset()
   }
 
-  /** The state machine knows these writes now. */
+  /**
+   * Forgets the serials and the doubts of applied writes, because the state machine knows them now.
+   */
   private forget({ session, writes }: Extract<Applied, { type: 'writes' }>): void {
     const serials = this.sessions.get(session)?.serials
     for (const { serial } of writes) serials?.delete(serial)
@@ -176,7 +180,9 @@ export class Forecast {
     }
   }
 
-  /** Also removes the changes that the stored state has now. */
+  /**
+   * Whether the writes ended as forecast. Also removes the changes that the stored state has now.
+   */
   private isAsExpected({ writes }: Extract<Applied, { type: 'writes' }>, expected: Expected): boolean {
     if (writes.length !== expected.length) return false
     for (const [i, { at, ops }] of writes.entries()) {
@@ -227,7 +233,10 @@ export class Forecast {
     return write.checks.every(({ at }, i) => (versions[i] ?? at) === at) && this.passes(write)
   }
 
-  /** Notes its serial. A copy that comes after its client has got the answer is below the floor. */
+  /**
+   * Whether this is no repetition of an earlier write. Records its serial. A copy that comes after
+   * its client has got the answer is below the floor.
+   */
   private isFirstCopy({ session: id, floor }: WritesCommand, { serial }: Write): boolean {
     const session = this.sessions.get(id) ?? { serials: new Set(), floor }
     session.floor = Math.max(floor, session.floor)
@@ -241,7 +250,9 @@ export class Forecast {
     return this.doubtful.size > 0 && neededBy(write).some(({ key }) => this.doubtful.has(keyText(key)))
   }
 
-  /** For a new write whose checks hold. */
+  /**
+   * Whether a new write whose checks hold also passes its idempotency key and the prepared locks.
+   */
   private passes(write: Write): boolean {
     const { machine } = this
     const { idempotencyKey, phase, additions } = write
@@ -271,7 +282,7 @@ export class Forecast {
   }
 }
 
-/** The keys on which the fate of a write depends. */
+/** The keys on which the outcome of a write depends. */
 const neededBy = ({ additions = [], checks }: Write): readonly { readonly key: Uint8Array }[] => [
   ...additions,
   ...checks,

@@ -1,6 +1,8 @@
 /**
- * Turns a write with additions into a plain one, which every build can apply, and reads the outcome
- * of that.
+ * Turns a write with additions (`addition.ts`) into a plain one, which every build can apply. The
+ * leader guesses what each key will hold when the write is applied (`forecast.ts`). If it expects
+ * 10 at version 7, then "add 5 to x" becomes "if x is at version 7, put 15". The client translates
+ * the outcome back with `meaningOf`.
  *
  * ADD4  Each number becomes a put of its sum, and a check of the version that was added to. So a
  *       wrong guess changes nothing, and the client repeats the write under a new serial.
@@ -11,8 +13,7 @@
  *   checks  its own | one for each number | [marker, if it has no ranges]
  *   ranges  its own | [marker, if it has ranges: they are validated after all checks]
  *   ops     one for each number | its own. None if it is refused.
- *   marker  the key 0f ff | u8 reason | varint position of the refused addition, which is never
- *   stored
+ *   marker  a key that is never stored: 0f ff | u8 reason | varint position of the refused addition
  */
 import { ByteReader, ByteWriter } from '../../../base/byte-codec.ts'
 import { keySuccessor } from '../../../base/bytes.ts'

@@ -1,6 +1,7 @@
 /**
- * A replica's part in sending and receiving snapshots. It exists once another peer needs one of
- * this replica, or this replica needs one.
+ * Wires the three parts of a snapshot transfer to one replica: the source that sends (`source.ts`,
+ * which explains the mechanism), the sink that receives, and the installer. A replica creates them
+ * when it first has to send or receive a snapshot.
  */
 import type { ClusterId, GroupId } from '../../../base/ids.ts'
 import type { Raft } from '../../raft/raft.ts'
@@ -51,8 +52,8 @@ export class SnapshotExchange {
       writing: () => raft.commit < raft.status().lastIndex,
       shortestMs: peer => deps.shortestMs?.(peer) ?? 0,
       reaches: base => base.index + 1 >= raft.status().firstIndex,
-      // While nothing can be committed, perhaps because the receivers have the majority, a newer
-      // snapshot would be the same.
+      // A snapshot of the newest state is never overdue, because a new one would be the same. That
+      // happens if the leader needs the receivers for a majority.
       overdue: (base, times) =>
         base.index < machine.applied &&
         log.bytesBehind(base.index) > times * heldLogBytesMax(checkpoints.bytesBetween, engine.status().bytes),

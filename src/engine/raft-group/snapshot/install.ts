@@ -1,8 +1,21 @@
 /**
- * Replaces a replica's own state with a received snapshot (`raft-group/snapshot/sink.ts`).
+ * Replaces a replica's state with a snapshot that has arrived completely (`sink.ts`). A crash must
+ * never leave a mix of the two states. So the rows are loaded like any other change, which a
+ * restart does not see, and one checkpoint makes them durable. A restart before that checkpoint
+ * finds the old state. A restart after it finds the new state, and a log that continues from it.
  *
- * On disk this is one atomic step: the checkpoint. A restart before it finds the old state; a
- * restart after it finds the new state, and a log that starts after it.
+ * An installation goes through these states:
+ *
+ *   waiting   committed entries are being applied; `resume` is called when they are done
+ *   running   from here on, the replica neither applies entries nor serves reads. A checkpoint
+ *             that is being written ends first
+ *   loading   the rows are read from the file into the engine
+ *   filled    the new state waits for its checkpoint. The Raft core is frozen, so that nothing is
+ *             logged between the snapshot and that checkpoint
+ *
+ * When the checkpoint is durable (`inForce`), the Raft core learns of the snapshot, and
+ * acknowledges it to the leader. As in the Raft paper, a log that has the snapshot's last entry is
+ * kept, because the entries after it may have been acknowledged. Any other log is discarded.
  *
  * SNAP1  A snapshot replaces only an older state, and never while entries are being applied.
  * SNAP2  One snapshot is installed at a time, from the first row loaded to its durable checkpoint.
@@ -54,7 +67,10 @@ export class SnapshotInstaller {
   private waiting: ReceivedSnapshot | undefined
   private running = false
   private loading = false
-  /** The state is that of the snapshot, and waits for its checkpoint. */
+  /**
+   * Set while the loaded state waits for its checkpoint. `isKnown`: the log has the snapshot's last
+   * entry. `begin`: the start of the log that this checkpoint records.
+   */
   private filled: { readonly base: LogBase; readonly isKnown: boolean; begin?: LogBegin } | undefined
 
   constructor(deps: SnapshotInstallerDeps) {
@@ -94,7 +110,7 @@ export class SnapshotInstaller {
     return { begin, metadata: encodeCheckpointMetadata(begin, machine.metadata(cluster)) }
   }
 
-  /** A checkpoint with this beginning has the new state. */
+  /** Whether the checkpoint that records this start of the log is the one with the new state. */
   describes(begin: LogBegin): boolean {
     return this.filled?.begin === begin
   }
@@ -164,8 +180,8 @@ export class SnapshotInstaller {
 }
 
 /**
- * In memory, the old state is gone at once, unless the engine loads the new one beside it. Errors:
- * CORRUPT, those of the storage.
+ * Loads the snapshot's rows and metadata. The old state is gone from memory at once, unless the
+ * engine loads the new one beside it. Errors: CORRUPT, those of the storage.
  */
 function fill(machine: ApplyMachine, engine: GroupEngine, { metadata, next }: ReceivedSnapshot, done: Done): void {
   machine.reset()

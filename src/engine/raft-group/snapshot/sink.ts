@@ -1,23 +1,31 @@
 /**
- * Receives a snapshot from the leader, piece by piece, into a file of its own. The peer's state is
- * replaced only when all of it has arrived (`raft-group/snapshot/install.ts`). So a failure of the
- * link, the leader or this peer costs nothing but time.
+ * Snapshots, the follower's side (`source.ts` shows the whole exchange). Receives a snapshot from
+ * the leader, piece by piece, into a temporary file. The peer's state is replaced only when all of
+ * it has arrived (`install.ts`). So a failure of the link, the leader or this peer costs nothing
+ * but time.
  *
- * A request follows each piece that is written, and says how many pieces may be on their way: one
- * on a fast connection, and more the longer its round trip is. Neither side holds more than those.
+ * The sink is in one of three states:
+ *
+ * - idle (not `active`), until the leader says that this peer needs a snapshot;
+ * - waiting for a piece (`active`);
+ * - writing a piece, or holding the complete snapshot while it is installed (`active` and `busy`).
+ *
+ * After it has written a piece, it requests the next. The request carries a window: how many pieces
+ * may be in transit. That is one on a fast connection, and more the longer the round trip is.
+ * Neither side holds more than those in memory.
+ *
  * A request is repeated, to the current leader, if no part of a piece has arrived for `patienceMs`,
  * or longer on a slow connection. The interval doubles each time. The request is repeated at once
  * over a new link, or when a leader appears where there was none. Another leader has another
- * snapshot, so the file starts again.
+ * snapshot, so the file starts again. While no request is due, the leader is told every `keepMs`
+ * that the snapshot is still needed.
  *
- * Whatever the leader sends is checked first. A snapshot with an invalid note or invalid rows is
- * refused, and requested again after `refusalMs`, or from another leader. While the snapshot is
- * being installed, or a piece takes long to arrive or to be written, the leader is told every
- * `keepMs` that the snapshot is still needed.
+ * Whatever the leader sends is checked first. A snapshot with invalid metadata or rows is refused,
+ * and requested again after `refusalMs`, or from another leader.
  *
  * Format of the file: records, each u32 length of the rows | u32 CRC-32C of the rows | rows
- * (`raft-group/snapshot/wire.ts`). In an encrypted store the rows are encrypted, with their offset
- * bound to them, and the other two fields describe them as they are stored.
+ * (`wire.ts`). In an encrypted store the rows are encrypted, with their offset bound to them, and
+ * the other two fields describe them as they are stored.
  *
  * SNAP3  The file holds pieces of one snapshot only, in order and without a gap.
  */
@@ -45,13 +53,15 @@ import {
 
 const patienceMs = 2_000
 const patienceMsMax = 16_000
-/** For each such part of the connection's margin, one more piece is on its way. */
+/** The window grows by one piece for each such part of the connection's `marginMs`. */
 const pieceEveryMs = 50
-/** If more than this arrives without the piece, it belongs to other groups: the piece is lost. */
+/**
+ * If this many bytes arrive without the piece, they belong to other groups, and the piece was lost.
+ */
 const aheadBytesMax = 32 * 1024 * 1024
 /**
- * Much shorter than the time after which the leader releases a snapshot
- * (`raft-group/snapshot/source.ts`).
+ * How often the leader is told that the snapshot is still needed. Much shorter than the time after
+ * which it releases one (`source.ts`).
  */
 const keepMs = 4_000
 const refusalMs = 30_000
@@ -102,30 +112,36 @@ export class SnapshotSink {
   private active = false
   /** Incremented by each `end`. Callbacks of earlier sessions are ignored. */
   private session = 0
-  /** Since when `patience` counts. */
+  /** When the wait for the next piece began. The request is repeated `patience` ms later. */
   private waitsSinceMs = 0
   /** `bulkBytesFrom` the leader at the last tick, and at the last request. */
   private arrivedBytes = 0
   private askedAtBytes = 0
   /** When the leader was last sent anything. */
   private sentMs = 0
+  /** The leader that got the last request. */
   private asked: PeerId | undefined
   /** Pieces that have arrived while another one was being written. */
   private early: SnapshotPiece[] = []
   private patience = patienceMs
+  /** Identifies the snapshot in the file; 0 before its first piece. */
   private number = 0
   private base: LogBase | undefined
   private metadata: ByteWriter | undefined
+  /** Where the last written piece ends. */
   private after: Uint8Array | undefined
   private bytes = 0
-  /** The last snapshot, if it was refused. `isRepeated`: so was the one before, from that peer. */
+  /**
+   * Set if the last snapshot was refused. `isRepeated`: so was the one before, from the same
+   * leader.
+   */
   private refusal:
     | { readonly from: PeerId | undefined; readonly atMs: number; readonly isRepeated: boolean }
     | undefined
 
   constructor(deps: SnapshotSinkDeps) {
     this.deps = deps
-    // The file ends with this process, and so do its keys.
+    // No later process reads the file, so it gets keys that are never stored.
     this.cipher = deps.directory.encryption?.keys().cipher('incoming')
   }
 
@@ -176,7 +192,10 @@ export class SnapshotSink {
     this.ask()
   }
 
-  /** Over a slow link, a repeated request would only queue a copy of the piece that is arriving. */
+  /**
+   * Restarts the wait while bytes of a piece are arriving. Over a slow link, a repeated request
+   * would only queue a copy of that piece.
+   */
   private notice(arrivedBytes: number): void {
     const isArriving = arrivedBytes > this.arrivedBytes && arrivedBytes - this.askedAtBytes < aheadBytesMax
     this.arrivedBytes = arrivedBytes
@@ -192,6 +211,8 @@ export class SnapshotSink {
     }
     if (!deps.wants(piece.base)) return this.end()
     const first = piece.after === undefined
+    // Takes the first piece of another snapshot, or the next piece of this one. Others are late or
+    // repeated.
     if (piece.snapshot !== this.number ? !first || piece.metadata === undefined : !isSamePlace(piece.after, this.after))
       return
     if (crc32c(piece.rows) !== piece.crc) return this.ask()
@@ -252,6 +273,7 @@ export class SnapshotSink {
     deps.refused(problem)
   }
 
+  /** Tells the leader, every `keepMs`, not to release the snapshot. */
   private keep(): void {
     const { deps } = this
     const leader = deps.leader()
@@ -319,6 +341,7 @@ export class SnapshotSink {
     })
   }
 
+  /** The last piece is written: checks the metadata, and passes the snapshot on to be installed. */
   private finish(file: LogFile): void {
     const { base, metadata: metadataBytes, session } = this
     if (base === undefined || metadataBytes === undefined) return this.end()
@@ -359,8 +382,8 @@ export class SnapshotSink {
 }
 
 /**
- * No later process reads the file, so it need not survive a crash. A sync is left for files that
- * would hold the bytes in memory until then, and to learn why an append has failed.
+ * No later process reads the file, so it need not survive a crash. It is synced only if it would
+ * otherwise hold the bytes in memory, or to learn why an append has failed.
  */
 const whenWritten = (file: LogFile, done: Done): void => (file.isWritten === true ? done(undefined) : file.sync(done))
 

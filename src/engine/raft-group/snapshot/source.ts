@@ -1,19 +1,36 @@
 /**
- * Serves snapshots to followers that have fallen behind the log, while writes go on. One snapshot
- * is retained at a time, for as long as it is requested. Every request names the key to continue
- * after, and the source remembers only which pieces are on their way, so that it sends none twice.
- * If the log grows too far past the snapshot, it is released, and its receivers restart with a
- * newer one.
+ * Snapshots, the leader's side. Checkpoints drop the front of the log (`../checkpoints.ts`), so a
+ * follower that was away may need entries that no longer exist. It gets the leader's whole state
+ * instead. This is InstallSnapshot of the Raft paper (section 7), except that the follower pulls
+ * the pieces, and so sets the pace:
  *
- * While clients write, sending a snapshot over a fast connection takes at most half of the time:
- * after each piece, the source waits once more for as long as the piece and the next request took.
- * Writes then keep more than half of their rate even if the processors are busy. Such a connection
- * then carries one piece at a time, whatever the receiver asks for, because the load prolongs the
- * round trip by which it chooses its window. A slow connection sets the pace itself.
+ *   follower (`sink.ts`)                       leader (this file)
+ *           <-- your next entry is gone ---    sent by the Raft core
+ *           --- ask: any snapshot --------->   retains its state after entry 900, as number 77
+ *           <-- piece: metadata, rows a..f -
+ *           --- ask: number 77, after f --->
+ *           <-- piece: rows g..z, last -----
+ *   installs it (`install.ts`)
+ *           --- I have entry 900 ---------->   continues with entry 901 from the log
  *
- * Sending a piece blocks the thread while it is compressed. After a slow one the source rests, so
- * that heartbeats are not held up. While clients write, it rests twice as long as the piece took,
- * because carrying the piece over the connection takes processor time, too.
+ * Nothing is copied to take the snapshot. The B-tree keeps the old pages while writes go on, and
+ * each piece is read from them on request. Every request names the key to continue after, so a
+ * broken link loses only the pieces in transit.
+ *
+ * One snapshot is retained at a time, for all receivers, and the log after it is kept too. It is
+ * released when the requests stop, or when that log has grown too large. Its receivers then restart
+ * with a newer one.
+ *
+ * A transfer must not starve clients or heartbeats, so the source pauses in two cases:
+ *
+ * - While clients write, a transfer over a fast connection takes at most half of the time. The
+ *   source then sends one piece at a time, whatever the receiver asks for. After each, it waits for
+ *   as long as that piece and the next request took. A slow connection sets the pace itself.
+ * - Compressing a piece blocks the thread, so the source rests after a slow one. While clients
+ *   write, it rests twice as long as the piece took, because the connection needs processor time
+ *   too.
+ *
+ * `wire.ts` has the messages. See "Snapshots" in docs/internals/raft-group.md.
  */
 import { crc32c } from '../../../base/checksum.ts'
 import type { HarmonyError } from '../../../base/errors.ts'
@@ -39,8 +56,8 @@ export interface SnapshotSourceDeps {
   /** Uniform in 0…2^32-1. */
   random(): number
   /**
-   * Describes the current state; undefined while an entry is being applied. `retry` is called after
-   * that.
+   * Describes the current state. Undefined while an entry is being applied; the replica calls
+   * `retry` afterwards.
    */
   describe(): { readonly base: LogBase; readonly metadata: Uint8Array } | undefined
   /**
@@ -58,6 +75,7 @@ export interface SnapshotSourceDeps {
   onFatal(error: unknown): void
 }
 
+/** The retained snapshot. `usedMs` is when a receiver last showed that it needs it. */
 interface Held {
   readonly number: number
   readonly base: LogBase
@@ -69,13 +87,18 @@ interface Held {
 /** The retained snapshot on its way to one receiver. */
 interface Transfer {
   readonly to: PeerId
-  /** So many may be on their way. */
+  /** The window: how many pieces may be in transit. */
   pieces: number
-  /** The next piece begins after this. */
+  /** The next piece begins after this key. */
   next: Uint8Array | undefined
-  /** Where the pieces on their way end, oldest first. */
+  /** The last key of each piece in transit, oldest first. */
   readonly ends: Uint8Array[]
-  /** `over`: the last piece was sent. */
+  /**
+   * - `idle`: the next piece is read as soon as the window has room.
+   * - `reading`: a piece is being read from the engine.
+   * - `resting`: a pause between two pieces.
+   * - `over`: the last piece was sent.
+   */
   step: 'idle' | 'reading' | 'resting' | 'over'
   cancelPause: Cancel | undefined
 }
@@ -85,9 +108,10 @@ interface Transfer {
  * because its pages take space.
  */
 const heldMs = 15_000
+/** Limit for `SnapshotSource.times`. */
 const timesMax = 16
 const breatherMsMax = 100
-/** A piece that takes this long to send is slow, and the rest after it is no shorter. */
+/** A piece that takes this long to send counts as slow. It is also the shortest rest after one. */
 const restMsMin = 10
 /** Without load, a receiver with a shorter round trip asks for one piece at a time. */
 const fastRoundTripMs = 25
@@ -100,8 +124,9 @@ export class SnapshotSource {
   private gaveMs = 0
   private readonly transfers = new Map<PeerId, Transfer>()
   /**
-   * Doubles each time a snapshot is released while it is still requested, so that a receiver that
-   * was too slow for one can finish a later one.
+   * Multiplies the limit for the log after a snapshot. It doubles each time a snapshot is released
+   * while it is still requested, so that a receiver that was too slow for one can finish a later
+   * one.
    */
   private times = 1
   /** Receivers that wait for a snapshot to be taken. */
@@ -124,8 +149,8 @@ export class SnapshotSource {
     }
     if (held !== undefined && (ask.snapshot === held.number || deps.reaches(held.base))) {
       if (ask.snapshot === held.number) return this.continueTransfer(held, from, ask)
-      // The receiver has written a piece of an earlier snapshot. The first of this one is behind
-      // it.
+      // The request acknowledges a piece of an earlier snapshot. The first piece of this one is
+      // already in transit, so it is not sent again.
       if (ask.window?.continues === true && this.transfers.has(from)) return
       return this.fill(held, this.begin(from, undefined, 1))
     }
@@ -192,6 +217,7 @@ export class SnapshotSource {
     return transfer
   }
 
+  /** Handles a request for the retained snapshot: it acknowledges the pieces up to `after`. */
   private continueTransfer(held: Held, to: PeerId, { after, window }: SnapshotAsk): void {
     const { clock } = this.deps
     const isWriting = this.deps.writing()

@@ -1,25 +1,25 @@
 /**
- * Transfer of a snapshot to a peer whose next entries are no longer in the leader's log. The
- * follower asks after each piece that it has written, so it sets the pace, and a broken link costs
- * only the pieces on their way.
+ * The two messages of a snapshot transfer (`source.ts`): a follower's request, and the piece with
+ * which the leader answers. The follower asks after each piece that it has written, so it sets the
+ * pace, and a broken link costs only the pieces in transit.
  *
  *   ask     varint snapshot (0: any) | bool, bytes after: the last key received
- *           [ | u8 pieces: so many after it may be on their way | bool continues ]
+ *           [ | u8 pieces: how many after it may be in transit | bool continues ]
  *   piece   varint snapshot
  *           | varint index | varint term | bytes configuration   last included entry, and what was
  *                                                                in force there
  *           | bool, bytes after: as requested
  *           | bool last
- *           | bool, bytes note: a part of it (`raft-group/state-machine/apply-metadata.ts`)
+ *           | bool, bytes metadata: a part of it (`state-machine/apply-metadata.ts`)
  *           | u32 CRC-32C of the rows | rows
  *   rows    { bytes key | bytes stored value } to the end
  *
  * Without the last two fields an ask is for one piece. Release 0.2 neither sends nor reads
  * them, so a transfer from or to it has one piece on its way at a time.
  *
- * The note comes first, in as many parts as necessary. To request the rest of it, `after` is not a
- * key but 0x00 and the number of bytes received, in four bytes. The first rows come with the last
- * part of the note.
+ * The metadata comes first, in as many parts as necessary. To request the rest of it, `after` is
+ * not a key but 0x00 and the number of bytes received, in four bytes. The first rows come with the
+ * last part of the metadata.
  *
  * A receiver that is installing a complete snapshot sends `after` 0x00 alone at intervals. It needs
  * no answer; the leader then keeps the snapshot and the log after it.
@@ -44,9 +44,11 @@ export interface SnapshotAsk {
 }
 
 export interface SnapshotWindow {
-  /** So many pieces after `after` may be on their way: 1 to `piecesMax`. */
+  /** How many pieces after `after` may be in transit: 1 to `piecesMax`. */
   readonly pieces: number
-  /** The receiver still expects those that were sent. Otherwise they are lost. */
+  /**
+   * The receiver still expects the pieces in transit. False: they are lost, and must be sent again.
+   */
   readonly continues: boolean
 }
 
@@ -165,10 +167,10 @@ export function areInOrder(rows: readonly Change[], after: Uint8Array | undefine
   return true
 }
 
-/** Value of `after` for a receiver that has this many bytes of the note. */
+/** Value of `after` for a receiver that has this many bytes of the metadata. */
 export const afterMetadata = (bytes: number): Uint8Array => new ByteWriter(8).u8(0).u32(bytes).finish()
 
-/** How many bytes of the note the receiver has; undefined if it has all of it. */
+/** How many bytes of the metadata the receiver has; undefined if it has all of it. */
 export function metadataBytesBefore(after: Uint8Array | undefined): number | undefined {
   if (after === undefined) return 0
   const reader = new ByteReader(after)

@@ -1,6 +1,7 @@
 /**
- * Runs committed entries through the state machine in order, plain writes in batches. If an entry
- * has to wait for its pages, the rest continues when they have arrived.
+ * Runs a list of committed entries through the state machine (`apply.ts`), one step after the
+ * other. A step usually completes at once, and then this is a plain loop. If a step has to wait for
+ * pages from the disk, or for a checkpoint to begin, the loop ends, and a callback resumes it.
  */
 import type { Index } from '../../../base/ids.ts'
 import type { Completion } from '../../../platform.ts'
@@ -65,7 +66,10 @@ export function applyInOrder(machine: ApplyMachine, entries: readonly Entry[], e
 
 const none: readonly Phase[] = []
 
-/** Without those that were refused: a late decision may contradict the one that counts. */
+/**
+ * The steps of two-phase commits that took effect. Refused ones are left out, because a late
+ * decision may contradict the one that counts.
+ */
 function phasesIn(results: readonly (Applied | undefined)[]): readonly Phase[] {
   let phases: Phase[] | undefined
   for (const applied of results) {

@@ -1,5 +1,6 @@
 /**
- * The part of the state machine that is not in its keys, as checkpoints and snapshots carry it.
+ * Encodes the state machine's *metadata*: all of its state that is not in the rows of the engine,
+ * such as sessions and prepared transactions. Checkpoints and snapshots carry it beside the rows.
  * With it, a restart continues at the checkpoint instead of at the start of the log, and still
  * answers a repeated request with its first answer.
  *
@@ -21,8 +22,8 @@
  * Format 5 ends before `commits`: there was no transaction across spaces. It is still written then,
  * so that earlier builds can read it. Format 4 ends before `prepared`: there are none. Format 1
  * ends before `behind`: nothing is known of the entries up to `applied`. (2 is the format of
- * `raft-group/state-machine/checkpoint-metadata.ts`, in whose place a note of format 1 may stand. 3
- * was never released.)
+ * `raft-group/state-machine/checkpoint-metadata.ts`, in whose place metadata of format 1 may stand.
+ * 3 was never released.)
  *
  * Outcome: u8 type (0 committed: u64 at; 1 conflict: varint check, u64 found; 2 noSession; 3 stale;
  * 4 held: text id; 5 exists; 6 full; 7 unknown; 8 decided: u8 decision; 9 unready; since format 6:
@@ -66,7 +67,7 @@ export interface ApplyMetadata {
 }
 
 const format = 6
-/** The last one that earlier builds read. */
+/** The newest format that earlier builds read. It is written unless format 6 is needed. */
 const usualFormat = 5
 
 export function encodeMetadata(metadata: ApplyMetadata): Uint8Array {

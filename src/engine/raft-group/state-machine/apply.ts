@@ -1,12 +1,33 @@
 /**
- * The state machine of one group: takes committed entries, and produces changes of the engine and
- * outcomes. It is deterministic: no clock, no random numbers, no order except that of the log.
- * Every replica reaches the same state and the same `fingerprint`.
+ * The replicated state machine. Raft makes all replicas agree on a log. Each of them applies its
+ * committed entries here, and must reach the same state. So this code is deterministic: no clock,
+ * no random numbers, no order except that of the log. A `fingerprint` of all commands and outcomes
+ * lets replicas check that.
+ *
+ * The leader appends a write without knowing whether it will succeed. That is decided here, by
+ * every replica alike:
+ *
+ * 1. If the write was executed before, it gets the same answer again (`sessions.ts`).
+ * 2. If something that its transaction read has changed, it is a conflict (`validation.ts`).
+ * 3. If a prepared transaction has locked one of its keys, it is refused (`prepared.ts`).
+ * 4. Otherwise its puts and deletes go to the storage engine. Its timestamp becomes the version of
+ *    each value.
+ *
+ * For example, with x at version 7:
+ *
+ *   entry   timestamp   write                                      outcome
+ *   41      8           client A, serial 1: if x is at 7, put x    committed at 8
+ *   42      9           client B, serial 1: if x is at 7, put x    conflict: x is at 8
+ *   43      10          client A, serial 1, sent again             the same answer as in 41
+ *
+ * The state has two parts: the rows in the engine, and *metadata* in memory, such as sessions and
+ * prepared transactions. Checkpoints and snapshots carry both (`apply-metadata.ts`).
  *
  * An entry that cannot be decoded stops the peer (CORRUPT or VERSION_MISMATCH is thrown), because
- * skipping it would let replicas diverge.
+ * skipping it would let replicas diverge. See "State machine" in docs/internals/raft-group.md.
  *
- * APPLY1  Entries are applied in log order, without a gap, and one step at a time.
+ * APPLY1  Entries are applied in log order, without a gap, and one step at a time. A step is one
+ *       entry, or a batch of small ones.
  * APPLY2  Only committed entries are applied.
  * APPLY3  Between two steps, the rows in the engine and the metadata describe the same entry.
  */
@@ -60,9 +81,14 @@ export interface AppliedWrite {
    */
   readonly ops: readonly WriteOp[]
   readonly phase?: Phase | undefined
-  /** If the leader has refused an addition of this write, and has turned out to be right (ADD5). */
+  /**
+   * Why an addition of this write was refused, if the leader expected that and was right (ADD5).
+   */
   readonly marker?: Marker | undefined
-  /** Instead of `marker`: the number may be outdated, because this transaction is undecided. */
+  /**
+   * Set instead of `marker` if this undecided transaction has a lock that the write meets. The
+   * number may still change, so the refusal is not final.
+   */
   readonly undecided?: string | undefined
 }
 
@@ -74,8 +100,8 @@ export type Applied =
     }
   | { readonly type: 'openSession'; readonly session: SessionId }
   /**
-   * The group had no user data, and its members join another cluster; or it was dropped, and names
-   * its own cluster.
+   * The group has ended. Either it had no user data, and its members join the cluster `into`. Or
+   * its space was dropped, and `into` is its own cluster.
    */
   | { readonly type: 'dissolved'; readonly into: ClusterId }
 
@@ -94,7 +120,7 @@ export class ApplyMachine {
   private readonly cluster: ClusterId
   private readonly sessions = new Sessions()
   private readonly values = new StoredValues()
-  /** As far back as the log goes. */
+  /** The writes that changed nothing, as far back as the log goes. */
   readonly idle = new IdleWrites()
   readonly prepared = new PreparedTransactions()
   readonly decisionRecords = new DecisionRecords()
@@ -115,7 +141,7 @@ export class ApplyMachine {
   /**
    * Starts at the engine's last checkpoint of this cluster. An engine that holds anything else is
    * emptied.
-   * @throws HarmonyError CORRUPT, VERSION_MISMATCH: the checkpoint's note cannot be read.
+   * @throws HarmonyError CORRUPT, VERSION_MISMATCH: the checkpoint's metadata cannot be read.
    */
   constructor(engine: GroupEngine, cluster: ClusterId) {
     this.engine = engine
@@ -143,7 +169,7 @@ export class ApplyMachine {
   get stateTimestamp(): Timestamp {
     return this.settledTimestamp
   }
-  /** Those of the current state, the oldest first. */
+  /** The epochs of the current state (`epochs.ts`), the oldest first. */
   get epochs(): readonly Epoch[] {
     const { known } = this.epochTable
     return (known.at(-1)?.index ?? 0) > this.appliedIndex ? known.slice(0, -1) : known
@@ -168,6 +194,7 @@ export class ApplyMachine {
   hasUsed(idempotencyKey: string): boolean {
     return this.sessions.lookupKey(idempotencyKey) !== undefined
   }
+  /** The group takes part in a transaction across spaces that has not ended everywhere. */
   private get isInvolved(): boolean {
     return this.prepared.undecidedCount > 0 || this.decisionRecords.open.size > 0
   }
@@ -180,9 +207,10 @@ export class ApplyMachine {
   }
 
   /**
-   * Applies entries[from], batched with as many of the following ones as fit into one change of the
-   * engine: those whose writes check a few keys at most. A reader sees the state before all of them
-   * or after all of them. Returns one result for each entry, in order.
+   * Applies entries[from], and with it as many of the following entries as fit into one change of
+   * the engine. Only entries whose writes check a few keys at most are batched. A reader sees the
+   * state before all of them or after all of them. Completes with one result for each entry, in
+   * order.
    *
    * The next call must wait for `done`, which is called before this returns if the data are in
    * memory.
@@ -214,8 +242,9 @@ export class ApplyMachine {
         return this.skip(index, { type: 'openSession', session: command.session }, done)
       case 'dissolve':
         this.begin(entry, header, 1)
-        // A space that is dropped names its own cluster. Other spaces may still need its decision
-        // about a transaction, or have one for it.
+        // A group with data ignores the command, unless its space is being dropped (`into` is its
+        // own cluster). Even then it stays while another space needs its decision about a
+        // transaction, or has one for it.
         if (this.everWritten && (command.into !== this.cluster || this.isInvolved))
           return this.skip(index, undefined, done)
         this.dissolved = true
@@ -230,8 +259,8 @@ export class ApplyMachine {
   }
 
   /**
-   * Prepares for the state of another machine: returns to the state before the first entry, or
-   * stays as it is until `install`, if the engine loads the new state beside the old one.
+   * Prepares for loading a snapshot. Returns to the state before the first entry. If the engine
+   * loads the new rows beside the old ones, the state stays as it is until `install` instead.
    */
   reset(): void {
     this.engine.reset(true)
@@ -259,7 +288,7 @@ export class ApplyMachine {
     return !this.applying
   }
 
-  /** The engine was filled with the state of another machine, which this note belongs to. */
+  /** Ends the loading of a snapshot: the engine has all of its rows, and this is its metadata. */
   install(metadata: ApplyMetadata, done: Done): void {
     const nothing = { changes: [], result: undefined }
     this.engine.update(
@@ -309,6 +338,10 @@ export class ApplyMachine {
     this.epochTable = metadata.epochs ?? { known: [], isDue: metadata.timestamp === 0 }
   }
 
+  /**
+   * Records a command that is about to be executed in the fingerprint, the timestamp and the
+   * epochs.
+   */
   private begin(entry: Entry, { at }: CommandHeader, stamps: number): void {
     const { data, index } = entry
     this.hash = crc32c(data, this.hash)
@@ -352,12 +385,16 @@ export class ApplyMachine {
     )
   }
 
-  /** Between two entries. Otherwise an idle group would retain its last entries and values. */
+  /**
+   * Call it between two entries. Without it, an idle group would retain its last entries and
+   * values.
+   */
   releaseBuffers(): void {
     this.failed = thrown
     this.values.reset()
   }
 
+  /** Executes the writes of a batch one after the other, then changes the engine once. */
   private inOrder(batch: readonly Writes[], checks: ChecksInOrder, done: Completion<readonly Applied[]>): void {
     this.values.reset()
     const changes: Change[] = []
@@ -387,6 +424,7 @@ export class ApplyMachine {
     return { type: 'writes', session: id, writes: applied }
   }
 
+  /** Applies an entry with a single write that cannot be batched (`needsOwnEntry`). */
   private applyAlone(
     { entry: { index }, header, command }: Writes,
     done: Completion<readonly (Applied | undefined)[]>,
@@ -431,6 +469,7 @@ export class ApplyMachine {
     return { serial, outcome, at, ops: noOps, phase }
   }
 
+  /** Records the outcome of a new write in its session and in the fingerprint. */
   private executed(
     session: Session | undefined,
     write: Write,
@@ -439,7 +478,8 @@ export class ApplyMachine {
     outcome: Outcome,
   ): AppliedWrite {
     const { serial, ops, idempotencyKey, phase } = write
-    // The leader will send it again with the same serial, which must not find an answer.
+    // `unready` is not recorded: the leader sends the write again with the same serial, and it must
+    // be executed then.
     if (outcome.type !== 'unready') session?.record(serial, outcome)
     this.hash = withOutcome(this.hash, outcome)
     if (outcome.type === 'conflict') return this.marked(write, outcome.check, this.passed(write, index, at, outcome))
@@ -451,7 +491,10 @@ export class ApplyMachine {
     return { serial, outcome, at, ops: opsDone(ops, phase), phase }
   }
 
-  /** Only the client reads what this adds, so earlier builds reach the same state without it. */
+  /**
+   * Adds the reason to a conflict that stands for a refused addition (ADD5). Only the client reads
+   * it, so earlier builds reach the same state without it.
+   */
   private marked(write: Write, check: number, applied: AppliedWrite): AppliedWrite {
     const marker = markerAt(write, check)
     if (marker === undefined) return applied
@@ -487,7 +530,8 @@ export class ApplyMachine {
   private addChanges(to: Change[], at: Timestamp, { ops }: Pick<Write, 'ops'>): void {
     for (const op of ops) {
       const value = op.type === 'put' ? this.values.make(at, op.value) : undefined
-      // The history would keep a second copy of each photo.
+      // Parts of an upload get no `at`, so no past version is kept of them. That would be a second
+      // copy of each large value.
       to.push(isPartKey(op.key) ? { key: op.key, value } : { key: op.key, value, at })
     }
   }
@@ -500,10 +544,13 @@ export class ApplyMachine {
     return session
   }
 
+  /**
+   * The answer to a write that must not be executed, such as a repetition. Undefined for a new one.
+   */
   private lookup(session: Session | undefined, { serial, idempotencyKey, phase }: Write): Outcome | undefined {
     if (session === undefined) return noSession
     const bySerial = session.lookup(serial)
-    // A settlement has its own answer to a key that was used before.
+    // The home gives its own answer (`repeated`) to a key that was used before.
     if (bySerial !== undefined || idempotencyKey === undefined || phase?.type === 'decideAtHome') return bySerial
     const byKey = this.sessions.lookupKey(idempotencyKey)
     // Stores the answer under the serial, too. A repetition that arrives after the key was

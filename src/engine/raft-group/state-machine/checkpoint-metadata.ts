@@ -6,9 +6,9 @@
  *   | u64 index and u64 term of the entry before the log's first
  *   | bytes configuration in force there
  *   | u64 term | bool voted, then the vote (id128) if it is true
- *   | the state machine's note to the end (`raft-group/state-machine/apply-metadata.ts`)
+ *   | the state machine's metadata to the end (`apply-metadata.ts`)
  *
- * Format 1 was the state machine's note alone, with a log that was never cut. The decoder never
+ * Format 1 was the state machine's metadata alone, with a log that was never cut. The decoder never
  * throws.
  */
 import { ByteReader, ByteWriter } from '../../../base/byte-codec.ts'
@@ -21,9 +21,11 @@ import { type ApplyMetadata, decodeMetadata } from './apply-metadata.ts'
 
 /** Start of a log that was cut at its front. */
 export interface LogBegin {
+  /** The offset in the write-ahead log from which a restart reads. */
   readonly from: Lsn
+  /** The last entry that was dropped, and the configuration at that entry. */
   readonly base: LogBase
-  /** As of the checkpoint. Later records of the log may have newer ones. */
+  /** The term and the vote as of the checkpoint. Later records of the log may have newer ones. */
   readonly term: Term
   readonly vote: PeerId | undefined
 }

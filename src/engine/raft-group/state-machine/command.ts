@@ -1,6 +1,8 @@
 /**
- * Encoding of Raft entries of kind `command`. The client's peer encodes the body, and the leader
- * adds the header.
+ * The commands of the state machine (`apply.ts`), and their encoding in Raft entries. A command
+ * opens a client's session, carries writes, or ends the group. A write is one commit: the checks
+ * that must hold, and the puts and deletes that then take effect together. The client's peer
+ * encodes the body, and the leader adds the header with the timestamp.
  *
  *   entry   = header body
  *   header  = u8 format (3, or 4 for a body of type 5) | varint commit timestamp
@@ -293,15 +295,16 @@ export function decodeWrite(reader: ByteReader, found = format): Write | undefin
   return flags > known ? undefined : readWrite(reader, serial, flags, found)
 }
 
-/** Never changed. */
+/** The empty list that all decoded writes without operations share. Never pushed to. */
 const noneRead: WriteOp[] = []
 
 const checksTogetherMax = 16
 
 /**
- * Such a write must be alone in its entry: it is validated in steps, or earlier builds read it.
- * This rule is part of the format: all replicas must agree on it. The leader adds a check for each
- * addition, and one more to refuse them.
+ * Whether the write must be alone in its entry: because it is validated in steps, or because
+ * earlier builds expect that of a prepare or a decision. This rule is part of the format, so all
+ * replicas must agree on it. Additions count as checks, because the leader adds a check for each,
+ * and one more if it refuses them.
  */
 export const needsOwnEntry = ({
   checks,
@@ -345,8 +348,10 @@ function readWrite(reader: ByteReader, serial: number, flags: number, found: num
 }
 
 /**
- * The id serves as idempotency key, except at the home of a transaction across spaces. Only what is
- * prepared, or committed at the home, has conditions. Only a commit changes something.
+ * Whether a write with this phase has only the fields that the phase allows. It has no idempotency
+ * key, because its id serves as one; the exception is the commit at the home of a transaction
+ * across spaces. Only that commit and prepares have conditions. Besides those, only a decision to
+ * commit has operations.
  */
 function isWhole(phase: Phase, flags: number, ops: readonly WriteOp[]): boolean {
   if (phase.type === 'decideAtHome' && phase.commit !== undefined) return true

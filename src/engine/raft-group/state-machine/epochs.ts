@@ -1,10 +1,13 @@
 /**
- * The epochs of a group's history. A voter whose files were put back uses terms, indexes and
- * versions a second time. With its epoch, a version names one state all the same.
+ * Epochs tell two histories of a group apart. Raft assumes that a peer never forgets. But a voter
+ * that is restored from an old copy of its files uses terms, indexes and versions a second time,
+ * for other writes. So the commands of each term form an *epoch*, with an id that such a repetition
+ * does not share. A version together with its epoch names one state.
  *
  * EPOCH1  An epoch begins with the first command of each term. Its id has the checksum of that
  *       entry, which has a random session and the leader's time. So an epoch needs no entry and no
- *       version of its own, and leaders of all releases begin one. So does a recovery.
+ *       version of its own, and leaders of all releases begin one. So does a recovery from a lost
+ *       majority.
  * EPOCH2  A replica knows the newest epochs without a gap, or none. Releases up to 0.3 leave them
  *       out of their checkpoints and snapshots.
  *
@@ -29,7 +32,7 @@ export interface Epoch {
 export interface EpochTable {
   /** The oldest first. */
   readonly known: readonly Epoch[]
-  /** The present term has had no command yet. */
+  /** The next command begins an epoch, because the present term has had none yet. */
   readonly isDue: boolean
 }
 
@@ -45,7 +48,7 @@ export const epochIdOf = (entry: Entry): string => idOf(entry.term, crc32c(entry
 export const epochAt = <E extends { readonly first: number }>(known: readonly E[], at: number): E | undefined =>
   known[partitionPoint(known, ({ first }) => first <= at) - 1]
 
-/** EPOCH1 */
+/** Begins an epoch with this entry, the first command of its term (EPOCH1). */
 export function withEpoch({ known }: EpochTable, entry: Entry, first: Timestamp): EpochTable {
   const epoch = { term: entry.term, index: entry.index, first, id: epochIdOf(entry) }
   return { known: [...known.slice(1 - epochsMax), epoch], isDue: false }

@@ -1,7 +1,8 @@
 /**
  * Records which writes in the log changed nothing: a condition failed, they were repeated, or their
- * session was gone. Readers of the log (`history.ts`) have to leave them out, and cannot tell from
- * the log alone. Part of the machine's note, as far back as the log goes.
+ * session was gone. Readers of the log (`../history.ts`) have to leave them out, and cannot tell
+ * from the log alone, because an outcome is decided only when its entry is applied. The list is
+ * part of the state machine's metadata, and reaches as far back as the log.
  */
 
 import { type Index, index, type Timestamp } from '../../../base/ids.ts'
@@ -29,7 +30,7 @@ export class IdleWrites {
     this.writes.push(at)
   }
 
-  /** Undefined if it is not known. */
+  /** Whether this write changed nothing. Undefined if the list does not reach back to it. */
   has({ index, at }: IdleWrite): boolean | undefined {
     if (index <= this.behind) return undefined
     return this.writes[partitionPoint(this.writes, write => write.at < at)]?.at === at

@@ -1,10 +1,12 @@
 /**
- * Carries the epochs in a note (`apply-metadata.ts`) that releases up to 0.3 can read. These refuse
- * any new field, so a new format would end rollbacks, and snapshots to older peers.
+ * Stores the epochs in the state machine's metadata (`apply-metadata.ts`) in such a way that
+ * releases up to 0.3 can still read it. Those refuse any new field. With a new format, a store
+ * could not be downgraded, and an older peer could not install a snapshot.
  *
- * Of several outcomes with one serial, every release keeps the last, and none writes more than one.
- * So the extension is a run of outcomes `held` before the first outcome of a session, with its
- * serial. An older build drops them, and has exactly the state that it would have without them.
+ * The epochs are disguised as stored answers of a session. No release writes two outcomes for one
+ * serial, and every release keeps only the last one if it reads several. So the extension is a run
+ * of `held` outcomes before the first real outcome of a session, all with the serial of that one.
+ * An older build drops them, and has exactly the state that it would have without them.
  *
  *   their texts together = base64 of: bool isDue | epochs (`epochs.ts`) | fields of later versions
  */

@@ -1,6 +1,8 @@
 /**
- * What the writes of prepared transactions and of commits across spaces do (`phase.ts`) besides
- * their changes: they store parts, lock keys, and decide. Other writes only meet their locks.
+ * Decides the outcome of a write with regard to two-phase commit. A write with a *phase*
+ * (`phase.ts`) prepares, commits or aborts a transaction, and so updates the prepared transactions
+ * and the decision records. A plain write is only checked against the locks of prepared
+ * transactions. The caller (`apply.ts`) makes the changes to the rows.
  */
 import type { Timestamp } from '../../../base/ids.ts'
 import type { CommandHeader, Write } from './command.ts'

@@ -1,13 +1,23 @@
 /**
- * Exactly-once execution (Ongaro's thesis, 6.3). This is part of the replicated state, so every
- * rule here depends on the log alone, and never on a local clock. A write is executed if its
- * session is open and its serial is new. A repeated serial gets the stored answer. Sessions that
- * have not been used for long are forgotten in log order, and writes for a forgotten session are
- * refused.
+ * Exactly-once execution (Ongaro's thesis, 6.3). A client that gets no answer cannot know whether
+ * its write was committed, so it sends the write again, and the log may then have it twice. To
+ * execute it only once, each client opens a *session*, and gives each write a *serial* number. The
+ * state machine stores the outcome under that serial, and answers a repetition with it:
  *
- * Idempotency keys are remembered across sessions, clients and restarts: the newest
- * `idempotencyKeysMax` that were committed, within a total of `idempotencyKeyBytesMax`. The oldest
- * is forgotten first, in log order.
+ *   serial 5, floor 5   executed; the outcome is stored
+ *   serial 5, floor 5   a repetition: gets the stored outcome
+ *   serial 6, floor 6   executed; the outcome of 5 is forgotten
+ *   serial 5, floor 5   a late copy below the session's floor: `stale`, not executed
+ *
+ * With its *floor*, a client says that it waits for no answer below that serial.
+ *
+ * This is part of the replicated state, so every rule here depends on the log alone, and never on a
+ * local clock. Beyond `sessionsMax`, the session that the log has used least recently is forgotten.
+ * Its writes are refused from then on.
+ *
+ * An *idempotency key* does the same across sessions, clients and restarts. The newest
+ * `idempotencyKeysMax` keys of committed writes are remembered, within a total of
+ * `idempotencyKeyBytesMax`. The oldest is forgotten first, in log order.
  */
 import type { Timestamp } from '../../../base/ids.ts'
 import { textBytes } from '../../../base/text.ts'
@@ -37,7 +47,7 @@ export type Outcome =
   | { readonly type: 'full' }
   /** Decision refused: no transaction with this id is prepared, or was decided recently. */
   | { readonly type: 'unknown' }
-  /** Decision or settlement refused: the first one was different. */
+  /** Decision refused: an earlier one was different. */
   | { readonly type: 'decided'; readonly decision: Decision }
   /**
    * Decision refused: it does not contain the prepared changes. The leader sends it again, and
@@ -45,12 +55,13 @@ export type Outcome =
    */
   | { readonly type: 'unready' }
   /**
-   * Settlement refused: the transaction may have been rolled back, so long ago that it is
+   * Commit at the home refused: the transaction may have been rolled back, so long ago that it is
    * forgotten.
    */
   | { readonly type: 'late' }
   /**
-   * Settlement refused: an earlier transaction with this idempotency key was committed, at `at`.
+   * Commit at the home refused: an earlier transaction with this idempotency key was committed, at
+   * `at`.
    */
   | { readonly type: 'repeated'; readonly at: Timestamp }
   /** Not executed: the session was never opened, or was forgotten. */

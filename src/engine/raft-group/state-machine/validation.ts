@@ -1,14 +1,38 @@
 /**
- * Checks whether everything that a command read is still as it was: its keys and ranges against the
- * state before its entry. This is backward validation (Kung and Robinson, "On optimistic methods
- * for concurrency control", 1981), by versions instead of other transactions' write sets, so that
- * no write sets have to be kept.
+ * Isolation of transactions, by optimistic concurrency control. A transaction runs at its client,
+ * and buffers its writes. Within one space, its commit is one write in the Raft log, which has all
+ * of its changes, and *checks* that name what it has read. When a replica applies that entry, it
+ * runs the checks here. If one fails, the transaction is aborted by a conflict, and changes
+ * nothing. So a commit is atomic because it is in one entry, durable because a majority has logged
+ * it, and isolated by the checks.
  *
- * Checks and ranges are processed in steps of a few keys each, so that a small cache suffices. The
- * state does not change in between, because entries are applied one at a time and the installation
- * of a snapshot waits for that. The checks of a batch of writes are looked up before the first of
- * them is executed. `ChecksInOrder` then takes into account what earlier writes of the batch have
- * changed.
+ * Every value carries its version, the timestamp of the commit that wrote it. There are two checks:
+ *
+ * - A key still has the version that was read, or is still absent (version 0).
+ * - A range has no key that is newer than the state that was read, and still has the same number of
+ *   keys. That finds phantoms: an inserted key is newer, and a deleted one changes the count.
+ *
+ * The isolation levels differ in the checks that the client sends
+ * (`kv/database/transaction/transaction-reads.ts`). Apart from explicit conditions and locks:
+ *
+ *   serializable     every key and range that the transaction has read
+ *   snapshot         only the keys that it writes: the first committer wins
+ *   read-committed   none
+ *
+ * For example, x and y are at version 5. T1 and T2 both read both keys. T1 writes x, T2 writes y:
+ *
+ *                    serializable                      snapshot
+ *   T1, timestamp 6  x at 5? y at 5? commits           x at 5? commits
+ *   T2, timestamp 7  x at 5? no, at 6: conflict        y at 5? commits, which is write skew
+ *
+ * This is backward validation (Kung and Robinson, "On optimistic methods for concurrency control",
+ * 1981), by versions instead of other transactions' write sets, so that no write sets have to be
+ * kept. See "Validation" in docs/internals/raft-group.md.
+ *
+ * Keys are looked up a few at a time, so that a small cache suffices. The state does not change in
+ * between, because entries are applied one step at a time, and the installation of a snapshot waits
+ * for that. `validate` serves a write with ranges. For other writes, `lookUp` fetches the versions
+ * of a whole batch first, and `ChecksInOrder` adds what earlier writes of the batch have changed.
  */
 import { keySuccessor } from '../../../base/bytes.ts'
 import { type Timestamp, timestamp } from '../../../base/ids.ts'
@@ -39,7 +63,10 @@ export class ChecksInOrder {
     this.found = found
   }
 
-  /** Must be called for each write, also for one that will not be executed. */
+  /**
+   * The first check of the next write that fails, if any. Must be called for each write in order,
+   * also for one that will not be executed.
+   */
   failed({ checks }: Write): Conflict | undefined {
     const from = this.next
     this.next += checks.length
@@ -52,6 +79,7 @@ export class ChecksInOrder {
     return undefined
   }
 
+  /** Records the changes of an executed write, so that the checks of later writes see them. */
   wrote(ops: readonly WriteOp[], at: Timestamp): void {
     // No more checks follow.
     if (this.next === this.found.length) return
@@ -88,7 +116,8 @@ export function lookUp(
 }
 
 /**
- * Undefined if all checks hold. Fails with SNAPSHOT_TOO_OLD if the state was replaced meanwhile.
+ * Validates the keys and ranges of one write. Completes with the first conflict, or undefined if
+ * all checks hold. Fails with SNAPSHOT_TOO_OLD if the state was replaced meanwhile.
  */
 export function validate(
   engine: Pick<GroupEngine, 'snapshot'>,

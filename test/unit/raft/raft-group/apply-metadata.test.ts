@@ -88,7 +88,7 @@ const decisionRecords: fc.Arbitrary<DecisionRecordTable> = fc
     forgotten: count.map(timestamp),
   })
   .filter(({ commits, rollbacks }) => rollbacks.every(([one]) => !commits.some(([other]) => one === other)))
-const note: fc.Arbitrary<ApplyMetadata> = fc.record({
+const anyMetadata: fc.Arbitrary<ApplyMetadata> = fc.record({
   cluster: id.map(clusterId),
   applied: count.map(index),
   timestamp: count.map(timestamp),
@@ -122,12 +122,12 @@ const note: fc.Arbitrary<ApplyMetadata> = fc.record({
   decisionRecords: fc.option(decisionRecords, { nil: noDecisionRecords }),
 })
 /** Without transactions across spaces, as earlier builds write it. */
-const earlier = note.filter(value => encodeMetadata(value)[0] === 5)
+const earlier = anyMetadata.filter(value => encodeMetadata(value)[0] === 5)
 
-describe('the note of a checkpoint', () => {
+describe('the metadata of a checkpoint', () => {
   it('is decoded as it was encoded', () => {
     fc.assert(
-      fc.property(note, value => {
+      fc.property(anyMetadata, value => {
         expect(decodeMetadata(encodeMetadata(value))).toEqual({ ok: true, value })
       }),
     )
@@ -154,7 +154,7 @@ describe('the note of a checkpoint', () => {
 
   it('has no more prepared transactions than a state machine keeps', () => {
     const withKept = (from: Kept['write'][]) => {
-      const base = fc.sample(note, { numRuns: 1, seed: 1 })[0] as ApplyMetadata
+      const base = fc.sample(anyMetadata, { numRuns: 1, seed: 1 })[0] as ApplyMetadata
       const value = { ...base, prepared: { kept: from.map(write => ({ sinceMs: 1, write })), decided: [] } }
       return decodeMetadata(encodeMetadata(value)).ok
     }
@@ -180,7 +180,7 @@ describe('the note of a checkpoint', () => {
   })
 
   it('decodes any bytes to a value, CORRUPT or VERSION_MISMATCH', () => {
-    const changed = damaged(note, encodeMetadata)
+    const changed = damaged(anyMetadata, encodeMetadata)
     fc.assert(
       fc.property(fc.oneof(changed, fc.uint8Array({ maxLength: 300 })), bytes => {
         const result = decodeMetadata(bytes)
@@ -196,12 +196,12 @@ class Reopened implements GroupEngine {
   readonly metadata: Uint8Array
   readonly loadsBeside = false
   private readonly inner: MemoryEngine
-  constructor(inner: MemoryEngine, note: Uint8Array) {
+  constructor(inner: MemoryEngine, metadata: Uint8Array) {
     this.inner = inner
-    this.metadata = note
+    this.metadata = metadata
   }
-  metadataRow(note: Uint8Array): Change {
-    return this.inner.metadataRow(note)
+  metadataRow(metadata: Uint8Array): Change {
+    return this.inner.metadataRow(metadata)
   }
   get applied() {
     return this.inner.applied

@@ -210,7 +210,7 @@ describe('the state machine of a group', () => {
     expect(a.apply.fingerprint).not.toBe(c.apply.fingerprint)
   })
 
-  it('batched entries have the same effects and answers as single ones', () => {
+  it('APPLY1: batched entries have the same effects and answers as single ones', () => {
     const sessions = [session, other, 'd'.repeat(32)]
     const one = fc.oneof(
       {
@@ -243,8 +243,8 @@ describe('the state machine of a group', () => {
     )
     let [several, held] = [0, 0]
     fc.assert(
-      fc.property(fc.array(one, { maxLength: 40 }), fc.nat(3), (drawn, noops) => {
-        const commands: Command[] = [{ type: 'openSession', session }, ...drawn]
+      fc.property(fc.array(one, { maxLength: 40 }), fc.nat(3), (generated, noops) => {
+        const commands: Command[] = [{ type: 'openSession', session }, ...generated]
         const entries = commands.map((command, i): Entry => {
           const kind = noops > 0 && i % 11 === noops ? 'noop' : 'command'
           const data = stampBody({ at: timestamp(i + 1), wallMs: 0 }, encodeBody(command))
@@ -384,7 +384,7 @@ describe('the state machine of a group', () => {
     expect(() => applyNow(apply, late)).toThrow('timestamp 6 after 6')
   })
 
-  it('pitfall 12: state and applied index change together', () => {
+  it('APPLY3, pitfall 12: state and applied index change together', () => {
     const { run, engine, apply } = machine()
     run({ type: 'openSession', session })
     run(put(1, 7, 1))

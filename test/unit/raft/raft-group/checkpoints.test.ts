@@ -103,13 +103,13 @@ it('tells every replica of a checkpoint before the log is dropped and the next o
   expect(events).toEqual([...first, ...first.slice(0, 4)])
 })
 
-it('keeps the log of a group that has no replica yet', () => {
+it('CKPT3: keeps the log of a group that has no replica yet', () => {
   checkpoint()
   expect(logStart()).toBe(birthOfSpace())
   expect(birthOfSpace()).toBeLessThan(store.wal.endLsn)
 })
 
-it('never needs a part of the log again that was dropped', () => {
+it('CKPT2: never needs a part of the log again that was dropped', () => {
   checkpoints.add(memberOf(space))
   checkpoint()
   expect(logStart()).toBe(store.wal.endLsn)

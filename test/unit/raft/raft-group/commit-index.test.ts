@@ -15,7 +15,7 @@ it('WAL7: a commit index follows the entries that replace others, and is synced 
   const host = { wal, stopped: () => false, failed: () => expect.unreachable() }
   const log = new GroupLog(host, newGroup(group0, clusterId('1'.repeat(32)), noMembers))
   log.append(firstOf(1))
-  log.metadata({ term: term(2), vote: undefined, commit: index(1) })
+  log.deferHardState({ term: term(2), vote: undefined, commit: index(1) })
   log.writeHardState(false, firstOf(2))
   log.append(firstOf(2))
   let durable: Uint8Array | undefined

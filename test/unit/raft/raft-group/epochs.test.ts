@@ -1,4 +1,4 @@
-/** The table of epochs, its place in a note, and what two positions prove. */
+/** The table of epochs, its place in the metadata, and what two positions prove. */
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { index, term, timestamp } from '../../../../src/base/ids.ts'
@@ -52,7 +52,7 @@ it('EPOCH1: a command that a restarted copy lacks is always a contradiction', ()
   )
 })
 
-it('EPOCH2: a note has the newest epochs, and the same outcomes for a release that ignores them', () => {
+it('EPOCH2: the metadata has the newest epochs, and the same outcomes for a release that ignores them', () => {
   const { epochs: known } = after(Array.from({ length: epochsMax + 5 }, (): Kind[] => ['command', 'noop']).flat())
   expect([known.length, known[0]?.term]).toEqual([epochsMax, 6])
   const outcomes = [[7, { type: 'held', by: 'a' }] as const]

@@ -1,5 +1,5 @@
 /**
- * Positions of a group's entries, how much of the log may be dropped, and the log note of a
+ * Positions of a group's entries, how much of the log may be dropped, and the log metadata of a
  * checkpoint.
  */
 import fc from 'fast-check'
@@ -60,7 +60,7 @@ describe('positions', () => {
   })
 })
 
-describe('the log note of a checkpoint', () => {
+describe('the log metadata of a checkpoint', () => {
   const machine = encodeMetadata({
     cluster: clusterId('c'.repeat(32)),
     applied: index(9),
@@ -116,7 +116,7 @@ describe('the log note of a checkpoint', () => {
   })
 })
 
-describe('how much of the log may be dropped', () => {
+describe('CKPT1: how much of the log may be dropped', () => {
   const alone = configurationOf([1])
   const three = configurationOf([1, 2, 3])
   const follower = (match: number, active: boolean): FollowerStatus => ({

@@ -212,7 +212,7 @@ describe('a snapshot in transit', () => {
     expect(requests()).toBe(3)
   })
 
-  it('continues where it was when two of three pieces are lost', () => {
+  it('SNAP3: continues where it was when two of three pieces are lost', () => {
     const world = new World(3)
     const { source, sent } = sourceOf(world)
     const { sink, asks, received } = sinkOf(world)

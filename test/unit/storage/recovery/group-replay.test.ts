@@ -62,7 +62,7 @@ function replayed(entries: readonly (readonly [index: number, term: number])[]):
   })
 }
 
-it('an entry that was appended again changes its place and nothing else', () => {
+it('REPLAY1: an entry that was appended again changes its place and nothing else', () => {
   const log = [
     [6, 3],
     [7, 3],

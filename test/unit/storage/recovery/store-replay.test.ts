@@ -9,7 +9,7 @@ import { configurationOf } from '../../raft/model-node.ts'
 
 const [first, second] = [groupId(1), groupId(2)]
 const data = new Uint8Array(0)
-const birth = (group: typeof first): WalRecord => {
+const bootstrap = (group: typeof first): WalRecord => {
   return {
     type: 'bootstrap',
     group,
@@ -35,21 +35,31 @@ function replayed(...records: readonly WalRecord[]): Record<string, number> | st
 }
 
 it('each group has its own entries', () => {
-  const records = [birth(group0), birth(first), entry(first, 1), entry(group0, 1), entry(first, 2), birth(second)]
+  const records = [
+    bootstrap(group0),
+    bootstrap(first),
+    entry(first, 1),
+    entry(group0, 1),
+    entry(first, 2),
+    bootstrap(second),
+  ]
   expect(replayed(...records)).toEqual({ 0: 1, 1: 2, 2: 0 })
 })
 
 it('a removed group leaves nothing, even if the log has lost its beginning', () => {
-  const begun = [birth(group0), birth(first), entry(first, 1)]
+  const begun = [bootstrap(group0), bootstrap(first), entry(first, 1)]
   expect(replayed(...begun, removal(first))).toEqual({ 0: 0 })
   expect(replayed(...begun, removal(first), entry(first, 2))).toEqual({ 0: 0 })
-  expect(replayed(birth(group0), entry(first, 8), removal(first))).toEqual({ 0: 0 })
-  expect(replayed(birth(group0), entry(first, 8))).toMatch('the beginning of space 1 is missing')
+  expect(replayed(bootstrap(group0), entry(first, 8), removal(first))).toEqual({ 0: 0 })
+  expect(replayed(bootstrap(group0), entry(first, 8))).toMatch('the beginning of space 1 is missing')
 })
 
 it('a peer that joins another cluster gives up all its groups', () => {
-  const before = [birth(group0), birth(first), entry(first, 1), entry(second, 7)]
-  expect(replayed(...before, birth(group0), birth(second))).toEqual({ 0: 0, 2: 0 })
+  const before = [bootstrap(group0), bootstrap(first), entry(first, 1), entry(second, 7)]
+  expect(replayed(...before, bootstrap(group0), bootstrap(second))).toEqual({ 0: 0, 2: 0 })
   // The groups of another cluster have the same numbers.
-  expect(replayed(...before, removal(first), birth(group0), birth(first), entry(first, 1))).toEqual({ 0: 0, 1: 1 })
+  expect(replayed(...before, removal(first), bootstrap(group0), bootstrap(first), entry(first, 1))).toEqual({
+    0: 0,
+    1: 1,
+  })
 })

@@ -219,13 +219,13 @@ describe('the check of a store', () => {
     const pages = new FakePages(whole.pages)
     const directory = directoryOf(log, pages)
     const store = opened(directory)
-    const birth = {
+    const bootstrap = {
       type: 'bootstrap',
       group: group0,
       cluster: clusterId('e'.repeat(32)),
       initialConfiguration: new Uint8Array([1]),
     } as const
-    store.wal.append(birth)
+    store.wal.append(bootstrap)
     closeStore(store, () => {})
     directory.settle()
     const report = check({ log: log.image, pages: pages.durable })

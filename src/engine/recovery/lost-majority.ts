@@ -1,11 +1,13 @@
 /**
- * Makes a new cluster from one survivor, after the majority of the old one is lost for good. The
- * survivor keeps its state, treats everything else in its log as committed, and continues as the
- * only member of a cluster with a new id, under a new peer id.
+ * Disaster recovery: makes a new cluster from one survivor, after the majority of the old one is
+ * lost for good. (An ordinary restart after a crash is in `store.ts`.) Raft cannot do this itself,
+ * because even a change of members needs a majority. The survivor keeps its state, treats the rest
+ * of its log as committed, and continues under a new peer id as the only member of a cluster with a
+ * new id.
  *
  * Entries that only the other members had may be lost. Writes that were never acknowledged may
- * appear, because the end of the log may hold some. (Dropping that end would lose writes that
- * were.)
+ * appear, because the end of the log may hold some. Dropping that end would be worse: it may also
+ * hold acknowledged writes whose commit the survivor had not heard of.
  *
  * All groups of the survivor go with it. Spaces that it lists without having their data are removed
  * from the list (`lost-spaces.ts`).
@@ -72,9 +74,13 @@ export interface RecoveryPlan {
 
 interface RecoveryOptions {
   readonly random: Random
-  /** Another cluster whose log on the witness the new one may replace. */
+  /**
+   * A further cluster, besides the old one, whose log on the witness the new cluster may replace.
+   */
   readonly replaces?: ClusterId | undefined
-  /** A room that moves needs a new cluster also if it has one member, or no data. */
+  /**
+   * Set when a room moves. That needs a new cluster even if the old one has one member, or no data.
+   */
   readonly isMove?: boolean
 }
 
@@ -146,6 +152,10 @@ interface Survivor {
   readonly plan: RecoveryPlan
 }
 
+/**
+ * Applies the whole log of every group, and works out the plan. Refuses if there is nothing to
+ * recover.
+ */
 function surviving(store: Store, isMove: boolean, done: Completion<Survivor>): void {
   const from = recoverable(store, isMove)
   if (from === undefined) {
@@ -176,7 +186,9 @@ function surviving(store: Store, isMove: boolean, done: Completion<Survivor>): v
   })
 }
 
-/** Changes the state where it depends on what only the lost members had. */
+/**
+ * Makes the state independent of the lost members: skips their versions, and drops their spaces.
+ */
 function separate(survivor: Survivor, random: Random, done: (error: HarmonyError | undefined) => void): void {
   skipVersions([survivor.own, ...survivor.others], randomId(random), failure => {
     if (failure === undefined) removeLostSpaces(survivor, randomId(random), done)
@@ -185,9 +197,10 @@ function separate(survivor: Survivor, random: Random, done: (error: HarmonyError
 }
 
 /**
- * Continues each group with versions that the lost members cannot have issued: clients may remember
- * those, and a version never means two states. The skipped versions get an epoch of their own, so
- * that a merge can tell which commits of the old cluster are here (FORK6).
+ * Makes each group continue far above any version that the lost members can have issued. Clients
+ * may remember those versions, and one version must never name two states. The skipped versions get
+ * an epoch of their own, so that a merge can tell which commits of the old cluster are here
+ * (FORK6).
  */
 function skipVersions(
   groups: readonly Recovered[],
@@ -232,9 +245,10 @@ function beginOf(
 ): LogBegin {
   assert(machine.applied >= restored.log.lastIndex, 'RECOVER1: the whole log is applied')
   const lastTerm = lastTermOf(restored)
-  // The data stay, so their level does.
+  // The data stay, so their format level (`base/levels.ts`) stays too.
   const { level, witness: former } = configurationOf(restored)
-  // WIT6: the new cluster asks for a log of its own, which replaces that of the old one.
+  // A lost log on the witness is never refilled (WIT6). So the new cluster asks the witness for a
+  // log of its own, which replaces that of the old cluster.
   const witness = former?.isLeaving === false && {
     ...former,
     id: peerId(randomId(random)),
