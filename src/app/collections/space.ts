@@ -10,6 +10,7 @@ import { timeoutClock } from '../../kv/clocks/timeout-clock.ts'
 import type { DirectWrite, DirectWritePlace, SpaceAccess } from '../../kv/database/layers/collection-layer.ts'
 import { untilShown, writeVisibly } from '../../kv/database/live/live-query-registry.ts'
 import { type InnerCall, innerCall } from '../../kv/database/transaction/inner-writes.ts'
+import { failsBySize } from '../../kv/database/transaction/large-writes.ts'
 import { overLowerLimit } from '../../kv/database/transaction/own-writes.ts'
 import { batchOpsMax } from '../../kv/options/limits.ts'
 import { readOptions, timeoutMsDefault, transferMs } from '../../kv/options/options.ts'
@@ -256,7 +257,8 @@ export class CollectionSpace {
       } catch (error) {
         if (!isHarmonyError(error, 'CONFLICT')) throw lost.explaining(error)
         const isLate = lost.add(timeoutClock(core.clock).now()) >= untilMs
-        if (plannedKeys > batchOpsMax && lost.haveTakenHalf(untilMs, timeoutMs)) throw overLowerLimit()
+        if (failsBySize({ isLarge: plannedKeys > batchOpsMax, conflicts: { lost, untilMs, timeoutMs } }))
+          throw overLowerLimit()
         // A retryable conflict is with a prepared transaction. If that has read the catalog, nobody
         // else can create a collection.
         if (error.retryable && (isLate || !creates)) throw error

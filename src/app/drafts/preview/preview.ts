@@ -305,7 +305,7 @@ export class Preview {
       await this.db.transaction(
         async tx => {
           own = tx as CoreTransaction
-          own.writes.allowLarge()
+          own.writes.limitTo('large')
           record.begin(own.defaults)
           const run = () =>
             call.inContext(() => mutator(calledBy(tx, elsewhere?.who()), deps.argumentOf(call, this.executions)))

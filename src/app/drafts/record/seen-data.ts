@@ -150,7 +150,7 @@ export class SeenData {
     const { db, core, deps } = this
     let isOnStored: boolean | undefined
     const run = async (tx: CoreTransaction): Promise<void> => {
-      tx.writes.allowLarge()
+      tx.writes.limitTo('large')
       await call.inContext(() => call.codeIn(deps.mutators)!(tx, deps.argumentOf(call)))
       await tx.documentsWritten()
       isOnStored = await changesStored(tx, this.dataIn)

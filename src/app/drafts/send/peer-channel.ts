@@ -258,7 +258,7 @@ export class PeerChannel implements DraftChannel {
     if (isOfContent && count > 1) return this.execute(deliveries.slice(0, count >> 1), isLocal)
     if (isOwnConflict(cause)) return [{ reason: cause.message, cause }]
     // The few retries of a batch must not bring a large draft the lower limit.
-    const mayPassAlone = isLocal || (deliveries.length > 1 && attempt.tx.writes.isKeptSmall)
+    const mayPassAlone = isLocal || (deliveries.length > 1 && attempt.tx.writes.limit === 'small')
     if (reason !== undefined) return mayPassAlone ? this.execute(deliveries.slice(0, 1)) : [{ reason, cause }]
     if (running === undefined || !isHarmonyError(cause, 'TIMEOUT')) throw cause
     // A draft must not time out again and again, or all later drafts would wait for it.

@@ -23,7 +23,13 @@ import { type ErrorCode, HarmonyError, isHarmonyError } from '../../../base/erro
 import { sharedError } from '../../../base/shared-error.ts'
 import { parseVersion } from '../../../engine/raft-group/versioned.ts'
 import { endsWithin, pause } from '../../../kv/clocks/pause.ts'
-import { errorAfterFallback, tooLargeCommit } from '../../../kv/database/transaction/own-writes.ts'
+import {
+  errorAfterFallback,
+  type FailedAttempt,
+  failsBySize,
+  type WriteLimit,
+} from '../../../kv/database/transaction/large-writes.ts'
+import { tooLargeCommit } from '../../../kv/database/transaction/own-writes.ts'
 import type { CoreTransaction } from '../../../kv/database/transaction/transaction.ts'
 import { isNote } from '../../../kv/merge/notes.ts'
 import { readDefaults } from '../../../kv/options/options.ts'
@@ -112,8 +118,7 @@ interface Attempt {
   readonly backlog: Backlog | undefined
   readonly writes: [PendingWrite, ...PendingWrite[]]
   readonly writesMax: number
-  /** `small`: index entries count towards the limit of writes. */
-  readonly size: 'any' | 'small'
+  readonly writeLimit: WriteLimit
   readonly contest: Contest
 }
 
@@ -249,7 +254,7 @@ export class GuestWrites {
     const { clock, writing, queue, mayShareCommits } = this.deps
     const { request } = first
     let endMs = clock.now() + writeMs
-    let size: Attempt['size'] = 'any'
+    let writeLimit: WriteLimit = 'large'
     let outOfReads: unknown
     // The delay pays only if other connections of this room write, too.
     if (writing.count > this.order.pending && backlog?.at(1) === undefined) await queue.together()
@@ -257,10 +262,10 @@ export class GuestWrites {
     let writesMax: number = this.aloneLeft > 0 || mayShareCommits?.() === false ? 1 : groupLimits.writes
     this.aloneLeft = Math.max(0, this.aloneLeft - 1)
     for (let retries = 0; ; retries++) {
-      const attempt: Attempt = { backlog, writes: [first], writesMax, size, contest }
+      const attempt: Attempt = { backlog, writes: [first], writesMax, writeLimit, contest }
       try {
         // A large attempt may have used up the guest's time. Refused here, it would be repeated.
-        if (size === 'any') await this.time.available()
+        if (writeLimit === 'large') await this.time.available()
         const due = contest.turn?.due
         if (due !== undefined && !(await endsWithin(clock, Math.max(0, endMs - answerMs - clock.now()), due)))
           throw behindOthers()
@@ -273,8 +278,8 @@ export class GuestWrites {
         // Any write of a group may have caused the error. A smaller group also conflicts less.
         writesMax = Math.ceil(attempt.writes.length / 4)
         if (attempt.writes.length > 1) continue
-        if (size === 'any' && failsBySize(contest, error, endMs - answerMs)) {
-          size = 'small'
+        if (writeLimit === 'large' && failsBySize(failedAttempt(contest, error, endMs - answerMs))) {
+          writeLimit = 'small'
           if (ranOutOfReads(contest)) outOfReads = error
           endMs = clock.now() + writeMs
           continue
@@ -309,7 +314,7 @@ export class GuestWrites {
 
   private async inTransaction<T>(timeoutMs: number, work: (tx: CoreTransaction) => Promise<T>): Promise<T> {
     const tx = (await outsideScope(() => this.deps.db.begin({ timeoutMs }))) as unknown as CoreTransaction
-    tx.writes.allowLarge()
+    tx.writes.limitTo('large')
     try {
       // A schema that never returns must not keep its place among the writes of all guests.
       const late = new Promise<never>((_, reject) => tx.whenEnded(why => why.code === 'TIMEOUT' && reject(why)))
@@ -333,7 +338,7 @@ export class GuestWrites {
     const ledger = await this.ledgerOf(tx, first)
     const earlier = await ledger.earlier(first)
     if (earlier !== undefined) return [earlier]
-    if (attempt.size === 'small') tx.writes.keepSmall()
+    tx.writes.limitTo(attempt.writeLimit)
     attempt.contest.latest = { tx, phase: 'running' }
     const ran = await this.run(tx, first, ledger, attempt)
     attempt.contest.latest = { tx, phase: 'committing' }
@@ -582,19 +587,18 @@ const needsRights = ({ rules }: WritesDeps, { write, collection }: Drafted): boo
   write !== 'insert' ||
   Object.values(rules.write ?? {}).some(rule => rule.collection === collection && rule.readableReferences)
 
-/**
- * Whether a large write would fail like this again. Apps fall back to batches on TOO_LARGE, also
- * inside a function.
- */
-function failsBySize(contest: Contest, error: unknown, untilMs: number): boolean {
+function failedAttempt(contest: Contest, error: unknown, untilMs: number): FailedAttempt {
   const { latest, lost } = contest
-  if (latest?.tx.isLarge !== true) return false
-  if (ranOutOfReads(contest)) return true
+  if (latest?.tx.isLarge !== true) return { isLarge: false }
   const { limit = '' } = detailsOf(error instanceof ForGuest ? error.error : error)
-  if (['bytes', 'bytesPerDay', 'busyMsPerSecond'].includes(limit)) return true
-  if (isHarmonyError(error, 'CONFLICT')) return error !== behindOthers() && lost.haveTakenHalf(untilMs, writeMs)
-  // At the commit, a timeout comes from a rate limit or an election.
-  return isHarmonyError(error, 'TIMEOUT') && latest.phase === 'running'
+  const hasLost = isHarmonyError(error, 'CONFLICT') && error !== behindOthers()
+  return {
+    isLarge: true,
+    conflicts: hasLost ? { lost, untilMs, timeoutMs: writeMs } : undefined,
+    isOutOfReads: ranOutOfReads(contest),
+    isOverLimit: ['bytes', 'bytesPerDay', 'busyMsPerSecond'].includes(limit),
+    isTooSlow: isHarmonyError(error, 'TIMEOUT') && latest.phase === 'running',
+  }
 }
 
 /** Later reads are those of other writes in its group. */

@@ -244,7 +244,7 @@ export interface TransactionAccess {
   /** Call it before a write in a format above level 1. @throws As `Levels.requireLevel`. */
   requireLevel(level: number): Promise<void>
   /** Undefined where nothing is committed. */
-  readonly limits?: Pick<OwnWrites, 'keepSmall' | 'plan'>
+  readonly limits?: Pick<OwnWrites, 'limitTo' | 'plan'>
   /** @throws TOO_LARGE, without writing any of them. */
   write(changes: readonly OwnChange[], additions?: readonly Addition[]): void
 }

@@ -9,6 +9,7 @@ import type { DeadlockPolicy } from '../../../engine/locks/lock-kinds.ts'
 import type { CoreSnapshot, Data } from '../../ports/ports.ts'
 import type { SpaceRef } from '../space-ref.ts'
 import type { Deadlines } from './deadlines.ts'
+import type { WriteLimit } from './large-writes.ts'
 
 export interface AttemptOptions {
   readonly isolation: Isolation
@@ -25,11 +26,8 @@ export interface AttemptOptions {
   readonly timeoutMs: number
   /** The caller has set no `timeoutMs`, so a large commit gets more time. */
   readonly allowsForSize: boolean
-  /**
-   * Index entries count towards the limit of writes. A large attempt may fail by its size, so only
-   * a function that can then run again may make one.
-   */
-  readonly isSmall: boolean
+  /** `large` only if the function can run again, because it may have to fall back. */
+  readonly writeLimit: WriteLimit
 }
 
 export interface Attempt {

@@ -1,7 +1,7 @@
 /** The uncommitted writes of a transaction: the last one for each key, encoded, and additions. */
 
 import { compareBytes } from '../../../base/bytes.ts'
-import { HarmonyError, isHarmonyError } from '../../../base/errors.ts'
+import { HarmonyError } from '../../../base/errors.ts'
 import { KeyMap } from '../../../base/key-map.ts'
 import { partitionPoint } from '../../../base/search.ts'
 import { type Addition, append, type KeyAdditions, numberAfter } from '../../../engine/raft-group/additions/addition.ts'
@@ -11,6 +11,7 @@ import { AdditionError } from '../../ports/addition-error.ts'
 import type { CoreOp } from '../../ports/ports.ts'
 import { tooMany } from '../reads/reader.ts'
 import { opAfter } from '../writes/additions.ts'
+import type { WriteLimit } from './large-writes.ts'
 
 export interface OwnChange {
   readonly op: CoreOp
@@ -73,22 +74,17 @@ export class OwnWrites {
   private order: readonly number[] | undefined
   /** The positions of index entries in `byKey`. Undefined until there is one. */
   private entries: number[] | undefined
-  private keysMax = commitKeysMax
+  /** See `large-writes.ts`. Set it with `limitTo`. */
+  limit: WriteLimit = 'large'
   /** The keys of the largest write that was planned, even if it has not arrived here. */
   private plannedKeys = 0
 
-  /** Counts index entries towards `batchOpsMax`, for code that writes less on TOO_LARGE. */
-  keepSmall(): void {
-    this.keysMax = batchOpsMax
+  limitTo(limit: WriteLimit): void {
+    this.limit = limit
   }
 
-  /** For a trial that commits nothing, and for a caller that itself repeats with `keepSmall`. */
-  allowLarge(): void {
-    this.keysMax = commitKeysMax
-  }
-
-  get isKeptSmall(): boolean {
-    return this.keysMax === batchOpsMax
+  private get keysMax(): number {
+    return this.limit === 'small' ? batchOpsMax : commitKeysMax
   }
 
   /** Refuses a write of so many keys before its plan is complete. @throws TOO_LARGE */
@@ -211,7 +207,7 @@ export class OwnWrites {
   }
 
   private tooManyEntries(): HarmonyError {
-    return this.isKeptSmall ? overLowerLimit() : tooManyEntries('a transaction writes', this.keysMax)
+    return this.limit === 'small' ? overLowerLimit() : tooManyEntries('a transaction writes', this.keysMax)
   }
 
   private keep(op: CoreOp, isChange: boolean): void {
@@ -273,14 +269,6 @@ export const overLowerLimit = (): HarmonyError =>
     'a batch, or a write that is slow, keeps conflicting, exceeds a quota, or uses begin or retries: 0, has',
     batchOpsMax,
   )
-
-/**
- * A function that fails at the lower limit has no fallback. Its caller then gets the error of the
- * large attempt, which may be the function's own.
- * @param outOfReads That error, if the attempt had run out of reads.
- */
-export const errorAfterFallback = (error: unknown, outOfReads: unknown): unknown =>
-  isHarmonyError(error, 'TOO_LARGE') ? (outOfReads ?? error) : error
 
 /** The size of its data. */
 export const bytesOf = (op: CoreOp): number => op.key.length + (op.type === 'put' ? op.value.length : 0)

@@ -105,7 +105,7 @@ export class CoreTransaction extends TransactionPart implements OpenTransaction,
     this.deps = deps
     this.attempt = attempt
     this.reads = new TransactionReads(core, options, this.writes, this)
-    if (options.isSmall) this.writes.keepSmall()
+    this.writes.limitTo(options.writeLimit)
     if (attempt.moment !== undefined) this.startAt(attempt.moment)
     deps.deadlines.add(this)
     const { signal } = options
@@ -179,7 +179,7 @@ export class CoreTransaction extends TransactionPart implements OpenTransaction,
     this.others ??= new Map()
     const part = this.others.get(ref.name) ?? new SpacePart(ref, this.options, this)
     this.others.set(ref.name, part)
-    if (this.writes.isKeptSmall) part.writes.keepSmall()
+    if (this.writes.limit === 'small') part.writes.limitTo('small')
     return part
   }
 

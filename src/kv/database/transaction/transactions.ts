@@ -23,7 +23,7 @@ import type { AttemptDeps, AttemptOptions, SpaceSnapshot } from './attempt.ts'
 import { ContendedKeys, type Turn } from './contended-keys.ts'
 import { Deadlines } from './deadlines.ts'
 import { beginBody, type InnerCall, innerCall, ownConflict } from './inner-writes.ts'
-import { errorAfterFallback } from './own-writes.ts'
+import { errorAfterFallback, type FailedAttempt, failsBySize } from './large-writes.ts'
 import { Presumption } from './presumption.ts'
 import { CoreTransaction } from './transaction.ts'
 
@@ -123,7 +123,7 @@ export class Transactions {
 
   begin(options: TransactionOptions | undefined): CoreTransaction {
     // Without another attempt, reads must be recorded from the start.
-    const run = { ...runOptions(this.core, options), isTracked: true, isSmall: true }
+    const run: RunOptions = { ...runOptions(this.core, options), isTracked: true, writeLimit: 'small' }
     if (options?.retries) warnOnce(this.core, 'begin ignores retries; db.transaction runs a function again')
     const tx = this.attempt(run, 0, this.deadlineMs(run), undefined)
     tx.inner = innerCall(this.core)
@@ -266,16 +266,16 @@ export class Transactions {
     const nowMs = timeoutClock(this.core.clock).now()
     if (hadConflict) call.lost ??= new LostConflicts()
     const neededMs = hadConflict ? call.lost!.add(nowMs) : nowMs
-    const shrinks = tx.isLarge && failsBySize(call, tx, error)
-    if (shrinks) {
-      call.run = { ...run, isSmall: true }
+    const fallsBack = failsBySize(failedAttempt(call, tx, error))
+    if (fallsBack) {
+      call.run = { ...run, writeLimit: 'small' }
       if (tx.isOutOfReads) call.outOfReads = error
       // The large attempts must not take the time that the app's fallback needs.
       call.deadlineMs = this.deadlineMs(run)
     }
     const { deadlineMs } = call
-    const leftMs = deadlineMs - (shrinks ? nowMs : neededMs)
-    if (call.retries >= run.retries || leftMs <= 0 || !(hadConflict || shrinks || mayRetry(error, run))) {
+    const leftMs = deadlineMs - (fallsBack ? nowMs : neededMs)
+    if (call.retries >= run.retries || leftMs <= 0 || !(hadConflict || fallsBack || mayRetry(error, run))) {
       const last = hadConflict ? retryableConflict(error) : errorAfterFallback(error, call.outOfReads)
       throw call.mayBeCommitted ? last : (call.lost?.explaining(last) ?? last)
     }
@@ -321,16 +321,17 @@ export class Transactions {
   }
 }
 
-/**
- * Whether a large attempt may well fail like this again. The function then runs with the lower
- * limit, because it may catch TOO_LARGE and write less.
- */
-function failsBySize<T>({ run, deadlineMs, lost }: Call<T>, tx: CoreTransaction, error: unknown): boolean {
-  if (tx.hadConflict) return lost!.haveTakenHalf(deadlineMs, run.timeoutMs, run.retries)
-  if (tx.isOutOfReads) return true
-  if (!isHarmonyError(error) || error.maybeCommitted) return false
-  // At the commit, a timeout comes from a rate limit or an election.
-  return tx.committing ? error.code === 'TOO_LARGE' || detailsOf(error).limit === 'bytes' : error.code === 'TIMEOUT'
+function failedAttempt<T>({ run, deadlineMs, lost }: Call<T>, tx: CoreTransaction, error: unknown): FailedAttempt {
+  const { isLarge, isOutOfReads, committing } = tx
+  if (tx.hadConflict)
+    return { isLarge, conflicts: { lost: lost!, untilMs: deadlineMs, timeoutMs: run.timeoutMs, retries: run.retries } }
+  if (!isHarmonyError(error) || error.maybeCommitted) return { isLarge, isOutOfReads }
+  return {
+    isLarge,
+    isOutOfReads,
+    isOverLimit: committing && (error.code === 'TOO_LARGE' || detailsOf(error).limit === 'bytes'),
+    isTooSlow: !committing && error.code === 'TIMEOUT',
+  }
 }
 
 /** INNER2. Returns the highest count among the reads that this attempt has outdated itself. */
@@ -366,7 +367,7 @@ function checkedOptions(core: Warned, options: TransactionOptions): RunOptions {
     signal: signalOf(given),
     timeoutMs: timeoutOf(given),
     allowsForSize: given.timeoutMs === undefined,
-    isSmall: retries === 0,
+    writeLimit: retries === 0 ? 'small' : 'large',
   }
 }
 
