@@ -1,4 +1,14 @@
-/** The clock of one core or host, whose timers end with it (CLOCK5). */
+/**
+ * A clock whose timers all end together. Each core and each host has one, so that `close()` leaves
+ * no timer behind that would keep the process alive, or run on closed storage (CLOCK5).
+ *
+ * While the clock is open, timers go to the clock below. Once it is closed, the argument `onClosed`
+ * of `after` decides what becomes of a timer, whether pending or new:
+ *
+ *   undefined   it is dropped
+ *   a function  that runs soon in its place, so that a waiting call can end
+ *   'outlasts'  it runs on the clock below as usual
+ */
 import type { Cancel, Clock, OnClosed } from '../../platform.ts'
 
 /**
@@ -13,28 +23,28 @@ interface Timer {
 }
 
 export class ClosableClock implements Clock {
-  private readonly host: Clock
+  private readonly base: Clock
   private readonly timers = new Set<Timer>()
   private state: 'open' | { lateWaits: number } = 'open'
 
-  constructor(host: Clock) {
-    this.host = host
+  constructor(base: Clock) {
+    this.base = base
   }
 
   now(): number {
-    return this.host.now()
+    return this.base.now()
   }
 
   wall(): number {
-    return this.host.wall()
+    return this.base.wall()
   }
 
   soon(run: () => void): void {
-    this.host.soon(run)
+    this.base.soon(run)
   }
 
   after(delayMs: number, run: () => void, onClosed?: OnClosed): Cancel {
-    if (onClosed === 'outlasts') return this.host.after(delayMs, run, onClosed)
+    if (onClosed === 'outlasts') return this.base.after(delayMs, run, onClosed)
     const { state, timers } = this
     if (state !== 'open' && (onClosed === undefined || ++state.lateWaits > lateWaitsMax)) return () => {}
     const timer: Timer = { cancel: undefined, onClosed }
@@ -42,7 +52,7 @@ export class ClosableClock implements Clock {
       if (timers.delete(timer)) run()
     }
     timers.add(timer)
-    if (state === 'open') timer.cancel = this.host.after(delayMs, fire, () => this.end(timer))
+    if (state === 'open') timer.cancel = this.base.after(delayMs, fire, () => this.end(timer))
     else this.end(timer)
     return () => {
       if (timers.delete(timer)) timer.cancel?.()
@@ -59,6 +69,6 @@ export class ClosableClock implements Clock {
     const { cancel, onClosed } = timer
     cancel?.()
     if (onClosed === undefined) this.timers.delete(timer)
-    else this.host.soon(() => this.timers.delete(timer) && onClosed())
+    else this.base.soon(() => this.timers.delete(timer) && onClosed())
   }
 }

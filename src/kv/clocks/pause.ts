@@ -1,4 +1,4 @@
-/** Waits on a given clock, so that the simulator can run them. */
+/** Waits as promises. They take their clock as an argument, so that a simulation controls them. */
 import type { Clock } from '../../platform.ts'
 
 /** Ends early if the clock closes. The caller's next step then fails with CLOSED. */

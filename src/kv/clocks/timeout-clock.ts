@@ -1,4 +1,8 @@
-/** Timeouts measure silence, never the duration of a transfer. */
+/**
+ * The clock by which calls time out. For the client of a host, it stands still while data are being
+ * transferred, so that a timeout measures silence, and a large transfer on a slow link does not
+ * fail. Other cores use their ordinary clock.
+ */
 import type { Clock } from '../../platform.ts'
 import type { Data } from '../ports/ports.ts'
 

@@ -1,6 +1,7 @@
 /**
- * The database as its users see it: its own data (`key-space.ts`), and everything that belongs to
- * the whole peer.
+ * The `db` object that an app holds. It inherits the reads, writes and transactions of its own data
+ * from `key-space.ts`. This file adds what belongs to the whole database: named spaces, `cluster`,
+ * presence, timers, drafts, status, and the order in which all of them close.
  */
 
 import type {
@@ -29,7 +30,7 @@ import { catalogRow } from '../rows/backup-rows.ts'
 import { unlessAborted } from './abort.ts'
 import { ClusterFacade } from './cluster/cluster.ts'
 import { Joins } from './cluster/joins.ts'
-import { noteCallback, noteSurplus, optionsIn, watchArguments } from './ignored-arguments.ts'
+import { optionsIn, warnOfCallback, warnOfSurplus, watchArguments } from './ignored-arguments.ts'
 import { type Inside, insideKey } from './inside.ts'
 import { CoreKeySpace } from './key-space.ts'
 import type { LayersAbove } from './layers/layers-above.ts'
@@ -46,7 +47,7 @@ import { Watch } from './watch/watch.ts'
 import { watchAllOf } from './watch/watch-all.ts'
 import { untilDelayedWritesEnd } from './writes/blob-writes.ts'
 
-/** As many spaces as there can be. */
+/** How many handles of spaces are cached: as many as a database can have spaces. */
 const namedMax = 64
 
 /** What a database has if it was opened with mutators. */
@@ -88,7 +89,7 @@ export function addRunner(db: object, runner: DatabaseRunner): void {
 export const closeDeleted = (db: object, message: string): Promise<void> =>
   (db as CoreDatabase).closeDeleted(deletionError(message), { leave: true })
 
-/** What a deletion at this moment would do to the room. */
+/** The warning that deleting the database now would leave its room without a voter, if it would. */
 export function deletionWarning(db: object): ReturnType<typeof quorumLoss> {
   const open = db as CoreDatabase
   return open.ended() === undefined ? quorumLoss(open.cluster.members()) : undefined
@@ -104,9 +105,9 @@ export class CoreDatabase extends CoreKeySpace<Backend> implements Database {
   private closing: Promise<void> | undefined
   private deletion: HarmonyError | undefined
   /**
-   * The spaces that were asked for last, by name. Callers that name a space for each call share
-   * what belongs to it: the turns of its transactions, its live results, and what is known of its
-   * collections.
+   * The handles of the most recently used spaces, by name. An app may call `db.space(name)` for
+   * each operation, and those calls must share the queues for hot keys, the live results, and what
+   * is known of the collections.
    */
   private readonly named = new Map<string, CoreSpace>()
   private ownDrafts: DatabaseDrafts | undefined
@@ -142,7 +143,7 @@ export class CoreDatabase extends CoreKeySpace<Backend> implements Database {
     return this.ownPresence
   }
 
-  /** For a page that is being unloaded: the other tabs need not wait for its return. */
+  /** Leaves presence at once when the page unloads, so that others need not wait for a timeout. */
   leavePresence(): void {
     void this.ownPresence?.close()
   }
@@ -204,7 +205,7 @@ export class CoreDatabase extends CoreKeySpace<Backend> implements Database {
    */
   space(name: Key, surplus?: unknown, next?: unknown): Space {
     this.assertViewable()
-    noteSurplus(this.core, 'space', surplus, next)
+    warnOfSurplus(this.core, 'space', surplus, next)
     return this.spaceOf(encodeSpaceName(name))
   }
 
@@ -219,7 +220,7 @@ export class CoreDatabase extends CoreKeySpace<Backend> implements Database {
     const timeoutMs = timeoutOf(given)
     const peer = asPeer<Spaces>(this.core, 'list spaces')
     const list = async () => {
-      // Like any read of the data, this one waits while an import replaces them, and their spaces.
+      // This read only serves to wait for an import that is replacing the data and the spaces.
       await this.core.getMany([catalogRow], { ...readDefaults, timeoutMs })
       return peer.spaces(timeoutMs)
     }
@@ -230,7 +231,7 @@ export class CoreDatabase extends CoreKeySpace<Backend> implements Database {
   /** Errors reject in the iteration, as those of `watch`. */
   watchAll(ranges: readonly SpaceRange[], options?: WatchAllOptions): AsyncIterableIterator<never> {
     this.assertOpen()
-    noteCallback(this.core, 'watchAll', ranges, options)
+    warnOfCallback(this.core, 'watchAll', ranges, options)
     return new Watch(this.core, () => watchAllOf(this, ranges, options)) as AsyncIterableIterator<never>
   }
 
@@ -275,13 +276,13 @@ export class CoreDatabase extends CoreKeySpace<Backend> implements Database {
   }
 
   /**
-   * Closes a database that is about to be deleted. Its data leave the screen at once.
+   * Closes a database that is about to be deleted. Its live results lose their values at once.
    * @param how With `leave`, the peer leaves its room first, so that no leader waits for its vote.
    */
   closeDeleted(error: HarmonyError, how: { readonly leave: boolean }): Promise<void> {
     this.deletion = error
     const closing = this.end(how)
-    for (const lives of this.liveRegistries) lives.deny(error)
+    for (const registry of this.liveRegistries) registry.deny(error)
     this.ownDrafts?.clear(error)
     this.ownPresence?.deny(error)
     return closing
@@ -309,7 +310,9 @@ export class CoreDatabase extends CoreKeySpace<Backend> implements Database {
     return this.closing
   }
 
-  /** Transactions that work for as long as the core is open. */
+  /**
+   * Lets the last drafts commit while the database closes, when the app's own calls already fail.
+   */
   private whileClosing(): Pick<Database, 'transaction'> {
     const transactions = new Transactions(this.core, this.numbers, () => undefined, this)
     return { transaction: (fn, options) => transactions.run(fn, options) }

@@ -46,14 +46,14 @@ const noncesAtOnce = 128
  * @returns 32 bytes, from which all keys are made.
  * @throws HarmonyError VALIDATION if the platform does not accept the key.
  */
-export async function masterOf(key: EncryptionKey, host: DerivesBits): Promise<Uint8Array> {
+export async function masterOf(key: EncryptionKey, subtle: DerivesBits): Promise<Uint8Array> {
   const how = {
     name: 'HKDF',
     hash: 'SHA-256',
     salt: new Uint8Array(0),
     info: encodeText('harmonydb storage 1'),
   } as const
-  const master = await host.deriveBits(how, key as never, keyBytes * 8).catch((cause: Error) => {
+  const master = await subtle.deriveBits(how, key as never, keyBytes * 8).catch((cause: Error) => {
     throw new HarmonyError('VALIDATION', `encryptionKey cannot be used: ${cause.message}`, { cause })
   })
   return new Uint8Array(master)
@@ -79,7 +79,7 @@ export function encryptionFrom(master: Uint8Array, random: Random): Encryption {
   return encryption
 }
 
-/** The same directory, whose owner encrypts what it writes. */
+/** The same directory with `encryption` attached. The storage engine does the encrypting. */
 export function encryptedDirectory(directory: Directory, encryption: Encryption): Directory {
   return {
     encryption,

@@ -12,10 +12,12 @@ export interface Warned {
   readonly context?: CoreContext | undefined
 }
 
-/** Messages quote the names of fields, which an app may compute. */
+/**
+ * Bounds the distinct warnings. They quote the names of fields, of which an app may compute many.
+ */
 const warningsMax = 32
 
-/** For the databases of an app. Each message is told once. */
+/** Turns the warnings on, for a database that an app has opened. Each is reported once. */
 export function watchArguments(context: CoreContext, warn: (message: string) => void): void {
   const told = new Set<string>()
   context.warnOnce = message => {
@@ -40,16 +42,20 @@ export function optionsIn<T extends object>(core: Warned, given: T | undefined, 
 }
 
 /**
- * For the argument behind the last one of a call.
- * @param next The one behind that. `keys.forEach(tx.delete, tx)` passes an index, then the list.
+ * Warns of an argument after the last one that a call takes.
+ * @param next The one after that. `keys.forEach(tx.delete, tx)` passes an index and then the list,
+ *   which is no mistake.
  */
-export function noteSurplus(core: Warned, call: string, surplus: unknown, next?: unknown): void {
+export function warnOfSurplus(core: Warned, call: string, surplus: unknown, next?: unknown): void {
   if (surplus !== undefined && typeof next !== 'object')
     warnOnce(core, `${call} ignores further arguments: it has no options, and a key of several parts is one array`)
 }
 
-/** The iteration would report a callback, but a caller who passes one does not iterate. */
-export function noteCallback(core: Warned, call: string, first: unknown, second: unknown): void {
+/**
+ * Warns of a callback passed to a call that returns an iterator. The iteration would throw, but a
+ * caller who passes a callback never iterates.
+ */
+export function warnOfCallback(core: Warned, call: string, first: unknown, second: unknown): void {
   if (typeof first === 'function' || typeof second === 'function')
     warnOnce(core, `${call} never calls a function; read its result with for await`)
 }
@@ -57,8 +63,11 @@ export function noteCallback(core: Warned, call: string, first: unknown, second:
 /** Misspelt conditions, options of the whole batch, and fields of Deno KV and LevelDB. */
 const likeAnOption = /^(if|check$|expectedVersion|versionstamp|expire|ttl|idempotency|(space|sublevel|min|max)$)/i
 
-/** An operation may have fields of the app, or the `version` of the entry that it was made from. */
-export function noteFields(core: Warned, op: object): void {
+/**
+ * Warns of fields in a batch's operation that look like options. Others are harmless: an operation
+ * may have fields of the app, or the `version` of the entry that it was made from.
+ */
+export function warnOfFields(core: Warned, op: object): void {
   const fields = op as Record<string, unknown>
   for (const name in fields) {
     if (name === 'type' || name === 'key' || name === 'value' || name === 'ifVersion') continue

@@ -13,7 +13,7 @@ export const insideKey: unique symbol = Symbol.for('harmonydb.inside')
 export interface Inside {
   readonly layers: LayersAbove
   readonly declared: readonly DeclaredCollection[]
-  /** Of each space that has live results. */
+  /** The registry of each space that has live results. */
   readonly lives: ReadonlySet<LiveQueryRegistry>
   readonly tracing: { tracer?: LiveTracer }
   readonly hasDrafts: boolean

@@ -1,6 +1,9 @@
 /**
- * The data of one space as its users see it: keys, values, options and iteration over a
- * `Data`, which works with bytes. All arguments are checked here before anything is sent.
+ * The key-value API of one space: `get`, `put`, `batch`, `transaction`, `watch` and the rest. The
+ * database itself and each named space extend this class.
+ *
+ * A call validates its arguments, encodes keys and values, and passes the bytes to the core
+ * (`ports/ports.ts`). `put`, `delete`, `add` and `batch` all become one conditional write there.
  * Every failure is a HarmonyError, and methods that return promises reject with it.
  */
 
@@ -74,7 +77,7 @@ import type {
 import { onlyOf } from '../rows/own-row.ts'
 import { unlessAborted } from './abort.ts'
 import { exportFrom, importInto } from './backup/calls.ts'
-import { noteCallback, noteFields, noteSurplus, optionsIn } from './ignored-arguments.ts'
+import { optionsIn, warnOfCallback, warnOfFields, warnOfSurplus } from './ignored-arguments.ts'
 import type { SpaceDocuments } from './layers/collection-layer.ts'
 import type { LayersAbove } from './layers/layers-above.ts'
 import { LiveQueryRegistry, writeVisibly } from './live/live-query-registry.ts'
@@ -98,7 +101,10 @@ export abstract class CoreKeySpace<C extends Data> extends ReadableSource implem
   protected layers: LayersAbove
   /** Undefined until the first addition. */
   private adding: AdditionOrder | undefined
-  /** The time for the large writes without an answer. Later writes wait behind those. */
+  /**
+   * The estimated transfer time of the large writes in flight. Later writes queue behind those, so
+   * their default time limit grows by this much.
+   */
   private aheadMs = 0
   private inSpace: SpaceDocuments<unknown> | undefined
   private liveQueries: LiveQueryRegistry | undefined
@@ -249,7 +255,7 @@ export abstract class CoreKeySpace<C extends Data> extends ReadableSource implem
       count(encoded.key.length + ('value' in encoded ? encoded.value.length : 0))
       const { ifVersion } = op
       if (ifVersion !== undefined) conditions.push(checkOf(encoded.key, ifVersion, () => `ops[${i}].ifVersion`))
-      if (op.type !== 'add') noteFields(this.core, op)
+      if (op.type !== 'add') warnOfFields(this.core, op)
       return encoded
     })
     const further = newConditions(checks, conditions)
@@ -289,7 +295,7 @@ export abstract class CoreKeySpace<C extends Data> extends ReadableSource implem
     options?: WatchOptions,
   ): AsyncIterableIterator<WatchBatch<V>, undefined, undefined> {
     this.assertOpen()
-    noteCallback(this.core, 'watch', target, options)
+    warnOfCallback(this.core, 'watch', target, options)
     return new Watch(this.core, () => watchOf<V>(this.core, target, options))
   }
 
@@ -303,7 +309,10 @@ export abstract class CoreKeySpace<C extends Data> extends ReadableSource implem
     return this.liveResults().live(key, read) as Live<T>
   }
 
-  /** Views ask for their live results in each rendering, also in the one that a deletion causes. */
+  /**
+   * Like `assertOpen`, but passes after a deletion. That makes components render again, and they
+   * ask for their live results in each rendering.
+   */
   protected assertViewable(): void {
     if (!isDeletion(this.ended())) this.assertOpen()
   }
@@ -338,7 +347,7 @@ export abstract class CoreKeySpace<C extends Data> extends ReadableSource implem
    */
   async at(version: string, surplus?: unknown, next?: unknown): Promise<LiveState> {
     this.assertOpen()
-    noteSurplus(this.core, 'at', surplus, next)
+    warnOfSurplus(this.core, 'at', surplus, next)
     return this.stateOf(await asPeer<PastVersions>(this.core, 'read past versions').at(version, timeoutMsDefault))
   }
 
@@ -363,7 +372,7 @@ export abstract class CoreKeySpace<C extends Data> extends ReadableSource implem
    */
   peek<V = unknown>(key: Key, surplus?: unknown, next?: unknown): Entry<V> | null | undefined {
     this.assertOpen()
-    noteSurplus(this.core, 'peek', surplus, next)
+    warnOfSurplus(this.core, 'peek', surplus, next)
     const entries = this.core.peek(encodeKey(key))
     if (entries === undefined) return undefined
     const reader = onlyOf(entries)
@@ -449,7 +458,7 @@ export abstract class CoreKeySpace<C extends Data> extends ReadableSource implem
       writing.then(({ version }) => inner.onCommitted(spaceRefOf(this).name, request, version)).catch(() => {})
     if (additions !== undefined) {
       this.adding ??= new AdditionOrder()
-      this.adding.note(request, writing)
+      this.adding.track(request, writing)
     }
     const freed = this.isDirect && ops.some(isLent) ? writing.finally(() => giveBack(ops)) : writing
     return unlessAborted(freed, signal, true)
@@ -472,8 +481,8 @@ function ifVersion(key: Uint8Array, options: WriteOptions): CoreWrite['checks'] 
 }
 
 /**
- * A condition repeats the key of its operation. So many bytes of those come on top of
- * `batchBytesMax`: the smallest message that carries a write, that of the command line, has 24 MiB.
+ * An `ifVersion` repeats the key of its operation, and this many bytes of such keys are allowed on
+ * top of `batchBytesMax`. More would not fit the command line's messages, which have 24 MiB.
  */
 const conditionBytesFree = 3 * 1024 * 1024
 

@@ -1,6 +1,7 @@
 /**
- * Paces long calls. They wait out a host's rate limits, because an app cannot tell how many
- * requests a call takes. And they let the page run between the parts of their own work.
+ * Two helpers for long calls. `sliced` yields to the event loop now and then, so that a page stays
+ * responsive. `paced` waits out a host's rate limits, because an app cannot tell how many requests
+ * one call takes.
  */
 import type { AbortSignalLike } from '../../api/types.ts'
 import { detailsOf } from '../../base/error-details.ts'
@@ -19,10 +20,13 @@ export interface Patience {
 
 const sliceMs = 12
 const stepsUnmeasured = 32
-/** The work before and after a loop of more steps, such as packing a write, fills a slice. */
+/**
+ * A loop with more steps also yields at its first and last step, because the work around it, such
+ * as packing the write, takes a whole slice.
+ */
 const longSteps = 1024
 
-/** Returns a function for each of `total` steps. The loop awaits its result, if there is one. */
+/** Returns a function that a loop calls at each of its `total` steps, and awaits if it yields. */
 export function sliced(core: Pick<Data, 'clock' | 'nextTurn'>, total: number): () => Promise<void> | undefined {
   let steps = 0
   let beganMs = core.clock.now()
@@ -41,7 +45,7 @@ const pauseMs = 500
 
 /**
  * Repeats a step that a rate limit has refused, until the pauses add up to its timeout.
- * @param only Waits for no other limit, and not beyond this time.
+ * @param only Waits only for the limit of this name, and not beyond this time.
  */
 export async function paced<T>(
   { core, options, signal }: Patience,

@@ -1,4 +1,7 @@
-/** Finds the core of a space that a user passes to `Transaction.in`. */
+/**
+ * Maps the handle of a space to its internals, for calls such as `tx.in(space)` that take one as an
+ * argument. A WeakMap keeps them out of the public object, and shows whether it is a real handle.
+ */
 
 import { invalid, shown } from '../options/options.ts'
 import type { Backend, Data } from '../ports/ports.ts'

@@ -1,4 +1,7 @@
-/** `Database.space()`: a part of the database with a log of its own. */
+/**
+ * `Database.space()`: a named shard of the database, with its own keys and its own Raft log. It has
+ * the API of `key-space.ts`, and `drop`.
+ */
 
 import type { CallOptions, Key, KeyPart, Space } from '../../api/types.ts'
 import { HarmonyError } from '../../base/errors.ts'

@@ -71,7 +71,10 @@ export const contentOfBlob = (blob: BlobLike): Uint8Array | undefined => content
 
 let decoded: WeakValues<BlobLike> | undefined
 
-/** Turns BLOB2 on for this realm. A simulation does not: no run may depend on the collector. */
+/**
+ * Makes equal Blobs decode to one object (BLOB2). That needs weak references, so simulations leave
+ * it off: no run may depend on the garbage collector.
+ */
 export function shareDecodedBlobs(create: () => WeakValues<BlobLike>): void {
   decoded ??= create()
 }
@@ -83,8 +86,8 @@ export function areEqualBlobs(a: BlobLike, b: BlobLike): boolean {
 }
 
 /**
- * Undefined if the platform lacks the class.
- * @param taken The Blobs that the same value has already: a Set must keep two equal ones apart.
+ * Returns a Blob with this content, shared if possible. Undefined if the platform lacks the class.
+ * @param taken Counts the Blobs of the same value so far: a Set must keep two equal ones apart.
  */
 export function blobOf(head: BlobHead, bytes: Uint8Array, taken?: Map<string, number>): BlobLike | undefined {
   if (decoded === undefined) return newBlob(head, bytes)

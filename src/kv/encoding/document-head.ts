@@ -6,7 +6,7 @@ import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
 
 export const versioned = 0xf0
 
-/** Not for version 1. */
+/** The head for a schema version from 2 on. Documents of version 1 have none. */
 export const encodeHead = (version: number): Uint8Array => new ByteWriter(8).u8(versioned).varint(version).finish()
 
 /** The schema version of a stored document, and where its value begins. */

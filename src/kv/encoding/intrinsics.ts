@@ -20,7 +20,10 @@ export function typedArrayLength(value: unknown): number {
   return lengthOf.call(value)
 }
 
-/** Whether a prototype only stands in for that of a class, as those of watched claims do (U17). */
+/**
+ * Whether a prototype is a substitute for that of a built-in class. A host uses such prototypes to
+ * observe which of a user's claims a rule reads (U17).
+ */
 const standsIn = (prototype: unknown, type: unknown): boolean =>
   Object.getOwnPropertyDescriptor(prototype, 'constructor')?.value === type
 
@@ -51,7 +54,7 @@ export function builtInName(value: object): string | undefined {
     const tagged = Object.prototype.toString.call(value)
     if (tagged === '[object Object]') return undefined
     const name = tagged.slice(8, -1)
-    // The classes of iterators are no globals.
+    // A built-in class is a global, except those of iterators.
     if (!(name.split('.')[0]! in globalThis || 'next' in value)) return undefined
     for (let owner = value; owner !== null; owner = Object.getPrototypeOf(owner)) {
       const tag = Object.getOwnPropertyDescriptor(owner, Symbol.toStringTag)

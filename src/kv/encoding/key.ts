@@ -1,5 +1,21 @@
 /**
- * Keys as bytes. The encodings of two tuples compare, as unsigned bytes, exactly as the tuples do.
+ * The order-preserving encoding of keys.
+ *
+ * An app's key is a tuple, such as `['user', 10]`, but the B+tree compares only bytes. A range scan
+ * works only if the bytes sort as the tuples do. JSON does not: it puts 10 before 2. So each part
+ * is a type tag, followed by a form that sorts by value and shows where it ends:
+ *
+ *                  tag u  s  e  r  end   tag number
+ *   ['user']       20  75 73 65 72 00
+ *   ['user', -1]   20  75 73 65 72 00    30  40 0F FF FF FF FF FF FF
+ *   ['user', 2]    20  75 73 65 72 00    30  C0 00 00 00 00 00 00 00
+ *   ['user', 10]   20  75 73 65 72 00    30  C0 24 00 00 00 00 00 00
+ *   ['users']      20  75 73 65 72 73 00
+ *
+ * A string ends with 00, the lowest byte, so all keys under `'user'` come before `'users'`. A
+ * length in front would sort by length instead.
+ *
+ * The encodings of two tuples compare, as unsigned bytes, exactly as the tuples do.
  *
  * Order: part by part, and a tuple comes before its extensions. By type: bytes < string < number <
  * bigint < boolean. Within a type: bytes as unsigned bytes, strings by code point (not by UTF-16
@@ -76,7 +92,7 @@ export function encodeLongPart(part: KeyPart): Uint8Array {
   return target.subarray(0, escapeBytes(1, bytes, target))
 }
 
-/** The greatest that a key can hold, behind its tag and its length. */
+/** The greatest bigint that fits into a key, after its tag and its length. */
 const bigintMax = (1n << BigInt(8 * (keyBytesMax - 4))) - 1n
 
 /** Returns the length of the encoded key. */

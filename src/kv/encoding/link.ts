@@ -23,7 +23,9 @@ export interface FormerRoom {
   readonly at: number
 }
 
-/** A device that has slept through more moves has to leave, and to merge. */
+/**
+ * How many former rooms a link lists. A device that has missed more moves has to leave and merge.
+ */
 export const formerRoomsMax = 4
 const formerTag = 1
 

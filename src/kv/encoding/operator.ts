@@ -1,6 +1,7 @@
 /**
- * An operator of `update` in memory. It is no plain object, so no data can look like one. Its brand
- * is a registered symbol, because a rules file may import another copy of the package.
+ * The operators that `update` takes in place of a value, such as `increment(1)`, as objects in
+ * memory. An operator is no plain object, so no data can be mistaken for one. It is recognised by a
+ * registered symbol, because a rules file may import another copy of the package.
  */
 export type OperatorKind = 'increment' | 'arrayUnion' | 'arrayRemove' | 'patch' | 'editText'
 
@@ -26,7 +27,7 @@ export interface TextOperand {
   readonly to: string
 }
 
-/** In one change. */
+/** The most `editText` operators in one change. */
 export const textEditsMax = 100
 
 const brand = Symbol.for('harmonydb.operator')

@@ -1,4 +1,7 @@
-/** Ranges of keys in their order, none of which overlap. */
+/**
+ * An immutable set of keys, kept as sorted ranges that do not overlap. Live results use it for what
+ * they depend on. Looking up a key is a binary search.
+ */
 
 import { type ByteRange, compareBytes, compareStarts } from '../../base/bytes.ts'
 import { partitionPoint } from '../../base/search.ts'

@@ -124,8 +124,8 @@ export function decodeFields(bytes: Uint8Array, from: number, to: number, { name
 }
 
 /**
- * Where the content of a value begins that is one Uint8Array. Such values need no reader. Returns 0
- * for other values, and for malformed ones.
+ * The fast path for a value that is a single Uint8Array: returns the offset of its content. Returns
+ * 0 for other values, and for malformed ones.
  */
 export function startOfBytes(bytes: Uint8Array, from: number, to: number): number {
   if (to - from < 3 || bytes[from] !== plainFormatVersion || bytes[from + 1] !== tagBytes) return 0

@@ -60,7 +60,7 @@ interface ValuePath {
   readonly steps: (string | number)[]
   /** Earlier builds cannot read such arrays, so the value gets a newer format version. */
   hasNamedArray: boolean
-  /** How many Blobs the value has. They need a newer one still. */
+  /** How many Blobs the value has. With any, it gets `blobFormatVersion`. */
   blobs: number
   /** Undefined until there is one. */
   gaps: Gap[] | undefined
@@ -113,7 +113,7 @@ function encode(value: unknown, name: Name, lends: boolean, mayHaveGaps: boolean
   }
 }
 
-/** Its memory is never lent: a Blob may arrive after the write has failed. */
+/** Never uses pooled memory: a Blob's content may be filled in after the write has failed. */
 function finishWithBlobs(writer: ByteWriter, { gaps }: ValuePath): Uint8Array {
   const bytes = writer.finish()
   bytes[0] = blobFormatVersion
@@ -122,7 +122,7 @@ function finishWithBlobs(writer: ByteWriter, { gaps }: ValuePath): Uint8Array {
 }
 
 class Encoding {
-  /** Its pieces are in use until they are packed or logged. */
+  /** Results are views of its buffer, and stay in use until they are packed or logged. */
   readonly writer = new ByteWriter(256)
   readonly path: ValuePath = {
     root: '',
@@ -181,7 +181,7 @@ function encodeContainer(writer: ByteWriter, value: object, path: ValuePath): vo
   if (isArray(value) && isDirectInstance(value)) encodeArray(writer, value, path)
   else if (isPlainObject(value)) encodePlain(writer, value as Record<string, unknown>, path)
   else encodeBuiltIn(writer, value, path)
-  // Setting the lengths would call into the engine, and free the lists' memory.
+  // `pop`, because setting `length` is slow in V8, and frees the arrays' memory.
   path.within.pop()
   if (path.steps.length === depth) return
   path.kinds.pop()

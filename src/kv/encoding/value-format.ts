@@ -1,6 +1,14 @@
 /**
  * The format of stored values, for `value-encode.ts` and `value-decode.ts`.
  *
+ * A value should come back as it went in, also a Date, a Map, a bigint or a byte array, which JSON
+ * would change or refuse. Unlike keys, values are never sorted, so the format only has to be
+ * compact and fast. It describes itself, and needs no schema: each item begins with a tag for its
+ * type, and a container has its count and then its items. `{ n: 5, ok: true }` is:
+ *
+ *   01        0C      02     01 6E   05 05       02 6F 6B   04
+ *   format 1  object  count  "n"     integer 5   "ok"       true
+ *
  * Format: a version byte, then one item. An item is a tag and its content, little-endian
  * (`base/byte-codec.ts` has varint and f64; text is a varint length and WTF-8):
  *   01 null   02 undefined   03 false   04 true
@@ -30,13 +38,15 @@
  * a cycle is INVALID_VALUE. A Node Buffer becomes a Uint8Array.
  */
 
-/** A value has the oldest format that has all its tags. */
+/**
+ * A value gets the oldest format version that has all its tags, so that old releases can read it.
+ */
 export const plainFormatVersion = 1
 export const namedFormatVersion = 2
 export const blobFormatVersion = 3
 /** The newest one. */
 export const valueFormatVersion = blobFormatVersion
-/** Each costs the decoder far more than its few bytes. */
+/** The most Blobs in one value. Each costs the decoder far more than its few bytes. */
 export const valueBlobsMax = 4096
 /** Limit for nested containers. */
 export const valueDepthMax = 500

@@ -1,4 +1,7 @@
-/** Limits that applications can import. A page that only reads them loads nothing else. */
+/**
+ * The size limits of keys, values and commits. Apps can import them, so this file imports nothing:
+ * a page that only reads a limit loads no other code.
+ */
 
 /** The maximum size of an encoded key, in bytes. */
 export const keyBytesMax = 2048
@@ -14,9 +17,9 @@ export const getManyKeysMax = 10_000
  */
 export const batchOpsMax = 10_000
 /**
- * The keys of a commit, with its index entries. A commit blocks the other rooms of its host, and
- * a busy host plans about this many within the default `ruleMs`. With the reads, they must also fit
- * `lockedKeysMax`, because a transaction across spaces is prepared.
+ * The maximum number of keys in a commit, including index entries. A commit blocks the other rooms
+ * of its host, and a busy host plans about this many within the default `ruleMs`. With the reads,
+ * they must also fit `lockedKeysMax`, because a transaction across spaces is prepared.
  */
 export const commitKeysMax = 30_000
 /**

@@ -133,7 +133,7 @@ export const nearestName = (name: string, all: readonly string[]): string | unde
     .filter(({ one, letters }) => letters <= Math.ceil(one.length / 3))
     .sort((a, b) => a.letters - b.letters)[0]?.one
 
-/** How many letters must be inserted, removed or replaced. */
+/** The edit distance: how many letters must be inserted, removed or replaced. */
 function distance(a: string, b: string): number {
   let row = Array.from({ length: b.length + 1 }, (_, i) => i)
   for (let i = 1; i <= a.length; i++) {

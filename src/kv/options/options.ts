@@ -81,10 +81,10 @@ export function timeoutOf(options: { readonly timeoutMs?: number | undefined }):
   return duration(options.timeoutMs, 1, timeoutMsDefault, 'timeoutMs')
 }
 
-/** A line of half a megabit carries this in a second. */
+/** The slowest link that default time limits allow for: half a megabit a second. */
 const bytesPerSecond = 64 * 1024
 
-/** What a write with these changes is given beyond a time limit that its caller has not set. */
+/** The extra time that a large write gets for its transfer, unless its caller has set a limit. */
 export function transferMs(ops: readonly CoreOp[]): number {
   const bytes = ops.reduce((sum, op) => sum + op.key.length + (op.type === 'put' ? op.value.length : 0), 0)
   return 1000 * Math.floor(bytes / bytesPerSecond)
@@ -119,8 +119,8 @@ export function readOptions(options: ReadOptions): CoreReadOptions {
 }
 
 /**
- * Replaces the snapshot that is read. Fields are written out because a spread costs as much as the
- * lookup.
+ * The same options, for a read of this snapshot. Fields are written out because a spread costs as
+ * much as the lookup.
  */
 export const inState = (
   { consistency, maxStalenessMs, timeoutMs }: CoreReadOptions,
@@ -154,7 +154,7 @@ export function idempotencyKeyOf({ idempotencyKey }: WriteOptions): string | und
 /** Used if the caller gives no options. */
 export const readDefaults = readOptions({})
 
-/** For internal work, which goes on amid an import. */
+/** For internal reads, which must not wait for the end of an import as those of the app do. */
 export const storeReads: CoreReadOptions = { ...readDefaults, isOfStore: true }
 
 export function shownKey(parts: readonly KeyPart[]): string {
@@ -163,7 +163,10 @@ export function shownKey(parts: readonly KeyPart[]): string {
 
 const idLengthMax = 256
 
-/** Guards the log: an entry with an invalid id would be unreadable. @throws VALIDATION */
+/**
+ * Checks the id of a prepared transaction. A log entry with an invalid one would be unreadable.
+ * @throws VALIDATION
+ */
 export function idOf(id: string): string {
   if (typeof id === 'string' && id.length > 0 && id.length <= idLengthMax) return id
   throw invalid(`the id of a prepared transaction must be a string of 1 to ${idLengthMax} characters, not ${shown(id)}`)

@@ -1,16 +1,19 @@
-/** The error for a refused addition, the same from a peer and from a transaction. */
+/**
+ * The error for an addition (`db.add`) that would pass a bound, or finds no integer. It is the same
+ * whether the leader or a transaction's write buffer finds that out.
+ */
 import { HarmonyError } from '../../base/errors.ts'
 import type { Addition, RefusedAddition } from '../../engine/raft-group/additions/addition.ts'
 import { decodeKey } from '../encoding/key.ts'
 import { shownKey } from '../options/options.ts'
 
-/** It never tells the number, which a guest may have no right to read. */
+/** The message never has the stored number, which a guest may have no right to read. */
 export class AdditionError extends HarmonyError {
   declare readonly refused: RefusedAddition
 
   constructor({ addition, reason }: RefusedAddition, hasAmount = true) {
     super(reason === 'min' || reason === 'max' ? 'BOUND' : 'INVALID_VALUE', messageOf(addition, reason, hasAmount))
-    // Hidden, because apps log and compare errors.
+    // Not enumerable, because apps log and compare errors.
     Object.defineProperty(this, 'refused', { value: { addition, reason } })
   }
 }

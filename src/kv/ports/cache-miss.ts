@@ -1,6 +1,7 @@
 /**
- * The errors for what a page has not loaded: the rows of a guest (`drafts/screen/known-reads.ts`),
- * or a script (`live/script-waits.ts`). A live result does not show them, and is read again.
+ * The errors of a read that needs something which the page has not loaded yet: rows that only a
+ * guest's host has (`drafts/screen/known-reads.ts`), or a script (`live/script-waits.ts`). A live
+ * result does not show these errors to the app. It is read again later.
  */
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 

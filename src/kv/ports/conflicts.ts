@@ -1,4 +1,10 @@
-/** The conditions of a write. `refusals.ts` has the errors for those that do not hold. */
+/**
+ * Helpers for conditional writes: the condition on a key's version, the history within which
+ * versions can be compared, and the count of conflicts that a retry loop has lost.
+ *
+ * Versions count from 1 in each cluster. So when a peer replaces its data with those of another
+ * cluster, a new *history* begins, in which the same versions name other data.
+ */
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { timestamp } from '../../base/ids.ts'
 import type { WriteCheck } from '../../engine/raft-group/state-machine/command.ts'
@@ -23,16 +29,13 @@ export function checkOf(key: Uint8Array, version: string | null, name: Name): Wr
   return { key, at }
 }
 
-/**
- * The history that a snapshot belongs to, by its name. In another one, the same versions name other
- * data.
- */
+/** The history that a snapshot belongs to. Its name begins with that. */
 export const historyOf = (state: string): string => (state.includes('.') ? state.slice(0, 8) : '')
 
-/** As `historyOf`, for the states of this cluster. */
+/** What `historyOf` returns for the snapshots of this cluster. */
 export const historyIn = (cluster: string): string => cluster.slice(0, 8)
 
-/** Begins the name of a state that a peer shows in place of its store. Its history follows. */
+/** The prefix of a detached snapshot's name (`CoreSnapshot.isDetached`). Its history follows. */
 export const detachedMark = 'former.'
 
 /** As `historyOf`, but a detached state counts for the cluster whose data it has. */
@@ -52,7 +55,7 @@ export function retryableConflict(error: unknown): unknown {
 
 export const retriesDefault = 30
 
-/** The conflicts of one call that tries again and again. Its last error has to name them. */
+/** Counts the conflicts of one call that retries, and estimates how long an attempt takes. */
 export class LostConflicts {
   private count = 0
   private lastMs = Number.NEGATIVE_INFINITY
@@ -62,26 +65,23 @@ export class LostConflicts {
   private neededMs = Number.NEGATIVE_INFINITY
 
   /**
-   * Returns the time that the caller needs for another attempt. One that its time limit cuts short
-   * would leave the outcome unknown.
+   * Records a conflict, and returns the time at which another attempt would be done. The caller
+   * starts none that its deadline would cut short, because that would leave the outcome unknown.
    */
   add(nowMs: number): number {
     this.attemptMs = Math.min(this.attemptMs, nowMs - this.lastMs)
     this.lastMs = nowMs
-    // After few losses the next attempt may well win, so it gets any chance that it has.
+    // After few losses the next attempt may well win, so the estimate has no safety margin.
     this.neededMs = ++this.count === 1 ? nowMs : nowMs + (this.count < 5 ? 1 : 1.5) * this.attemptMs
     return this.neededMs
   }
 
-  /** The call has waited for something that the next attempt will not need. */
+  /** Excludes a wait from the estimate, because the next attempt will not repeat it. */
   leaveOut(waitedMs: number): void {
     this.lastMs += waitedMs
   }
 
-  /**
-   * Whether conflicts have taken half of a call's retries, or of its time. A large write then gets
-   * the lower limit: it may lose for ever, and apps fall back to batches only on TOO_LARGE.
-   */
+  /** Whether conflicts have used up half of a call's retries, or of its time. */
   haveTakenHalf(untilMs: number, timeoutMs: number, retries = retriesDefault): boolean {
     return 2 * this.count > retries || 2 * (untilMs - this.neededMs) < timeoutMs
   }

@@ -1,4 +1,7 @@
-/** What the cursors of peers, tabs and hosts share: their end, and the report of lost commits. */
+/**
+ * Helpers for the cursors of watches, shared by peers, tabs and hosts. A cursor that may have
+ * missed commits reports a `resync`, which tells the watcher to read its data again.
+ */
 import { HarmonyError } from '../../base/errors.ts'
 import { parseVersion } from '../../engine/raft-group/versioned.ts'
 import type { Cursor } from './ports.ts'

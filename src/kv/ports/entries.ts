@@ -42,8 +42,8 @@ const slabBytes = 1 << 16
  */
 const ownBytesMin = 4096
 /**
- * The buffer of the last large result, for the next one: the pages of a new buffer cost more than
- * filling it.
+ * The buffer of the last large result, kept for the next one: allocating fresh memory costs more
+ * than filling it.
  */
 let spare = noBytes
 const spareBytesMax = 4 * 1024 * 1024
@@ -54,7 +54,7 @@ const spareBytesMax = 4 * 1024 * 1024
  */
 let source: { readonly bytes: Uint8Array; readonly view: DataView } | undefined
 
-/** For a database that has closed. */
+/** Call it when a database closes, so that its page cache can be garbage-collected. */
 export function releasePackerSource(): void {
   source = undefined
 }
@@ -190,9 +190,7 @@ export class EntryPacker {
     this.used = at
   }
 
-  /**
-   * Copies short values in a loop, four bytes at a time, because a call into the host costs more.
-   */
+  /** Copies short values in a loop, four bytes at a time, because a native call costs more. */
   private copyValue(bytes: Uint8Array, from: number, to: number): void {
     if (to - from > copyByHandMax) {
       this.buffer.set(bytes.subarray(from, to), this.used)
@@ -241,7 +239,7 @@ export class EntryPacker {
   }
 }
 
-/** A page of small entries takes half of this. */
+/** The largest buffer that values may share. A page of small entries takes half of this. */
 const sharedBytesMax = 1 << 21
 
 /**
@@ -251,8 +249,8 @@ const sharedBytesMax = 1 << 21
 export const mayShare = ({ count, bytes }: PackedEntries): boolean => count > 1 && bytes.length <= sharedBytesMax
 
 /**
- * Returns the entries in a buffer that has nothing else, so that values can be views of it, and
- * another realm can have it.
+ * Returns the entries in a buffer of their own, so that values can be views of it, and it can be
+ * transferred to another thread.
  */
 export function ownEntries(entries: PackedEntries): PackedEntries {
   const { count, bytes, apart } = entries

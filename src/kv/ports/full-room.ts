@@ -1,4 +1,4 @@
-/** Tells the refusal of a room that has reached its limit, on a witness or on a host. */
+/** Recognises the error of a room that has reached its size limit, on a witness or on a host. */
 import { detailsOf } from '../../base/error-details.ts'
 import { type HarmonyError, isHarmonyError } from '../../base/errors.ts'
 

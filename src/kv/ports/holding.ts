@@ -1,4 +1,8 @@
-/** Whose data a peer has. `kv/peer/room/holding.ts` computes it. */
+/**
+ * Whose data a peer's store holds: its own, a room's, or none yet. Reads, exports and drafts depend
+ * on that, because an empty store that waits for its room must not pass for an empty database.
+ * `kv/peer/room/holding.ts` computes it.
+ */
 
 /**
  * - `own`: those of a database that has never been in a room.
@@ -12,5 +16,5 @@
  */
 export type Holding = 'own' | 'room' | 'nothing' | 'former' | 'merging' | 'vacant'
 
-/** The store only stands in until a join brings the data of a room. */
+/** Whether the store is only a placeholder until a join brings the data of a room. */
 export const standsIn = (holding: Holding): boolean => holding === 'nothing' || holding === 'vacant'

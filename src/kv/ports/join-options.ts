@@ -1,4 +1,7 @@
-/** Validates the options of a join, and copies what a worker can receive. */
+/**
+ * Validates the options of `join`, `share` and `move`, and turns them into the plain objects that a
+ * core takes, which can be posted to a worker.
+ */
 
 import type {
   IceConfiguration,
@@ -37,7 +40,7 @@ export function coreJoin(given: GivenJoin): CoreJoin {
   const linked = decodeLink(link)
   const { room, secret } = linked
   const join = { ...optionsOf(options, linkNames), room, secret, signaling: [...linked.signaling], bootstrap: false }
-  // Without the URL that may be around it.
+  // Encoded again, because the caller may have passed a whole URL with the link as its fragment.
   return { ...roomJoin(join), link: encodeLink(linked) }
 }
 

@@ -1,4 +1,7 @@
-/** The version that a read with these options sees. Default: a linearizable one. */
+/**
+ * Finds the version of the newest commit, by taking a snapshot and releasing it. The read is
+ * linearizable by default.
+ */
 import { parseVersion } from '../../engine/raft-group/versioned.ts'
 import { readDefaults } from '../options/options.ts'
 import type { CoreReadOptions, Data } from './ports.ts'

@@ -1,7 +1,8 @@
 /**
- * The table of the methods of `Core` that a client may call. Both ends of a port are made from it,
- * and the service calls nothing else. A method that is added to `Core` does not compile until it
- * has a row here.
+ * The RPC table: the methods of `Core` that a page may call on a peer in a worker or in another
+ * tab. A row says how the call is packed, and whether it is safe to send again. The client's stubs
+ * and the service are both generated from the table, and the service calls nothing else. A method
+ * that is added to `Core` does not compile until it has a row here.
  */
 
 import { ownEntries } from './entries.ts'
@@ -48,7 +49,8 @@ export type Args<M extends MethodName> = Parameters<Calls[M]>
 export type Result<M extends MethodName> = Awaited<ReturnType<Calls[M]>>
 
 /**
- * What a shared tab does with a call whose holder has ended (`reconnect.ts`).
+ * Tabs share one peer, which runs in the *holder*. This says what another tab does with a pending
+ * call when the holder ends (`reconnect.ts`).
  * - `repeat`: sends it again. A second execution changes nothing more than the first.
  * - `name`: sends it again under the same name, so that it is executed once (`tab-space.ts`).
  * - `key`: sends it again if it has an idempotency key or an id, and fails otherwise.
@@ -72,7 +74,7 @@ export interface Method<A extends readonly unknown[] = readonly unknown[], R = u
   pack?(...args: A): readonly unknown[]
   /** The inverse of `pack`, if the core cannot take the packed arguments. */
   unpack?(...packed: never[]): A
-  /** The call leaves at once, because the client goes on working without a pause. */
+  /** Whether to post the call at once, not in a batch, because the client's thread stays busy. */
   isUrgent?(...args: A): boolean
   /** Prepares the result for the port. */
   answer?(result: R): R
@@ -121,7 +123,7 @@ export const spaceMethods: MethodTable<SpaceMethod> = {
     ifHolderEnds: 'name',
     mayCommit: true,
     limitAt: 0,
-    // Beside the bytes, where a service of 0.8 ignores it.
+    // `isOrdered` is a separate argument, so that a service of release 0.8 can ignore it.
     pack: write => [packWrite(write), write.isOrdered],
     unpack: (write, isOrdered) => [unpackWrite(write, isOrdered)],
   },

@@ -1,4 +1,4 @@
-/** The status of a database that stores nothing and has done nothing. */
+/** An all-zero status, for a core that has no storage to report on. */
 import { noLocks } from '../../engine/locks/no-locks.ts'
 import { noCache, noWriters } from '../../engine/storage/no-cache.ts'
 import type { CoreStatus } from './ports.ts'

@@ -1,6 +1,6 @@
 /**
- * Packs many byte strings into one, because cloning a message has a cost per buffer. Both ends are
- * from the same build (`protocolVersion`), so malformed bytes are a bug, not bad input.
+ * Packs many byte strings into one, because cloning a message has a cost per buffer. Both ends
+ * have the same `protocolVersion`, so malformed bytes are a bug, not bad input.
  *
  *   keys     varint count, then bytes each
  *   scan     text consistency | f64 staleness | f64 timeout | f64 limit | varint flags
@@ -96,7 +96,7 @@ export function packScan(request: CoreScan): Uint8Array {
   return writer.finish()
 }
 
-/** The type names every field, so that a new one does not compile until it is packed. */
+/** The return type requires every field, so that a new one does not compile until it is packed. */
 export function unpackScan(
   packed: Uint8Array,
 ): Required<Omit<CoreScan, 'mayFallBack' | 'isLive' | 'exports' | 'leadership'>> {
@@ -141,8 +141,8 @@ export function packWrite({
 }: CoreWrite): Uint8Array {
   writer.reset()
   writer.varint(checks.length)
-  // No loops here: V8 would compile one in the middle of a large write, before it has seen the code
-  // behind it. Each small write after that would enter this code and leave it again, at high cost.
+  // `forEach`, because V8 would optimise a loop in the middle of a large write, before it has seen
+  // the code after it. Each later small write would enter that code and be deoptimised.
   checks.forEach(packCheck)
   writer.varint(ranges.length)
   for (const { from, to, at, count } of ranges) {

@@ -1,4 +1,7 @@
-/** Gives the database the calls that only a peer's core has, and refuses them to others. */
+/**
+ * Narrows a core to the ports that only a peer has, such as locks or membership. The client of a
+ * host lacks them, so such a call fails there with FORBIDDEN.
+ */
 import { HarmonyError } from '../../base/errors.ts'
 import type { Backend, Core, Data, SpaceCore } from './ports.ts'
 

@@ -1,10 +1,32 @@
 /**
- * The interface between `database/` (keys, values, options, iteration) and a peer, in bytes.
- * A peer has a `Core`: in the same realm (`kv/peer/local-core.ts`), or behind a port
- * (`rpc/`). A guest has only a `Backend`.
+ * The ports: the interfaces between the API that an app calls and whatever holds the data.
+ *
+ * `db.put` must work alike whether the peer runs in the same thread, in a worker, in another tab,
+ * or on a server. So `kv/database/` validates arguments and encodes keys and values, and then calls
+ * only these interfaces, in bytes. An implementation of them is called a *core*:
+ *
+ *   db.put(['user', 1], value)
+ *     |  kv/database/     validates, encodes; buffers and retries transactions
+ *     v
+ *   core.write({ ops, checks })
+ *     +- kv/peer/         a peer in this thread, over the engine
+ *     +- kv/rpc/          a proxy for a peer in a worker or in another tab
+ *     +- hosting/sync/    a client of a host
+ *
+ * Four interfaces build on each other. Read them first:
+ *
+ *   Source    reads, scans, snapshots and watches
+ *   Data      also `write`: a batch that is applied only if its conditions hold
+ *   Backend   also status, events and `close`: the least that a database needs
+ *   Core      a whole peer: also locks, spaces, prepared transactions, membership and more
+ *
+ * There is no call that begins a transaction. One is a `snapshot`, reads of it, and a `write` with
+ * the versions that were read as its conditions. The client of a host has only a `Backend`, so
+ * calls that need a peer fail there with FORBIDDEN (`peers-only.ts`).
  *
  * Arguments and results can be structured-cloned, except cursors and an app's own Signaling. Errors
- * are HarmonyErrors. Neither side changes bytes after passing them.
+ * are HarmonyErrors. Neither side changes bytes after passing them. Tabs of different releases
+ * exchange these objects, so the names of their fields cannot change.
  */
 
 import type {
@@ -34,8 +56,8 @@ import type { Holding } from './holding.ts'
 
 export interface CoreReadOptions {
   /**
-   * True for reads of live results. They wait for the limits of a host. A peer without a whole
-   * state refuses them at once.
+   * True for the reads of live results. A host's rate limit delays them instead of refusing them. A
+   * peer whose data are incomplete, as amid an import, refuses them at once instead of waiting.
    */
   readonly isLive?: boolean
   readonly consistency: Exclude<Consistency, 'session'>
@@ -44,8 +66,8 @@ export interface CoreReadOptions {
   /** Reads this snapshot (`Data.snapshot`) and ignores the options above. */
   readonly snapshot?: string | undefined
   /**
-   * For a new snapshot whose owner cannot start again: waits a moment for transactions across
-   * spaces that are not decided.
+   * For a new snapshot whose reader cannot retry. It waits briefly for undecided transactions
+   * across spaces, whose commit could otherwise make the snapshot unreadable.
    */
   readonly isWhole?: boolean
   /**
@@ -54,8 +76,9 @@ export interface CoreReadOptions {
    */
   readonly isOfStore?: boolean
   /**
-   * For the snapshot of an export (WHOLE5). `room`: the caller has asked for a linearizable one,
-   * which may lack the items of a merge. Only peers read this.
+   * Marks the snapshot of an export (WHOLE5). `device`: it must have all committed data of this
+   * device. `room`: the caller has asked for a linearizable one, which may lack the items of an
+   * unfinished merge. Only peers read this.
    */
   readonly exports?: 'device' | 'room' | undefined
   /**
@@ -64,7 +87,7 @@ export interface CoreReadOptions {
    * - `confirm`: after the round, a leader sets that field, for comparison.
    */
   readonly leadership?: 'presume' | 'confirm'
-  /** For `ReadFallback.read`. Cores ignore it. */
+  /** Lets `ReadFallback.read` use local data if there is no quorum. Cores ignore it. */
   readonly mayFallBack?: boolean | undefined
 }
 
@@ -73,7 +96,10 @@ export interface CoreSnapshot {
   readonly name: string
   /** Version of the newest commit in it. */
   readonly version: string
-  /** No commits lead to it, and no write shows in it. A watch from its version ends in `resync`. */
+  /**
+   * It shows other data than the store, such as those from before a merge. Later writes never build
+   * on it, so a watch from its version gets a `resync`.
+   */
   readonly isDetached?: boolean | undefined
   /** Names a leader and its term. See `CoreReadOptions.leadership`. */
   readonly leadership?: string | undefined
@@ -119,8 +145,8 @@ export interface CoreScan extends CoreReadOptions {
   /** The page begins with the versions of these keys, in the same state. */
   readonly with?: readonly Uint8Array[] | undefined
   /**
-   * The value of each entry is the end of a key that begins with these bytes. The page has the
-   * entries at those keys instead, from the same state.
+   * For the scan of an index. This prefix and the value of an entry form the key of a document. The
+   * page has those documents instead, from the same snapshot.
    */
   readonly follow?: Uint8Array | undefined
   /**
@@ -158,18 +184,18 @@ export type CoreOp =
   | { readonly type: 'delete'; readonly key: Uint8Array }
 
 export interface CoreWrite {
-  /** The values of these operations may change once the write has an answer. */
+  /** The caller may reuse the memory of these values once the write has an answer. */
   readonly ops: readonly CoreOp[]
   /** Undefined, or at least one. They happen before `ops`. Refusals: BOUND, INVALID_VALUE. */
   readonly additions?: readonly Addition[] | undefined
   readonly checks: readonly WriteCheck[]
-  /** Default: none. */
+  /** Ranges that must be unchanged, as `checks` are keys that must be. Default: none. */
   readonly ranges?: readonly RangeCheck[] | undefined
-  /** See `CorePart`. */
+  /** The name of the snapshot that the conditions were read from. See `CorePart.state`. */
   readonly state?: string | undefined
   /** The write fails with CONFLICT if the data has another timeline (`Data.timeline`). */
   readonly lineage?: string | undefined
-  /** It takes effect after the earlier writes that have this, too (WRITE6). */
+  /** The write takes effect after all earlier writes that have this flag (WRITE6). */
   readonly isOrdered?: boolean | undefined
   readonly idempotencyKey: string | undefined
   readonly timeoutMs: number
@@ -224,8 +250,8 @@ interface Watched {
 
 export interface CoreWatch extends Watched {
   /**
-   * True for the watch of live results. They wait for the limits of a host, and get `resync` where
-   * the state stops being whole.
+   * True for the watch of live results. A host's rate limit delays it instead of refusing it, and
+   * it gets a `resync` when the data become incomplete, as amid an import.
    */
   readonly isLive?: boolean
   /** If another peer replaces this one, the watch goes on with a `resync` instead of failing. */
@@ -321,29 +347,35 @@ export interface StatusSnapshot {
   readonly status: CoreStatus
   /** As `Data.timeline`. Default: the id of the cluster. */
   readonly timeline?: string
-  /** Hosts, and peers up to release 0.5, do not say. */
+  /** Undefined from hosts, and from peers up to release 0.5. */
   readonly draftRooms?: DraftRooms
-  /** Hosts, and peers up to release 0.6, do not say. */
+  /** Undefined from hosts, and from peers up to release 0.6. */
   readonly holding?: Holding
-  /** Likewise. */
+  /** Undefined from the same. */
   readonly draftData?: DraftData
-  /** For commands. Undefined without declared servers or a vacant vote. */
+  /** For the command line. Undefined without declared servers or a vacant vote. */
   readonly servers?: Servers | undefined
 }
 
-/** D40, D41. Data are given by the id of their cluster. */
+/**
+ * Tells drafts whether the data that they were made on have been dropped (D40) or merged into
+ * others (D41). Each set of data is identified by the id of its cluster.
+ */
 export interface DraftData {
-  /** What local snapshots show. */
+  /** The data that local snapshots show. */
   readonly shown: string
   /** A join with `discard-local` is under way. */
   readonly isDiscarding: boolean
   /** What such joins have dropped, unless the present data have a common past with it. */
   readonly dropped: readonly string[]
-  /** The last merges of unrelated data. Peers up to release 0.8 do not say. */
+  /** The last merges of unrelated data. Undefined from peers up to release 0.8. */
   readonly merges?: readonly PastMerge[]
 }
 
-/** D33. A room is given by the hash of its name. */
+/**
+ * Tells drafts whether the device has left the room that they were made in (D33). A room is
+ * identified by the hash of its name.
+ */
 export interface DraftRooms {
   /** The room that a new draft is for. Undefined for a lone database. */
   readonly current: number | undefined
@@ -377,7 +409,7 @@ export interface CoreAcross {
   readonly timeoutMs: number
 }
 
-/** What one space had at a moment. */
+/** The snapshot of one space, from `CrossSpace.moment`. */
 export interface SpaceState {
   /** The encoded name; undefined for the database itself. */
   readonly space: Uint8Array | undefined
@@ -401,13 +433,13 @@ export interface CoreContext {
   /** Tells the developer of an argument that has no effect. Only the database of an app has it. */
   warnOnce?: (message: string) => void
   screen?: Screen
-  /** What invitations are signed with. The peers of a cell have `joinedAs` the room's id. */
+  /** The room and secret that sign invitations. In a cell, `joinedAs` is the room's id. */
   room?: Pick<CoreJoin, 'room' | 'secret'> & { readonly joinedAs?: string }
   /** Lists the guests that this peer serves, once for each connection. */
   guests?: () => readonly Who[]
 }
 
-/** The live results of a core. */
+/** The live results of a core, as a write sees them: it resolves only once they show it. */
 export interface Screen {
   /**
    * Resolves when all results show this commit, but at `untilMs` at the latest. Undefined if they
@@ -445,8 +477,8 @@ export interface Source {
 interface Peeks {
   /**
    * Finds one key without a wait and without a copy: the row is valid until the next call, `null`
-   * means absent, and undefined means that `getMany` has to answer. Only cores in the realm of the
-   * pages have this method.
+   * means absent, and undefined means that `getMany` has to answer. Only a core in the same thread
+   * as the storage engine has this method.
    * @throws As `getMany`.
    */
   find?(key: Uint8Array, options: CoreReadOptions): Row | null | undefined
@@ -516,8 +548,8 @@ export interface PastVersions {
 /** Transactions that are prepared first, and decided later. */
 export interface Preparing {
   /**
-   * Like `write`, but takes effect only when `decide` commits it. `write` has no idempotency key.
-   * Also rejects with EXISTS and TOO_LARGE.
+   * Like `write`, but takes effect only when `decide` commits it. The write must have no
+   * idempotency key. Also rejects with EXISTS and TOO_LARGE.
    */
   prepare(write: CoreWrite, as: CorePrepare): Promise<{ readonly id: string }>
   /**
@@ -576,8 +608,8 @@ export interface Spaces {
    */
   dropSpace(name: Uint8Array, timeoutMs: number, timeline?: string, id?: number): Promise<void>
   /**
-   * Tells the present space with this name from former and later ones, with a linearizable read.
-   * 0: there is none. Only the core of a peer has this method.
+   * Returns an id that distinguishes this space from former and later ones of the same name, with a
+   * linearizable read. 0: there is none. Only the core of a peer has this method.
    */
   spaceId?(name: Uint8Array, timeoutMs: number): Promise<number>
 }
@@ -616,8 +648,8 @@ export interface Joining {
    */
   leave(cancelled?: string): Promise<void>
   /**
-   * `connection` is the platform's own kind of object. Across a worker boundary it is what the
-   * page's host has lent.
+   * Links to a peer over the app's own connection, which is the platform's kind of object. Across a
+   * worker boundary, it is what the page has lent in its place.
    */
   adopt(remote: string, connection: unknown): Promise<void>
 }
@@ -628,8 +660,8 @@ export interface Membership {
   /** `id` is the id of a member. */
   order(order: CoreOrder, id: string): Promise<void>
   /**
-   * Requires that the caller has confirmed the loss of data. Returns the encoded names of spaces
-   * that this peer had no data of.
+   * Starts a new cluster from this peer alone. The caller must have confirmed the loss of data.
+   * Returns the encoded names of spaces that this peer had no data of.
    */
   recover(): Promise<readonly Uint8Array[]>
 }
@@ -641,11 +673,11 @@ export interface Witnessing {
    * @param packs Compresses the witness's log, unless `levelMax` forbids that.
    */
   setWitness(isWanted: boolean, waits: boolean, packs?: boolean): Promise<void>
-  /** What the witness lets the data grow by. Undefined if that is not known. */
+  /** How many more bytes the witness's quota allows. Undefined if that is not known. */
   witnessFreeBytes?(): Promise<number | undefined>
 }
 
-/** Large writes, whose parts go ahead of them. */
+/** Large writes, which are uploaded in parts before a final write commits them. */
 export interface Uploading {
   /**
    * Fails the uploads that write this key with TIMEOUT, unless their final write is submitted. Only
@@ -678,7 +710,7 @@ export interface Merging {
   merge(): Promise<CoreMerge | undefined>
   /** The next batch from this offset on. Undefined: the merge with this id has ended. */
   mergePiece(id: string, from: number): Promise<PlacedBatch | undefined>
-  /** Stores that these items of the batch at this offset were refused, or are deferred. */
+  /** Records that these items of the batch at this offset were refused, or are deferred. */
   mergeSetBack(id: string, at: number, rejectedItems: readonly RejectedItem[]): Promise<void>
   /** Returns the keys that the peer lacked. @param collection Its name; empty for entries. */
   mergeLacking(
@@ -722,11 +754,12 @@ export interface GuestTab {
 export interface HostCalls {
   /** `Database.call` */
   readonly functions: UntypedCalls
-  /** Takes `CollectionLayer.fields`, for the host. */
+  /** Tells the host which fields this page's schemas declare (`CollectionLayer.fields`). */
   declare(fields: (() => Uint8Array) | undefined): void
   /**
-   * Sends an encoded `Intent` of collections. Undefined: this call has had no effect, and the
-   * caller has to compute the write. @throws As `Data.write`.
+   * Asks the host to compute and commit a write of documents, given as an encoded `Intent`.
+   * Undefined: the call has had no effect, and the caller has to compute the write itself.
+   * @throws As `Data.write`.
    */
   intend(intent: Uint8Array, idempotencyKey: string | undefined, timeoutMs: number): Promise<Intended | undefined>
 }
@@ -752,7 +785,7 @@ export interface Backend extends Data, Presences {
   asGuest?(): GuestTab
   /**
    * Calls the listener now, then after each change.
-   * @param isPatient The listener may be told some 50 ms later, which costs less.
+   * @param isPatient The listener accepts a delay of some 50 ms, which costs less.
    */
   subscribe(listener: (statusSnapshot: StatusSnapshot) => void, isPatient?: boolean): () => void
   events(listener: (event: DatabaseEvent) => void): () => void

@@ -1,4 +1,7 @@
-/** The warning for a peer that leaves its room, or is deleted, as its only voter. */
+/**
+ * The warning for a peer that leaves its room, or is deleted, while it is the only voter. The
+ * remaining members can then elect no leader.
+ */
 
 import type { Member } from '../../api/types.ts'
 import * as advice from '../../base/advice.ts'

@@ -1,4 +1,7 @@
-/** The errors for writes that had no effect, as the peer answers them. */
+/**
+ * Turns the outcome of a command that the state machine has refused, such as a failed condition,
+ * into the error that the app gets.
+ */
 
 import * as advice from '../../base/advice.ts'
 import { HarmonyError } from '../../base/errors.ts'

@@ -1,4 +1,14 @@
-/** A cursor that outlasts the watches below it: it replaces one that has failed or is stale. */
+/**
+ * A cursor that keeps a watch going through interruptions, such as a lost connection. When the
+ * watch below it fails or becomes stale, it opens another, and its caller notices nothing but a
+ * delay or a `resync`. A `ResumePolicy` says how to reopen, and which errors are transient.
+ *
+ *   open         a watch is open, and `next` goes to it
+ *   waiting      a transient error has ended the watch, and a delay is running
+ *   interrupted  there is no watch. One is opened as soon as the caller asks for commits
+ *   reopening    the new watch is being opened
+ *   closed       final
+ */
 import { assert } from '../../base/assert.ts'
 import type { Cancel, Clock } from '../../platform.ts'
 import { watchEnded } from './cursor.ts'

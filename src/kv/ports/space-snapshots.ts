@@ -1,4 +1,7 @@
-/** What an export reads: one state of each space, all of the same moment if there is a quorum. */
+/**
+ * Takes the snapshots that an export reads, one of each space. For a linearizable export, all are
+ * of the same moment. Otherwise they are taken one after the other.
+ */
 
 import { spaceRows } from '../../engine/raft-group/space-rows.ts'
 import { keysOf } from './entries.ts'
@@ -38,7 +41,7 @@ export async function takeStates(
           : { name: space, core: member.space(space), snapshot: state },
       )
     }
-    // Without a quorum, nothing can hold the spaces still.
+    // Pausing the writes of all spaces takes a quorum, which this read must not depend on.
     for (const name of names) {
       const core = member.space(name)
       taken.push({ name, core, snapshot: await core.snapshot(read) })

@@ -17,7 +17,7 @@ const mutations: readonly (NamedMutation & { readonly scene: string })[] = [
   {
     name: 'an error is reported without a round',
     file: `${folder}/transactions.ts`,
-    edits: [['why = await confirmed(call, tx, why)', 'void confirmed']],
+    edits: [['why = await afterReadRound(call, tx, why)', 'void confirmed']],
     scene: 'that throws',
   },
   {

@@ -34,7 +34,7 @@ export function exportFrom(
   const exports = given.consistency === 'linearizable' ? 'room' : 'device'
   const named: CoreReadOptions = { ...readOptions(given), exports }
   const signal = signalOf(given)
-  // The state is that of the call, even if the rest has to be loaded first.
+  // The snapshot is requested at once, so that it does not depend on how long the code loads.
   const open = (read: CoreReadOptions): Promise<Chunked> =>
     Promise.all([core.snapshot({ ...read, isWhole: true }), transfers.loadExport()]).then(
       ([snapshot, { chunksOfExport }]) => chunksOfExport({ core, whole, snapshot, read, format, signal }),
@@ -47,7 +47,10 @@ export function exportFrom(
   return streamOf(wanted) as ExportStream
 }
 
-/** Unlike other reads (D12), an export waits for a slow quorum: the device may be far behind. */
+/**
+ * Exports the local data if there is no quorum. Unlike other reads (D12), an export waits for a
+ * slow quorum first, because the device may be far behind.
+ */
 function openOrFallBack(
   core: Data,
   fallback: ReadFallback,
@@ -57,7 +60,7 @@ function openOrFallBack(
   const { cluster, holding } = core.statusSnapshot()
   const local: CoreReadOptions = { ...named, consistency: 'local' }
   const isCutOff = fallback.optionsOf(named).consistency === 'local'
-  // Each opening begins with an election.
+  // An election is no sign of being cut off, because one follows each `open`.
   if (isCutOff && cluster.health !== 'electing') return open(local)
   // Without `holding`, the local data may be none at all.
   if (!isCutOff && holding === undefined) return open(named)

@@ -16,9 +16,9 @@ export interface Importing {
   /** The database, if the file may have several spaces. */
   readonly whole: ImportingDatabase | undefined
   /**
-   * That of the data when `import` was called. If the peer gives them up to join a room, what is
-   * there must neither be deleted nor mixed with the file. Undefined: that of the first answer,
-   * because the peer had no data, and could not store any yet.
+   * The timeline of the data when `import` was called. If the peer drops them to join a room, the
+   * import must neither delete the room's data nor mix the file into them. Undefined if the peer
+   * had no data and could not store any yet: the timeline of the first answer then counts.
    */
   readonly lineage: string | undefined
   readonly declared: readonly DeclaredCollection[]

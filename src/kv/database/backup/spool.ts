@@ -8,7 +8,7 @@ export interface Spool {
   end(): void | Promise<void>
 }
 
-/** Provided by the host, which may have more room than memory. */
+/** Provided by the platform, which may have a disk with more space than memory. */
 export type OpenSpool = () => Spool | Promise<Spool>
 
 export function memorySpool(): Spool {

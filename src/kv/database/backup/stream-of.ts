@@ -1,6 +1,6 @@
 /**
- * Makes a stream of the host. All hosts have the same ones, and they have no effects of their own,
- * so they need no port.
+ * Wraps the chunks of an export in a `ReadableStream`. All platforms have that class, and it does
+ * no I/O of its own, so it is taken from the globals, and not through a port.
  */
 
 interface Controller {

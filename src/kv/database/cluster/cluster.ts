@@ -1,4 +1,8 @@
-/** `db.cluster`: validates arguments, and answers from the state that the core pushes. */
+/**
+ * `db.cluster`: joining and leaving a room, its members, and their administration. This validates
+ * the arguments and calls the core. `status` and `members` are synchronous, because they answer
+ * from the last status that the core has pushed.
+ */
 
 import type {
   Cluster,
@@ -81,7 +85,8 @@ export class ClusterFacade extends Handle implements Cluster {
     const { leaves } = joins
     const request = coreShare(options, this.addressOf)
     const link = await joins.order.run(() => core.share(request))
-    // The data of a device that has left amid a switch come back into its store now.
+    // A device that left in the middle of a change of room has staged data, which are merged back
+    // now.
     if (isNew && core.statusSnapshot().cluster.merge !== undefined) await this.merges?.finished()
     if (options?.witness !== true || joins.leaves !== leaves) return link
     await core.setWitness(true, false, options.compress ?? isNew).catch(async error => {
@@ -124,10 +129,12 @@ export class ClusterFacade extends Handle implements Cluster {
     const given = typeof first === 'string' ? { ...optionsOf(second, linkNames), link: first } : first
     const waitMs = Math.min(await this.joins.join(given, false), readDefaults.timeoutMs)
     if (given.onConflict === 'merge') return this.merges?.finished()
-    // D40 refuses the edits on a screen with dropped data. The join has succeeded either way.
+    // Wait until live results show the room's data, because edits of the dropped data would be
+    // refused (D40). The join has succeeded either way.
     if (given.onConflict === 'discard-local' && this.core.context.screen)
       await unlessAborted(untilOnScreen(this.core, waitMs), given.signal, false).catch(() => {})
-    // SEAL7. Until that merge ends, the screen has the former data.
+    // Following a room that has moved involves a merge (SEAL7). Until that ends, live results show
+    // the former data.
     const isFollowing = formerOf(coreJoin(given).link).length > 0 && this.core.statusSnapshot().cluster.health === 'ok'
     if (isFollowing) await this.merges?.finished()
     return undefined

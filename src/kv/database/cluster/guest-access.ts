@@ -1,4 +1,7 @@
-/** What peers do for guests and against them: invitations, and blocking. */
+/**
+ * `cluster.invite` and `cluster.revoke`. An invitation is a token signed with the room's secret. A
+ * revocation is a row of the database, so it is replicated to every peer that serves guests.
+ */
 
 import type { GuestInvitation, JoinOptions } from '../../../api/types.ts'
 import { concatBytes } from '../../../base/bytes.ts'
@@ -39,7 +42,7 @@ export interface ClockLead {
   readonly atMs: number
 }
 
-/** Hosts renew a lead for as long as they see it. */
+/** How long a `ClockLead` counts. Hosts renew it for as long as they observe the skew. */
 const leadValidMs = 24 * 60 * 60 * 1000
 const attemptsMax = 20
 
@@ -91,7 +94,8 @@ export async function revokeGuest(core: Backend, id: string): Promise<void> {
     const nowMs = core.clock.wall()
     const lead = value as ClockLead | undefined
     const leadMs = lead !== undefined && nowMs - lead.atMs < leadValidMs ? lead.leadMs : 0
-    // Hosts tell a new block by its greater time (`sync/server/blocked-guests.ts`).
+    // The time must increase: that is how hosts recognise a new block
+    // (`sync/server/blocked-guests.ts`).
     return Math.max(nowMs + leadMs, typeof before === 'number' ? before + 1 : 0)
   })
 }

@@ -1,6 +1,8 @@
 /**
- * Joins of a room: in every Unicode form of its name and secret, with a time limit and a signal.
- * The other calls that change the room come through here too, to keep their order (ENTER1).
+ * The caller's side of `join` and `leave`. It adds a time limit and a signal to a join, and cancels
+ * the join in the core if either ends it. It also tries each Unicode normal form of the room's name
+ * and secret. The other calls that change the room come through here too, to keep their order
+ * (ENTER1).
  */
 
 import type { AbortSignalLike, LinkOptions } from '../../../api/types.ts'
@@ -14,13 +16,16 @@ import { asPeer } from '../../ports/peers-only.ts'
 import type { Backend, CoreJoin, Joining } from '../../ports/ports.ts'
 
 const leaveAgainMs = 50
-/** Twice the longest hand-over of a vote. A full disk may hold a leave up for good. */
+/**
+ * How long `close` waits for a leave: twice the longest transfer of a vote. A full disk may hold a
+ * leave up for good.
+ */
 const leaveMsMax = 10_000
 
 export class Joins {
   private readonly core: Backend
   readonly order = new CallOrder()
-  /** The number of calls of `leave`. A step of a call is left out if it has changed since. */
+  /** Counts the calls of `leave`. A call with several steps stops if this has changed meanwhile. */
   leaves = 0
   private lastLeave: Promise<void> | undefined
   /** Ends once a join that was aborted has been taken back. */
@@ -44,7 +49,7 @@ export class Joins {
     const { leaves } = this
     const peer = asPeer<Joining>(this.core, 'join a room')
     const begin = (): Promise<void> => {
-      // Only now, because it may have fired meanwhile.
+      // Checked only now, because the signal may have fired while earlier calls went first.
       const signal = signalOf(options)
       const joining = this.joinInAnyForm(peer, timeoutMs === undefined ? request : { ...request, timeoutMs }, leaves)
       return this.bounded(() => peer.leave(request.room), joining, signal, timeoutMs)
@@ -65,7 +70,9 @@ export class Joins {
     return leaving
   }
 
-  /** A close ends the other calls. If it ended a leave, the next opening could rejoin the room. */
+  /**
+   * Lets `close` wait for a pending leave. If that were cut short, the next `open` could rejoin.
+   */
   untilLeft(): Promise<unknown> | undefined {
     return this.lastLeave && endsWithin(this.core.clock, leaveMsMax, this.lastLeave)
   }
@@ -75,7 +82,7 @@ export class Joins {
    * one form is no refusal of the secret.
    */
   private async joinInAnyForm(peer: Joining, request: CoreJoin, leaves: number): Promise<void> {
-    // A link has the form that a peer was given.
+    // A link has the exact form that a member uses, so no other needs to be tried.
     const forms = pairForms(request.room, request.secret).slice(0, request.link === undefined ? undefined : 1)
     for (const [i, [room, secret]] of forms.entries()) {
       try {
@@ -100,7 +107,8 @@ export class Joins {
       const stop = (error: HarmonyError): void => {
         settle()
         const givingUp = this.giveUp(cancelJoin, joining).then(() => {
-          // The next join must hold back requests from its call on (INVITE7).
+          // Cleared, so that the next join begins synchronously: it must hold back requests from
+          // the moment of its call (INVITE7).
           if (this.givingUp === givingUp) this.givingUp = undefined
         })
         this.givingUp = givingUp
@@ -171,8 +179,8 @@ export function joinOnOpen(core: Backend, cluster: GivenJoin, hasMutators: boole
 }
 
 /**
- * The room that the options name for drafts. Those of a database with a link name their own room
- * (D33), so that they are the same ones when it is opened without the option.
+ * The room under whose name drafts are stored. Undefined for a link: each draft then records its
+ * own room (D33), so the same drafts are found when the database is opened without the option.
  */
 export const roomOfDrafts = (cluster: GivenJoin | undefined): string | undefined =>
   cluster === undefined || isByLink(cluster) ? undefined : cluster.room

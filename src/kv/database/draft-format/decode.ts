@@ -129,16 +129,16 @@ function decodeNotes({ names, parsing }: Fields) {
 
 function decodeNames(lists: Fields): SchemaNames {
   const { variants } = lists
-  // Without one variant, the names of the others would count for its documents.
+  // Drop all names if one variant is damaged, or those of the others would apply to its documents.
   if (isArray(variants) && !listOf(isVariant)(variants)) return { variants: [] }
-  // Only steps parse these texts, and refuse a damaged one. Doing it here would cost each draft.
+  // These keys are JSON. The code that uses one parses and validates it, which not all drafts need.
   const places = Object.keys(lists).filter(text => text.startsWith('['))
   const names: Record<string, readonly string[]> = {}
   for (const text of places) names[text] = entriesIn(lists[text], isText)
   return variants === undefined ? names : { ...names, variants: entriesIn(variants, isVariant) }
 }
 
-/** Without one of its entries, the note would pass an input for an output. */
+/** All or nothing: with an entry missing, an input of the schema would be taken for its output. */
 function decodeSchemaEffects({ outputs = [], ignored = [], entered = [] }: Fields): SchemaEffects | undefined {
   const isWhole = listOf(isOutput)(outputs) && listOf(isPath)(ignored) && listOf(isText)(entered)
   return isWhole ? { outputs, ignored, variantDefaults: entered } : undefined

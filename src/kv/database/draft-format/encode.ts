@@ -36,7 +36,7 @@ import {
 
 const stored = (fields: object) => fields as StoredArgument
 
-/** The functions below add what only the outbox and the sender know. */
+/** The `with…` functions below add what only the outbox and the sender know. */
 export function encodeDraft(draft: WriteDraft): StoredArgument {
   const { version } = draft
   switch (draft.kind) {
@@ -55,7 +55,7 @@ export function encodeDraft(draft: WriteDraft): StoredArgument {
 export const withDependencies = (argument: StoredArgument, { creators, prediction }: Dependencies): StoredArgument =>
   stored({ ...argument, creators, ...(prediction !== undefined && { claim: prediction }) })
 
-/** It extends the stored form, because a newer tab may have stored more than the decoder knows. */
+/** Adds to the stored form without decoding it, so that fields from a newer tab are kept. */
 export function withBase(argument: unknown, base: Base | 'on request'): StoredArgument {
   if (base === 'on request') return stored({ ...(argument as object), base: true })
   const { document, outputs, refusedFields: refused, undecidedFields: undecided } = base

@@ -1,10 +1,13 @@
-/** The `from` of an `editText` is stored as its difference from `to`, which is mostly one key. */
+/**
+ * An `editText` has the text before and after an edit, `from` and `to`. They mostly differ by one
+ * keystroke, so a draft stores only `to`, and the splice that turns it into `from`.
+ */
 import type { TextOperand } from '../../encoding/operator.ts'
 
 /** `from` has the first `head` and the last `tail` code units of `to`, and `middle` between. */
 type Splice = readonly [head: number, tail: number, middle: string]
 
-/** It splits no surrogate pair. */
+/** The splice that turns `to` into `from`. It splits no surrogate pair. */
 export function spliceOf({ from, to }: TextOperand): Splice {
   const shared = Math.min(from.length, to.length)
   let [head, tail] = [0, 0]

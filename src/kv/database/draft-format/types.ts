@@ -96,7 +96,7 @@ export interface Base {
 /** The pending drafts without which the author would lack the document (`record/creators.ts`). */
 export interface Dependencies {
   readonly creators?: readonly string[]
-  /** For `asPrediction` (D30). */
+  /** What the preview has inserted, so that a run can tell if the commit inserted another (D30). */
   readonly prediction?: unknown
 }
 

@@ -1,6 +1,9 @@
 /**
- * How collections join a database. `src/app/collections/` implements it above this layer, and
- * `open` loads it only for databases that have collections.
+ * The interfaces between the key-value database and the collections of documents that are built on
+ * it. `src/app/collections/` implements `CollectionLayer`, and `open` loads it only for databases
+ * that have collections. In return, it gets the data in bytes, through `SpaceAccess` and
+ * `TransactionAccess`. The other types let drafts, which are writes that wait to be committed, work
+ * with documents.
  */
 
 import type { CollectionReaders, Collections, TransactionCollections } from '../../../api/collection-types.ts'
@@ -19,7 +22,9 @@ import type { OwnChange, OwnWrites } from '../transaction/own-writes.ts'
 import type { ReadAhead } from '../transaction/read-ahead.ts'
 import type { RequireLevel } from '../writes/require-level.ts'
 
-/** What stored documents have to agree with, for an app to read them. */
+/**
+ * A collection as the app declares it. Stored documents must match this, or it cannot read them.
+ */
 export interface DeclaredCollection {
   readonly name: string
   /** The field with the id. */
@@ -40,7 +45,7 @@ export interface DraftTarget {
   readonly needsBase: boolean
   /** Undefined if the document is absent, or has been migrated. */
   read(entriesOf: (keys: readonly Uint8Array[]) => PackedEntries | Promise<PackedEntries>): Promise<Fields | undefined>
-  /** Hands over the document as the page had last seen it when this target was made. */
+  /** Takes the document as the page had last seen it when this target was created. */
   takeShown(): () => Promise<Fields | undefined>
   /** Records the document as the last one that the page has seen, for later targets. */
   remember(document: Fields): void
@@ -99,14 +104,14 @@ export interface DraftedWriter {
   drafted(draft: DecodedDraft): Promise<unknown>
 }
 
-/** The place of a write among the drafts that may touch its collection. */
+/** The position of a write by query in the order of the drafts that may touch its collection. */
 export interface AmongDrafts {
   /** Resolves when the earlier drafts are decided, or held by a full room. Undefined if none. */
   readonly earlier: Promise<unknown> | undefined
   admitLater(): void
 }
 
-/** A function that takes longer for one document may be waiting for a later draft. */
+/** After this time on one document, the app's function is suspected of awaiting a later draft. */
 export const stalledMs = 1_000
 
 /** A write of documents outside transactions. */
@@ -132,7 +137,7 @@ export type DraftsAround = Readonly<Record<'earlier' | 'later', DecodedDraft[]>>
 export interface DirectWritePlace {
   /** Resolves when the write may go on, or has failed. Undefined: it may go on. */
   earlier(): Promise<void> | undefined
-  /** An asynchronous schema has made its documents known. */
+  /** Called when an asynchronous schema has finished, so that the write's documents are known. */
   onNamed(): void
   /** The write waits for the app's code until `work` settles. */
   onAwait(work: Promise<unknown>): void
@@ -243,7 +248,7 @@ export interface TransactionAccess {
   assertWritable(): void
   /** Call it before a write in a format above level 1. @throws As `Levels.requireLevel`. */
   requireLevel(level: number): Promise<void>
-  /** Undefined where nothing is committed. */
+  /** The limit on the keys that it writes (`large-writes.ts`). Undefined if it commits nothing. */
   readonly limits?: Pick<OwnWrites, 'limitTo' | 'plan'>
   /** @throws TOO_LARGE, without writing any of them. */
   write(changes: readonly OwnChange[], additions?: readonly Addition[]): void

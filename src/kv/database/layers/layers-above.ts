@@ -1,4 +1,8 @@
-/** What `open` puts on top of this layer, or lends it, for the database and all its spaces. */
+/**
+ * What `open` injects into a database and all its spaces: the features of higher tiers, such as
+ * collections, live results and drafts, and a few services of the platform. `kv/` must not import
+ * those tiers, so it knows them only through this interface.
+ */
 
 import type { DatabaseEvent } from '../../../api/types.ts'
 import type { Random } from '../../../platform.ts'
@@ -26,11 +30,11 @@ export interface LayersAbove<C = unknown> {
   readonly hasDrafts?: () => boolean
   /** Orders a write by query among the drafts that may touch its collection. */
   readonly amongDrafts?: (space: string, collection: string) => AmongDrafts
-  /** Orders any other write of documents among the built-in drafts of those. */
+  /** Orders any other write of documents among the `db.draft` drafts of the same documents. */
   readonly placeAmongDrafts?: (write: DirectWrite) => DirectWritePlace
   /** If the database was opened with `offline`. */
   readonly fallback?: ReadFallback | undefined
-  /** The database goes on with an unfinished merge by itself, and reports its errors here. */
+  /** If set, the database continues an unfinished merge by itself, and reports errors here. */
   readonly merges?: { readonly onEvent: ((event: DatabaseEvent) => void) | undefined }
   /** Turns a path into the WebSocket address on the page's origin. Only in browsers. */
   readonly addressOf?: (path: string) => string

@@ -1,9 +1,12 @@
-/** Parts of the code that are loaded when they are first used. */
+/**
+ * Lazy loading: imports a part of the library when it is first used, so that a page downloads only
+ * what it needs. A download can fail, so the import is retried.
+ */
 
 import { failedModuleOf } from '../../../base/error-text.ts'
 import { HarmonyError } from '../../../base/errors.ts'
 
-/** By address. Callers share what is loaded, because modules have state. */
+/** The retried imports, by address. Callers must share one instance, because modules have state. */
 const importedAnew = new Map<string, Promise<object>>()
 let attempts = 0
 
@@ -42,7 +45,8 @@ async function importAnew<T extends object>(error: Error, name: keyof T & string
 }
 
 /**
- * Keeps what was loaded: also the second `import()` of a module may take a turn of the event loop.
+ * Returns a loader that caches its module, because even a repeated `import()` may take a turn of
+ * the event loop.
  */
 export function partOf<T extends object>(load: () => Promise<T>, name: keyof T & string): () => Promise<T> {
   let loading: Promise<T> | undefined

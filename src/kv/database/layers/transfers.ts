@@ -29,7 +29,9 @@ export interface Adding {
   /** Of the file. */
   readonly id: string
   readonly declared: readonly DeclaredCollection[]
-  /** What does not fit the room becomes a conflict (STAGE9). */
+  /**
+   * The room is full, so an item that does not fit becomes a conflict instead of waiting (STAGE9).
+   */
   readonly givesWay: boolean
 }
 

@@ -1,8 +1,11 @@
 /**
- * The runs of an app's functions that the screen waits for: live functions, and previews of
- * mutators. `ready` waits for the screen, so a run that awaits it would wait for itself. Browsers
- * cannot tell who calls after an `await`. So a run that *stalls*, by waiting for something other
- * than its reads, is taken for the caller.
+ * Breaks a deadlock between live results and the app's own code.
+ *
+ * A result's `ready` waits until the live results are current, and those wait for runs of the app's
+ * functions: live functions, and previews of mutators. If such a function awaits `ready`, it waits
+ * for itself. Browsers cannot tell which function is calling after an `await`. So a run that
+ * *stalls*, by waiting for something other than its reads, is assumed to be the caller, and `ready`
+ * then resolves with the present value.
  */
 import type { Data } from '../../ports/ports.ts'
 
@@ -17,7 +20,10 @@ interface Run {
   stalledMs?: number
 }
 
-/** A function that ends right after its stall has waited for `ready`, and will do so again. */
+/**
+ * A run counts as stalled after `first`. If it then ends within `endsWithin`, it was waiting for
+ * `ready`, so later runs of that function count as stalled after only `again`.
+ */
 const stallMs = { first: 400, again: 1, endsWithin: 50 }
 
 export class AwaitedRuns {
@@ -64,7 +70,10 @@ export class AwaitedRuns {
     return this.stall
   }
 
-  /** For a caller that waits for `until`, which needs the screen to go on. */
+  /**
+   * Postpones each run that stalls. It may be waiting for `until`, which in turn needs the live
+   * results to go on.
+   */
   postponeStalled(until: Promise<void>): void {
     for (const run of this.runs) this.watch(run, () => run.reads.postpone?.(until))
   }

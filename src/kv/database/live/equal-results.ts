@@ -1,9 +1,11 @@
 /**
- * Compares a live result with the one before it, and keeps the objects that are equal.
+ * Structural sharing for live results. UI frameworks compare by identity, but a result that is read
+ * again consists of new objects. So this compares it with the previous result, and reuses the old
+ * objects where they are equal. Components whose data have not changed then do not render again.
  *
- * L7  An equal result calls no listener, and equal parts of a changed one stay the same objects.
- *     A document that a draft wrote differs from the committed one, because views mark it.
- *     An object that the app has changed in place is never kept: views show its former content.
+ * L7  An equal result calls no listener, and equal parts of a changed one stay the same objects. A
+ *     document that a draft wrote differs from the committed one, because views mark it. An object
+ *     that the app has changed in place is never kept: views show its former content.
  *
  * Plain objects, arrays, maps, sets, dates, binary data and stored Blobs are compared by content.
  * Everything else is equal only to itself.
@@ -27,7 +29,7 @@ export const markDrafted = (document: object): void => void drafted.add(document
 
 const origins = new WeakMap<object, object>()
 
-/** `row` is `document` with included documents in the place of ids. */
+/** Records that `row` was made from `document`, by replacing ids with the documents they name. */
 export function noteOrigin(row: object, document: object): void {
   origins.set(row, document)
   if (drafted.has(document)) drafted.add(row)
@@ -46,7 +48,7 @@ export interface EditedCollection {
   inserted(input: Fields): Fields | undefined
 }
 
-/** The document of a `liveOne`. While it is absent, the result's value cannot tell. */
+/** Which document a `liveOne` asks for. While that is absent, the value `null` does not say. */
 export interface WantedDocument {
   readonly collection: EditedCollection
   readonly id: unknown
@@ -63,8 +65,11 @@ class Given {
 /** Newer engines add no private field to a frozen document, which a schema may return. */
 const ofFrozen = new WeakMap<object, EditedCollection>()
 
-/** Code sees a private field no more than an entry of a WeakMap, which costs much more. */
-class Noted extends Given {
+/**
+ * Tags a document with its collection, in a private field. That is as invisible to the app as an
+ * entry of a WeakMap, and much cheaper.
+ */
+class Tagged extends Given {
   #collection: EditedCollection | undefined
 
   static get(document: object): EditedCollection | undefined {
@@ -73,17 +78,17 @@ class Noted extends Given {
 
   static set(document: object, collection: EditedCollection): void {
     if (#collection in document) document.#collection = collection
-    else if (Object.isExtensible(document)) new Noted(document).#collection = collection
+    else if (Object.isExtensible(document)) new Tagged(document).#collection = collection
     else ofFrozen.set(document, collection)
   }
 }
 
 export function noteCollection<T extends object>(document: T, collection: EditedCollection | undefined): T {
-  if (collection !== undefined) Noted.set(document, collection)
+  if (collection !== undefined) Tagged.set(document, collection)
   return document
 }
 
-export const collectionOf = (document: object): EditedCollection | undefined => Noted.get(document)
+export const collectionOf = (document: object): EditedCollection | undefined => Tagged.get(document)
 
 /** Replaces the documents and rows in a result. Parts without a change stay the same objects. */
 export function mapDocuments(result: unknown, replace: (row: Fields) => Fields): unknown {
@@ -200,7 +205,9 @@ export function sharedWith(
 class Sharing {
   private readonly before: object
   private readonly originals: Originals
-  /** The plain objects of `before` by their signatures. Made when the first one is missed. */
+  /**
+   * The plain objects of `before` by their signatures. Built when one is first not found in place.
+   */
   private bySignature: Map<string, Fields[]> | undefined
   /** Views may use objects as keys, so two that were different must not become one. */
   private readonly used = new Set<unknown>()
@@ -211,7 +218,7 @@ class Sharing {
     this.before = before
   }
 
-  /** @param there What was at the same place. */
+  /** Returns `now` with equal old objects in it. @param there The old value at the same place. */
   of(there: unknown, now: unknown): unknown {
     if (!isObject(now)) return now
     let result = this.results.get(now)

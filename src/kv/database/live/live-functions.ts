@@ -1,9 +1,10 @@
 /**
- * The functions that callers have passed for one live result, and which of them runs.
+ * Chooses which function runs for a live result. Components that call `db.live` with the same key
+ * share one result, but each passes its own closure.
  *
- * A function may read props or reactive state, so it matches its key only until its component moves
- * to another one. The component then unsubscribes. So the function of a remaining listener runs,
- * and a listener's function is the one that was passed last before it subscribed.
+ * A closure may read props or reactive state, so it matches the key only until its component moves
+ * to another key. The component then unsubscribes. So the function of the oldest remaining listener
+ * runs. A listener's function is the one that was passed last before it subscribed.
  */
 import type { LiveState } from '../../../api/types.ts'
 

@@ -1,6 +1,10 @@
 /**
- * Live results as callers hold them. They exist at once, and `src/app/live/`, which keeps them up
- * to date, can be loaded with the first one.
+ * The live results of one space, by id, so that equal queries share one result.
+ *
+ * `db.live` must return a result synchronously, but the code that keeps results up to date
+ * (`src/app/live/`, a `LivePage`) is loaded only with the first one. The registry holds the results
+ * until that code arrives. This file also makes a write wait until the results show it, which gives
+ * the UI read-your-writes. "The screen" means all live results of a handle.
  */
 
 import { assert } from '../../../base/assert.ts'
@@ -37,7 +41,7 @@ export interface LivePage extends Screen {
   end(error: unknown): void
 }
 
-/** What the screen of drafts asks of the page. */
+/** What the layer that shows drafts in live results (`Frames`) needs from the `LivePage`. */
 export interface FramedPage {
   readSoon(queries: readonly LiveQuery[]): void
   /** All results lose their values, and begin again. */
@@ -46,7 +50,10 @@ export interface FramedPage {
   copyOf(result: LiveResult): LiveQuery
 }
 
-/** The screen of drafts (`drafts/screen/`). Its feed never waits for a peer or a host. */
+/**
+ * The layer that shows pending drafts in live results (`drafts/screen/`). Its feed of changes never
+ * waits for a peer or a host.
+ */
 export interface Frames {
   readonly runs: AwaitedRuns
   /** Set by the live page. */
@@ -92,8 +99,9 @@ export interface LiveDeps extends Pick<ReadSource, 'ended'> {
 export type StartLive = (deps: LiveDeps) => LivePage | Promise<LivePage>
 
 /**
- * Writes, and waits until the live results of this handle show it: what is awaited is visible. A
- * live function that does not return holds up the write no longer than its own time.
+ * Writes, and waits until the live results of this handle show the write. So after
+ * `await db.put()`, the UI has the new value. A live function that hangs delays the write only
+ * until the write's own time limit.
  */
 export function writeVisibly(core: Data, request: CoreWrite, after?: Promise<unknown>): ReturnType<Data['write']> {
   const writing = writeInOrder(core, request, after)

@@ -1,4 +1,14 @@
-/** One live result: the object that callers hold, and how it is kept up to date. */
+/**
+ * One live result: the object that `db.live` returns, with its value, its error and its listeners.
+ * A `LiveQuery` computes the value, and calls `show` or `fail`.
+ *
+ *   pending   nothing is known yet, and `ready` waits
+ *   ready     it has a value. A later error keeps that value, unless access was denied
+ *   rejected  the first read has failed. A later value still makes it ready
+ *
+ * Much of the code keeps the promise of `ready` the same object until the outcome changes, because
+ * React suspends a component again for each new promise.
+ */
 
 import type { Live } from '../../../api/live-types.ts'
 import { bindContext } from '../../../base/async-context.ts'
@@ -34,7 +44,7 @@ export interface LiveQuery {
   end(): void
 }
 
-/** Results that find out together which of them a change concerns. */
+/** Results that share the work of finding out which of them a change affects. */
 export interface LiveGroup {
   concerned(op: CoreOp): Iterable<LiveQuery>
 }
@@ -70,7 +80,10 @@ export interface LiveTracer {
 /** Empty unless the devtools are mounted. */
 export const tracing: { tracer?: LiveTracer } = {}
 
-/** The results of a page that need a script. No read waits for one, because all would wait. */
+/**
+ * Tracks the results that need a script which is not loaded yet. Their reads fail instead of
+ * waiting, because one waiting read would hold up all results.
+ */
 export interface ResultScripts {
   /** Returns the error that ends this read. The result is read again when the script has come. */
   lack(result: LiveResult, loading: Promise<unknown>): unknown
@@ -106,9 +119,9 @@ export class LiveResult extends Handle implements Live<unknown> {
   private first = new First()
   /** The promise of the present outcome. Undefined until a caller asks for it. */
   private latest: Promise<unknown> | undefined
-  /** The promise of the outcome after the own writes that wait to be shown. */
+  /** The promise of the outcome once this handle's pending writes are shown. */
   private next: { readonly after: Promise<unknown>; readonly promise: Promise<unknown> } | undefined
-  /** Like `next`, for callers that the screen may be waiting for. */
+  /** Like `next`, but also resolves if waiting may be a deadlock (`awaited-runs.ts`). */
   private early: { readonly of: readonly unknown[]; readonly promise: Promise<unknown> } | undefined
 
   constructor(id: string, source: LiveSource, keeper: ResultKeeper) {
@@ -127,7 +140,7 @@ export class LiveResult extends Handle implements Live<unknown> {
     const promise = this.whenCurrent()
     if (this.isPending) this.scripts?.onAwaited(this)
     if (!this.isReady) return promise
-    // A component keeps its content while the promise waits.
+    // Marked as settled with the present outcome, so that React does not suspend while it waits.
     return isLasting(this.error) ? markRejected(promise, this.error) : markFulfilled(promise, this.value)
   }
 
@@ -232,7 +245,7 @@ export class LiveResult extends Handle implements Live<unknown> {
 
   /** Sets the error. Returns false, and keeps the first error, if this one only repeats it. */
   fail(error: unknown): boolean {
-    // After a cache miss, the result waits for the platform.
+    // A cache miss is not shown: the result is read again when the data or the script arrive.
     if (isCacheMiss(error) || isRepeated(this.error, error)) return false
     if (isDenial(error)) this.reset()
     if (isLasting(error) || isLasting(this.error)) this.latest = undefined

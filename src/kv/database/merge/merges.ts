@@ -1,7 +1,16 @@
 /**
- * Merges as the application sees them. Every open handle of a database goes on with an unfinished
- * one, so that neither a crash nor a closed tab stops it. The watermarks keep handles from doubling
- * it.
+ * Drives a merge. A device that joins a room with `onConflict: 'merge'` has staged its former data,
+ * and this adds them to the room in batches.
+ *
+ * Every open handle continues an unfinished merge, so that neither a crash nor a closed tab stops
+ * it. Each batch commits with a *watermark*, a row that says how far the merge has come, so two
+ * handles never add the same batch.
+ *
+ *   idle     no loop runs in the background
+ *   goingOn  the status shows a merge and a quorum, so `goOn` adds batches, with backoff
+ *   closed   the database has closed
+ *
+ * Callers that wait for the merge, such as `join` and `open`, share the same run.
  */
 
 import type { Database, MergeConflict, Merged } from '../../../api/types.ts'
@@ -24,7 +33,9 @@ const retryPolicy = { minMs: 200, maxMs: 30_000 }
 const patienceMs = 60_000
 /** The same for `open`, which does not fail. */
 const openPatienceMs = 5_000
-/** How long the drafts may take to tell whether they free space. They may wait for the merge. */
+/**
+ * The time limit for asking the drafts whether they free space. They may be waiting for the merge.
+ */
 const askMs = 10_000
 /** What a join returns at most. */
 const returnedMax = { conflicts: 1000, bytes: 16 * 1024 * 1024 } as const
@@ -49,7 +60,10 @@ export class Merges {
   private state: 'idle' | 'goingOn' | 'closed' = 'idle'
   private cancelPause: Cancel | undefined
   private progressMs = 0
-  /** How the last run has met a full room (STAGE9). */
+  /**
+   * What the last run did in a full room: it waits for space, or turns what does not fit into
+   * conflicts, so that a draft behind it can delete data (STAGE9).
+   */
   private inFullRoom: 'waits' | 'givesWay' | undefined
 
   constructor(db: Database, core: Backend, layers: LayersAbove, drafts: () => WaitingDrafts | undefined) {
@@ -61,7 +75,7 @@ export class Merges {
     const look = (statusSnapshot: StatusSnapshot): void => {
       if (this.state !== 'idle' || !this.isDue(statusSnapshot)) return
       this.state = 'goingOn'
-      // The first call comes while the database is constructed, and later ones from within the
+      // Deferred, because this listener is called from the database's constructor, or from the
       // core.
       core.clock.soon(() => void this.goOn())
     }
@@ -117,7 +131,7 @@ export class Merges {
     this.progressMs = timeoutClock(core.clock).now()
     while (this.isDue(core.statusSnapshot()) && timeoutClock(core.clock).now() - this.progressMs < openPatienceMs) {
       let stop: Cancel = () => {}
-      // A write waits long for a connection to come back.
+      // Stop waiting when the quorum is lost, because a pending write would take long to fail.
       const interrupted = new Promise<void>(resolve => {
         stop = core.subscribe(statusSnapshot => this.isDue(statusSnapshot) || resolve())
       })
@@ -205,7 +219,10 @@ export class Merges {
     })
   }
 
-  /** In doubt, the merge waits. It asks again after its next attempt. */
+  /**
+   * Whether a draft that would free space waits behind the merge. False without an answer in time;
+   * the merge asks again after its next attempt.
+   */
   private async holdsUpDeletion(): Promise<boolean> {
     let isHeldUp = false
     const asking = async (): Promise<void> => {
@@ -263,7 +280,7 @@ export class Merges {
   }
 }
 
-/** The watermark tells what became of a commit, so any attempt may be repeated. */
+/** Whether an error is transient. An unknown outcome is, because the watermark prevents repeats. */
 const mayPass = (error: unknown): boolean =>
   isHarmonyError(error) &&
   (error.retryable || ['COMMIT_UNKNOWN', 'TIMEOUT', 'CONFLICT', 'SNAPSHOT_TOO_OLD'].includes(error.code))

@@ -1,8 +1,9 @@
 /**
- * Adds the timers and receipts of another history to a room.
+ * Merges the timers of another history into a room, without running one twice. A receipt
+ * (`timers/receipts.ts`) shows that a timer has run, until a newer one takes its slot.
  *
  * TIME8  A merge adds no timer that has run in the room, and removes one that has run in the other
- *       history. After a fork, a timer whose receipt may have been evicted is added as failed.
+ *        history. After a fork, a timer whose receipt may have been evicted is added as failed.
  */
 import { isInRange } from '../../../base/bytes.ts'
 import { unwrap } from '../../../base/errors.ts'
@@ -33,7 +34,8 @@ export const addTimerRow = (part: Part, row: Row, givesWay = false): Promise<boo
 async function addTimer(part: Part, { key, value, written }: Row): Promise<boolean> {
   const timer = decodeTimer(value)
   if (timer === undefined) return false
-  // Each forked device brings this timer, also after the room has cancelled it.
+  // Each forked device brings this timer, even after the room has cancelled it. The watermark lets
+  // only the first one add it.
   const watermark = watermarkRow(hexEncode(digestOf(timer.key)))
   const keys = [key, receiptRow(timer.key), watermark]
   const [present, receipt, isMerged] = await valuesOf<[TimerRow, Receipt, true]>(part, keys)

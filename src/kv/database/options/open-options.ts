@@ -37,7 +37,10 @@ export function leaseDriftMaxOf(leaseReads: OpenOptions['leaseReads']): number |
 const historyBytesDefault = 256 * 1024 * 1024
 const historyBytesMin = 1024 * 1024
 
-/** 0: no past versions. Undefined: as before. @throws HarmonyError VALIDATION. */
+/**
+ * The space for past versions. 0: none are kept. Undefined: the setting stays as it was.
+ * @throws HarmonyError VALIDATION.
+ */
 export function historyBytesOf(history: OpenOptions['history']): number | undefined {
   if (history === undefined) return undefined
   if (history === false) return 0
@@ -82,7 +85,7 @@ export function openOptions<C extends CollectionDefinitions, M>(
   if (hasTimerCode(options) && isGuest(cluster))
     throw invalid('a guest runs no jobs or actions; put them into the rules of its host')
   assertTimerCode(options)
-  // Neither `db.draft` nor the drafts of a hosted room need a function here.
+  // `mutators` turns drafts on. `db.draft` and hosted rooms need no functions, so it may be empty.
   const hasDrafts = flag(options.offline, 'offline') || (isGuest(cluster) && 'host' in cluster)
   if (options.mutators === undefined && hasDrafts) return { ...options, mutators: {} as Mutators<M, C> }
   return options
@@ -171,7 +174,7 @@ function assertGuest(cluster: GuestOptions | HostedOptions): void {
 function assertHosted(cluster: HostedOptions): void {
   const { host, room, token, create } = optionsOf(cluster, hostedNames, 'cluster')
   if (typeof host !== 'string') throw invalid(`host must be an address as a string, not ${shown(host)}`)
-  // URLs resolve dots, and cannot have half a character.
+  // The name becomes part of a URL, which would resolve `.` and `..`, and has no lone surrogates.
   if (typeof room !== 'string' || /^\.{0,2}$|\p{Cs}/u.test(room))
     throw invalid(`room must be the name of a room of the host, not ${shown(room)}`)
   if (token !== undefined && token !== null && typeof token !== 'function' && typeof token !== 'string')

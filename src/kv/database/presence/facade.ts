@@ -1,6 +1,7 @@
 /**
- * `db.presence`. It checks each call at once. The part that talks to the hub (`tab.ts`) is loaded
- * with the first call, so a page that has none loads and sends nothing.
+ * `db.presence`: which tabs are online, each with a small state, and short messages between them.
+ * Nothing of it is stored. This file validates each call at once. The part that talks to the peer
+ * (`tab.ts`) is loaded with the first call, so a page without presence loads and sends nothing.
  */
 
 import type { Live } from '../../../api/live-types.ts'
@@ -108,7 +109,7 @@ export class PresenceFacade extends Handle implements Presence {
     return undefined
   }
 
-  /** The list loses its value. */
+  /** Fails the live list of tabs with this error. */
   deny(error: unknown): void {
     const { result, core } = this.own
     if (result.fail(error)) tellListeners([result], core.clock)

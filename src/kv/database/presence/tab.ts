@@ -1,9 +1,16 @@
 /**
- * One tab's end of presence: it tells the hub of its core what the tab has set and sent, listens
- * for news, and keeps the live list. It is the same over every kind of core.
+ * One tab's end of presence. Its core has a *hub*, which exchanges presence with the other tabs and
+ * peers. The tab runs two loops against the hub, the same over every kind of core:
  *
- * PRESENCE8  Whole news mean that the hub may not know this tab, so the tab says its state again.
- *       That brings it back after every kind of interruption.
+ * - `say` sends the tab's state and messages, one request at a time, at most every `sayEveryMs`.
+ * - `listen` is a long poll. Its answer has the *news*: changes since the last answer, or the whole
+ *   list. They update the roster, from which the live list is made.
+ *
+ * The phase is `new` until the first whole list, a lost link or a timeout, so that the app does not
+ * see an empty list first. It is then `open`, and shows the list, until it is `closed`.
+ *
+ * PRESENCE8  A whole list means that the hub may not know this tab, so the tab sends its state
+ *            again. That brings it back after every kind of interruption.
  */
 
 import type { PresenceEntry } from '../../../api/presence-types.ts'
@@ -56,7 +63,7 @@ export interface TabOwner {
 }
 
 const retryPolicy = { minMs: 100, maxMs: 3_000 }
-/** A message that could not leave within this time is no news any more. */
+/** A message that could not be sent within this time is dropped as stale. */
 const staleMs = 5_000
 const sayBytesMax = 4 * presenceBytesMax
 
@@ -73,7 +80,7 @@ export class PresenceTab {
   private who: Uint8Array
   private serial = 0
   private listens = 0
-  /** The number of the last `listen` whose answer is in the roster. 0: it needs whole news. */
+  /** The number of the last `listen` whose answer is in the roster. 0: it needs the whole list. */
   private heard = 0
   /** `new`: the list is not shown yet, because the first answer is near. */
   private phase: 'new' | 'open' | 'closed' = 'new'
@@ -140,7 +147,8 @@ export class PresenceTab {
       if (this.phase === 'closed') return
       const say = this.nextSay(false)
       this.ask(say).then(rest, error => {
-        // Whole news follow a failure of the link, and repeat the state. A limit causes none.
+        // After a failed link, the whole list arrives, and the state is sent again (PRESENCE8).
+        // After a rate limit it does not, so the state is retried here.
         if (say.serial === 0 || !isHarmonyError(error, 'TIMEOUT')) return rest()
         this.isStateDue = true
         this.after('say', retryPolicy.minMs, rest)

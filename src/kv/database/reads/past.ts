@@ -33,7 +33,7 @@ export async function* changesOf<V>(
       if (signal?.aborted === true) throw aborted(signal, false)
     }
     done = part.done
-    // What is older than the last version has not changed since.
+    // Older changes are immutable, so the further parts need no quorum.
     consistency = 'local'
   }
   return undefined

@@ -1,7 +1,7 @@
 /**
- * Reads of keys and ranges for the database (`database.ts`), snapshots (`snapshot.ts`) and
- * transactions (`transaction/transaction.ts`). Each of them has a reader, and is the source that it
- * reads from. All arguments are checked here before the source is called.
+ * `get`, `getEntry`, `getMany` and `scan`, implemented once for the database, snapshots and
+ * transactions. The reader validates the arguments, encodes the keys, and decodes the results. The
+ * three differ only in where the bytes come from, so each is a `ReadSource`.
  */
 
 import type { LockOption } from '../../../api/lock-option.ts'
@@ -39,7 +39,7 @@ import type { CorePage, CoreReadOptions, CoreScan, CoreSnapshot, Data } from '..
 import { onlyOf } from '../../rows/own-row.ts'
 import { unlessAborted } from '../abort.ts'
 import { Handle } from '../handle.ts'
-import { noteCallback, optionsIn, type Warned, warnOnce } from '../ignored-arguments.ts'
+import { optionsIn, type Warned, warnOfCallback, warnOnce } from '../ignored-arguments.ts'
 import { PagedScan, type ScanRequest } from './scan.ts'
 
 /** Lets reads use the data of this device while there is no quorum (`OpenOptions.offline`). */
@@ -48,7 +48,7 @@ export interface ReadFallback {
   optionsOf(read: CoreReadOptions): CoreReadOptions
   /**
    * Runs a read with these options, and again with local ones if it may fall back and has to.
-   * @param discard Gets an answer that has come second.
+   * @param discard Gets the slower answer if both arrive, for example to release a snapshot.
    */
   read<O extends CoreReadOptions, T>(
     options: O,
@@ -57,7 +57,7 @@ export interface ReadFallback {
   ): T | Promise<T>
 }
 
-/** Runs a read that a source does not see as one call. `options` are from `reading`. */
+/** Runs a read through the source's fallback, if it has one. `options` are from `reading`. */
 export const readFrom = <O extends CoreReadOptions, T>(
   { fallback }: Pick<ReadSource, 'fallback'>,
   options: O,
@@ -70,12 +70,12 @@ export const readFrom = <O extends CoreReadOptions, T>(
  * available at once.
  */
 export interface ReadSource extends Warned {
-  /** Whether its pages come from this realm, as its core made them. */
+  /** Whether its core runs in this thread, so that results are not cloned on their way here. */
   readonly isDirect?: boolean
   readonly hasLoaded?: Data['hasLoaded']
   readonly isPartial?: CoreSnapshot['isPartial']
   readonly fallback?: ReadFallback | undefined
-  /** For a source that must not wait for a script. The read goes no further. */
+  /** Set if a read must not wait for a script to load, as in a live result. It fails the read. */
   readonly lackScript?: ((loading: Promise<unknown>) => Promise<never>) | undefined
   /** The error for all further reads; undefined while reads are possible. */
   ended(): HarmonyError | undefined
@@ -157,7 +157,7 @@ export class EntriesReader implements Reader {
    *   SNAPSHOT_TOO_OLD (the iteration is too slow, or the cursor too old), ABORTED, CLOSED.
    */
   scan<V = unknown>(range?: Range, options?: ScanOptions): Scan<V> {
-    noteCallback(this.source, 'scan', range, options)
+    warnOfCallback(this.source, 'scan', range, options)
     const cursor = typeof options?.cursor === 'string' ? options.cursor : ''
     let lock: LockMode | undefined
     let pageOf: ReadSource['pageOf'] = (request, lock) => this.source.pageOf(request, lock)
@@ -202,7 +202,7 @@ export class EntriesReader implements Reader {
     const checked = { given, read, signal: signalOf(given), lock: this.lockOf(given) }
     if (this.noConsistency !== undefined && (consistency !== undefined || maxStalenessMs !== undefined))
       throw invalid(this.noConsistency)
-    // Whoever asks for `linearizable` gets what any bound would give.
+    // A linearizable read satisfies any bound on staleness, so it gets no warning.
     if (maxStalenessMs !== undefined && consistency !== 'bounded' && consistency !== 'linearizable')
       warnOnce(this.source, "maxStalenessMs is ignored without consistency: 'bounded'")
     return checked

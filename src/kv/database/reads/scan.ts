@@ -23,8 +23,8 @@ import type { CorePage, CoreScan } from '../../ports/ports.ts'
 import { Handle } from '../handle.ts'
 
 /**
- * Iterating over pages costs a tenth of an async generator over single entries. Decoding a page of
- * this size takes much less than a frame.
+ * The entries in one page. Iterating over pages costs a tenth of an async generator over single
+ * entries, and decoding one of this size takes much less than a frame.
  */
 export const pageEntries = 256
 const cursorFormat = 1

@@ -1,4 +1,7 @@
-/** `Database.snapshot()`: reads one state until it is closed. */
+/**
+ * `Database.snapshot()` and `Database.at()`: a read-only view of one version of the data. The core
+ * retains a snapshot under a name, which each read passes, until it is closed or expires.
+ */
 
 import type { CollectionReaders, NoNames } from '../../../api/collection-types.ts'
 import type { Snapshot } from '../../../api/types.ts'

@@ -265,7 +265,9 @@ function decodeDate(content: unknown): Result<unknown> {
   )
 }
 
-/** JavaScript takes 01/02/2026 for January, and 30 February for March. */
+/**
+ * Whether `Date` may misread the day: it takes 01/02/2026 for January, and 30 February for March.
+ */
 function isMisread(text: string): boolean {
   const [, first, second] = /^\s*(\d\d?)[-/.](\d\d?)[-/.]\d/.exec(text)?.map(Number) ?? []
   if (first !== undefined && first !== second && second! <= 12) return true
@@ -307,7 +309,10 @@ function decodeTyped(content: unknown): Result<unknown> {
     : malformed('$typed')
 }
 
-/** Undefined for what `encodeObject` does not make of a Blob. Earlier exports may have that. */
+/**
+ * Undefined unless the content has exactly the form that `encodeObject` gives a Blob. Older exports
+ * may have ordinary objects with this field name.
+ */
 function taggedBlobOf(tag: string, content: unknown): (BlobHead & { readonly bytes: unknown }) | undefined {
   if (typeof content !== 'object' || content === null) return undefined
   const { type, bytes, name, lastModified } = content as Readonly<Record<string, unknown>>
@@ -322,7 +327,7 @@ function pairsOf(content: unknown): [unknown, unknown][] | undefined {
   return content.every(pair => Array.isArray(pair) && pair.length === 2) ? content : undefined
 }
 
-/** Undefined for what `encodeObject` does not make of an array. */
+/** Undefined unless the content has exactly the form that `encodeObject` gives such an array. */
 function namedArrayOf(
   content: unknown,
 ): { readonly items: unknown[]; readonly named: [string, unknown][] } | undefined {

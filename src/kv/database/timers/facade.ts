@@ -1,4 +1,7 @@
-/** `Database.timers`: lists, retries, deletes and pauses timers. It needs no code of jobs. */
+/**
+ * `Database.timers`: lists, retries, deletes and pauses timers. Timers are rows of the database, so
+ * any peer can do that, even one without the code of the jobs.
+ */
 
 import type { Timer, TimerFilter, Timers } from '../../../api/timer-types.ts'
 import { encodeValue } from '../../encoding/value-encode.ts'

@@ -1,6 +1,7 @@
 /**
- * A receipt records that a timer has finished, or that a host has run a guest's draft. Receipts are
- * a hash table of fixed size in which the newer entry wins. So they need no reads and no sweeps.
+ * A receipt records that a timer has finished, or that a host has run a guest's draft. A merge of
+ * two histories uses them to avoid running a timer twice. Receipts form a hash table of fixed size
+ * in which the newer entry wins. So writing one needs no read, and none is ever cleaned up.
  *
  *   60 000b 02 | u16 slot   a `Receipt`, as an encoded value
  *
@@ -24,7 +25,7 @@ export interface Receipt {
 
 export const digestOf = (text: string): Uint8Array => sha256(encodeText(text)).slice(0, 16)
 
-/** One of 4,096. */
+/** The key of the row for this receipt, which is one of 4,096 slots. */
 export function receiptRow(key: string): Uint8Array {
   const [high, low] = digestOf(key)
   return Uint8Array.of(...receiptRows.from!, high! & 0x0f, low!)
@@ -37,7 +38,8 @@ export const receiptOf = ({ id, key }: { readonly id: string; readonly key: stri
 })
 
 /**
- * TIME7. Returns `TransactionDefaults.timerKey` for one run.
+ * Returns `TransactionDefaults.timerKey` for one run. It derives each key from the origin and the
+ * timer's content, so another run of the same origin gets the same keys (TIME7).
  * @param origin Identifies the draft or the job.
  */
 export function timerKeys(origin: string): (timer: Uint8Array) => string {

@@ -18,7 +18,7 @@ import { type TimerRow, timerRow } from '../../rows/timer-rows.ts'
 import type { TransactionDefaults } from '../transaction/defaults.ts'
 
 const textLengthMax = 256
-/** A runner reads all timers when it starts. */
+/** Kept small, because the peer that runs timers reads all of them when it starts. */
 const argsBytesMax = 256 * 1024
 /** The range of a `Date`. */
 const timeMsMax = 8.64e15
@@ -34,7 +34,7 @@ export class Scheduler {
   private readonly core: Data
   private readonly random: Random | undefined
   private readonly isPreview: boolean
-  private drawn = 0
+  private generated = 0
 
   /** @param isPreview Its transactions only show what drafts would write. */
   constructor(core: Data, random: Random | undefined, isPreview: boolean) {
@@ -61,7 +61,7 @@ export class Scheduler {
       const message = `the arguments of a timer take at most ${argsBytesMax} bytes; store the data under a key, and pass that`
       throw new HarmonyError('TOO_LARGE', message)
     }
-    // It does not count towards the limit.
+    // `share` is not the app's data, so it does not count towards the limit above.
     const share = defaults.timerShare
     if (!this.isPreview) write(share === undefined ? op : { ...op, value: encodeWithGaps({ ...row, share }, 'timer') })
     return id
@@ -78,7 +78,7 @@ export class Scheduler {
     const { core, random } = this
     // Tools have no source of randomness. The id of their peer is random.
     if (random === undefined)
-      return `${core.statusSnapshot().cluster.self}-${Math.floor(core.clock.wall()).toString(36)}-${this.drawn++}`
+      return `${core.statusSnapshot().cluster.self}-${Math.floor(core.clock.wall()).toString(36)}-${this.generated++}`
     const bytes = new Uint8Array(16)
     random.fill(bytes)
     return hexEncode(bytes)

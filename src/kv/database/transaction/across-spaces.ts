@@ -1,15 +1,15 @@
 /**
- * The commit of a transaction that has touched several spaces. Between spaces there is no common
- * state to read, so these transactions are checked at the end, whatever they did:
+ * The commit of a transaction that has touched several spaces. Each space is a Raft group of its
+ * own, so no snapshot covers two of them, and reads in two spaces may be inconsistent. They are
+ * therefore validated at the end, even if the transaction has written nothing:
  *
- * - With writes, every space validates what was read there
- *   (`cluster/spaces/coordinator-driver.ts`).
- * - Without writes, each space is asked, after the last read, whether everything that was read is
- *   still current. So there was one moment at which all of it was. Where others write all the time
- *   there is no such moment, so the next attempt makes one (`CrossSpace.moment`) and reads that.
+ * - With writes, the spaces run two-phase commit (`engine/two-phase-commit/`), and each validates
+ *   what was read there. If only one space is involved after all, an ordinary write is enough.
+ * - Without writes, each space is asked, after the last read, whether its reads are still current.
+ *   If so, there was a moment at which all were. Under constant writes this keeps failing, so a
+ *   later attempt makes writers wait, and takes snapshots of one *moment* (`CrossSpace.moment`).
  *
- * At the level `snapshot` everything that was read is checked, too: a snapshot of several spaces
- * cannot be taken. At `read-committed` nothing is.
+ * The level `snapshot` validates all reads here, too. `read-committed` validates only locked ones.
  */
 
 import type { AbortSignalLike, Committed, Isolation } from '../../../api/types.ts'
@@ -76,15 +76,16 @@ export async function commitAcross(
 }
 
 /**
+ * Validates the reads of a transaction that commits no writes.
  * @param read All that was read in these spaces.
- * @throws CONFLICT if that may never have been there at one moment.
+ * @throws CONFLICT if they may not all have been true at one moment.
  */
 export async function assertOneMoment(
   done: readonly DonePart[],
   read: readonly CorePart[],
   { isolation, timeoutMs }: Omit<AcrossOptions, 'idempotencyKey'>,
 ): Promise<void> {
-  // One space alone showed one state, unless a newer one has replaced it.
+  // Reads in a single space come from one snapshot, unless that was renewed.
   const isOneState = read.length < 2 && !done.some(({ reads }) => reads.isRenewed)
   if (isOneState || isolation === 'read-committed' || done.every(({ reads }) => reads.isOfMoment)) return
   if (await asPeer<CrossSpace>(done[0]!.ref.database, 'use spaces').areCurrent(read, timeoutMs)) return
@@ -132,7 +133,7 @@ export async function momentOf(
   try {
     return await unlessAborted(taking, signal, false)
   } catch (error) {
-    // The caller has given up, so nothing else would release what is still taken.
+    // The caller has given up, so nothing else would release snapshots that arrive later.
     const release = (taken: readonly SpaceSnapshot[]): void => {
       for (const { ref, state } of taken) ref.core.release(state.name)
     }
@@ -156,7 +157,7 @@ async function takeMoment(refs: readonly SpaceRef[], deadlineMs: number): Promis
   })
 }
 
-/** Releases the state that was read, as an ordinary commit does. */
+/** The writes and conditions for one space. Releases its snapshot, as an ordinary commit does. */
 function partOf(done: DonePart): CorePart {
   const part = conditionsOf(done)
   done.reads.release()

@@ -1,6 +1,6 @@
 /**
- * What an attempt of a transaction is created with: options of the caller, its number and deadline,
- * and what it shares with others.
+ * The arguments of one attempt of a transaction: the caller's options, the attempt's number and
+ * deadline, and the dependencies that all attempts in a space share.
  */
 
 import type { AbortSignalLike, Isolation } from '../../../api/types.ts'
@@ -32,11 +32,14 @@ export interface AttemptOptions {
 
 export interface Attempt {
   readonly number: number
-  /** From the previous attempt; 0 in the first one. */
+  /**
+   * The transaction's age in lock tables. A retry keeps that of the previous attempt, so that it
+   * does not lose every deadlock. 0: it has had no lock yet.
+   */
   readonly startOrder: number
   /** For all attempts of a transaction together, in the time of `timeoutClock`. */
   readonly deadlineMs: number
-  /** States of one moment, which the transaction reads (`across-spaces.ts`). */
+  /** If set, it reads these snapshots, which were all taken at one moment (`across-spaces.ts`). */
   readonly moment?: readonly SpaceSnapshot[] | undefined
 }
 
@@ -45,7 +48,7 @@ export interface SpaceSnapshot {
   readonly state: CoreSnapshot
 }
 
-/** Shared by all transactions of a database. */
+/** Shared by all transactions that start in one space. */
 export interface AttemptDeps {
   readonly core: Data
   readonly deadlines: Deadlines
@@ -53,6 +56,9 @@ export interface AttemptDeps {
   readonly home: object
   /** The error for all further calls; undefined while the database is open. */
   ended(): HarmonyError | undefined
-  /** @param gaveWay It did not try to commit (`contended-keys.ts`). */
+  /**
+   * Called once when an attempt ends.
+   * @param gaveWay It did not try to commit, because another had the turn (`contended-keys.ts`).
+   */
   onOver(isCommitted: boolean, gaveWay: boolean): void
 }

@@ -1,4 +1,7 @@
-/** The caller that a transaction runs for. Most are a peer's own, and store nothing for it. */
+/**
+ * The user for whom a transaction runs, as `tx.who` shows it. A host sets it for a user's call.
+ * Most transactions are a peer's own, and get the default without storing anything.
+ */
 import type { Transaction, Who } from '../../../api/types.ts'
 
 const member: Who = Object.freeze({ id: 'member', claims: Object.freeze({}) })

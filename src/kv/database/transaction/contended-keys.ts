@@ -1,22 +1,38 @@
 /**
- * Turns for transactions of one space that keep changing the same keys. An optimistic transaction
- * finds out only when it commits that another one was first. Where that happens often, one that has
- * lost waits for its turn instead of losing again: no other transaction of this process that has a
- * turn changes its keys meanwhile, and those that are about to commit without one give way.
+ * Contention control: transactions of this process queue for hot keys, instead of conflicting.
+ *
+ * Optimistic transactions waste work on a hot key. If 100 of them increment one counter at once,
+ * one commits and 99 run again, then 98, and so on. So while conflicts are frequent, a transaction
+ * that has lost waits for a *turn*: an advisory, local lock on the keys of its last attempt, shared
+ * for those that it read, and exclusive for those that it wrote. A transaction that is about to
+ * commit takes a turn, too, and gives way if it cannot have one at once.
+ *
+ * The phases of a turn:
+ *
+ *   running     the function runs. The turn ends if that takes more than `turnMsMax`
+ *   suspended   the first read waits for other peers; afterwards it is `running` again
+ *   committing  the commit is under way
+ *   over        the keys are free for the next in the queue
+ *
+ * Only `running` has a time limit, because on a far link each round trip is longer than that.
  *
  * Turns only save work. Correctness never depends on them, because each commit is validated, and
- * other peers do not know them. So nothing waits long: a turn ends if its function takes more than
- * `turnMsMax`. The round trips of its first read and of its commit do not count, because on a far
- * link each is longer than that. A transaction commits without a turn if its queue has stood still
- * for `stillMsMax`, for example behind a slow commit, or before its own time runs out.
+ * other peers do not know them. So nothing waits long: a transaction goes on without a turn if its
+ * queue has stood still for `stillMsMax`, for example behind a slow commit, or before its own time
+ * runs out.
  */
 import type { Clock } from '../../../platform.ts'
 import { Deadlines, type Expiring } from './deadlines.ts'
 
 const turnMsMax = 50
-/** A queue that moves is worth a longer wait: where most of it gives up, most lose again. */
+/**
+ * A waiter gives up if its queue has not moved for this long. In a queue that moves it waits
+ * longer, because if most waiters gave up, they would conflict again.
+ */
 const stillMsMax = 1000
-/** Turns are given to those that can have them at once. After this time, nothing overtakes. */
+/**
+ * Later waiters whose keys are free may overtake a waiter, but only until it has waited this long.
+ */
 const overtakenMsMax = 20
 
 /** A key that a transaction has read or written. */
@@ -77,16 +93,14 @@ export class ContendedKeys {
   private readonly deadlines: Deadlines
   private readonly taken = new Uses()
   private waiting: Waiting[] = []
-  private isLooking = false
+  private isGrantDue = false
 
   constructor(clock: Pick<Clock, 'now' | 'after'>) {
     this.clock = clock
     this.deadlines = new Deadlines(clock)
   }
 
-  /**
-   * A turn for a commit that begins now. It lasts until `leave`. Undefined: it would have to wait.
-   */
+  /** Takes a turn for a commit that begins now, until `leave`. Undefined if the keys are taken. */
   takeNow(keys: readonly Touched[]): Turn | undefined {
     return this.taken.allow(keys) ? this.given(keys, 'committing') : undefined
   }
@@ -98,7 +112,7 @@ export class ContendedKeys {
   take(keys: readonly Touched[], leftMs = stillMsMax): Promise<Turn | undefined> {
     return new Promise(resolve => {
       const sinceMs = this.clock.now()
-      // A long wait leaves half of the time for attempts without a turn.
+      // The wait leaves time for attempts without a turn.
       const waitMs = keys.some(({ isRange }) => isRange)
         ? leftMs / 4
         : Math.max(leftMs / 2, Math.min(stillMsMax, leftMs))
@@ -120,11 +134,11 @@ export class ContendedKeys {
       }
       this.waiting.push(waiting)
       this.deadlines.add(waiting)
-      this.look()
+      this.grantSoon()
     })
   }
 
-  /** The function waits for other peers. Its time begins anew when that wait has ended. */
+  /** Stops the turn's timer while the function waits for other peers, and then restarts it. */
   suspend(turn: Turn, wait: Promise<unknown>): void {
     if (turn.phase !== 'running') return
     turn.phase = 'suspended'
@@ -151,12 +165,13 @@ export class ContendedKeys {
     turn.phase = 'over'
     this.deadlines.delete(turn)
     this.taken.remove(turn.keys)
-    this.look()
+    this.grantSoon()
   }
 
   /**
-   * The function of this turn has written nothing, as when all seats are taken. Those that wait for
-   * its ranges will likely only read, too, which they can do at the same time.
+   * Lets all waiters for this turn's ranges go on without a turn. Its function has written nothing,
+   * as when a booking finds all seats taken. So they will likely only read, too, and can do that at
+   * the same time.
    */
   releaseRanges({ keys }: Turn): void {
     const ends = new Set(keys.filter(({ isRange }) => isRange).map(({ key }) => key))
@@ -176,17 +191,17 @@ export class ContendedKeys {
     return turn
   }
 
-  /** Looks once for all transactions that end together, as those of one log entry do. */
-  private look(): void {
-    if (this.isLooking) return
-    this.isLooking = true
+  /** Schedules one pass over the queue for all turns that end together, as in one log entry. */
+  private grantSoon(): void {
+    if (this.isGrantDue) return
+    this.isGrantDue = true
     void Promise.resolve().then(() => {
-      this.isLooking = false
-      this.give()
+      this.isGrantDue = false
+      this.grant()
     })
   }
 
-  private give(): void {
+  private grant(): void {
     if (this.waiting.length === 0) return
     const nowMs = this.clock.now()
     const [reserved, moved] = [new Uses(), new Uses()]

@@ -1,10 +1,13 @@
 /**
- * Transactions that write into a range which they have scanned conflict without a common key. So
- * for their turns, each end of that range counts as a written key. One end is not enough, because
- * a limit moves either of them. Disjoint ranges have neither the same start nor the same end.
+ * Extends the turns of `contended-keys.ts` to ranges.
  *
- * Only a transaction that has lost waits for a range. A first attempt never gives way over one: the
- * function that has the turn may be awaiting it.
+ * Two transactions that each scan a range and insert into it conflict, although they have no key in
+ * common. So both ends of such a range count as written keys, for which they queue. One end would
+ * not be enough, because the limit of a scan moves one of them. Disjoint ranges have neither the
+ * same start nor the same end, so they do not delay each other.
+ *
+ * Only a transaction that has lost waits for a range. A first attempt never gives way over one,
+ * because the function that has the turn may be awaiting it.
  */
 import type { ByteRange } from '../../../base/bytes.ts'
 import { keyText } from '../../../base/key-map.ts'

@@ -1,7 +1,7 @@
 /**
- * One timer for the deadlines of all open transactions. Nearly all of them end in time, so a timer
- * for each would cost more than it is worth. They are kept in an array instead of a set, for the
- * reason given in `base/serial-window.ts`.
+ * One timer for many deadlines, such as those of all open transactions. Nearly all of them end in
+ * time, so a timer for each would cost more than it is worth. Each item knows its position in an
+ * array, so adding and deleting take constant time without a `Set` (see `base/serial-window.ts`).
  */
 
 import { assert } from '../../../base/assert.ts'

@@ -1,6 +1,10 @@
 /**
- * What schemas have filled into the documents of a transaction, such as random ids. Another run of
- * the same function gets the same values (`collections/schema/defaults.ts`).
+ * Remembers the default values that schemas have filled into a transaction's documents, such as
+ * random ids. A retry of the function gets the same values, so that an id which the app has already
+ * seen stays valid (`collections/schema/defaults.ts`). The writes of two runs are matched by
+ * checksums of their inputs.
+ *
+ * The same object carries the hooks through which drafts and hosts observe a transaction.
  */
 
 /** Names of fields and positions in lists, from the document down. */
@@ -51,7 +55,7 @@ export interface FilledDefaults extends Write {
   readonly key?: unknown
   /** In a draft: the random ids among the values. */
   readonly ids?: readonly GeneratedId[] | undefined
-  /** If the seed of its key is a position: `parts`, as the schema has put those fields out. */
+  /** If the seed of its id is a position: like `parts`, but computed from the schema's output. */
   readonly shown?: readonly number[] | undefined
 }
 
@@ -77,14 +81,21 @@ export interface DraftWrite {
    * Returns what replaces a random id, if page and host can derive it.
    * @param place Tells it from the other ids of the draft. Undefined for the id of the document.
    */
-  derive(drawn: unknown, place: string | undefined, inherited: Seed | undefined): Omit<GeneratedId, 'path'> | undefined
+  derive(
+    generated: unknown,
+    place: string | undefined,
+    inherited: Seed | undefined,
+  ): Omit<GeneratedId, 'path'> | undefined
 }
 
-/** Finds the values that a run of a mutator loses, although its author has declared them (D29). */
+/**
+ * The page that made a draft, its author, may have another schema than the code that runs it. This
+ * finds the values that the run would lose, although the author has declared them (D29).
+ */
 export interface AuthorCheck {
-  /** Sees each input with the document that it becomes, and the one that this replaces. */
+  /** Called for each write with its input, the resulting document, and the one it replaces. */
   onWrite(collection: string, given: unknown, document: unknown, stored?: unknown): void
-  /** Sees a field for which a call fails, because this schema lacks it. */
+  /** Called when a call fails because the schema here lacks this field. */
   onUndeclared(collection: string, place: readonly string[]): void
   /** Whether the author's schema has a lower version. */
   isOlder(collection: string): boolean
@@ -113,11 +124,12 @@ export class TransactionDefaults {
   /** Called for the document of each insert and put. */
   onInsert: ((insert: Insert, wasAbsent: boolean) => void) | undefined
   /**
-   * Sees each query, write by query and total of a server function (U17, U22). It may throw, or
-   * return a failure in the place of the lookup.
+   * Called for each query, write by query and total of a server function, so that the host can
+   * refuse one with an undefined condition (U17, U22). It may throw, or return a failure in place
+   * of the lookup.
    */
   declare onLookup: ((collection: LookedUp, lookup: Lookup) => Promise<never> | undefined) | undefined
-  /** Sees the range of each scan of a server function (U22). It may throw. */
+  /** Likewise for the range of each scan (U22). It may throw. */
   declare onScan: ((range: unknown) => void) | undefined
   /** Set if a page with other schemas may have called the function. */
   author: AuthorCheck | undefined
@@ -126,12 +138,12 @@ export class TransactionDefaults {
   /** As `TimerRow.share`. */
   timerShare: number | undefined
   private readonly claimed = new Set<FilledDefaults>()
-  /** `earlier` by each of `names`. */
+  /** Indexes of `earlier`, one for each of the groupings in `names`. */
   private groups: Partial<Record<keyof typeof names, Map<string, FilledDefaults[]>>> = {}
   /** Most transactions run once, so the records are made on demand. */
   private readonly notes: (() => FilledDefaults | undefined)[] = []
 
-  /** The `earlier` of the next run. It includes those that this run has not reached. */
+  /** The defaults that the next run inherits, including earlier ones that this run has not used. */
   made(): FilledDefaults[] {
     return [...this.notes.flatMap(note => note() ?? []), ...this.earlier.filter(one => !this.claimed.has(one))]
   }
@@ -149,9 +161,11 @@ export class TransactionDefaults {
   }
 
   /**
-   * The next earlier write with this input, or else with these texts, or else the only one of its
-   * group. A draft checks that after its run, because its ids have been shown (D22).
-   * @param instead Decides if no input is equal.
+   * Finds the write of the earlier run that corresponds to this one, and marks it as used. That is
+   * the next one with the same input, or else with the same text fields, or else with the same id.
+   * Without an id, the only such write to the collection matches. Drafts need a stricter match,
+   * because their ids have been shown (`pairing.ts`).
+   * @param instead Replaces the guesses if no input is equal.
    */
   claim(write: Write, instead?: () => FilledDefaults | undefined): FilledDefaults | undefined {
     const group = (by: keyof typeof names): FilledDefaults[] => {

@@ -1,6 +1,10 @@
 /**
- * Notices inner writes: those that the function of a transaction, its body, makes through the
- * database instead of `tx`. They commit by themselves, at each attempt.
+ * Detects a common mistake: the function of a transaction writes through `db` instead of `tx`.
+ *
+ * Such an *inner write* commits by itself, at each attempt. If it changes a key that the
+ * transaction has read, every attempt conflicts. So a run of the function (a `Body`) gets an async
+ * context, by which its calls of the database are recognised. The developer gets a warning, and the
+ * retry loop stops early with an error that names the cause.
  *
  * INNER1  A write is inner only if it is called in the async context of a body of the same
  *         database, while that body runs. The first one is reported.
@@ -34,7 +38,7 @@ export interface InnerChange {
 interface Watcher {
   /** Undefined after the first report. */
   warn: ((message: string) => void) | undefined
-  /** By the text of the function, because each call passes another closure. */
+  /** The watched runs of this period, by the function's source: each call passes a new closure. */
   readonly runs: Map<string, number>
   periodEndMs: number
 }
@@ -42,7 +46,7 @@ interface Watcher {
 const watchers = new WeakMap<object, Watcher>()
 const watcherOf = (core: Data): Watcher | undefined => watchers.get((core.context.database ?? core).context)
 
-/** For the databases of an app. Internal ones are not watched. */
+/** Turns the detection on. Only the databases that an app opens have it, not internal ones. */
 export function watchInnerWrites(database: Data, warn: (message: string) => void): void {
   watchers.set(database.context, { warn, runs: new Map(), periodEndMs: 0 })
 }
@@ -52,7 +56,7 @@ export class Body {
   readonly watcher: Watcher
   /** The body that has started this transaction, perhaps of another database. */
   outer = currentScope() as Body | undefined
-  /** By space and key. */
+  /** What its inner writes have changed, by space and key. */
   readonly changes = new Map<string, Map<string, InnerChange>>()
   private release: (() => void) | undefined = retainScopes()
 
@@ -73,12 +77,12 @@ export class Body {
   end(): void {
     this.release?.()
     this.release = undefined
-    // Transactions that start each other from timers would form a chain without end.
+    // Otherwise, transactions that start each other from timers would retain an endless chain.
     this.outer = undefined
   }
 }
 
-/** Undefined if this run is not watched. One that `isSuspect` always is. */
+/** Starts to watch a run. Undefined if it is not in the sample, which `isSuspect` overrides. */
 export function beginBody(core: Data, fn: object, isSuspect: boolean): Body | undefined {
   const watcher = watcherOf(core)
   if (watcher === undefined) return undefined
@@ -126,7 +130,7 @@ export class InnerCall {
   }
 }
 
-/** INNER1. Undefined for nearly all calls. */
+/** Returns an `InnerCall` if the caller runs inside a body (INNER1). Nearly no call does. */
 export function innerCall(core: Data): InnerCall | undefined {
   for (let body = currentScope() as Body | undefined; body?.isRunning; body = body.outer)
     if (body.watcher === watcherOf(core)) return new InnerCall(body)
@@ -134,8 +138,9 @@ export function innerCall(core: Data): InnerCall | undefined {
 }
 
 /**
- * INNER2. Deleting an absent key changes nothing. All ranges share a name, because the bounds of a
- * scan with a limit move from one attempt to the next.
+ * Names the reads that these inner writes have outdated (INNER2). Deleting an absent key changes
+ * nothing. All ranges share a name, because the bounds of a scan with a limit move from one attempt
+ * to the next.
  */
 export function outdatedReads(
   { checks, ranges = [] }: Pick<CoreWrite, 'checks' | 'ranges'>,
@@ -156,7 +161,9 @@ export function outdatedReads(
 
 const ownConflicts = new WeakSet<object>()
 
-/** Unlike other conflicts, a job or a draft would meet this one again. */
+/**
+ * Whether a function has conflicted with its own inner write. Retrying its job or draft is useless.
+ */
 export const isOwnConflict = (error: unknown): error is HarmonyError => ownConflicts.has(error as object)
 
 export function ownConflict(cause: unknown): HarmonyError {

@@ -1,7 +1,8 @@
 /**
- * Reads of a transaction in one space that take locks first. After it has waited for a lock, the
- * transaction continues with the newest state, provided that everything it has read is unchanged
- * there.
+ * The reads of a transaction that take a lock first, in one space. The previous holder of the lock
+ * may have changed the key, so reading it from the old snapshot would only lead to a conflict.
+ * After it gets a lock, the transaction therefore moves to the newest snapshot, provided that
+ * everything it has read so far is unchanged there.
  */
 
 import type { Isolation } from '../../../api/types.ts'
@@ -10,7 +11,7 @@ import { keySpan, rangeSpan, type Span } from '../../../engine/locks/spans.ts'
 import type { PackedEntries } from '../../ports/entries.ts'
 import type { CoreOp, CorePage, CoreReadOptions, CoreScan } from '../../ports/ports.ts'
 import type { SpaceLocks } from './own-locks.ts'
-import type { WritesThen } from './own-writes.ts'
+import type { FrozenWrites } from './own-writes.ts'
 import type { TransactionReads } from './transaction-reads.ts'
 
 export class LockedReads {
@@ -36,7 +37,7 @@ export class LockedReads {
     return locking.then(() => this.reads.entriesOf(keys, options, true))
   }
 
-  pageOf(request: CoreScan, mode: LockMode, own: WritesThen | undefined): CorePage | Promise<CorePage> {
+  pageOf(request: CoreScan, mode: LockMode, own: FrozenWrites | undefined): CorePage | Promise<CorePage> {
     const locking = this.lock([rangeSpan(request.from, request.to)], mode, request)
     const read = (): CorePage | Promise<CorePage> => this.reads.pageOf(request, own)
     return locking === undefined ? read() : locking.then(read)

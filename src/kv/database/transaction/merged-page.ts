@@ -1,4 +1,7 @@
-/** Combines what a transaction has read with its own writes, which take precedence. */
+/**
+ * Read-your-writes: merges a transaction's buffered writes into the entries that it has read from
+ * its snapshot. A buffered put replaces or adds an entry, and a buffered delete hides one.
+ */
 
 import { assert } from '../../../base/assert.ts'
 import { type ByteRange, compareParts, keySuccessor } from '../../../base/bytes.ts'

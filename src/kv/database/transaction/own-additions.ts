@@ -1,6 +1,7 @@
 /**
- * Shows a transaction its own additions. The stored number is read and recorded as any other key,
- * so only a transaction that looks at a sum can conflict over it.
+ * Lets a transaction read the sums of its own additions (`tx.add`). An addition reads nothing, and
+ * so never conflicts. Reading the sum does read the stored number, and records it like any other
+ * key, so only a transaction that looks at a sum can conflict over it.
  */
 import { KeyMap } from '../../../base/key-map.ts'
 import type { Integer, KeyAdditions } from '../../../engine/raft-group/additions/addition.ts'
@@ -9,7 +10,7 @@ import type { CoreOp } from '../../ports/ports.ts'
 import { numberAt, opAfter } from '../writes/additions.ts'
 import { mergedEntries } from './merged-page.ts'
 
-/** Bounds refuse the commit, and not a read. @throws INVALID_VALUE */
+/** The sum as a put. Bounds are ignored: they fail the commit, not a read. @throws INVALID_VALUE */
 const shownOp = (number: Integer | undefined, additions: KeyAdditions): CoreOp =>
   opAfter(number, additions.map(one => ({ ...one, min: undefined, max: undefined })) as unknown as KeyAdditions)
 

@@ -1,11 +1,14 @@
-/** Reads of a transaction that meet its own writes, whose Blobs may not have been read yet. */
+/**
+ * Lets a transaction read back a Blob that it has just written. Reading a Blob is asynchronous, so
+ * the buffered value may still have a gap in place of its content (`encoding/blobs.ts`).
+ */
 import { equalBytes } from '../../../base/bytes.ts'
 import { filled, gapsIn } from '../../encoding/blobs.ts'
 import { EntryReader, type PackedEntries } from '../../ports/entries.ts'
 import type { CoreOp, CorePage } from '../../ports/ports.ts'
 
 /**
- * The read has copied these writes as they were at its call. This fills the gaps in the copies.
+ * Runs a read, which copies buffered values with their gaps, and then fills the gaps in the copies.
  * @param own The transaction's writes, as that read sees them.
  */
 export function withOwnBlobs<T extends PackedEntries | CorePage>(
@@ -18,7 +21,7 @@ export function withOwnBlobs<T extends PackedEntries | CorePage>(
     const found: PackedEntries | CorePage = await read()
     const reader = new EntryReader('entries' in found ? found.entries : found)
     while (reader.next()) {
-      // Without a value, it is the entry of a scan for keys.
+      // An empty value comes from a scan with `keysOnly`.
       if (!reader.present || reader.valueFrom === reader.valueTo) continue
       const op = unread.find(({ key }) => equalBytes(key, reader.key()))
       if (op === undefined) continue

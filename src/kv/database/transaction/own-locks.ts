@@ -1,8 +1,11 @@
 /**
- * The locks of one attempt of a transaction. Requests only locks that it does not have yet.
+ * The caller's side of locking: which locks one attempt of a transaction holds, so that it requests
+ * only the missing ones. The lock tables are at the leaders (`engine/locks/`). All locks are held
+ * until the attempt ends, as in strict two-phase locking.
  *
- * Each space has a lock table of its own. Before a transaction locks in a second space, it tells
- * the first one, which then prevents deadlocks that no single table can see (LOCK6).
+ * Each space has its own table, and no table can see a deadlock that runs through two. So before a
+ * transaction locks in a second space, it tells the first one, and both then prevent deadlocks by
+ * the age of transactions, with wound-wait (LOCK6).
  */
 
 import { assert } from '../../../base/assert.ts'
@@ -13,12 +16,12 @@ import type { Data, Locking } from '../../ports/ports.ts'
 import type { ReadingTransaction } from './transaction-reads.ts'
 
 export class OwnLocks {
-  /** The same in all attempts of the transaction. 0 until the first lock is granted. */
+  /** The transaction's age, which all its attempts share. 0 until the first lock is granted. */
   startOrder: number
   private readonly transaction: number
   private readonly policy: DeadlockPolicy
   private readonly owner: Pick<ReadingTransaction, 'end'>
-  /** The first one is that of the first lock. */
+  /** The spaces in which it has requested locks, in that order. */
   private readonly spaces: Locking[] = []
   private entering: Promise<void> = Promise.resolve()
 
@@ -39,7 +42,8 @@ export class OwnLocks {
     assert(!this.spaces.includes(space), 'LOCK6: a transaction enters a space once')
     this.spaces.push(space)
     const [first] = this.spaces as [Locking]
-    // The answer also brings the start order. A first lock may still be waited for.
+    // An empty request tells the first space. Its answer brings the start order, which is not known
+    // yet if the first lock is still waited for.
     if (this.spaces.length === 2) this.entering = this.request(first, [], 'shared', timeoutMs)
     return this.entering
   }

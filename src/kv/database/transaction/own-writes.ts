@@ -1,4 +1,9 @@
-/** The uncommitted writes of a transaction: the last one for each key, encoded, and additions. */
+/**
+ * The write buffer of a transaction in one space. It has the last put or delete of each key,
+ * already encoded, and the additions to numbers. Nothing leaves it before the commit. The
+ * transaction's own reads look here first, and the limits on the size of a commit are enforced
+ * here.
+ */
 
 import { compareBytes } from '../../../base/bytes.ts'
 import { HarmonyError } from '../../../base/errors.ts'
@@ -24,10 +29,10 @@ export interface OwnChange {
   readonly isEntry?: boolean
 }
 
-/** The writes of one moment, in key order. */
-export class WritesThen {
+/** An immutable copy of the buffer, in key order. A scan keeps the one that it has begun with. */
+export class FrozenWrites {
   private readonly sorted: readonly CoreOp[]
-  /** Of the other keys, in any order. */
+  /** The additions to keys that have no put or delete, in any order. */
   private readonly added: readonly KeyAdditions[]
 
   constructor(sorted: readonly CoreOp[], added: readonly KeyAdditions[] = []) {
@@ -54,29 +59,32 @@ export class WritesThen {
   }
 }
 
-const noWrites = new WritesThen([])
+const noWrites = new FrozenWrites([])
 
 export class OwnWrites {
   private readonly byKey = new KeyMap<CoreOp>()
   /** Keys that are again what they were before the transaction. Undefined until there is one. */
   private unchanged: KeyMap<boolean> | undefined
-  /** Those that came before any write of their key. Undefined until there is one. */
+  /** Additions that came before any put or delete of their key. Undefined until there is one. */
   private added: KeyMap<[Addition, ...Addition[]]> | undefined
   private addedCount = 0
-  /** The first addition to a written key that was refused. It refuses the commit, as others do. */
+  /**
+   * An addition to a buffered value is computed at once. If it fails, the error waits here for the
+   * commit, which is where all other additions fail.
+   */
   private refusal: AdditionError | undefined
   private bytes = 0
-  /** Whether one of them has had a Blob. */
+  /** Whether any buffered value has contained a Blob. */
   hasBlobs = false
-  /** Undefined until needed, and after each change. */
-  private present: WritesThen | undefined
+  /** The cached result of `now`. Each change clears it. */
+  private present: FrozenWrites | undefined
   /** Positions in `byKey`, in the order of their keys. Undefined until needed. */
   private order: readonly number[] | undefined
   /** The positions of index entries in `byKey`. Undefined until there is one. */
   private entries: number[] | undefined
   /** See `large-writes.ts`. Set it with `limitTo`. */
   limit: WriteLimit = 'large'
-  /** The keys of the largest write that was planned, even if it has not arrived here. */
+  /** The most keys that were passed to `plan`, even if that write never reached the buffer. */
   private plannedKeys = 0
 
   limitTo(limit: WriteLimit): void {
@@ -87,7 +95,11 @@ export class OwnWrites {
     return this.limit === 'small' ? batchOpsMax : commitKeysMax
   }
 
-  /** Refuses a write of so many keys before its plan is complete. @throws TOO_LARGE */
+  /**
+   * Announces a write of this many keys, so that one that cannot fit fails before it is computed in
+   * full.
+   * @throws TOO_LARGE
+   */
   plan(keys: number): void {
     if (keys > this.keysMax) throw this.tooManyEntries()
     this.plannedKeys = Math.max(this.plannedKeys, keys)
@@ -223,17 +235,19 @@ export class OwnWrites {
     return this.byKey.get(key)
   }
 
-  /** What there is now. Later writes do not change the result. */
-  get now(): WritesThen {
+  /** The present content of the buffer. Later writes do not change the result. */
+  get now(): FrozenWrites {
     if (this.size === 0) return noWrites
-    this.present ??= new WritesThen(
+    this.present ??= new FrozenWrites(
       this.sorted(),
       this.added?.values.flatMap(([{ key }]) => (this.get(key) === undefined ? [this.addedTo(key)!] : [])),
     )
     return this.present
   }
 
-  /** Merges the new keys in, because a transaction may scan after each of its writes. */
+  /**
+   * Sorts only the new keys and merges them in, because a transaction may scan after each write.
+   */
   private sorted(): CoreOp[] {
     const ops = this.byKey.values
     const compare = (a: number, b: number): number => compareBytes(ops[a]!.key, ops[b]!.key)
@@ -270,5 +284,5 @@ export const overLowerLimit = (): HarmonyError =>
     batchOpsMax,
   )
 
-/** The size of its data. */
+/** The size of an operation's key and value. */
 export const bytesOf = (op: CoreOp): number => op.key.length + (op.type === 'put' ? op.value.length : 0)

@@ -1,6 +1,8 @@
 /**
- * Which write of a draft's next run is the same as an earlier one, and inherits its ids. The new
- * elements of a list are paired in the same way.
+ * A draft runs several times, and the random ids of its documents must stay the same, because the
+ * app has shown them. This decides which write of a new run corresponds to which write of an
+ * earlier run, and inherits its ids. The new elements of a list are paired in the same way. A
+ * write's *group* is its collection and id, and its *texts* are its text fields.
  *
  * D22  A write inherits if its input is equal, duplicates in order. Otherwise it does if its texts
  *      are equal and no other write of its group has them in either run, or if it is alone in its
@@ -17,7 +19,7 @@ const byGroup = ({ group }: Pairable): string => group
 const byTexts = (one: Pairable): string => `${one.group} ${textsOf(one)}`
 const byInput = (one: Pairable): string => `${byTexts(one)} ${one.input}`
 
-/** Returns the earlier partner of each that has one. */
+/** Maps each write of `now` to its partner in `earlier`, if it has one. */
 export function paired<A extends Pairable, B extends Pairable>(earlier: readonly A[], now: readonly B[]): Map<B, A> {
   const pairs = new Map<B, A>()
   const taken = new Set<A>()

@@ -1,4 +1,8 @@
-/** `Database.prepared` and the options of `prepare`: validation before anything is sent. */
+/**
+ * `Database.prepared`: two-phase commit with the app as the coordinator. `tx.prepare` validates a
+ * transaction and stores it durably. Any peer can later commit it or roll it back by its id. This
+ * file checks the arguments of those calls, and passes them to the core.
+ */
 
 import type {
   Committed,

@@ -37,7 +37,7 @@ export class Presumption {
     this.attempt = attempt
   }
 
-  /** Takes the state of the attempt. */
+  /** Takes the snapshot of the attempt, without a read round if this peer leads and allows that. */
   snapshot(options: CoreReadOptions): CoreSnapshot | Promise<CoreSnapshot> {
     if (options.consistency !== 'linearizable') return this.core.snapshot(options)
     const taken = this.core.snapshot({ ...options, leadership: 'presume' })
@@ -47,7 +47,8 @@ export class Presumption {
   private taken(state: CoreSnapshot): CoreSnapshot {
     if (state.leadership === undefined) return state
     this.presumed = state
-    // PRESUME3. If the round fails, those who need it report that.
+    // PRESUME3. This timer fires only if the function yields to the event loop. If the round fails,
+    // a later caller of `confirm` gets the error.
     this.cancelRound = this.core.clock.after(0, () => this.confirm()?.catch(() => {}))
     return state
   }
@@ -66,9 +67,9 @@ export class Presumption {
   }
 
   /**
-   * Undefined if nothing was presumed.
-   * @throws CONFLICT (retryable) if the state may have lacked acknowledged writes; otherwise as a
-   *   linearizable read.
+   * Runs the read round, at most once. Undefined if nothing was presumed.
+   * @throws CONFLICT (retryable) if the snapshot may have lacked acknowledged writes; otherwise as
+   *   a linearizable read.
    */
   confirm(): Promise<void> | undefined {
     if (this.presumed !== undefined) this.round ??= this.runRound(this.presumed)

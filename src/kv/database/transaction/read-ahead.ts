@@ -1,6 +1,7 @@
 /**
- * Entries that a transaction has fetched for reads that it expects. They only take the place of a
- * message: each read still sees the transaction's own writes, and is recorded when it is made.
+ * A prefetch: entries that a transaction has fetched in one request, for reads that it expects to
+ * make. This only saves messages. Each later read still sees the transaction's own writes, and
+ * enters the read set only when it is made.
  */
 import { KeyMap } from '../../../base/key-map.ts'
 import { type EntryPacker, EntryReader, type PackedEntries } from '../../ports/entries.ts'
@@ -12,7 +13,9 @@ interface Found {
 }
 
 export class ReadAhead {
-  /** How often the transaction had replaced its state. The entries are of no use in a later one. */
+  /**
+   * Identifies the snapshot by the transaction's count of renewals. In a later one, this is stale.
+   */
   readonly renewals: number
   readonly bytes: Uint8Array
   /** Null: absent. */

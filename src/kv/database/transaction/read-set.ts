@@ -1,6 +1,10 @@
 /**
- * What a transaction has read, in the form in which its commit checks it: keys with their versions,
- * and ranges with the number of keys in them.
+ * The read set of a transaction, in the form in which its commit validates it.
+ *
+ * A key is recorded with its version, or 0 if it was absent. A scanned range is recorded with the
+ * number of its keys and the version of the snapshot. That detects phantoms without listing the
+ * keys: an insert or an update leaves a newer version in the range, and a deletion alone lowers the
+ * count.
  */
 import { HarmonyError } from '../../../base/errors.ts'
 import type { Timestamp } from '../../../base/ids.ts'
@@ -18,7 +22,7 @@ export class ReadSet {
   private readonly needed: RangeCheck[] = []
   private lockedKeys: Set<WriteCheck> | undefined
   private readonly readOnly: boolean
-  /** A read did not fit any more. */
+  /** A read has failed because the set was full. */
   hasRefused = false
 
   /** @param readOnly The transaction cannot write. */

@@ -1,6 +1,7 @@
 /**
- * What a transaction does in one space. Reads there see one state of that space, and their own
- * writes. `across-spaces.ts` commits all parts together.
+ * The `tx` object for one space: its `put`, `delete`, `add`, reads and collections. Each space that
+ * a transaction touches has such a part, with its own snapshot, read set and write buffer.
+ * `across-spaces.ts` commits several parts together.
  */
 
 import type { NoNames, TransactionCollections } from '../../../api/collection-types.ts'
@@ -13,7 +14,7 @@ import { encodeWithGaps } from '../../encoding/value-encode.ts'
 import { boundNames } from '../../options/option-names.ts'
 import { invalid, readDefaults } from '../../options/options.ts'
 import type { CoreOp, CoreReadOptions, CoreScan } from '../../ports/ports.ts'
-import { noteSurplus, optionsIn } from '../ignored-arguments.ts'
+import { optionsIn, warnOfSurplus } from '../ignored-arguments.ts'
 import type { TransactionAccess, TransactionDocuments } from '../layers/collection-layer.ts'
 import { ReadableSource, type ReadSource } from '../reads/reader.ts'
 import type { SpaceRef } from '../space-ref.ts'
@@ -25,7 +26,7 @@ import { callerOf } from './callers.ts'
 import type { TransactionDefaults } from './defaults.ts'
 import { LockedReads } from './locked-reads.ts'
 import type { OwnLocks } from './own-locks.ts'
-import { OwnWrites, type WritesThen } from './own-writes.ts'
+import { type FrozenWrites, OwnWrites } from './own-writes.ts'
 import { type ReadingTransaction, TransactionReads } from './transaction-reads.ts'
 
 const noConsistency =
@@ -58,7 +59,10 @@ export abstract class TransactionPart extends ReadableSource {
   protected abstract get whole(): WholeTransaction
   /** Undefined until its collections are used. */
   protected documents: TransactionDocuments<unknown> | undefined
-  /** The history whose level the writes depend on. */
+  /**
+   * The timeline in which a format level was required. The commit fails in any other, which may
+   * lack that level.
+   */
   protected leveledIn: string | undefined
   private lockedReads: LockedReads | undefined
 
@@ -85,7 +89,7 @@ export abstract class TransactionPart extends ReadableSource {
     return super.scan<V>(...given)
   }
 
-  /** For collections that the application has not declared. */
+  /** The byte-level interface through which collections, declared or not, use this part. */
   access(): TransactionAccess {
     const { ref, reads, writes, whole } = this
     return {
@@ -107,13 +111,13 @@ export abstract class TransactionPart extends ReadableSource {
     }
   }
 
-  /** See `TransactionAccess`. */
+  /** Raises the room's format level before a write that needs it. */
   requireLevel(level: number): Promise<void> {
     this.leveledIn ??= this.ref.core.timeline?.()
     return requireLevelIn(this.ref.database, level, this.whole.leftMs())
   }
 
-  /** See `TransactionDocuments`. */
+  /** Waits for writes of documents that the function has not awaited. */
   finishDocuments(): Promise<void> | undefined {
     return this.documents?.finish()
   }
@@ -124,7 +128,7 @@ export abstract class TransactionPart extends ReadableSource {
    *   or the error that ended the transaction.
    */
   put(key: Key, value: unknown, surplus?: unknown): void {
-    noteSurplus(this, 'tx.put', surplus)
+    warnOfSurplus(this, 'tx.put', surplus)
     this.change({ type: 'put', key: encodeKey(key), value: encodeWithGaps(value) })
   }
 
@@ -133,7 +137,7 @@ export abstract class TransactionPart extends ReadableSource {
    * @throws As `put`.
    */
   delete(key: Key, surplus?: unknown, next?: unknown): void {
-    noteSurplus(this, 'tx.delete', surplus, next)
+    warnOfSurplus(this, 'tx.delete', surplus, next)
     this.change({ type: 'delete', key: encodeKey(key) })
   }
 
@@ -173,7 +177,7 @@ export abstract class TransactionPart extends ReadableSource {
     return lock === undefined ? this.reads.entriesOf(keys, options, false) : this.locked.entriesOf(keys, options, lock)
   }
 
-  pageOf(request: CoreScan, lock: LockMode | undefined, own?: WritesThen) {
+  pageOf(request: CoreScan, lock: LockMode | undefined, own?: FrozenWrites) {
     return lock === undefined ? this.reads.pageOf(request, own) : this.locked.pageOf(request, lock, own)
   }
 

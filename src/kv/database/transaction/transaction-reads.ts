@@ -1,10 +1,20 @@
 /**
- * The reads of one attempt of a transaction. They see one state (at `read-committed`, the newest
- * state each time), overlaid with the transaction's own writes. Each read is recorded, because the
- * commit checks that it is still valid.
+ * The reads of one attempt of a transaction, in one space. A read looks at three things:
  *
- * The first read takes the state. It is linearizable, so the state includes every write that was
- * acknowledged before. A leader may check that only later (`presumption.ts`).
+ *   get x -> the write buffer (`own-writes.ts`)   a hit needs no check at the commit
+ *         -> else the snapshot                    the first read takes it
+ *         -> the read set (`read-set.ts`)         records x and its version, for the commit
+ *
+ * The snapshot is called `state` here. Taking it is a linearizable read, so it includes every write
+ * that was acknowledged before. A leader may confirm that only later (`presumption.ts`). At
+ * `read-committed` there is no snapshot, and each read sees the newest data.
+ *
+ * The snapshot is *renewed* after a lock was granted, or if it can no longer be read: the
+ * transaction moves to the newest one if its whole read set is unchanged there, and otherwise fails
+ * with CONFLICT.
+ *
+ * Most methods return a promise only if they have to wait, because a read from memory takes less
+ * time than an `await`.
  */
 
 import { assert } from '../../../base/assert.ts'
@@ -22,17 +32,17 @@ import { type InnerChange, outdatedReads } from './inner-writes.ts'
 import { coveredBy, mergedEntries, mergedPage } from './merged-page.ts'
 import { sumsIn, withSums } from './own-additions.ts'
 import { withOwnBlobs } from './own-blobs.ts'
-import type { OwnWrites, WritesThen } from './own-writes.ts'
+import type { FrozenWrites, OwnWrites } from './own-writes.ts'
 import type { Presumption } from './presumption.ts'
 import { ReadAhead } from './read-ahead.ts'
 import { ReadSet } from './read-set.ts'
 
-/** Number of earlier states in which cursors can continue. */
+/** How many replaced snapshots stay retained, so that scans that began in them can continue. */
 const olderMax = 16
 
 /**
- * How often an attempt replaces a state that it cannot read any more. Where others write all the
- * time it would never end; the next attempt may read a moment (`across-spaces.ts`).
+ * How often an attempt may replace a snapshot that has become unreadable. Under constant writes
+ * that could go on for ever. A later attempt can make writers wait instead (`across-spaces.ts`).
  */
 const lostStatesMax = 2
 
@@ -72,7 +82,7 @@ export class TransactionReads {
   private lostStates = 0
   /** Some reads may have seen an earlier state than others. */
   isRenewed = false
-  /** The state belongs to a moment that several spaces share. */
+  /** The snapshot was taken at the same moment as those of the other spaces. */
   isOfMoment = false
   /** After `nestIn`: a read has failed, perhaps only at a limit of the outer transaction. */
   hasOuterFailed = false
@@ -183,12 +193,12 @@ export class TransactionReads {
     return withOwnBlobs(own, () => this.underWay(this.getBytes(keys, options, locked, ahead)))
   }
 
-  /** Records a version that an earlier read has shown, as if that had locked the key. */
+  /** Makes the commit check, at every isolation level, a version that an earlier read has shown. */
   dependOn({ key, at }: WriteCheck): void {
     if (this.isTracked && this.writes.get(key) === undefined) this.seen.key(key, at, true)
   }
 
-  /** Reads its state, without its own writes. The commit does not depend on what is found. */
+  /** Reads the snapshot, without the write buffer. The commit does not depend on the result. */
   unrecorded(keys: readonly Uint8Array[], options: CoreReadOptions): PackedEntries | Promise<PackedEntries> {
     this.presumption?.readUnchecked()
     return this.underWay(this.fetchBytes(keys, options))
@@ -207,8 +217,8 @@ export class TransactionReads {
     return withOwnBlobs(own.within(request.from, request.to), () => this.pageWith(request, own))
   }
 
-  private pageWith(request: RecordedScan, own: WritesThen): CorePage | Promise<CorePage> {
-    // A scan that goes on stays in its state.
+  private pageWith(request: RecordedScan, own: FrozenWrites): CorePage | Promise<CorePage> {
+    // A later page must come from the same snapshot as the first, so a renewal cannot help it.
     if (request.continuation !== undefined) return this.underWay(this.page(request, own))
     const { renewals } = this
     const renewed = (error: unknown): Promise<CorePage> =>
@@ -259,7 +269,7 @@ export class TransactionReads {
   async readUnread(ops: readonly CoreOp[], options: CoreReadOptions): Promise<void> {
     if (this.state === undefined) return
     const keys = ops.map(({ key }) => key).filter(key => !this.seen.has(key))
-    if (keys.length > 0) this.note(keys, await this.fetchBytes(keys, options), false)
+    if (keys.length > 0) this.record(keys, await this.fetchBytes(keys, options), false)
   }
 
   /**
@@ -271,9 +281,9 @@ export class TransactionReads {
   }
 
   /**
-   * For a commit that does not validate all reads: while a newer state was being taken, others may
-   * have gone on in the old one, as scans do.
-   * @throws CONFLICT (retryable) if the present state does not have all that was read.
+   * After a renewal, checks the whole read set against the present snapshot. Other reads, such as
+   * scans, may have continued in the old one, and this commit does not validate them all.
+   * @throws CONFLICT (retryable) if something differs.
    */
   async assertOneState(options: CoreReadOptions): Promise<void> {
     if (!this.isRenewed || this.state === undefined) return
@@ -292,10 +302,11 @@ export class TransactionReads {
   }
 
   /**
-   * A state that was taken while another transaction across spaces was undecided may turn out to
-   * lack its writes. The transaction then continues with a newer one, and reads again.
-   * @param renewals As it was when the read began.
-   * @throws The error of the read, if that does not help.
+   * Handles a failed read. A snapshot that was taken while a transaction across spaces was
+   * undecided may turn out to lack its writes, and then fails with SNAPSHOT_TOO_OLD. This renews
+   * the snapshot, and reads again.
+   * @param renewals The count of renewals when the read began.
+   * @throws The error of the read, if a renewal does not help.
    */
   private async renewed<T>(
     error: unknown,
@@ -311,8 +322,9 @@ export class TransactionReads {
   }
 
   /**
-   * One at a time: each has to compare what was read before.
-   * @param lost The state after this many renewals cannot be read any more.
+   * Renews the snapshot. Renewals run one at a time, because each validates all earlier reads.
+   * @param lost Identifies an unreadable snapshot by its count of renewals. Nothing happens if it
+   *   has been replaced meanwhile.
    */
   private async takeNewer(options: CoreReadOptions, lost?: number): Promise<void> {
     while (this.renewing !== undefined) await this.renewing
@@ -365,7 +377,7 @@ export class TransactionReads {
     if (others.length === 0) return mergedEntries(this.packing(), keys, own, undefined)
     const entries = this.writes.hasAdditions
       ? this.fetchSums(others, options, locked, ahead)
-      : this.fetchNoted(others, options, locked, ahead)
+      : this.fetchAndRecord(others, options, locked, ahead)
     if (others.length === keys.length) return entries
     const merged = (found: PackedEntries): PackedEntries => mergedEntries(this.packing(), keys, own, found)
     return entries instanceof Promise ? entries.then(merged) : merged(entries)
@@ -378,7 +390,7 @@ export class TransactionReads {
     ahead: ReadAhead | undefined,
   ): Promise<PackedEntries> {
     const added = keys.map(key => this.writes.addedTo(key))
-    const stored = await this.fetchNoted(keys, options, locked, ahead)
+    const stored = await this.fetchAndRecord(keys, options, locked, ahead)
     return added.some(Boolean) ? withSums(this.packing(), keys, added, stored) : stored
   }
 
@@ -386,7 +398,7 @@ export class TransactionReads {
    * Reads keys that the transaction has not written, and records them. Without closures, because
    * most transactions come here and find everything in memory.
    */
-  private fetchNoted(
+  private fetchAndRecord(
     keys: readonly Uint8Array[],
     options: CoreReadOptions,
     locked: boolean,
@@ -395,15 +407,15 @@ export class TransactionReads {
     try {
       const atHand = ahead?.renewals === this.renewals ? ahead.entriesOf(this.packing(), keys) : undefined
       const fetched = atHand ?? this.fetchBytes(keys, options)
-      if (fetched instanceof Promise) return this.notedLater(fetched, keys, options, locked)
-      this.note(keys, fetched, locked)
+      if (fetched instanceof Promise) return this.recordLater(fetched, keys, options, locked)
+      this.record(keys, fetched, locked)
       return fetched
     } catch (error) {
       return this.fetchAgain(error, this.renewals, keys, options, locked)
     }
   }
 
-  private async notedLater(
+  private async recordLater(
     fetching: Promise<PackedEntries>,
     keys: readonly Uint8Array[],
     options: CoreReadOptions,
@@ -416,7 +428,7 @@ export class TransactionReads {
     } catch (error) {
       return this.fetchAgain(error, renewals, keys, options, locked)
     }
-    this.note(keys, fetched, locked)
+    this.record(keys, fetched, locked)
     return fetched
   }
 
@@ -427,7 +439,7 @@ export class TransactionReads {
     options: CoreReadOptions,
     locked: boolean,
   ): Promise<PackedEntries> {
-    return this.renewed(error, renewals, options, () => this.fetchNoted(keys, options, locked))
+    return this.renewed(error, renewals, options, () => this.fetchAndRecord(keys, options, locked))
   }
 
   private fetchBytes(keys: readonly Uint8Array[], options: CoreReadOptions): PackedEntries | Promise<PackedEntries> {
@@ -470,7 +482,7 @@ export class TransactionReads {
     return this.state
   }
 
-  private note(keys: readonly Uint8Array[], entries: PackedEntries, locked: boolean): void {
+  private record(keys: readonly Uint8Array[], entries: PackedEntries, locked: boolean): void {
     if (!this.isTracked || (this.options.isolation === 'read-committed' && !locked)) return
     const reader = new EntryReader(entries)
     for (const key of keys) {
@@ -479,7 +491,7 @@ export class TransactionReads {
     }
   }
 
-  private page(request: RecordedScan, own: WritesThen): CorePage | Promise<CorePage> {
+  private page(request: RecordedScan, own: FrozenWrites): CorePage | Promise<CorePage> {
     const state = this.stateFor(request)
     if (state instanceof Promise) return state.then(found => this.pageIn(request, found, own))
     return this.pageIn(request, state, own)
@@ -488,7 +500,7 @@ export class TransactionReads {
   private pageIn(
     request: RecordedScan,
     state: CoreSnapshot | undefined,
-    own: WritesThen,
+    own: FrozenWrites,
   ): CorePage | Promise<CorePage> {
     const { continuation } = request
     const continuesIn = continuation?.snapshot
@@ -502,7 +514,8 @@ export class TransactionReads {
       )
     }
     const at = seen === undefined ? timestamp(0) : parseVersion(seen.version)!
-    // Own writes can push entries of the last page to another one, which needs the same state.
+    // Own writes can push entries of the last page onto a further one, so the core must keep the
+    // snapshot for it (`stepwise`).
     const unseen = own.size > 0 ? { ...request, stepwise: true } : request
     const asked = seen === undefined ? unseen : { ...request, snapshot: seen.name }
     const page = this.core.scan(asked)
@@ -529,12 +542,15 @@ export class TransactionReads {
     return covered
   }
 
-  /** @param request As it was sent: further pages need the same state as the first. */
+  /**
+   * Merges the transaction's own writes into a page.
+   * @param request As it was sent: further pages need the same snapshot as the first.
+   */
   private async withOwn(
     request: RecordedScan,
     first: CorePage | Promise<CorePage>,
     at: Timestamp,
-    writes: WritesThen,
+    writes: FrozenWrites,
   ): Promise<CorePage> {
     let asked = request
     let page = await first

@@ -1,25 +1,41 @@
 /**
- * One attempt of a transaction. It reads one state (at `read-committed`, the newest state each
- * time), and buffers its own writes until it commits. The commit is one write that depends on what
- * was read: the first transaction to commit wins, and one whose reads are outdated is refused
- * (optimistic concurrency control; Kung and Robinson, 1981).
+ * One attempt of a transaction, on the caller's side: optimistic concurrency control (Kung and
+ * Robinson, 1981).
+ *
+ * A transaction must appear to run alone, although it runs in the app, far from the leader, and may
+ * take long. So it holds nothing at the leader. It reads one snapshot, records the version of all
+ * that it reads, and buffers its writes. The commit is a single conditional write: "apply these
+ * writes if those versions are still current". The Raft log orders the commits, and each replica
+ * evaluates the conditions in that order, so the first committer wins:
+ *
+ *   A: get x -> 10 (version 7)
+ *   B: get x -> 10 (version 7)
+ *   A: commit { if x has version 7, put x = 11 }    applied; x now has version 8
+ *   B: commit { if x has version 7, put x = 11 }    CONFLICT; `transactions.ts` runs B again
+ *
+ * The isolation level decides which reads become conditions:
  *
  *   isolation       reads                      a commit conflicts if
- *   serializable    the state at its start     anything that it read has changed: keys, absent ones
+ *   serializable    one snapshot               anything that it read has changed: keys, absent ones
  *                                              included, and ranges
- *   snapshot        the state at its start     another transaction has changed a key that it writes
+ *   snapshot        one snapshot               another transaction has changed a key that it writes
  *   read-committed  the newest committed data  never
  *
- * At every level, a commit also conflicts if something read with `forUpdate` has changed. Locks
- * alone cannot prevent that: transactions without locks do not wait for them, and a new leader does
- * not know them. After waiting for a lock, the transaction continues with the newest state,
+ * Locks (`forUpdate`, `locking: 'pessimistic'`) make a transaction wait instead of losing. They do
+ * not replace the conditions: transactions without locks do not wait for them, and a new leader
+ * does not know them. So at every level, a commit also conflicts if a key that was read with
+ * `forUpdate` has changed. After it gets a lock, the transaction moves to the newest snapshot,
  * provided that everything it has read is unchanged there.
  *
- * A transaction without writes needs no check if it has read one state, once that is confirmed
- * (`presumption.ts`). After a wait for a lock, it is checked that the newest state has everything
- * that was read.
+ * A transaction without writes sends no commit, because one snapshot is consistent by itself. It
+ * only confirms a snapshot that was taken without a read round (`presumption.ts`), and checks its
+ * reads again if it has moved to another snapshot.
  *
- * This file has the life cycle, and `transaction-reads.ts` the reads.
+ * An attempt is open, then committing, then ended. A rollback, `abort`, the signal or the time
+ * limit end an open attempt. A committing one ends only with the result of its commit. This file
+ * has that lifecycle; `transaction-reads.ts` has the reads, and `own-writes.ts` the buffer. In this
+ * folder, a `state` is a snapshot, and the `home` is the space in which the transaction was
+ * started.
  */
 
 import type { LockOption } from '../../../api/lock-option.ts'
@@ -75,19 +91,28 @@ export class CoreTransaction extends TransactionPart implements OpenTransaction,
   sum: CoreWritten['value']
   /** Whether the commit failed because of a conflict, so that a new attempt may succeed. */
   hadConflict = false
-  /** `in` was called. A preview of a draft has no spaces, so its failure then says nothing. */
+  /**
+   * The function has called `in`. The preview of a draft has no other spaces, so its failure after
+   * this call does not mean that the draft will fail.
+   */
   hasNamedSpace = false
-  /** Its function has asked for entries. Those of its own writes have no version yet. */
+  /**
+   * The function has called `getEntry` or `scan`, so it may depend on versions. The transaction's
+   * own writes have none yet.
+   */
   hasReadVersions = false
   /** Whether the commit resolves only when live results show it. */
   awaitsLiveResults = true
-  /** If it called `abort` after it had touched several spaces. */
+  /**
+   * What it had read when it called `abort`, if it has touched several spaces. The retry loop
+   * checks that the decision to abort was not based on inconsistent reads.
+   */
   readBeforeAbort: readonly CorePart[] | undefined
   /** Why the transaction ended. Undefined while it is open or committing. */
   end: HarmonyError | undefined
   /** The run of its function, if that is watched for inner writes. */
   body: Body | undefined
-  /** If the function of another transaction has started it. */
+  /** Set if the function of another transaction has started this one. */
   inner: InnerCall | undefined
   /** Its commit has begun, and may have ended. */
   committing = false
@@ -169,7 +194,7 @@ export class CoreTransaction extends TransactionPart implements OpenTransaction,
     if (ref.name === home.name) return this
     const part = this.partIn(ref)
     if (this.reads.track()) return part
-    // The next attempt records its reads from the start.
+    // The earlier reads were not recorded, so nothing can check them. The next attempt records all.
     const message = 'a transaction with readOnly: true has read its home before another space; try again'
     this.finish(new HarmonyError('CONFLICT', message, { retryable: true }))
     throw this.end
@@ -202,10 +227,7 @@ export class CoreTransaction extends TransactionPart implements OpenTransaction,
     return this.parts.some(({ writes }) => writes.isLarge)
   }
 
-  /**
-   * It has run out of reads in some space, and was neither aborted nor sent. If it is large, the
-   * lower limit of writes might have stopped its function with reads to spare.
-   */
+  /** It has hit the limit of reads in some space, and has neither aborted nor begun to commit. */
   get isOutOfReads(): boolean {
     return !this.committing && this.end?.code !== 'ABORTED' && this.parts.some(({ reads }) => reads.hasRunOut)
   }
@@ -214,25 +236,27 @@ export class CoreTransaction extends TransactionPart implements OpenTransaction,
     return this.writes.size > 0 || (this.isAcross && this.parts.some(({ writes }) => writes.size > 0))
   }
 
-  /** The keys that it has read or written in its home. */
+  /** The keys that it has read or written in its home, for which it may need a turn. */
   get touched(): readonly Touched[] {
     const { writes, reads } = this
     const written = writes.ops.map(({ key }): Touched => ({ key: keyText(key), isWritten: true }))
     const read = reads.keys.filter(key => writes.get(key) === undefined)
-    // An addition contends only if its number was read.
+    // Additions commute, so one competes for its key only if the transaction has also read it.
     return [
       ...written,
       ...read.map((key): Touched => ({ key: keyText(key), isWritten: writes.addedTo(key) !== undefined })),
     ]
   }
 
-  /** Also the ends of the scans that it has written into. */
+  /** `touched`, and the ends of each scanned range that it has written into. */
   get touchedWithRanges(): readonly Touched[] {
     const { touched } = this
     return [...touched, ...endsOfWrittenRanges(this.reads.checkedPages, touched)]
   }
 
-  /** Ends like a commit that has a conflict. Always throws. */
+  /**
+   * Lets a transaction with a turn go first: ends as if the commit had a conflict. Always throws.
+   */
   giveWay(): never {
     this.hadConflict = true
     this.finish(gaveWay())
@@ -361,7 +385,8 @@ export class CoreTransaction extends TransactionPart implements OpenTransaction,
   /** Called by `Deadlines` when the time limit has passed. */
   expire(): void {
     if (this.committing) return
-    // ADOPT13. Its first read has a longer time limit, and would name the cause only then.
+    // ADOPT13. The first read may be waiting for a majority, with a longer time limit than the
+    // transaction. Report that cause now, instead of a plain timeout.
     if (this.reads.taking !== undefined) {
       const { health, waitingFor = [] } = this.deps.core.statusSnapshot().cluster
       if (health === 'no-quorum' && waitingFor.length > 0)
@@ -373,12 +398,12 @@ export class CoreTransaction extends TransactionPart implements OpenTransaction,
     this.finish(new HarmonyError('TIMEOUT', message, { retryable: true }))
   }
 
-  /** No call waits for a transaction of `begin`. */
+  /** Whether a call of `transaction` waits for this attempt. False for one from `begin`. */
   get isAwaited(): boolean {
     return this.onEnded !== undefined
   }
 
-  /** See `Attempt`. */
+  /** Its age in lock tables, which a retry inherits. See `Attempt`. */
   get startOrder(): number {
     return this.locks?.startOrder ?? this.attempt.startOrder
   }
@@ -407,8 +432,8 @@ export class CoreTransaction extends TransactionPart implements OpenTransaction,
   }
 
   /**
-   * Prepares the commit. Returns undefined if there is nothing to wait for, as in most
-   * transactions.
+   * Takes the locks and makes the reads that must precede the commit. Returns undefined if there is
+   * nothing to wait for, as in most transactions.
    */
   private ready(): Promise<void> | undefined {
     const { isolation, locking } = this.options
@@ -418,7 +443,10 @@ export class CoreTransaction extends TransactionPart implements OpenTransaction,
     return isReady && !this.reads.isRenewed && !this.needsReadRound ? undefined : this.makeReady()
   }
 
-  /** PRESUME1. A commit across spaces takes many round trips anyway, so it relies on the round. */
+  /**
+   * Whether a presumed snapshot needs a read round, because the commit will not confirm it
+   * (PRESUME1). A commit across spaces takes many round trips anyway, so it relies on the round.
+   */
   private get needsReadRound(): boolean {
     const { presumption } = this.reads
     return presumption?.isOpen === true && (this.writes.size === 0 || this.isAcross || !presumption.isCheckedByCommit)
@@ -427,13 +455,13 @@ export class CoreTransaction extends TransactionPart implements OpenTransaction,
   private async makeReady(): Promise<void> {
     const { isolation, locking, signal } = this.options
     const isSnapshot = isolation === 'snapshot'
-    // In the order of their names, so that transactions do not meet crosswise.
+    // The other spaces are locked in the order of their names, which avoids deadlocks between them.
     const others = [...(this.others?.values() ?? [])].sort((a, b) => (a.ref.name < b.ref.name ? -1 : 1))
     for (const part of [this, ...others]) {
       const { reads, writes } = part
       if (reads.taking !== undefined) await reads.taking
       if (part === this && this.needsReadRound) await unlessAborted(reads.presumption!.confirm(), signal, false)
-      // Reads in several spaces are checked at the end, whatever they have seen.
+      // Reads in several spaces need no check here, because `commitAcross` checks them all.
       if (!this.isAcross && (isSnapshot || writes.size === 0)) await reads.assertOneState(readDefaults)
       if (writes.size === 0) continue
       const { ops } = writes
@@ -443,14 +471,15 @@ export class CoreTransaction extends TransactionPart implements OpenTransaction,
           signal,
           false,
         )
-      // Two writers of an index entry conflict over its document, or have both read the entry.
+      // At level `snapshot`, each written key needs the version that it had in the snapshot. Index
+      // entries do not: their writers conflict over the document, or have both read the entry.
       if (isSnapshot) await reads.readUnread(writes.plainOps, readDefaults)
     }
   }
 
   /**
-   * Builds the write, and releases the state that the transaction has read: while a state is
-   * retained, each page must be copied before it changes.
+   * Builds the conditional write, and releases the snapshot early: while a snapshot is retained,
+   * each page must be copied before it changes.
    */
   private written(): CoreWrite {
     assert(this.committing, 'a transaction takes no more writes once it sends them')
@@ -469,7 +498,7 @@ export class CoreTransaction extends TransactionPart implements OpenTransaction,
     return write
   }
 
-  /** `unlessAborted` notices only an abort that comes later. */
+  /** Keeps a write from being sent if the signal has fired since the commit began. */
   private assertNotAborted(): void {
     const { signal } = this.options
     if (signal?.aborted === true) throw aborted(signal, false)
@@ -485,7 +514,7 @@ export class CoreTransaction extends TransactionPart implements OpenTransaction,
       throw error
     }
     this.assertOpen()
-    // Before the caller continues, the transaction could still end.
+    // Set here already: a timeout or a signal could end the transaction before the caller resumes.
     this.committing = true
   }
 

@@ -1,6 +1,32 @@
 /**
- * Runs `Database.transaction` and `begin`: checks the options, and retries until an attempt
- * commits.
+ * The retry loop of `Database.transaction`.
+ *
+ * Transactions are optimistic: an attempt (`transaction.ts`) finds out only at its commit that
+ * another write came first. The app should not have to handle that, so it passes a function, and
+ * this file runs the function until an attempt commits:
+ *
+ *   begin an attempt -> run the function -> commit -> resolve with the function's result
+ *         ^                    |              |
+ *         |                    +--- error ----+
+ *         |                           v
+ *   pause, or wait for a turn <- may a retry succeed? -- no -> reject
+ *
+ * A retry follows a conflict, a deadlock or an expired snapshot, while the call has retries and
+ * time left. After an unknown outcome, a retry could apply the writes twice, so it needs an
+ * idempotency key. Any other error reaches the caller. `Database.begin` makes one attempt, and
+ * never retries.
+ *
+ * Repeating blindly can fail for ever, so the loop adapts:
+ *
+ *   what happens                        what the next attempt does
+ *   a first conflict, and few others    starts at once
+ *   further conflicts                   pauses for a random time, with exponential backoff
+ *   over 1 in 8 of all attempts fail    queues for its keys (`contended-keys.ts`)
+ *   reads in several spaces disagree    reads snapshots of one moment (`across-spaces.ts`)
+ *   a large write fails by its size     gets the small limit (`large-writes.ts`)
+ *
+ * A function that keeps outdating its own reads fails early (`inner-writes.ts`).
+ * docs/internals/database.md has the reasons for these choices.
  */
 
 import type { Isolation, Transaction, TransactionOptions } from '../../../api/types.ts'
@@ -29,20 +55,24 @@ import { CoreTransaction } from './transaction.ts'
 
 const lockings = ['optimistic', 'pessimistic'] as const
 const isolations: readonly Isolation[] = ['serializable', 'snapshot', 'read-committed']
-/** A function may write what it finds missing, and succeed at the next attempt. */
+/**
+ * How often a function may outdate the same read by a write outside `tx`. Once is no proof of a
+ * loop: it may create what it finds missing, and succeed at the next attempt.
+ */
 const ownConflictsMax = 3
-/** From this retry on, each run is watched for inner writes. */
+/** From this retry on, each run is watched for writes that bypass `tx` (`inner-writes.ts`). */
 const suspectAfter = 3
 const pauseMsMax = 100
-/** After this many failed reads across spaces in a row, a transaction reads a shared moment. */
+/**
+ * After this many inconsistent reads of several spaces in a row, writers are made to wait while the
+ * next attempt takes its snapshots.
+ */
 const momentAfter = 3
 /** A transaction that was too slow for its turn waits for a new one once in this many retries. */
 const slowTurnEvery = 4
 /** Weight of the newest attempt in the moving average. */
 const conflictsWeight = 1 / 64
-/**
- * If no more than this part of the attempts has conflicts, the first retry follows without a pause.
- */
+/** Up to this share of failed attempts, the first retry needs no pause, and no turns are taken. */
 const rareConflicts = 1 / 8
 
 interface RunOptions extends AttemptOptions {
@@ -56,10 +86,10 @@ interface Call<T> {
   deadlineMs: number
   retries: number
   /** How many attempts in a row have failed to read several spaces. */
-  misread: number
+  inconsistentReads: number
   /** For a transaction across spaces: every space that any attempt has touched. */
   refs: Map<string, SpaceRef> | undefined
-  /** See `contended-keys.ts`. */
+  /** Its reservation of the keys that it competes for (`contended-keys.ts`). */
   turn: Turn | undefined
   /** The latest attempt had its turn. */
   hadTurn: boolean
@@ -74,7 +104,7 @@ interface Call<T> {
   /** For each read: in how many attempts the function's own inner write has outdated it. */
   ownConflicts: Map<string, number> | undefined
   lost: LostConflicts | undefined
-  /** The error of a large attempt that ran out of reads. */
+  /** The error of a large attempt that exceeded the limit of reads. See `errorAfterFallback`. */
   outOfReads: unknown
   /** The present attempt. Undefined once that has failed. */
   tx: CoreTransaction | undefined
@@ -84,7 +114,7 @@ interface Call<T> {
 
 /** What the transactions of one handle have in common, whatever their space. */
 export class TransactionNumbers {
-  /** The last number given to an attempt, by which locks know it. */
+  /** The number of the latest attempt. Lock tables identify an attempt by its number. */
   last = 0
   readonly counts = { active: 0, committed: 0, aborted: 0, retried: 0 }
 }
@@ -96,14 +126,15 @@ export class Transactions {
   private readonly deps: AttemptDeps
   private readonly contended: ContendedKeys
   /**
-   * Seeds the random pauses with this peer's id, so that competing peers pause for different times.
+   * The counter from which the lengths of pauses are derived. It starts at a value from this peer's
+   * id, so that competing peers pause for different times.
    */
   private pauses: number
   /** Moving average of the attempts that failed to commit, from 0 to 1. */
   private conflicts = 0
   private readonly counts: TransactionNumbers['counts']
 
-  /** @param home See `AttemptDeps`. */
+  /** @param home The database or space on which the app starts these transactions. */
   constructor(core: Data, numbers: TransactionNumbers, ended: () => HarmonyError | undefined, home: object) {
     this.core = core
     this.numbers = numbers
@@ -122,7 +153,7 @@ export class Transactions {
   }
 
   begin(options: TransactionOptions | undefined): CoreTransaction {
-    // Without another attempt, reads must be recorded from the start.
+    // There is no second attempt, so reads are recorded from the start, and no write is large.
     const run: RunOptions = { ...runOptions(this.core, options), isTracked: true, writeLimit: 'small' }
     if (options?.retries) warnOnce(this.core, 'begin ignores retries; db.transaction runs a function again')
     const tx = this.attempt(run, 0, this.deadlineMs(run), undefined)
@@ -142,7 +173,7 @@ export class Transactions {
         run,
         deadlineMs,
         retries: 0,
-        misread: 0,
+        inconsistentReads: 0,
         refs: undefined,
         turn: undefined,
         hadTurn: false,
@@ -157,11 +188,11 @@ export class Transactions {
         resolve,
         reject,
       }
-      void this.carryOut(call, undefined, undefined)
+      void this.runAttempt(call, undefined, undefined)
     })
   }
 
-  private async carryOut<T>(
+  private async runAttempt<T>(
     call: Call<T>,
     previous: CoreTransaction | undefined,
     moment: readonly SpaceSnapshot[] | undefined,
@@ -201,14 +232,14 @@ export class Transactions {
     if (call.turn !== undefined && !tx.hadConflict) this.contended.releaseRanges(call.turn)
     this.leaveTurn(call)
     try {
-      let why = tx.isAcross ? await meant(call, tx, error) : error
+      let why = tx.isAcross ? await afterCheckOfReads(call, tx, error) : error
       await tx.rollback()
-      if (tx.reads.presumption?.isOpen) why = await confirmed(call, tx, why)
+      if (tx.reads.presumption?.isOpen) why = await afterReadRound(call, tx, why)
       // Otherwise the attempt failed to commit its writes, for which it needs the newest state.
       const wasReading = !tx.hasWritten || why !== error || isHarmonyError(error, 'SNAPSHOT_TOO_OLD')
-      call.misread = wasReading ? call.misread + 1 : 0
+      call.inconsistentReads = wasReading ? call.inconsistentReads + 1 : 0
       const moment = await this.beforeRetry(call, tx, why)
-      void this.carryOut(call, tx, moment)
+      void this.runAttempt(call, tx, moment)
     } catch (reason) {
       this.leaveTurn(call)
       call.reject(call.mayBeCommitted ? afterUnknown(reason) : reason)
@@ -216,11 +247,12 @@ export class Transactions {
   }
 
   /**
-   * Called before the commit.
-   * @throws CONFLICT if the transaction would lose against one that has its turn, or make it lose.
+   * Keeps or takes a turn for the commit.
+   * @throws CONFLICT if another transaction has a turn for these keys. Committing now would make
+   *   one of the two lose, so this one gives way.
    */
   private takeTurn<T>(call: Call<T>, tx: CoreTransaction): void {
-    // If the attempt has ended before `fn` returned, nothing would end the turn.
+    // An attempt that has ended before `fn` returned takes no turn, because nothing would end it.
     if (call.tx !== tx || (call.turn !== undefined && this.contended.keep(call.turn))) return
     if (call.turn !== undefined) call.isSlow = true
     call.turn = undefined
@@ -252,7 +284,8 @@ export class Transactions {
   }
 
   /**
-   * Returns what the next attempt should read, if that is not the newest state.
+   * Decides whether to retry, and waits until the retry is due.
+   * @returns The snapshots that the next attempt should read. Undefined: the newest data.
    * @throws The error for the caller, if there is to be no other attempt.
    */
   private async beforeRetry<T>(
@@ -270,7 +303,7 @@ export class Transactions {
     if (fallsBack) {
       call.run = { ...run, writeLimit: 'small' }
       if (tx.isOutOfReads) call.outOfReads = error
-      // The large attempts must not take the time that the app's fallback needs.
+      // The time limit starts again, because the app needs time to write in batches.
       call.deadlineMs = this.deadlineMs(run)
     }
     const { deadlineMs } = call
@@ -295,7 +328,7 @@ export class Transactions {
     if (!tx.isAcross || run.isolation === 'read-committed') return undefined
     call.refs ??= new Map()
     for (const { ref } of tx.parts) call.refs.set(ref.name, ref)
-    return call.misread < momentAfter ? undefined : momentOf([...call.refs.values()], deadlineMs, run.signal)
+    return call.inconsistentReads < momentAfter ? undefined : momentOf([...call.refs.values()], deadlineMs, run.signal)
   }
 
   private attempt(
@@ -334,7 +367,10 @@ function failedAttempt<T>({ run, deadlineMs, lost }: Call<T>, tx: CoreTransactio
   }
 }
 
-/** INNER2. Returns the highest count among the reads that this attempt has outdated itself. */
+/**
+ * Counts the reads that the function has outdated by its own writes outside `tx` (INNER2). Returns
+ * the highest count that one of them has reached over all attempts.
+ */
 function countOwnConflicts<T>(call: Call<T>, tx: CoreTransaction): number {
   // A caller that has lowered `retries` gets the attempts that it has asked for.
   if (!tx.body?.changes.size || call.run.retries < retriesDefault) return 0
@@ -378,15 +414,19 @@ const runOptions = (core: Warned, options: TransactionOptions | undefined): RunO
   options === undefined ? usualOptions : checkedOptions(core, options)
 
 /**
- * See `presumption.ts`. A repeated idempotency key is answered without a check of the reads, and a
- * transaction that only reads would gain nothing.
+ * Whether a leader may skip the read round, and rely on the commit (`presumption.ts`). Not with an
+ * idempotency key, because a repeated key is answered without a check of the reads. And not with
+ * `readOnly`, which has no commit.
  */
 const mayPresume = <T>({ run, retries }: Call<T>): boolean =>
   run.isolation === 'serializable' && !run.readOnly && run.idempotencyKey === undefined && retries < run.retries
 
-/** PRESUME1. Returns `error` if it may reach the caller, and otherwise the failure of the round. */
-async function confirmed<T>({ run }: Call<T>, tx: CoreTransaction, error: unknown): Promise<unknown> {
-  // These errors are ours, and say nothing about what was read.
+/**
+ * The function has failed on a snapshot that may have been stale (PRESUME1). Returns `error` if a
+ * read round confirms the snapshot, and otherwise the failure of that round.
+ */
+async function afterReadRound<T>({ run }: Call<T>, tx: CoreTransaction, error: unknown): Promise<unknown> {
+  // These errors come from the database, not from the function, so they reveal no stale read.
   const isLate = error === tx.end && (isHarmonyError(error, 'TIMEOUT') || isHarmonyError(error, 'NO_QUORUM'))
   if (isLate || tx.hadConflict || (tx.committing && isHarmonyError(error) && error.maybeCommitted)) return error
   try {
@@ -401,8 +441,8 @@ async function confirmed<T>({ run }: Call<T>, tx: CoreTransaction, error: unknow
  * An error thrown after reads in several spaces may stem from an inconsistent view. If so, this
  * returns the conflict, so that the function runs again. Otherwise it returns `error`.
  */
-async function meant<T>({ run }: Call<T>, tx: CoreTransaction, error: unknown): Promise<unknown> {
-  // Otherwise the commit, the time limit or the caller has ended it.
+async function afterCheckOfReads<T>({ run }: Call<T>, tx: CoreTransaction, error: unknown): Promise<unknown> {
+  // Undefined if the commit, the time limit or the caller has ended it, and not the function.
   const read = tx.readBeforeAbort ?? (tx.ended() === undefined ? readIn(tx.parts) : undefined)
   if (read === undefined || mayRetry(error, run)) return error
   try {
@@ -425,8 +465,8 @@ function mayRetry(error: unknown, { idempotencyKey }: RunOptions): boolean {
 }
 
 /**
- * The last error of a call of which an earlier attempt may have been committed. What the function
- * throws may come from that, too: it finds what it has written itself.
+ * Marks the last error of a call as `maybeCommitted`, because an earlier attempt had an unknown
+ * outcome. That attempt may even be the cause: the function can fail on finding its own writes.
  */
 function afterUnknown(error: unknown): unknown {
   if (isHarmonyError(error) && error.maybeCommitted) return error

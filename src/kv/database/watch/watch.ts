@@ -1,5 +1,7 @@
 /**
- * `Database.watch`: the commits that change a range or a list of keys, one batch each, in order.
+ * `Database.watch`: a change feed. It yields the commits that change a range or a list of keys, one
+ * batch each, in order. The iterator pulls them from a cursor of the core, so commits do not pile
+ * up here if the app is slow.
  */
 
 import type { AbortSignalLike, Key, Range, WatchBatch, WatchOptions } from '../../../api/types.ts'
@@ -23,7 +25,7 @@ import { tooMany } from '../reads/reader.ts'
 /** The most keys that one watch accepts. */
 export const watchKeysMax = 1000
 
-/** Removes the first batches, at least one, and makes a value of them. */
+/** Removes the first batches, at least one, and turns them into the next value of the iteration. */
 export type Taker<T> = (batches: CoreBatch[], started: Cursor) => T
 
 export interface Started<T> {
@@ -135,7 +137,7 @@ export class Watch<T> extends Handle implements AsyncIterableIterator<T, undefin
     return { done: true, value: undefined }
   }
 
-  /** A function of its own, because a signal may outlive thousands of watches. */
+  /** A field, so that it can be removed from the signal, which may outlive thousands of watches. */
   private readonly end = (): void => {
     if (this.over) return
     this.over = true

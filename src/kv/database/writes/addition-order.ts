@@ -1,10 +1,12 @@
 /**
- * The unanswered writes with additions of one handle.
+ * Keeps a write from overtaking an earlier addition to the same key, as in
+ * `db.add(k, 1); db.put(k, 0)` without an `await` between them.
  *
- * ADD13  A leader of 0.8 or older lacks SEQ2, so such a write is repeated if it has guessed wrong
- *       (ADD4). A later put, delete or batch of one of its keys waits for its answer, or the
- *       repetition would overtake that. Writes with additions do not wait for each other: they
- *       would take a round trip each.
+ * ADD13  A leader computes a sum from the number that it expects, and the client repeats the write
+ *        if that guess was wrong (ADD4). A leader of 0.8 or older does not keep later writes behind
+ *        the repetition (SEQ2). So a later put, delete or batch of one of its keys waits here for
+ *        the answer. Writes with additions do not wait for each other: they would take a round trip
+ *        each.
  */
 
 import { assert } from '../../../base/assert.ts'
@@ -22,7 +24,7 @@ export class AdditionOrder {
   private readonly byKey = new Map<string, Unanswered>()
 
   /** Call it for each write with additions. */
-  note({ ops, additions = [] }: Pick<CoreWrite, 'ops' | 'additions'>, answer: Promise<unknown>): void {
+  track({ ops, additions = [] }: Pick<CoreWrite, 'ops' | 'additions'>, answer: Promise<unknown>): void {
     const keys = [...additions, ...ops].map(({ key }) => this.countUp(keyText(key)))
     const answered = (): void => {
       for (const one of keys) {

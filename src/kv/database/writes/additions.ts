@@ -1,4 +1,8 @@
-/** Additions as users give them. `raft-group/additions/` has their rules. */
+/**
+ * The caller's side of additions (`db.add`), which change a number without reading it, and so
+ * without conflicts. This validates their arguments, computes sums that are known locally, and
+ * finds the sum of a repeated call. `raft-group/additions/` has the leader's side.
+ */
 
 import type { Bounds } from '../../../api/addition-types.ts'
 import { HarmonyError, isHarmonyError } from '../../../base/errors.ts'
@@ -23,7 +27,7 @@ import type { CoreOp, CoreWrite, CoreWritten, Data, PastVersions } from '../../p
 import { onlyOf } from '../../rows/own-row.ts'
 
 /**
- * @param place Stands before the names of arguments in messages.
+ * @param place A prefix for the names of arguments in error messages, such as `ops[2].`.
  * @throws VALIDATION, TOO_LARGE
  */
 export function additionOf(key: Uint8Array, delta: unknown, bounds: Bounds, place = ''): Addition {
@@ -95,7 +99,10 @@ export function separated(changes: readonly (CoreOp | Addition)[]): Pick<CoreWri
 
 const rememberedMax = 1024
 
-/** Completes the result of a call that has repeated an earlier one, if its sum is known. */
+/**
+ * A write that repeats an idempotency key is answered with a version, but without the sum. This
+ * adds the sum of the first execution, if it is remembered or can still be read.
+ */
 export async function withFirstSum(
   core: Data,
   key: Uint8Array,

@@ -1,6 +1,6 @@
 /**
- * Writes with Blobs. Such a write waits until they are read, and until the room has the level for
- * them.
+ * Keeps writes in order when one of them has a Blob. Such a write cannot be sent at once: the Blob
+ * must be read, which is asynchronous, and the room needs the format level for Blobs.
  *
  * BLOB3  The writes of a database reach its core in the order of their calls: all later ones wait
  *        behind a write that waits. Each keeps its own time limit.
@@ -16,17 +16,17 @@ import { requireLevelIn } from './require-level.ts'
 
 type Ops = readonly { readonly key?: Uint8Array; readonly value?: Uint8Array }[]
 
-/** What a write has to use in place of its own. */
+/** The fields that a write has to replace after it has waited. */
 interface Turn {
   /** What is left of its time. */
   readonly timeoutMs: number
-  /** The history that has the level. Undefined if it does not depend on one. */
+  /** The timeline in which the format level was raised. Undefined if the write needs no level. */
   readonly lineage: string | undefined
 }
 
 const closingMs = 2_000
 
-/** BLOB4. Undefined if there is nothing to wait for. Never rejects. */
+/** Gives delayed writes time before a close (BLOB4). Undefined if there are none. Never rejects. */
 export function untilDelayedWritesEnd(database: Data): Promise<unknown> | undefined {
   const writes = database.context.delayedWrites
   return writes?.size ? endsWithin(database.clock, closingMs, Promise.allSettled(writes)) : undefined
@@ -43,8 +43,8 @@ const isFreeToGo = (core: Data, ops: Ops): boolean =>
   databaseOf(core).context.lastDelayedWrite === undefined && !hasBlobs(ops)
 
 /**
- * `Data.write` for what the application has passed.
- * @param after What else it has to wait for (ADD13).
+ * `Data.write` for the app's own writes, which keep their order (BLOB3).
+ * @param after The answers to earlier additions that it also has to wait for (ADD13).
  */
 export function writeInOrder(core: Data, request: CoreWrite, after?: Promise<unknown>): ReturnType<Data['write']> {
   if (after === undefined && isFreeToGo(core, request.ops)) return core.write(request)
@@ -91,7 +91,7 @@ export function inOrder<T>(
   return answered
 }
 
-/** Resolves with `Turn.timeline`. The level rises only for Blobs that could be read. */
+/** Reads the Blobs, and raises the level only if that succeeds. Resolves with `Turn.lineage`. */
 async function prepared(database: Data, ops: Ops, leftMs: () => number): Promise<string | undefined> {
   await Promise.all(ops.map(({ value }) => value && filled(value)))
   if (!database.isPeer) return undefined

@@ -1,4 +1,7 @@
-/** Raises the level of a room before a write in a newer format (`base/levels.ts`). */
+/**
+ * Raises the format level of a room before a write in a newer format. The level says which formats
+ * all members can read (`base/levels.ts`).
+ */
 
 import { assert } from '../../../base/assert.ts'
 import type { Data, Levels } from '../../ports/ports.ts'
