@@ -93,7 +93,7 @@ export const gated = {
       backups/backup-mistakes backups/backup-owner backups/backup-recovery backups/backup-retention
       backups/backup-takeover-window backups/imports backups/replacing-import backups/verify-backup
       cells/cell cells/cell-* cells/room-changes
-      cluster/comebacks cluster/copies cluster/damaged-* cluster/endurance cluster/forks cluster/lives
+      cluster/comebacks cluster/copies cluster/damaged-* cluster/endurance cluster/forks cluster/lifecycle
       cluster/membership cluster/declared-servers cluster/hand-overs
       cluster/lost-* cluster/missing-quorum cluster/old-* cluster/servers cluster/survivors cluster/suspended
       collections/collections collections/totals

@@ -1,9 +1,13 @@
 /**
- * Records in the superblock which cluster also holds this data, so that a damaged store can rejoin
- * it. Nothing is recorded while the other members cannot lead without this one in every space:
- * no leader could admit it again, and only this store may have the last writes.
+ * Keeps two facts about the cluster in the superblock, where they are readable even if the log or
+ * the tree is damaged.
  *
- * It also records the level there, so that older builds do not take the log for a damaged one.
+ * The first is which cluster also holds this data, so that a damaged store can be replaced and
+ * rejoin it. Nothing is recorded while the other members cannot lead without this one in every
+ * space: no leader could admit it again, and only this store may have the last writes.
+ *
+ * The second is the cluster's format level, so that an older build does not mistake a log that it
+ * cannot read for a damaged one.
  */
 import type { HarmonyError } from '../../base/errors.ts'
 import type { ClusterId, PeerId } from '../../base/ids.ts'
@@ -19,7 +23,7 @@ const lookEveryTicks = 20
 
 export interface ClusterMetadataDeps {
   readonly store: Store
-  /** That of space 0; undefined while the peer starts a new history. */
+  /** The configuration of space 0. Undefined while the peer starts a new history. */
   configuration(): Configuration | undefined
   /** The other spaces that run here. */
   spaces(): Iterable<Group>
@@ -38,8 +42,9 @@ export class ClusterMetadata {
   }
 
   /**
-   * The other voters have all that was acknowledged, and can lead, in every space.
-   * @param isThere As for `othersCanLead`.
+   * Whether the cluster can do without this peer: in every space, the other voters have all that
+   * was acknowledged, and can lead.
+   * @param isThere Which of the other voters count. Default: all.
    */
   isSpare(isThere?: (other: PeerId) => boolean): boolean {
     const { deps, self } = this
@@ -53,7 +58,7 @@ export class ClusterMetadata {
   }
 
   /** Called with every step of the replica, so it must be cheap while nothing changes. */
-  note(cluster: ClusterId, status: RaftStatus): void {
+  update(cluster: ClusterId, status: RaftStatus): void {
     if (status.configuration === this.seen?.configuration && cluster === this.seen.cluster) return
     this.seen = { configuration: status.configuration, cluster }
     this.deps.store.superblock.admitLevel(levelOf(status.configuration), error => {
@@ -71,7 +76,7 @@ export class ClusterMetadata {
   private write(cluster: ClusterId, isMember: boolean): void {
     const { store, failed } = this.deps
     const running = new Set([...this.deps.spaces()].map(({ id }) => id))
-    // What they need is known once they have started.
+    // Some stored spaces have not started yet, so it is not known whether they need this peer.
     if (store.groups.opened.some(({ restored }) => !running.has(restored.group))) return
     const sharedWith = isMember && this.isSpare() ? cluster : undefined
     if (sharedWith === store.superblock.sharedWith) return

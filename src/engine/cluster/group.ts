@@ -1,6 +1,11 @@
 /**
- * One Raft group on this peer: its replica, and the clients of this process that use it. Links,
- * membership and storage belong to the peer (`peer.ts`), which may have several groups.
+ * One Raft group on this peer. It connects three things: the group's replica (Raft and the state
+ * machine), the clients of this process that use it, and the links to other peers. Messages from a
+ * leader pass the check for forks before the replica sees them.
+ *
+ * A peer has one group for each space. The links, the membership and the store belong to the peer
+ * (`peer.ts`), and all its groups share them. A group outlives its replica: when the peer drops its
+ * history to join another cluster, waiting requests continue on the next replica.
  */
 
 import type { CommitBudget } from '../../base/commit-budget.ts'
@@ -56,7 +61,7 @@ export interface GroupDeps {
   readonly clientClock: Clock
   readonly self: PeerId
   readonly links: Links
-  /** Only space 0 has one. */
+  /** The connection to the room's witness. Only the group of space 0 has one. */
   readonly witness?: Pick<
     WitnessClient,
     'send' | 'admits' | 'arrivalsFrom' | 'refusalOf' | 'deliveredFragments' | 'packs' | 'freeBytes' | 'report'
@@ -74,11 +79,11 @@ export interface GroupDeps {
   unusable(): HarmonyError | undefined
   /** Why operations that need a quorum are refused. */
   refusal(): HarmonyError | undefined
-  /** Asked on the leader. False: the log of the room has ended (SEAL2). */
+  /** Whether the leader may append this command. False once the room's log is sealed (SEAL2). */
   admits(command: Command, group: Group): boolean
-  /** This replica belongs to no room yet: nothing is written or confirmed here. */
+  /** The peer is still looking for its room, so nothing may be committed or confirmed here. */
   seeks(): boolean
-  /** SERVERS2 */
+  /** The group has fewer voters than the declared servers, so it takes no writes (SERVERS2). */
   lacksVotes(group: Group): boolean
   /** The app has left the room, so nothing more will arrive. */
   hasLeft(): boolean
@@ -129,7 +134,7 @@ export class Group {
   private readonly download = new Download()
   readonly forwarding: Forwarding
   private readonly comparison: Comparison
-  /** That of the present replica. */
+  /** The check for forks. Each replica gets a new one. */
   private ancestry: Ancestry | undefined
   /**
    * Local reads wait for this index: the commit index found on disk, or the end of the first
@@ -176,7 +181,7 @@ export class Group {
       seeks: () => deps.seeks(),
       isSealed: () => deps.isSealed(),
       isCut: () => links.isCut(),
-      // The leader may be a peer that declares no servers.
+      // Checked before sending, too, because the leader may be a peer that declares no servers.
       post: (...sent) => (deps.lacksVotes(this) ? 'later' : this.post(...sent)),
       leaderKeepsOrder: () => this.forwarding.leaderKeepsOrder,
       progressMs: () => this.forwarding.progressMs(),
@@ -218,7 +223,10 @@ export class Group {
     return !this.hadData && !this.hadOtherData
   }
 
-  /** It never dissolves into another cluster: its witness would keep the old one alive. */
+  /**
+   * The cluster counts as having data, so it never dissolves into another one. That includes an
+   * empty cluster with a witness, which would keep the old cluster alive.
+   */
   get isKept(): boolean {
     return this.hadData || this.replica?.witness !== undefined
   }
@@ -277,7 +285,10 @@ export class Group {
     return nowMs - this.leaderSeenMs < (isVoting ? 5 : 1) * patienceMs
   }
 
-  /** Only a line that carries deltas gains by parts. Any other carries the write twice. */
+  /**
+   * Whether a large write should be uploaded in parts. That pays only on slow connections that can
+   * send deltas. Any other connection would carry the write twice.
+   */
   private get uploadsInParts(): boolean {
     const { links, witness, self } = this.deps
     const configuration = this.replica?.status().configuration
@@ -410,7 +421,10 @@ export class Group {
     }
   }
 
-  /** Ahead of the data, so that a follower that is far behind can show its progress. */
+  /**
+   * Sends the size of the leader's state ahead of the data, so that a follower that is far behind
+   * can show its progress.
+   */
   private tellSize(replica: Replica, to: PeerId): void {
     const mark = replica.leader === this.deps.self ? replica.mark() : undefined
     if (mark !== undefined && mark.bytes > stagedBytesMin)
@@ -421,9 +435,10 @@ export class Group {
   linksChanged(linked: PeerId | undefined): void {
     this.ancestry?.linksChanged(linked)
     if (this.id === 0) this.ancestry?.tellAll()
-    // A released peer has no other way to notice a fork.
+    // A peer of an older release checks no ancestry, so only a comparison can show it a fork.
     if (linked !== undefined && !this.deps.links.checksAncestry(linked)) this.comparison.repeat()
-    // The leader of space 0 decides about voters by who is there.
+    // The leader of space 0 chooses the voters by which peers are linked, so it must not stay
+    // quiesced.
     if (this.id === 0) this.replica?.wake()
     this.replica?.linksChanged(this.raftLinks(), linked)
     if (linked !== undefined) this.clients.writes.kick(linked === this.followed?.id)
@@ -431,7 +446,8 @@ export class Group {
 
   private raftLinks(): RaftLinks {
     const { links } = this.deps
-    // In space 0, earlier builds wait for every member. Release 0.1 knows no other way.
+    // Older builds cannot quiesce space 0 without a member that is unlinked. So while one is
+    // linked, all members count as linked, and Raft waits for each.
     const waitsForAll = this.id === 0 && [...links.adverts.keys()].some(id => !links.isWatched(id))
     return {
       has: id => waitsForAll || links.adverts.has(id) || this.isWitness(id),
@@ -439,7 +455,7 @@ export class Group {
     }
   }
 
-  /** It is also within reach. */
+  /** Whether this id is the room's witness, and the witness is reachable. */
   private isWitness(id: PeerId): boolean {
     return this.deps.witness?.arrivalsFrom(id) !== undefined
   }
@@ -502,12 +518,14 @@ export class Group {
     })
   }
 
+  /** Raft has found that this replica or the leader lacks entries that it once had. */
   private lost(loser: Loser | undefined, leader: PeerId): void {
     if (loser === undefined) return
     if (loser === 'leader') return this.deps.forked(false)
     const message =
       'this peer lacks log entries that it had confirmed: its files are an old copy, or its disk has lost what was written.'
-    // Only FORK3 shows that the remaining entries are those of the leader.
+    // The store can be kept only if the check for forks has shown that its remaining entries are
+    // the leader's (FORK3).
     const repair = this.deps.links.checksAncestry(leader) ? 'new-id' : 'new-store'
     this.deps.diverged(new HarmonyError('CORRUPT', message), repair)
   }

@@ -1,4 +1,7 @@
-/** What a peer gets from the driver of its life, and what it tells the driver. */
+/**
+ * What a peer needs from its owner, the lifecycle driver (`lifecycle/driver.ts`), and what it
+ * reports to it. The driver outlives its peers, so it also carries state from one to the next.
+ */
 import type { HarmonyError } from '../../base/errors.ts'
 import type { Store } from '../recovery/store.ts'
 import type { SyncWatch } from '../recovery/sync-watch.ts'
@@ -14,20 +17,22 @@ export interface Declaration {
 
 export interface PeerDeps {
   readonly store: Store
-  /** Of the store's directory. */
+  /** Measures how long the syncs in the store's directory have been running. */
   readonly syncs: SyncWatch | undefined
   /** The clock for the time limits of clients. */
   readonly clientClock: AwakeClock
   /** The commits that the previous peer has acknowledged to its clients. */
   readonly acknowledged: AcknowledgedCommits | undefined
   state(): State
-  /** See `View`. */
+  /** The peer has set data aside for a merge, and they have yet to be added to a cluster. */
   hasStagedData(): boolean
-  /** A copy stands for the peer's data until those of its room have arrived. */
+  /** The peer has dropped its data for a room's. A copy of them answers until the room's arrive. */
   awaitsRoom(): boolean
   /** The device has yet to get its room's data, and its join brings no writes along (INVITE7). */
   hasNothing(): boolean
-  /** Also before the join has reached the life machine, and after it has failed. */
+  /**
+   * The declared servers, also before the join reaches the lifecycle machine, and after it fails.
+   */
   declaration(): Declaration | undefined
   /** Time has passed, or something in `view` has changed. */
   onView(): void

@@ -82,7 +82,7 @@ export abstract class PeerParts {
   protected readonly quorumWait: QuorumWait
   protected readonly ticker: Ticker
 
-  // What the parts ask the peer, and what they report to it. `Peer` documents each member.
+  // What the parts ask the peer, and what they report to it. `Peer` implements these.
 
   abstract readonly replica: Replica | undefined
   abstract readonly isForked: boolean
@@ -245,7 +245,8 @@ export abstract class PeerParts {
   private makeWitness(): WitnessClient {
     const { platform, id: self, store, options } = this
     const soon = (run: () => void): void => platform.clock.soon(() => this.end === undefined && this.guarded(run))
-    // A server that only introduces the peers has no say in their room.
+    // A server may only do signalling. What it says of seals and removals counts only if it is the
+    // witness of this peer's own room.
     const isTrusted = (): boolean => isInOwnRoom(this.deps) && this.replica?.witness !== undefined
     return new WitnessClient({
       platform,
@@ -283,7 +284,7 @@ export abstract class PeerParts {
       witness: this.witness,
       refusal: () => this.refusal(),
       onProgress: status => {
-        if (this.paused === undefined && !this.isForked) this.clusterMetadata.note(this.cluster, status)
+        if (this.paused === undefined && !this.isForked) this.clusterMetadata.update(this.cluster, status)
       },
       onLeader: leader => {
         if (leader === this.id) this.administration.controller.onElected()
@@ -292,7 +293,8 @@ export abstract class PeerParts {
         if (changesSpaces(writes)) this.directory.reload()
         this.revocation.onWrites(writes)
       },
-      // The machine may drop the history, which must not happen in the middle of an entry.
+      // Deferred, because the lifecycle machine may react by dropping the history, which must not
+      // happen while an entry is being applied.
       onFirstData: () => this.platform.clock.soon(() => deps.onView()),
       onDissolved: into => {
         this.dissolvedInto = into

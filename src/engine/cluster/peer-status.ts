@@ -14,8 +14,9 @@ import { type About, essentialVoters, serversOf } from './voters/voting.ts'
 import type { WitnessClient } from './witness/client.ts'
 
 /**
- * The life machine has reported a conflict with a cluster that has not given way since. A rival
- * alone is no conflict: an empty peer joins it, and a witness makes the devices of one follow.
+ * The lifecycle machine has reported a conflict with a cluster that has not given way since. A
+ * rival alone is no conflict: an empty peer joins it, and a witness makes the devices of one
+ * follow.
  */
 export function isInConflict(
   { phase }: State,

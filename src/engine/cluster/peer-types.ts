@@ -1,4 +1,8 @@
-/** The options, events and status of a peer (`peer.ts`). */
+/**
+ * The options, events and status of a peer (`peer.ts`), its default limits, and small queries on
+ * its place in the Raft configuration. They are apart from the peer so that its parts can use them
+ * without an import cycle.
+ */
 
 import type { CommitBudget } from '../../base/commit-budget.ts'
 import type { HarmonyError } from '../../base/errors.ts'
@@ -25,7 +29,7 @@ export { votersOf }
 export interface PeerTiming {
   readonly tickMs: number
   readonly noQuorumAfterMs: number
-  /** See `TickerDeps`. */
+  /** How long a peer must be idle before it stops ticking. */
   readonly settleMs?: number
 }
 
@@ -55,9 +59,9 @@ export interface PeerOptions {
    * voter's clock speed and the leader's (`raft-group/lease.ts`). Undefined: no lease.
    */
   readonly leaseDriftMax?: number | undefined
-  /** See `OpenOptions.levelMax`. */
+  /** The highest format level that this peer agrees to. See `OpenOptions.levelMax`. */
   readonly levelMax?: number | undefined
-  /** Without it, the peer uses no witness. */
+  /** Starts a transfer to or from a witness. Without it, the peer uses no witness. */
   readonly startTransfer?: StartTransfer
   /** See `JoinOptions.compress`. It may change while the peer runs. */
   readonly compresses?: () => boolean | undefined
@@ -90,21 +94,27 @@ export interface PeerJoin {
   /** See `MeshOptions`. */
   readonly isDirectOnly?: boolean | undefined
   readonly requestedRole: RequestedRole
-  /** The peer is there to stay: while a room has servers, only they vote. Default: false. */
+  /**
+   * The peer is a long-running server. While a room has servers, only they vote. Default: false.
+   */
   readonly server?: boolean | undefined
-  /** A link names the room. A server that may not found it then has no claim to it (ROOM5). */
+  /**
+   * The join is by a shared link. A server that may not found the room then has no claim to keep
+   * its own cluster there (ROOM5).
+   */
   readonly isByLink?: boolean | undefined
   /** The room has moved away from these clusters, so their peers must not meet as members here. */
   readonly formerClusters?: readonly string[] | undefined
   /** Sets the room's rule for voters once this peer has joined. Default: the rule stays. */
   readonly voting?: Voting | undefined
-  /** Counts during this stay in the room, if it is lower than `PeerOptions.levelMax`. */
+  /** Applies during this room session, if it is lower than `PeerOptions.levelMax`. */
   readonly levelMax?: number | undefined
   /** Whether this peer may found the room. `settled`: it is a member, whichever peers are there. */
   readonly bootstrap: 'auto' | 'settled' | boolean
   /**
-   * See `voters/declared-servers.ts`. `bootstrap` is then false, because a newcomer serves nothing
-   * before it has met the others. `mayFound` keeps what the application has passed.
+   * The peer is one of `count` declared servers (`voters/declared-servers.ts`). `bootstrap` is then
+   * false, because a newcomer serves nothing before it has met the others. `mayFound` keeps what
+   * the application has passed.
    */
   readonly servers?: { readonly count: number; readonly mayFound: boolean } | undefined
   /** `merge` is like `discard-local`, but the peer first stages its data. */
@@ -144,7 +154,7 @@ export interface PeerProgress {
   readonly cluster: ClusterId
   readonly raft: RaftStatus
   /**
-   * Of everything applied up to `raft.applied`; undefined while the state is between two entries.
+   * A hash of everything applied up to `raft.applied`. Undefined while an entry is being applied.
    */
   readonly fingerprint: number | undefined
   /** Bytes received so far of an incoming snapshot; undefined if there is none. */
@@ -166,7 +176,7 @@ export interface PeerSummary extends PeerProgress {
   readonly paused: HarmonyError | undefined
 }
 
-/** Also looks at every member, link and space. */
+/** The full status. It costs more, because it looks at every member, link and space. */
 export interface PeerStatus extends PeerSummary {
   readonly links: readonly LinkInfo[]
   /** Members that are servers, as far as this peer knows. */
@@ -189,7 +199,7 @@ export interface PeerStatus extends PeerSummary {
 
 /** A space other than space 0, as far as this peer knows. */
 export interface SpaceStatus {
-  /** Encoded. */
+  /** The name, as an encoded key. */
   readonly name: Uint8Array
   readonly group: GroupId
   readonly health: 'ok' | 'electing' | 'no-quorum'

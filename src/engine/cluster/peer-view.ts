@@ -1,4 +1,8 @@
-/** What the life machine sees of a peer, on every tick. */
+/**
+ * Collects the facts about a peer that its lifecycle needs: the `View` from which the machine
+ * decides its next step, and the `Vitals` from which the health is computed. So both can be pure
+ * functions, which tests run without a peer.
+ */
 import type { Store } from '../recovery/store.ts'
 import type { Group } from './group.ts'
 import type { Vitals } from './lifecycle/health.ts'
@@ -54,7 +58,10 @@ export function peerVitals(
   }
 }
 
-/** A witness stands for its cluster, also while no device is there. */
+/**
+ * Adds the witness to the linked peers as a member, so that a newcomer finds the room's cluster
+ * even while no device is online.
+ */
 function advertsWith({ adverts }: Links, log: WitnessView['log']): View['linked'] {
   if (log === undefined) return adverts
   return new Map(adverts).set(log.id, {

@@ -1,7 +1,40 @@
 /**
- * One peer: its storage, its groups (`group.ts`), its links to other peers, and its clients. When
- * it joins, leaves, restarts or closes is decided by its life (`lifecycle/machine.ts`). Everything
- * runs in one event loop, ports call back into it, and nothing here returns a promise.
+ * A peer: one node of the replicated database.
+ *
+ * The layers below are libraries that know little of each other: a store keeps a log and a tree on
+ * disk, a replica runs Raft and applies its entries, and a mesh carries bytes. A peer makes a
+ * running node of them. It routes messages, gives Raft its ticks, and tells callers why it cannot
+ * serve them. It has one Raft group for each *space*, an independent set of keys. The group of
+ * space 0 always exists, and also decides which peers are members of the cluster.
+ *
+ *                   reads, writes, watches
+ *                             |
+ *            +----------------+----------------+
+ *            v                                 v
+ *     group of space 0                groups of other spaces       ticker: `onTick`
+ *     (clients + replica)             (clients + replica)
+ *            |                                 |
+ *            +-------+-----------------+-------+
+ *                    v                 v
+ *                  store             links <--> other peers: `onMessage`
+ *          (one log, one tree)
+ *
+ * Take a `put` on a follower:
+ *
+ * 1. The group's clients ask `refusal` whether it can succeed. Without a quorum it fails at once.
+ * 2. The group forwards the write over a link. On the leader, `onMessage` passes it to the same
+ *    group there, which appends it to the Raft log.
+ * 3. Raft replicates and commits the entry. The follower answers its caller when its own replica
+ *    has applied the entry, so the caller can read its write locally.
+ *
+ * A peer does not decide when to join, leave, restart or close. The lifecycle machine
+ * (`lifecycle/machine.ts`) does: it reads `view`, and its driver calls the methods under "Effects".
+ * A peer that has stopped never runs again. Where that helps, the driver starts a new one in the
+ * same directory.
+ *
+ * Everything runs in one event loop, with callbacks and without promises, so that a simulation can
+ * replay a run from its seed. `peer-parts.ts` constructs the parts. See also
+ * `docs/internals/cluster.md`.
  */
 
 import * as advice from '../../base/advice.ts'
@@ -57,8 +90,9 @@ import { type DepartureKind, defaultDeparture, transferLeadership } from './vote
 export class Peer extends PeerParts {
   /** Set once the peer has stopped or closed. Every request gets this error from then on. */
   protected end: (Failure & { readonly refusal?: HarmonyError }) | undefined
-  /** The log that was found on disk is applied or discarded. */
+  /** True once the log that was found on disk has been applied or discarded. */
   protected isRestored = false
+  /** Set when the log has ended this cluster, and tells its members to join another one. */
   protected dissolvedInto: ClusterId | undefined
   private changeAnnounced = false
   private lastStatus: RaftStatus | undefined
@@ -85,11 +119,12 @@ export class Peer extends PeerParts {
     if (this.isForked) this.platform.clock.soon(() => this.reportFork())
     if (this.paused !== undefined || this.isForked) this.replica?.applyCommitted()
     else if (isAlone) this.replica?.campaign()
-    // The links open once the log is applied, and a caller waits for each wake of a hosted room.
+    // With fast elections, as in a hosted room, a caller is waiting for this start. The links open
+    // only once the log is applied, so apply it now.
     else if (this.options.limits?.hasFastElections === true) this.replica?.applyCommitted()
   }
 
-  /** Undefined while the peer starts a new history. */
+  /** The replica of space 0. Undefined while the peer starts a new history. */
   get replica(): Replica | undefined {
     return this.group.replica
   }
@@ -99,17 +134,22 @@ export class Peer extends PeerParts {
     return fullDiskIn(this.deps.state().phase)?.why
   }
 
-  /** FORK5. A forked peer uses its own id as cluster id, so it sees the room as another cluster. */
+  /**
+   * This peer's history contradicts that of its room (FORK5). A forked peer uses its own id as its
+   * cluster id, so it treats the room as another cluster.
+   */
   get isForked(): boolean {
     return this.cluster === (this.id as string)
   }
 
   // Status
 
+  /** The lifecycle's view of the health, corrected by what is known of seals and the witness. */
   health(): PeerHealth {
     const health = healthOf(this.deps.state(), this.vitals)
     if (this.revocation.isSealed && health !== 'left') return 'no-quorum'
-    // FORK7. No election will come, and `recover` must work as soon as it is advised.
+    // The only voter has lost entries and cannot lead (FORK7), so no election will come. The error
+    // advises `recover`, which is refused while the health is `electing`.
     if (health === 'electing' && this.voteCheck.verdict !== undefined) return 'no-quorum'
     if ((health !== 'electing' && health !== 'no-quorum') || this.paused !== undefined) return health
     const { outlook, status } = this.witness.report ?? {}
@@ -117,11 +157,12 @@ export class Peer extends PeerParts {
     return outlook === 'never' ? 'no-quorum' : outlook === 'soon' ? 'electing' : health
   }
 
+  /** The voters that this peer waits for. Undefined unless the health is `no-quorum`. */
   protected missingVoters(): readonly PeerId[] | undefined {
     if (this.health() !== 'no-quorum') return undefined
     if (this.paused !== undefined || this.holdsRequests || this.revocation.isSealed) return []
     const { configuration = noMembers } = this.replica?.status() ?? {}
-    // This peer has slept through the move, and any of the devices may vote now.
+    // The witness was removed while this peer was away, so any of the devices may vote now.
     const isRemoved = isWitnessed(configuration) && this.witness.finding.type === 'removed'
     const known = isRemoved ? { ...configuration, voters: configuration.learners } : configuration
     return missingVoters(this.id, this.links, known).filter(id => this.witness.arrivalsFrom(id) === undefined)
@@ -187,7 +228,10 @@ export class Peer extends PeerParts {
     return this.group.hasData
   }
 
-  /** The peer is alone, has caught up once, or has its admission and no leader (SHOWN4). */
+  /**
+   * The peer is in its configuration, and need not wait for a first catch-up: it is alone, has had
+   * one, or knows no leader to catch up with (SHOWN4).
+   */
   get isAdmitted(): boolean {
     const { inConfiguration, hasOtherMembers } = this.vitals.membership()
     return inConfiguration && (!hasOtherMembers || this.group.hasCaughtUp || this.group.leader === undefined)
@@ -202,6 +246,7 @@ export class Peer extends PeerParts {
     return new Map(this.groups.map(of => [of.id, of.clients.undecided.acknowledgedIds]))
   }
 
+  /** The facts from which the lifecycle machine decides its next step. */
   view(isHeldNearby: () => boolean): View {
     const { cluster, store, group, links, isRestored, isForked, dissolvedInto, end: failure } = this
     const { controller } = this.administration
@@ -253,7 +298,10 @@ export class Peer extends PeerParts {
     return this.awaitsAdoption(this.group) ? undefined : this.noQuorum(this.group, false)
   }
 
-  /** ADOPT13 */
+  /**
+   * Whether calls should wait instead of failing, because replicas of closed tabs are about to run
+   * and would restore the majority (ADOPT13).
+   */
   protected awaitsAdoption({ replica }: Group): boolean {
     const expected = this.options.expectedPeers?.() ?? []
     if (expected.length === 0 || replica === undefined) return false
@@ -261,12 +309,17 @@ export class Peer extends PeerParts {
     return wouldRestoreQuorum(expected, this.id, this.links, replica.status().configuration)
   }
 
+  /**
+   * Fails the waiting calls of a group without a quorum. If an adoption is expected, only those
+   * that are about to time out.
+   */
   protected failCalls(group: Group): void {
     const why = (sent: boolean): HarmonyError => this.noQuorum(group, sent)
     if (this.awaitsAdoption(group)) group.clients.failDue(why)
     else group.clients.failAll(why)
   }
 
+  /** The NO_QUORUM error, with the most specific cause that this peer knows. */
   protected noQuorum({ replica }: Group, maybeCommitted: boolean): HarmonyError {
     if (this.revocation.isSealed) return movedError(maybeCommitted)
     if (this.servers.areMissing || this.servers.conflict) return this.servers.missingError(maybeCommitted)
@@ -281,6 +334,7 @@ export class Peer extends PeerParts {
     return noQuorumError({ ...seen, maybeCommitted }, this.voteCheck.verdict)
   }
 
+  /** Requests must not run on this peer's own log, because it may give that up for its room's. */
   get holdsRequests(): boolean {
     return holdsRequests(this.deps.state(), this.vitals)
   }
@@ -298,7 +352,10 @@ export class Peer extends PeerParts {
     transferLeadership(() => this.replica, to, this.platform.clock, this.timing.tickMs, done)
   }
 
-  /** Works on any peer. Errors: VALIDATION, TIMEOUT, and those of a refused write. */
+  /**
+   * Asks the leader for a change of membership, such as a promotion or a removal. Works on any
+   * peer. Errors: VALIDATION, TIMEOUT, and those of a refused write.
+   */
   order(order: Order, id: PeerId, done: Done): void {
     const refusal = this.refusal() ?? (order === 'remove' ? this.servers.refusalToLose(id) : undefined)
     if (refusal !== undefined) return done(refusal)
@@ -306,13 +363,13 @@ export class Peer extends PeerParts {
     else done(new HarmonyError('VALIDATION', 'this peer is in no room: join one first'))
   }
 
-  /** See `Levels.requireLevel`. */
+  /** Completes once the cluster has committed this format level, or a higher one. */
   requireLevel(level: number, timeoutMs: number, done: Done): void {
     this.ticker.rouse()
     this.administration.levels.begin(level, timeoutMs, done)
   }
 
-  /** For demonstrations and tests. */
+  /** Cuts this peer off from the network, or reconnects it. For demonstrations and tests. */
   partition(cut: boolean): void {
     this.links.partition(cut || this.revocationEffects.isInAbandonedRoom)
     this.witness.partition(cut)
@@ -320,7 +377,7 @@ export class Peer extends PeerParts {
     this.changed()
   }
 
-  // Effects of the life machine
+  // Effects of the lifecycle machine
 
   openLinks(join: PeerJoin, status: Advert['status']): void {
     const { kind, domain, clock } = this.platform
@@ -352,10 +409,12 @@ export class Peer extends PeerParts {
     return this.links.hasRival || this.witness.finding.type === 'other'
   }
 
+  /** Tells the linked peers this peer's cluster and status, if they have changed. */
   advertise(status: Advert['status']): void {
     this.links.advertise({ cluster: this.cluster, status, hasData: this.group.isKept })
   }
 
+  /** Proposes the entry that ends this cluster and sends its members to another one (ROOM3). */
   proposeDissolution(into: ClusterId): void {
     this.group.post(noSession, 0, { type: 'dissolve', into })
   }
@@ -373,7 +432,7 @@ export class Peer extends PeerParts {
 
   /** Hands over this peer's duties, as far as that is possible within a few seconds. */
   depart(kind: DepartureKind | undefined, done: () => void): void {
-    // A vote that is handed over would let the old room go on.
+    // A sealed room must commit nothing more, so no other peer should get this one's vote.
     if (this.revocation.isSealed) return done()
     const { id, cluster, links, platform } = this
     const own = { id, cluster, ...this.vitals.membership() }
@@ -385,13 +444,17 @@ export class Peer extends PeerParts {
     this.administration.depart(kind ?? (keepsVote ? 'hand-over' : usual), done)
   }
 
-  /** INVITE7. Requests that have waited for a room must not run alone once its join has failed. */
+  /**
+   * Fails the requests that have waited for a join which has now failed. Otherwise they would
+   * commit on this peer alone, outside the room that they were meant for (INVITE7).
+   */
   failHeldRequests(): void {
     const why = 'the join has ended before this peer had the data of its room; join again, and then retry'
     const failed = (sent: boolean) => new HarmonyError('NO_QUORUM', why, { maybeCommitted: sent })
     for (const { clients } of this.groups) clients.failAll(failed)
   }
 
+  /** Fails the requests in flight, because this peer has left its cluster. */
   failRequests(): void {
     const why = 'this peer left the cluster before the answer came'
     const failed = (sent: boolean) => new HarmonyError('NOT_MEMBER', why, { maybeCommitted: sent })
@@ -476,8 +539,9 @@ export class Peer extends PeerParts {
   }
 
   /**
-   * A store from before the others could lead is not kept. It may have no members at all, or a
-   * space in which this peer has elected itself.
+   * This replica disagrees with the leader. If its files are an old copy, it rejoins as a new
+   * member. It keeps its store only if the other voters could already lead when the copy was made.
+   * An earlier store may have no members at all, or a space in which this peer has elected itself.
    */
   protected diverged(error: HarmonyError, repair: Repair): void {
     if (repair === 'none' || this.end !== undefined) return this.fail(error, repair)
@@ -485,7 +549,11 @@ export class Peer extends PeerParts {
     this.deps.onView()
   }
 
-  /** FORK5 */
+  /**
+   * This peer's history contradicts the leader's. It keeps its data and disconnects, until the
+   * application decides what happens to them (FORK5).
+   * @param isRedundant The leader has every write of this replica, so the store can be replaced.
+   */
   forked(isRedundant: boolean): void {
     if (this.end !== undefined || this.isForked) return
     // The verdict of one group says nothing about the writes in other spaces.
@@ -534,12 +602,16 @@ export class Peer extends PeerParts {
     this.changed()
   }
 
-  /** The witness has all commits and the only vote, so a copy can start as a new device. */
+  /**
+   * This store is a copy of another device's. The witness has all commits and the only vote, so the
+   * copy can safely rejoin as a new device.
+   */
   protected takeNewId(): void {
     const message = 'another device runs with a copy of this store, so this one joins again with a new id'
     this.fail(new HarmonyError('LOCKED', message), 'new-id')
   }
 
+  /** A handshake with another peer has failed. */
   protected onRefused(error: HarmonyError, isStranger: boolean): void {
     // This peer is a copy of a running one, so it must send nothing more.
     if (error.code === 'LOCKED') {
@@ -573,7 +645,9 @@ export class Peer extends PeerParts {
     this.advanceWitness()
     if (this.revocation.isSealed) this.administration.stop(movedError())
     else this.administration.tick()
-    // For a witness of 0.4. Before its catch-up, a device may see a removal that has been undone.
+    // A witness of release 0.4 does not turn away removed devices, so the device checks the list
+    // itself. It does so only as a member: before its catch-up, it may see a removal that has been
+    // undone.
     if (this.deps.state().phase.type === 'member' && this.revocation.keepsOut(this.id)) this.deps.onDismissed()
     if (this.end !== undefined) return
     if (this.links.open) this.group.compare()
@@ -598,8 +672,9 @@ export class Peer extends PeerParts {
   }
 
   /**
-   * A newcomer that a witness has elected waits for no tick. Its admission, its session and the
-   * read that completes its join share one round trip.
+   * Speeds up the join of a newcomer that the witness has elected as leader. It admits itself
+   * without waiting for a tick, so that its admission, its client session and the read that
+   * completes its join share one round trip.
    */
   private expediteOwnJoin(): void {
     const { replica, id, deps } = this
@@ -614,17 +689,22 @@ export class Peer extends PeerParts {
     deps.onView()
   }
 
+  /** Lets the links of an idle peer rest, and wakes the ticker if there is work. */
   private setPace(): void {
     const { group, links, administration } = this
     const mayRest = group.isQuiet && this.witness.isIdle && isAtRest(this.deps.state()) && administration.levels.isIdle
-    // SERVERS4. A resting link would hide for twenty seconds that a server is gone.
+    // Declared servers never rest: a resting link would hide for twenty seconds that a server is
+    // gone, and readiness depends on that (SERVERS4).
     const isQuiet = mayRest && this.servers.count === 0 && this.groups.every(({ isQuiet }) => isQuiet)
     if (isQuiet) return links.setPace(this.groups.some(of => of.clients.watchers.size > 0) ? 'watching' : 'resting')
     links.setPace('busy')
     if (!this.isDone) this.ticker.rouse()
   }
 
-  /** PILOT11: only a tick ends the wait for a third member that does not come. */
+  /**
+   * A hosted room still has a single voter, and may be waiting for its third member (PILOT11). Only
+   * a tick ends that wait, so the ticker must not sleep.
+   */
   protected get awaitsVoters(): boolean {
     if (this.options.policy?.keepsVoterCount !== true || this.links.adverts.size === 0) return false
     return this.replica?.status().configuration.voters.length === 1

@@ -1,6 +1,7 @@
 /**
- * Which voters a peer without a quorum waits for, and since when. It decides nothing: only the
- * application can know whether a voter is gone for good.
+ * Tracks which voters a peer without a quorum waits for, and when each was last seen. The status
+ * shows that, and a long outage is reported once as the event `quorumMissing`. It decides nothing:
+ * only the application can know whether a voter is gone for good.
  */
 import type { PeerId } from '../../base/ids.ts'
 import type { Clock } from '../../platform.ts'
@@ -18,7 +19,7 @@ export interface QuorumWaitDeps {
   readonly links: Pick<Links, 'adverts' | 'qualityOf'>
   /** The voters out of reach. Undefined unless the health is `no-quorum`. */
   missing(): readonly PeerId[] | undefined
-  /** For a witness, which has no link. */
+  /** When the witness was last heard. It has no link from which to tell. */
   heardMs(id: PeerId): number | undefined
   changed(): void
   /** Called once for each long outage. */
@@ -41,7 +42,7 @@ export class QuorumWait {
   get waitingFor(): readonly MissingVoter[] | undefined {
     const missing = this.deps.missing()
     if (missing === undefined) return undefined
-    this.noteReach()
+    this.recordReach()
     return [...missing]
       .sort()
       .map(id => ({ id, lastSeenMs: Math.floor(this.lostMs.get(id) ?? this.deps.heardMs(id) ?? this.startMs) }))
@@ -54,7 +55,7 @@ export class QuorumWait {
 
   tick(): void {
     const { deps } = this
-    this.noteReach()
+    this.recordReach()
     const { waitingFor = [] } = this
     // A full disk, a fork and a search for the room have their own events.
     if (waitingFor.length === 0) this.outage = undefined
@@ -65,7 +66,7 @@ export class QuorumWait {
     }
   }
 
-  private noteReach(): void {
+  private recordReach(): void {
     const { deps, reachable, lostMs } = this
     for (const id of [...reachable, ...deps.links.adverts.keys()]) {
       if (isReachable(deps.links, id) === reachable.has(id)) continue

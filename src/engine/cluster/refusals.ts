@@ -1,4 +1,7 @@
-/** Errors that explain why a peer cannot serve a request. */
+/**
+ * The errors that explain why a peer cannot serve a request, such as a missing quorum or a fork.
+ * Each names the most specific cause that the peer knows, and what the user can do about it.
+ */
 import * as advice from '../../base/advice.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import type { PeerId } from '../../base/ids.ts'
@@ -31,7 +34,7 @@ export const isReachable = (links: Linked, id: PeerId): boolean =>
 export const missingVoters = (self: PeerId, links: Linked, configuration: Configuration): readonly PeerId[] =>
   votersOf(configuration).filter(id => id !== self && !isVacant(id) && !isReachable(links, id))
 
-/** ADOPT13 */
+/** Whether there would be a majority once the `expected` replicas of closed tabs run (ADOPT13). */
 export function wouldRestoreQuorum(
   expected: readonly PeerId[],
   self: PeerId,
@@ -122,7 +125,7 @@ export interface LostVote {
   readonly survivor: PeerId
 }
 
-/** FORK7 */
+/** The cause and the remedy if the only voter runs on files from before it got the vote (FORK7). */
 export const explainLostVote = ({ voter, survivor }: LostVote) => ({
   cause: `the only voter, ${voter}, runs on an old copy of its files from before it got the vote, so it cannot lead`,
   remedy: `Unless an absent member has taken the vote since, ${advice.recoverSurvivor} ${survivor}, or on a member with newer data. Then ${advice.followRecovery}`,
@@ -138,7 +141,7 @@ export function lostVoteError(
   return new HarmonyError(code, `${cause}. ${remedy}`, { maybeCommitted })
 }
 
-/** For a forked replica that no application decides about. */
+/** Stops a forked peer: the room has all its writes, or no application can decide about them. */
 export function forkFailure(isRedundant: boolean): HarmonyError {
   const outcome = isRedundant
     ? 'The room has all writes of this peer.'

@@ -1,7 +1,11 @@
 /**
- * The timer of a peer. It ticks while anything is at work, and lets an idle peer sleep.
+ * The timer that gives a peer its ticks. Raft needs them for heartbeats and elections, but an idle
+ * peer should not wake its device twenty times a second. So the timer sleeps when there is no work.
  *
- *   ticking --done, or quiet for `settleMs`--> asleep --`rouse`, or a look finds work--> ticking
+ * - `ticking`: a tick every `tickMs`. It falls asleep when a tick reports `done`, or when all ticks
+ *   for `settleMs` have reported `quiet`.
+ * - `asleep`: one tick every 20 seconds. It wakes by `rouse`, or if that tick finds work.
+ * - `stopped`: the peer has ended, and no tick follows.
  */
 import type { Cancel, Clock } from '../../platform.ts'
 import type { AwakeClock } from './awake-clock.ts'
@@ -13,11 +17,14 @@ export interface TickerDeps {
   readonly clock: Clock
   readonly clientClock: Pick<AwakeClock, 'restFor'>
   readonly tickMs: number
-  /** Default: longer than all that follows some work: checkpoints, new voters, comparisons. */
+  /**
+   * How long the peer must be quiet before it sleeps. The default leaves time for the work that
+   * follows a write or a join: checkpoints, new voters, comparisons of state.
+   */
   readonly settleMs?: number | undefined
-  /** @returns `quiet`: nothing is at work. `done`: nothing follows the last work, either. */
+  /** @returns `quiet`: no work now, but some may follow. `done`: none will, so sleep at once. */
   tick(): 'busy' | 'quiet' | 'done'
-  /** Called first after a time without ticks. */
+  /** Called when a sleep ends, before the next tick. */
   onSlept(): void
 }
 
@@ -59,7 +66,7 @@ export class Ticker {
     const { deps } = this
     if (this.state === 'asleep') deps.onSlept()
     this.state = 'ticking'
-    // First, so that the work of this tick does not delay the next.
+    // Schedule the next tick first, so that the work of this one does not delay it.
     this.start()
     const found = deps.tick()
     this.quietMs = found === 'busy' ? 0 : this.quietMs + deps.tickMs

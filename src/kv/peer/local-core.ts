@@ -1,4 +1,13 @@
-/** The `Core` of a peer in this realm. `local-space.ts` has the part that reads and writes data. */
+/**
+ * The `Core` of a peer that runs in this thread. `Core` is the asynchronous interface under the
+ * public database, and the same calls can also reach a peer in another tab or process. This class
+ * turns them into calls of the engine, which works with callbacks.
+ *
+ * It opens the store, owns the peer's lifecycle, and has what concerns the whole database: joining
+ * and sharing rooms, named spaces, commits across spaces, the status, and closing. Reads and writes
+ * of one space are in its base class (`local-space.ts`). A `LocalCore` outlives its peer, which is
+ * replaced after a full disk, damage or a recovery.
+ */
 
 import type { DatabaseEvent } from '../../api/types.ts'
 import * as advice from '../../base/advice.ts'
@@ -140,7 +149,7 @@ type OwnOptions = LocalCoreOptions & { readonly syncs: SyncWatch; readonly platf
 const noReads = { answered: 0, declined: 0 }
 
 export class LocalCore extends LocalSpace implements Core {
-  /** See `PeerOptions.onDamaged`. */
+  /** Called when a read has met damage that no other peer can repair. */
   onDamaged: ((error: HarmonyError) => void) | undefined
   /** The store was found damaged at opening, and was replaced by a new one. */
   readonly wasDamaged: boolean
@@ -223,9 +232,9 @@ export class LocalCore extends LocalSpace implements Core {
     )
     this.lifecycle = this.adoption.lifecycle
     const report = (error: HarmonyError): void => this.eventFeed.emit({ type: 'error', error })
-    const host = { lifecycle: this.lifecycle, directory: options.directory, report }
+    const deps = { lifecycle: this.lifecycle, directory: options.directory, report }
     this.room = new Room({
-      ...host,
+      ...deps,
       platform,
       rows: this,
       rendezvous: join => options.rendezvous(join),
@@ -241,7 +250,7 @@ export class LocalCore extends LocalSpace implements Core {
       this.statusFeed.onChange()
     }
     this.staging = new Staging({
-      ...host,
+      ...deps,
       room: this.room,
       core: this,
       gate: this.gate,
@@ -280,7 +289,8 @@ export class LocalCore extends LocalSpace implements Core {
       if (files.includes(linkFile)) await this.room.load()
       await this.staging.load(files)
       this.lifecycle.refresh()
-      // ROOM14: no call must meet the peer that is being replaced.
+      // The peer may be taking back the data of an unfinished merge (ROOM14). Wait for the new
+      // peer, so that no call meets the one that is being replaced.
       if (this.lifecycle.current.phase.type === 'replacing')
         await new Promise(resolve => this.lifecycle.whenReplaced(this.peer, resolve))
     } catch (error) {
@@ -370,7 +380,8 @@ export class LocalCore extends LocalSpace implements Core {
   async dropSpace(name: Uint8Array, timeoutMs: number, timeline = this.timeline(), id?: number): Promise<void> {
     if (this.gate.isShut) return this.gate.later(timeoutMs, () => this.dropSpace(name, timeoutMs, timeline, id))
     if (clusterIn(timeline) !== this.peer.cluster) throw discarded()
-    // Only an import names the id.
+    // Only an import passes `id`. Any other drop waits like a write while the space's data are held
+    // back.
     const { readable } = this.spaceOf(name)
     if (id === undefined && readable.holdsBackData)
       return readable.writeLater(timeoutMs, leftMs => this.dropSpace(name, leftMs, timeline))
@@ -378,7 +389,10 @@ export class LocalCore extends LocalSpace implements Core {
     return this.inTurn(this.gate.during(dropping))
   }
 
-  /** Read by every request, even before the constructor has ended. */
+  /**
+   * Whether a copy of the peer's data answers until those of its room arrive. Every request reads
+   * this, even before the constructor has ended.
+   */
   private get awaitsRoom(): boolean {
     return this.staging?.copy !== undefined && this.room.policy === 'wait'
   }
@@ -452,20 +466,22 @@ export class LocalCore extends LocalSpace implements Core {
   join(options: CoreJoin): Promise<void> {
     const { room } = this
     const join = (): Promise<void> =>
-      // Its caller may have given up before its turn, and be writing already.
+      // The caller may have given up while this join was queued, and may be writing already.
       room.isExpecting || room.isInRoom
         ? this.compress.during(options.compress, () => room.join(options))
         : Promise.reject(leftWhileJoining())
     const endExpecting = this.expectJoin(options)
     const joining = this.roomCalls.run(join, this.prepareEntry).finally(endExpecting)
-    // A join that is late is undone.
+    // A join that exceeds its time limit is undone, so only one without a limit also waits for an
+    // abandoned import to be finished.
     const mayWait = options.background !== true && options.timeoutMs === undefined
     return mayWait ? joining.then(() => this.abandonedImport.untilFinished()) : joining
   }
 
   /**
-   * INVITE7, also before the first attempt of a join and between two of them. Returns what ends
-   * that.
+   * Tells the room that a join is coming, so that an empty device commits nothing alone before the
+   * first attempt or between two attempts (INVITE7).
+   * @returns A function that withdraws this.
    */
   expectJoin(options: CoreJoin): () => void {
     const end = this.room.expect(options)
@@ -476,7 +492,9 @@ export class LocalCore extends LocalSpace implements Core {
     }
   }
 
-  /** The caller may read the status before the peer has announced its change. */
+  /**
+   * Publishes the status now, because the caller may read it before the peer announces its change.
+   */
   private readonly announce = (): void => void (this.closed === undefined && this.statusFeed.pushNow())
 
   /** For `serve`, which never gives up its join. See `Room.noteJoin`. */
@@ -494,6 +512,10 @@ export class LocalCore extends LocalSpace implements Core {
     return this.roomCalls.run(share, this.prepareEntry).finally(this.announce)
   }
 
+  /**
+   * Runs before a join or a share: loads the transport, and refuses a store that holds a user's
+   * offline copy of a hosted room, because other peers would get its rows (REPL5).
+   */
   private readonly prepareEntry = (): Promise<void> | undefined => {
     const { mayHaveReplica, loadTransport } = this.options
     // Only a peer that is alone gets a replica.
@@ -655,7 +677,7 @@ export class LocalCore extends LocalSpace implements Core {
     return diagnose(this.options, this.peer, this.lastJoin, isWorking)
   }
 
-  /** Needs no quorum, but space: it writes pages anew before it frees the old ones. */
+  /** Needs no quorum, but disk space: it writes new pages before it frees the old ones. */
   async compact(): Promise<Compacted> {
     const refuseIfFull = (): void => {
       const full = fullDiskIn(this.lifecycle.current.phase)
@@ -675,7 +697,7 @@ export class LocalCore extends LocalSpace implements Core {
     return this.lifecycle.retryDisk()
   }
 
-  /** See `Checkpoints.make`. A paused peer refuses it. */
+  /** Writes a checkpoint. It is refused whenever a write would be, for example on a full disk. */
   checkpoint(): Promise<void> {
     const refusal = this.peer.refusal()
     return refusal === undefined ? this.settle(done => this.peer.checkpoints.make(done)) : Promise.reject(refusal)
@@ -742,6 +764,7 @@ export class LocalCore extends LocalSpace implements Core {
     this.readThreads = shared === undefined ? undefined : this.options.readThreads?.(shared)
   }
 
+  /** Tells reader threads whether they may answer from the stored state. */
   private showState(): void {
     const { localReady, undecided } = this.clients
     this.store.engine.show(localReady && !undecided.isBehind && !this.staging.isRestoring)
@@ -758,6 +781,7 @@ export class LocalCore extends LocalSpace implements Core {
     else this.statusFeed.onChange()
   }
 
+  /** The summary as the application sees it, given a pending join and declared servers. */
   private shown<S extends PeerSummary>(summary: S): S {
     const { room, peer } = this
     if (room.currentJoin === undefined && room.declaration === undefined) return summary

@@ -74,7 +74,7 @@ describe('PILOT12 of two members that close together, one can go on alone', () =
     await cluster.run(heir.db.space('board').put('move', 2))
   })
 
-  it('the leader takes a space back too, if its heir is killed before it has the vote there', async () => {
+  it('the leader takes a space back too, if its successor is killed before it has the vote there', async () => {
     const { cluster, peers } = await roomOf(1, ['auto', 'auto'])
     const [leader, heir] = peers
     cluster.configure({ lossNoticeMsMin: 1, lossNoticeMsMax: 5, resetNoticeMsMax: 5 })

@@ -24,9 +24,9 @@ export class Laws {
   /** That of the first confirmed write. */
   cluster: string | undefined
   private readonly servers: number
-  /** Every life of a server. One that has ended still shows its last log. */
+  /** Every run of a server. One that has ended still shows its last log. */
   private readonly lives = new Set<Peer>()
-  /** The lives in which a disk has hung. */
+  /** The runs in which a disk has hung. */
   private readonly excused = new Set<Peer>()
   private readonly tickets = new Map<number, Set<number>>()
   /** For each group, an index from which on it has had all its votes. */

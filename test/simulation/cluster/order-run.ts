@@ -92,7 +92,7 @@ class Caller {
   }
 }
 
-/** Transactions that lock the shared keys, or whose fate the leader cannot foresee. */
+/** Transactions that lock the shared keys, or whose outcome the leader cannot foresee. */
 function disturb(db: Keys, random: SeededRandom): void {
   const key = random.pick(['sum', 'last'])
   // The space that coordinates a transaction takes no locks, so that must be the other one.

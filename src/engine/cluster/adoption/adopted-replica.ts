@@ -21,9 +21,9 @@ import { EntryKeeper, entryOfStore } from './slot-list.ts'
 /** Small, because the replica serves no client reads. */
 const cacheBytesMax = 8 * 1024 * 1024
 
-type HostOptions = Pick<StoreOptions, 'platform' | 'cacheBytes'>
+type OwnStoreOptions = Pick<StoreOptions, 'platform' | 'cacheBytes'>
 
-const optionsFor = (directory: Directory, { platform, cacheBytes }: HostOptions): StoreOptions => ({
+const optionsFor = (directory: Directory, { platform, cacheBytes }: OwnStoreOptions): StoreOptions => ({
   directory,
   platform,
   cacheBytes: Math.min(cacheBytes, cacheBytesMax),
@@ -33,7 +33,7 @@ const optionsFor = (directory: Directory, { platform, cacheBytes }: HostOptions)
 /** The open store of a tab that is gone. The caller either runs it or closes it. */
 export interface LeftStore {
   readonly entry: SlotEntry
-  /** Of any group, by the newest configurations in its log. */
+  /** The voters of all Raft groups, by the newest configurations in the store's log. */
   readonly voters: readonly PeerId[]
   /** @param onStopped The replica has stopped by itself, and has to be closed. */
   run(room: PeerJoin, onStopped: (why: HarmonyError) => void): Replica
@@ -44,7 +44,7 @@ export interface LeftStore {
 export type Replica = Pick<AdoptedReplica, keyof AdoptedReplica>
 
 interface ReplicaDeps {
-  /** Those of this process's own peer. */
+  /** The options of this process's own peer. */
   readonly options: LifecycleOptions
   readonly slots: Slots
   readonly slot: number
@@ -66,7 +66,7 @@ export function openLeftStore(directory: Directory, deps: ReplicaDeps, done: Com
   })
 }
 
-function openIfStored(directory: Directory, options: HostOptions, done: Completion<Store | undefined>): void {
+function openIfStored(directory: Directory, options: OwnStoreOptions, done: Completion<Store | undefined>): void {
   readStoredPeer(directory, found => {
     if (!found.ok) done(found)
     else if (found.value !== undefined) openStore(optionsFor(directory, options), done)
@@ -74,10 +74,10 @@ function openIfStored(directory: Directory, options: HostOptions, done: Completi
   })
 }
 
-/** For a store without an entry. Undefined: it is empty. */
+/** Makes the entry of a store that the list of slots lacks. Undefined if the store is empty. */
 export function readSlotEntry(
   directory: Directory,
-  options: HostOptions,
+  options: OwnStoreOptions,
   done: Completion<SlotEntry | undefined>,
 ): void {
   openIfStored(directory, options, store => {
@@ -136,7 +136,8 @@ class AdoptedReplica {
       store,
     )
     this.keeper = new EntryKeeper(this.lifecycle, options.platform.clock, slots, slot)
-    // ADOPT9: in another room, it becomes a member with its cluster, however long that takes.
+    // A replica from another room is a newcomer here, like the own peer (ADOPT9). It waits without
+    // a limit until it meets its cluster.
     const arrival = isOfAnotherRoom(store, room)
       ? ({ bootstrap: 'auto', background: true } as const)
       : ({ bootstrap: 'settled' } as const)
@@ -147,7 +148,7 @@ class AdoptedReplica {
     return this.keeper.entry
   }
 
-  /** In any group, as the replica knows them now. */
+  /** The voters of all Raft groups, as the replica knows them now. */
   get voters(): readonly PeerId[] {
     return votersInAll(this.lifecycle.peer.status())
   }
@@ -157,7 +158,7 @@ class AdoptedReplica {
     return this.lifecycle.peer.summary().health === 'ok'
   }
 
-  /** ADOPT6 */
+  /** An adopted replica serves no clients, so the live tab's peer is the better leader (ADOPT6). */
   passLeadershipTo(own: PeerId): void {
     const { peer } = this.lifecycle
     const { raft } = peer.summary()
@@ -175,7 +176,9 @@ class AdoptedReplica {
     this.lifecycle.close(() => done(), departure)
   }
 
-  /** ADOPT8 */
+  /**
+   * Another process has taken the slot's lock. The replica stops without another write (ADOPT8).
+   */
   lose(): void {
     this.keeper.stop(false)
     this.lifecycle.lose(new HarmonyError('STORAGE_LOST', 'another process took the lock of this storage'))

@@ -1,7 +1,26 @@
 /**
- * The peers of one process: its own, and the replicas of closed tabs that it has adopted. This file
- * orders their joins, leaves and ends, and tells `other-slots.ts` what the own peer knows. That
- * file has the ADOPT rules, and decides which replicas run. A host without slots has one peer.
+ * Adoption: a live browser tab runs the replicas of closed tabs, to restore the majority.
+ *
+ * Each tab can be a peer with a store of its own. A browser may kill a tab without warning, and the
+ * tab then cannot hand over its vote. If that happens to most voters, Raft must stop. Yet nothing
+ * is lost: the stores of those tabs are intact, on the same disk that the surviving tab uses.
+ *
+ * To Raft, a node is its durable state, and not the process that runs it. So the survivor opens the
+ * store of a dead tab, and runs that replica beside its own. The other members see a peer that has
+ * crashed and restarted. Each store is in a numbered *slot* with an exclusive lock, which the
+ * browser releases when a tab dies. So no replica ever runs twice.
+ *
+ *   1. Three tabs vote.         tab 1: A      tab 2: B      tab 3: C
+ *   2. Two are killed.          tab 1: A                                   no majority
+ *   3. Tab 1 takes the locks.   tab 1: A B C                               a leader is elected
+ *   4. The user reopens a tab.  tab 1: A C    tab 2: B                     B is handed back
+ *
+ * A replica is also released once the leader has moved its vote to a live peer.
+ *
+ * This file has the peers of one process: its own, and the adopted ones. It orders their joins,
+ * leaves and closes. `other-slots.ts` decides which replicas run, and has the ADOPT rules.
+ * `adopted-replica.ts` runs one. On a platform without slots there is only the process's own peer.
+ * See also `docs/internals/tabs.md`.
  */
 import type { HarmonyError } from '../../../base/errors.ts'
 import type { PeerId } from '../../../base/ids.ts'
@@ -94,7 +113,7 @@ export class Adoption {
     })
   }
 
-  /** ADOPT7 */
+  /** Closes the own peer and the adopted replicas, all in good order (ADOPT7). */
   close(done: Done): void {
     const { lifecycle, others, adopted } = this
     this.keeper?.stop(true)
@@ -139,7 +158,10 @@ export class Adoption {
     }
   }
 
-  /** ADOPT9 */
+  /**
+   * Whether the own peer has left a room, and may have to give up its data in this join. It adopts
+   * no replica then, because those would keep the old cluster alive (ADOPT9).
+   */
   private mayDropData({ options, atMs }: Join): boolean {
     const { peer, store } = this.lifecycle
     const home = decodeHome(store.superblock.home)

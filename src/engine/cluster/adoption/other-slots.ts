@@ -1,7 +1,19 @@
 /**
- * The state of each other slot of this browser profile, and when this process runs its replica. The
- * replica of a killed tab is intact on disk. If most voters were such tabs, the cluster would lose
- * its majority although it lost no data. So another tab in the room adopts them.
+ * Decides when this process runs the replica of a closed tab (`adoption.ts` has an example). Each
+ * tab keeps its store in a *slot*, which has an exclusive lock. If most voters were tabs that have
+ * been killed, the cluster has lost its majority but no data, so a live tab *adopts* their slots.
+ * This class reads the list of slots, and keeps a state for each slot but its own:
+ *
+ *   held <--> free --> opening --> running --> closing --> free
+ *                         +-- not needed, or failed -----> free
+ *
+ * - `held`: another process has the lock.
+ * - `free`: no process has it. The slot is opened after a grace period, if it may be needed.
+ * - `opening`: this process takes the lock and reads the store.
+ * - `running`: the replica runs here.
+ * - `closing`: the replica departs and closes its files.
+ *
+ * With *shared tabs*, one tab (the *holder*) runs a single peer for all tabs of the browser.
  *
  * ADOPT1  The adopter holds the slot's lock before it reads a byte of the store, and releases it
  *       after it has closed the files. A frozen tab keeps its lock, so it is not adopted.
@@ -48,7 +60,7 @@ import { isListedFor } from './slot-list.ts'
 
 /** How long a slot must have been free before it is opened. */
 const graceMs = {
-  /** Nothing is lost yet, and the autopilot may first give the vote to a live tab. */
+  /** While there is a leader, there is no hurry: it may first move the vote to a live tab. */
   led: 8000,
   leaderless: 2000,
   /** No election can replace the only voter. */
@@ -61,14 +73,23 @@ const lookMs = 1000
 const adoptedMax = 8
 /** A replica that has started gets this long to link and to elect a leader (ADOPT13). */
 const startMsMax = 5000
-/** A configuration that has just changed may change again. */
+/**
+ * How long a replica runs on without a vote. A configuration that has just changed may change
+ * again.
+ */
 const uselessMsMax = 5000
 /** How long to wait after a store did not open, its peer stopped, or its removal failed. */
 const retryMs = 60_000
-/** A busy tab answers before that. */
+/**
+ * A join that waits for another tab reports that after this time. A tab that is only busy answers
+ * sooner.
+ */
 const warnAfterMs = 5000
 
-/** `none`: no other replica runs. `sole`: this process is the holder of shared tabs (ADOPT12). */
+/**
+ * `none`: no other replica runs. `voters`: those run that the majority may need. `sole`: this
+ * process is the holder of shared tabs, and also removes the other slots (ADOPT12).
+ */
 export type AdoptionMode = 'none' | 'voters' | 'sole'
 
 export type AdoptionEvent =
@@ -82,14 +103,17 @@ export interface OwnPeer {
   readonly cluster: ClusterId
   readonly join: PeerJoin
   readonly joinedMs: number
-  /** Of any group. */
+  /** The peers that vote in any Raft group. */
   readonly voters: readonly PeerId[]
-  /** Of any group. Undefined unless this peer is a member with a leader, and all is committed. */
+  /**
+   * The members of any Raft group. Undefined unless this peer is a member with a leader, and no
+   * change of membership is pending.
+   */
   readonly members: readonly PeerId[] | undefined
   readonly hasLeader: boolean
   /** It is alone in a cluster without data (ADOPT11). */
   readonly isEmpty: boolean
-  /** ADOPT9 */
+  /** It has left a room and may have to give up its data, so it runs no replicas (ADOPT9). */
   readonly mayDropData: boolean
 }
 
@@ -97,7 +121,7 @@ export interface OtherSlotsDeps {
   readonly slots: Slots
   readonly mode: AdoptionMode
   readonly clock: Pick<Clock, 'now' | 'after' | 'soon'>
-  /** Of the own slot. */
+  /** What the list of slots says about this process's own slot. */
   entry(): SlotEntry
   summary(): PeerSummary
   own(): OwnPeer | undefined
@@ -123,7 +147,7 @@ type Opening = { readonly is: 'opening'; readonly sinceMs: number; isGivenUp: bo
 type Running = { readonly is: 'running'; readonly sinceMs: number; readonly replica: Replica; usefulMs: number }
 
 type Phase =
-  /** By another process. */
+  /** Another process has the lock. This one is queued to hear when it is released. */
   | { readonly is: 'held'; readonly leaveQueue: Cancel; readonly hasRoom: boolean | undefined }
   | Free
   | Opening
@@ -172,7 +196,9 @@ export class OtherSlots {
     return this.replicas().map(({ id }) => id)
   }
 
-  /** ADOPT11 */
+  /**
+   * Whether another slot may have this room's data. An empty peer must not found it then (ADOPT11).
+   */
   isHeldNearby(room: string): boolean {
     return this.list === 'stale' || [...this.slots.values()].some(slot => this.hasRoom(slot, room))
   }
@@ -288,7 +314,9 @@ export class OtherSlots {
     return nextMs
   }
 
-  /** ADOPT13 */
+  /**
+   * The peers whose replicas are due to run or have just started, for which calls wait (ADOPT13).
+   */
   private expectedBy(own: OwnPeer, now: number): PeerId[] {
     const slots = [...this.slots.values()]
     const isFull = slots.filter(isTaken).length >= adoptedMax
@@ -325,7 +353,11 @@ export class OtherSlots {
     return Math.min(sinceMs + graceMs.led, Math.max(sinceMs + graceMs.leaderless, electedMs))
   }
 
-  /** ADOPT4, ADOPT11, ADOPT12. @param voters Those that the store knows. */
+  /**
+   * Whether a slot's replica should run: the majority may need its vote (ADOPT4), an empty peer
+   * needs its data (ADOPT11), or it must ask for its own removal (ADOPT12).
+   * @param voters The voters according to that slot's store.
+   */
   private isNeeded(entry: SlotEntry, voters: readonly PeerId[], own: OwnPeer): boolean {
     const { peer, cluster } = entry
     const home = decodeHome(entry.home)
@@ -345,6 +377,7 @@ export class OtherSlots {
     return this.deps.mode === 'sole' && cluster === own.cluster && own.members !== undefined && !isIrreplaceable
   }
 
+  /** Looks after a running replica, and hands it back when it is no longer needed. */
   private tend(slot: Slot, running: Running, own: OwnPeer | undefined): void {
     if (own === undefined) return this.giveBack(slot, 'this peer left the room', undefined)
     const now = this.clock.now()
@@ -373,7 +406,7 @@ export class OtherSlots {
     this.deps.onEvent({ type: 'otherData', slot: index, message })
   }
 
-  /** ADOPT11 */
+  /** Tells the application once why its empty peer is still waiting to join (ADOPT11). */
   private reportWait({ code, message }: Pick<HarmonyError, 'code' | 'message'>): void {
     const own = this.deps.own()
     if (own?.isEmpty !== true) return
@@ -428,7 +461,10 @@ export class OtherSlots {
     this.deps.onEvent({ type: 'adopted', id: replica.id })
   }
 
-  /** ADOPT12. The files of the slot are closed. */
+  /**
+   * Deletes a store whose peer has been removed from the cluster (ADOPT12), and otherwise only
+   * releases its lock. The files of the slot are already closed.
+   */
   private removeOrRelease(slot: Slot, opening: Opening, directory: Directory, learned: Partial<Free>): void {
     const { entry } = slot
     const release = (): void => directory.close(() => this.released(slot, learned))
@@ -446,7 +482,7 @@ export class OtherSlots {
     })
   }
 
-  /** Does nothing unless a replica runs in the slot. */
+  /** Closes the replica of a slot and releases its lock. Does nothing unless one runs there. */
   private giveBack(slot: Slot, message: string, departure: DepartureKind | undefined, learned?: Partial<Free>): void {
     if (slot.phase.is !== 'running') return
     const { replica, sinceMs } = slot.phase

@@ -1,7 +1,8 @@
 /**
- * The entries in the list of slots (`Slots` in `src/platform.ts`): how they are made from a store
- * or from a running peer, and what they say. With them a process knows the stores of its browser
- * profile without opening them, also those that a frozen tab holds.
+ * Each tab of a browser profile keeps its store in a numbered *slot*. A shared list (`Slots` in
+ * `src/platform.ts`) has an entry for each: its peer, cluster, room and progress. From the list a
+ * process knows the other stores without opening them, even those that a frozen tab has locked.
+ * This file makes the entries, from a closed store or from a running peer.
  */
 
 import type { Cancel, Clock, SlotEntry, Slots } from '../../../platform.ts'
@@ -10,7 +11,9 @@ import type { Store } from '../../recovery/store.ts'
 import type { Lifecycle } from '../lifecycle/driver.ts'
 import { decodeHome, encodeHome, isAtHome, roomHash } from '../lifecycle/home.ts'
 
-/** Progress alone is recorded at most this often. Each record is a write to the host's storage. */
+/**
+ * Progress alone is recorded at most this often. Each record is a write to the platform's storage.
+ */
 const progressEveryMs = 1000
 
 /** The slot is a member of this room, and has its data. */

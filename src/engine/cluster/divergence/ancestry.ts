@@ -1,6 +1,32 @@
 /**
- * Checks on each link, and in each term, that the leader's history contains that of this replica
- * (`raft-group/position.ts`). Links to releases up to 0.3 are not checked.
+ * Detects forks: checks that a leader's history contains the history of this replica.
+ *
+ * Raft relies on log matching: two entries with the same index and term are the same entry. That
+ * holds only while voters never forget. But users restore backups and copy directories, and a voter
+ * that runs on old files uses a term a second time. Take a sole voter A and a learner B, and
+ * leave out the empty entry that begins each term:
+ *
+ *   index                      7        8
+ *   A, when it is backed up    term 1
+ *   A after a restart          term 1   term 2: x = 1     B replicates this entry
+ *   A, restored and restarted  term 1   term 2: x = 2
+ *
+ * A now appends entry 9 after "index 8, term 2". B has such an entry, and Raft would accept. From
+ * then on the two replicas would differ in x, and neither would know.
+ *
+ * So each history also records *epochs*. An epoch begins with the first command of a term, and its
+ * id has a checksum of that entry, which has random content. The two uses of term 2 get different
+ * ids. On each link and in each term, the leader first sends its *position*: how far its log
+ * reaches, and its recent epochs. The follower compares that with its own history
+ * (`raft-group/position.ts`). Here B finds another epoch at index 8, so it is *forked*: it keeps
+ * its data and disconnects, and the application decides whether to merge or discard them.
+ *
+ * This class sits between the links and Raft, and keeps one check for each leader:
+ *
+ *   asking --the position arrives--> comparing --> passed: messages go on to Raft
+ *                                        +-------> refuted: one of the two peers is forked
+ *
+ * Links to releases up to 0.3 are not checked. See also "Forks" in `docs/internals/cluster.md`.
  *
  * FORK2  A leader sends its position before its first message. So the check costs no round trip.
  * FORK3  A replica takes nothing from a leader before the check has passed. It holds the messages
@@ -21,12 +47,13 @@ import { stretchedMs } from '../network/margin.ts'
 import type { GroupMessage } from '../network/wire.ts'
 import { othersCanLead } from '../peer-types.ts'
 
-/** Sent unasked. A follower that has been away for longer asks for all. */
+/** The leader sends this many epochs unasked. A follower that was away for longer asks for all. */
 const recentEpochs = 16
-/** Further messages are dropped, which Raft tolerates. */
+/** The most messages held back during a check. Further ones are dropped, which Raft tolerates. */
 const heldMax = 64
 const askEveryMs = 200
 
+/** The Raft messages that only a leader sends. */
 const ofLeaders: ReadonlySet<Message['type']> = new Set([
   'append',
   'heartbeat',
@@ -37,7 +64,7 @@ const ofLeaders: ReadonlySet<Message['type']> = new Set([
   'timeoutNow',
 ])
 
-/** What is left for the group. */
+/** The messages that this class passes on to the group. */
 export type Checked = Exclude<GroupMessage, { type: 'position' | 'positionAsk' | 'refuted' }>
 
 export interface AncestryDeps {
@@ -50,7 +77,7 @@ export interface AncestryDeps {
   forked(isRedundant: boolean): void
 }
 
-/** Of one leader, in one term, on one link. */
+/** The check of one leader, in one term, on one link. */
 interface Check {
   readonly term: Term
   stage: 'asking' | 'comparing' | 'passed' | 'refuted'
@@ -68,18 +95,27 @@ export class Ancestry {
     this.deps = deps
   }
 
-  /** @param linked The peer with a new link. It may run on other files now. */
+  /**
+   * Forgets the checks of links that have ended or are new.
+   * @param linked The peer with a new link. It may run on other files now.
+   */
   linksChanged(linked: PeerId | undefined): void {
     for (const known of [this.checks, this.told])
       for (const peer of known.keys()) if (peer === linked || !this.deps.links.adverts.has(peer)) known.delete(peer)
   }
 
-  /** FORK2. Called for every message, so it must be cheap. */
+  /**
+   * Sends the leader's position ahead of its first message of a term (FORK2). Called for every
+   * message, so it must be cheap.
+   */
   sending({ type, to, term }: Message): void {
     if (this.told.get(to) !== term && ofLeaders.has(type)) this.tell(to, recentEpochs)
   }
 
-  /** Two leaders that do not list each other would otherwise never exchange a message. */
+  /**
+   * Sends the position to every linked peer of the cluster, also outside the configuration. Two
+   * leaders that do not list each other would otherwise never exchange a message.
+   */
   tellAll(): void {
     const { replica, links } = this.deps
     const { role, term } = replica.status()
@@ -123,7 +159,7 @@ export class Ancestry {
     deps.deliver(from, message)
   }
 
-  /** FORK3 */
+  /** Delivers a leader's message if its check has passed, and holds it back otherwise (FORK3). */
   private fromLeader(from: PeerId, term: Term, message: Checked): void {
     const check = this.checkOf(from, term)
     const isPassed = check.term === term && check.stage === 'passed'
@@ -169,8 +205,9 @@ export class Ancestry {
   }
 
   /**
-   * Raft replaces uncommitted entries that the leader lacks, unless the leader has used their term
-   * again. It would then take them for the leader's own.
+   * Compares the uncommitted end of the log. Raft replaces uncommitted entries that the leader
+   * lacks. But if the leader has used their term again, Raft would mistake them for the leader's
+   * own.
    */
   private compareTail(leader: LeaderPosition, done: (differs: boolean) => void): void {
     const { replica } = this.deps
@@ -180,15 +217,15 @@ export class Ancestry {
     replica.readEntry(epoch.index, entry => done(entry?.term === epoch.term && epochIdOf(entry) !== epoch.id))
   }
 
-  /** FORK4 */
+  /** Ends a check: it passes, or the follower or the leader is forked (FORK4). */
   private decide(from: PeerId, check: Check, leader: LeaderPosition, tailDiffers: boolean): void {
     const { group, replica, links } = this.deps
     const { id, term, lastIndex, lastTerm, configuration } = replica.status()
     const own = replica.position()
     // A deposed leader may lack what was committed after it.
     if (own === undefined || term > check.term) return this.pass(from, check)
-    // The leader's entries may overtake its position by way of the witness. No other has their
-    // term.
+    // In a room with a witness, the leader's entries may arrive through the witness before its
+    // position does. Terms are random there, so entries of its term can only be its own.
     const hasItsEntries = isRandomTerm(lastTerm) && lastTerm === leader.leadsIn
     if (hasItsEntries ? shareHistory(own, leader) : !(tailDiffers || contradicts(own, leader)))
       return this.pass(from, check)

@@ -1,8 +1,8 @@
 /**
- * Compares the state of the replicas. Now and then the leader sends a summary of its state after an
- * entry, and each follower compares its own state after the same entry. A difference means a bug or
- * faulty memory. No peer can tell which replica is right, so the follower stops, and a person
- * decides.
+ * Detects replicas whose states differ although they have applied the same log. Now and then the
+ * leader sends a summary of its state after an entry, and each follower compares its own state
+ * after the same entry. A difference means a bug or faulty memory. No peer can tell which replica
+ * is right, so the follower stops, and a person decides.
  *
  * The summary holds a fingerprint of everything that was applied with its results, and the number
  * of keys and bytes. A follower makes one comparison at a time.

@@ -1,6 +1,8 @@
 /**
- * Finds a sole voter whose files are a copy from before it got the vote. It waits for the former
- * voters, and they wait for it. So there is no leader whose position `ancestry.ts` could check.
+ * Detects a deadlock after a restore: the only voter runs on a copy of its files from before it got
+ * the vote. For example, A hands its vote to B, and B is then restored from an older backup. B
+ * believes that A votes, and A knows that B does, so neither starts an election. The usual check
+ * for forks (`ancestry.ts`) needs a leader, and so never runs.
  *
  * FORK7  A sole voter has stored every committed entry. A peer without a leader sends it its commit
  *       index, once on each link. If the voter's log is shorter, both report that. Neither takes
@@ -22,7 +24,7 @@ export interface VoteCheckDeps {
 export class VoteCheck {
   private readonly deps: VoteCheckDeps
   private readonly onEvent: (event: PeerEvent) => void
-  /** By linked peer. */
+  /** By linked peer: this peer has sent its commit index, or the check has found a lost vote. */
   private readonly checks = new Map<PeerId, 'sent' | LostVote>()
 
   constructor(deps: VoteCheckDeps, onEvent: (event: PeerEvent) => void) {
@@ -30,7 +32,7 @@ export class VoteCheck {
     this.onEvent = onEvent
   }
 
-  /** Ends with its link, or when a leader appears. */
+  /** The lost vote, if one was found. It is forgotten when its link ends, or a leader appears. */
   get verdict(): LostVote | undefined {
     return [...this.checks.values()].find(check => check !== 'sent')
   }

@@ -1,7 +1,12 @@
 /**
- * The verdict of a peer that looks at a room: one table, of which the first matching row counts.
- * A row's verdict falls once its wait is over. Until then the peer looks on, and another row may
- * come to match.
+ * Decides what a peer does with the room that it has found: enter with its own cluster, give up its
+ * history and ask another cluster for admission, found the room, or refuse to join.
+ *
+ * `choose` is a decision table, of which the first matching row counts. Each row has a verdict and
+ * a wait. The verdict applies only after the wait. Until then discovery continues, and another row
+ * may come to match. For example, an empty peer that sees no other peer matches row 9, and would
+ * found the room after the time for discovery. If a member links first, row 7 matches instead, and
+ * the peer asks for admission. *Kin* are the linked peers of the peer's own cluster.
  *
  * ROOM2  A peer gives up its own history only if it holds no user data, or was told to
  *       (`discard-local`).
@@ -62,22 +67,30 @@ export function choose(facts: Facts): Choice {
   // A peer that may discard its data first gives a cluster with a server the time to appear.
   const mayMissServer = isBack && mayDiscard && kin !== 'server'
 
+  // A returning peer that may discard its data prefers the servers' cluster to its own.
   if (isBack && mayDiscard && other !== undefined && outranks(other, kin)) return row(1, 'ask', 'discovery')
 
+  // Members of its own cluster are here.
   if (areMembers(kin) && !(isAlone && other !== undefined)) return row(2, 'enter', mayMissServer ? 'discovery' : 'none')
 
+  // Only other newcomers of its own cluster are here, so they enter together.
   if ((isBack || origin === 'leftAnother') && kin === 'newcomers' && other === undefined)
     return row(3, 'enter', isBack && isSoleVoter && !mayDiscard ? 'none' : 'discovery')
 
+  // It comes from another room with a working cluster, and any cluster here would give way.
   if (isMoved && hasLeader && (other === undefined || yields)) return row(4, 'enter', yields ? 'none' : 'discovery')
 
+  // It returns to a cluster that can commit.
   if (isBack && (isSoleVoter || (hasLeader && kin !== 'none')) && (other === undefined || !mayDiscard))
     return row(5, 'enter', isSoleVoter && !mayDiscard ? 'none' : 'discovery')
 
-  // A member that has restarted knows of its latest data only once it hears of a leader.
+  // It has data, and the other cluster has none or must respect a server. That cluster may only
+  // seem empty: a member that has restarted knows of its latest data only once it hears of a
+  // leader.
   if (isAlone && hasData && yields && (!other.hasData || !mayDiscard))
     return row(6, 'enter', mayDiscard ? 'discovery' : 'none')
 
+  // It has no data to lose, or may give them up.
   if (!isMoved && other !== undefined && (!hasData || mayDiscard)) return row(7, 'ask', isBack ? 'patience' : 'none')
 
   if (other !== undefined) {

@@ -1,7 +1,13 @@
 /**
- * Runs the life machine (`machine.ts`) and owns its `Peer`. The driver decides nothing: it turns
- * calls and results into events, and carries out the effects. After a full disk, damage or a
- * recovery, another `Peer` takes the place of the stopped one, in the same directory.
+ * Runs the lifecycle machine (`machine.ts`), which decides how a peer joins, leaves, restarts and
+ * closes, and owns the `Peer`. The machine is a pure function, so all input and output happens
+ * here:
+ *
+ *   call, tick or result --> event --> step(state, event, view) --> effects --> peer, store, timers
+ *
+ * The driver decides nothing. Events are queued, so an effect never re-enters the machine. After
+ * each event it ticks the machine until the phase stays the same. After a full disk, damage or a
+ * recovery, a new `Peer` takes the place of the stopped one, in the same directory.
  */
 import { unreachable } from '../../../base/assert.ts'
 import type { HarmonyError } from '../../../base/errors.ts'
@@ -51,11 +57,11 @@ export interface LifecycleOptions extends PeerOptions {
    * Copies the data before they are dropped, and holds back writes until `done` has returned.
    */
   readonly stageData?: (job: 'saving' | 'following', done: Done) => void
-  /** See `View`. */
+  /** Whether data that were set aside for a merge have yet to be added to a cluster. */
   readonly hasStagedData?: () => boolean
-  /** See `PeerDeps`. */
+  /** Whether a copy of the dropped data answers until the room's data arrive. */
   readonly awaitsRoom?: () => boolean
-  /** See `PeerDeps.hasNothing`. */
+  /** Whether the device still waits for its room's data, and brings no writes of its own along. */
   readonly hasNothing?: () => boolean
   readonly declaration?: PeerDeps['declaration']
   /** A new peer and a new store have replaced the old ones. */
@@ -75,7 +81,10 @@ const tick: Event = { type: 'tick' }
 export class Lifecycle {
   /** Shared by successive peers, so that no time limit moves when one replaces another. */
   readonly clientClock: AwakeClock
-  /** The runs in the names of snapshots: all, and those from before a fork was dropped. */
+  /**
+   * A snapshot's name has a random id of the run of the peer that took it. These are all such ids,
+   * and those from before a forked history was dropped.
+   */
   readonly runs = { all: new Set<string>(), dropped: new Set<string>() }
   droppedForks = 0
   private readonly options: LifecycleOptions
@@ -119,14 +128,17 @@ export class Lifecycle {
   }
 
   /**
-   * ROOM15. Completes once this member has given up its data, or at once if it knows of no
-   * conflict. Errors: ROOM_CONFLICT, NO_QUORUM, ABORTED, CLOSED, and those of the storage.
+   * Makes a member give way to another cluster in its room (ROOM15). Completes once it has given up
+   * its data, or at once if it knows of no conflict. Errors: ROOM_CONFLICT, NO_QUORUM, ABORTED,
+   * CLOSED, and those of the storage.
    */
   resolve(onConflict: Decision, done: Done): void {
     this.send({ type: 'resolve', id: this.callOf(done), onConflict })
   }
 
-  /** Ends the pause before a full disk is tried again. False while an attempt is still running. */
+  /**
+   * Tries a full disk again now, without waiting for the timer. False while a job is still running.
+   */
   retryDisk(): boolean {
     if (isJob(this.state.phase)) return false
     this.send({ type: 'due' })

@@ -1,12 +1,14 @@
 /**
- * Whether a peer can serve its clients now, as a function of its life and its Raft group (LIFE7).
+ * Whether a peer can serve its clients now. The health is never stored: it is a function of the
+ * lifecycle's state and of the Raft group, so it cannot disagree with them (LIFE7).
  *
  * - `solo`: outside any room, or still looking for it, and able to commit alone.
  * - `ok`: a leader is known.
  * - `electing`: no leader for a moment.
  * - `no-quorum`: no leader for longer. Linearizable reads and writes are refused at once, unless
- *   they wait for an adoption (ADOPT13). A peer that holds requests counts no leader. While it
- *   downloads from one, its application is shown `electing` (`kv/peer/status/cluster-status.ts`).
+ *   they wait for an adoption (ADOPT13). A peer that holds its requests back until it has its
+ *   room's data counts as having no leader. While it downloads those data, its application is shown
+ *   `electing` (`kv/peer/status/cluster-status.ts`).
  * - `left`: the peer has left its cluster.
  */
 import * as advice from '../../../base/advice.ts'
@@ -28,9 +30,9 @@ export interface Vitals {
   hasLeftHome(): boolean
   /** The store was dropped for a room, and has received none of its data. */
   awaitsData(): boolean
-  /** INVITE7 */
+  /** The device has yet to get its room's data, and must commit nothing alone (INVITE7). */
   hasNothing(): boolean
-  /** The number that the join has declared, or 0. */
+  /** The number of servers that the join has declared, or 0. */
   servers(): number
   membership(): Membership
   /** A leader was known a moment ago. */
@@ -59,7 +61,10 @@ export function absence(state: State, vitals: Vitals): HarmonyError | undefined 
   return new HarmonyError('NOT_MEMBER', message)
 }
 
-/** The Raft group of a peer that has left gets no ticks, so the peer first applies its log. */
+/**
+ * A peer counts as having left only once its log is applied, because its Raft group gets no ticks
+ * from then on.
+ */
 function hasLeft({ desired, phase }: State, vitals: Vitals): boolean {
   if ((desired.type === 'none' || desired.type === 'left') && vitals.awaitsData()) return true
   const isRestarted = desired.type === 'none' && vitals.hasLeftHome()
@@ -71,14 +76,15 @@ function hasLeft({ desired, phase }: State, vitals: Vitals): boolean {
 }
 
 /**
- * A newcomer that was told not to found the room commits and confirms nothing, if it would give up
- * its history there: writes would be acknowledged, and then discarded. Nor does a forked peer, or
- * one whose empty store would answer for the data that it has had.
+ * Whether requests must wait for the room, instead of running on this peer's own log. A newcomer is
+ * still a cluster of one and could commit. But if it is going to give up its history, those writes
+ * would be acknowledged and then discarded. The same holds for a forked peer, and for one whose
+ * emptied store would answer in place of the data that it had.
  */
 export function holdsRequests(state: State, vitals: Vitals): boolean {
   const { hasData, isForked, awaitsData } = vitals
   if (isForked() || (awaitsData() && statusIn(state.phase) !== 'member')) return true
-  // SERVERS1. Its data may be an old backup of the room that it looks for.
+  // A declared server never commits alone: its data may be an old backup of its room (SERVERS1).
   if (vitals.servers() > 0 && isAlone(vitals.membership())) return true
   const visit = seekingVisit(state)
   if (visit !== undefined) return !hasData() || visit.desired.options.onConflict === 'discard-local'
@@ -110,7 +116,8 @@ export function isArriving({ phase, desired }: State, now: number): boolean {
 }
 
 /**
- * The levels that this peer tells others. Of the options of `open` and `join`, the lower counts.
+ * The format levels that this peer advertises: the highest that its build can read, and the highest
+ * that it agrees to. For that, the lower option of `open` and `join` counts.
  */
 export function buildIn(
   { desired }: State,

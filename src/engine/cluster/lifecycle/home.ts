@@ -1,6 +1,7 @@
 /**
- * What the superblock says about the room of a peer's cluster, so that the peer recognises another
- * room after a restart. 32 bits, all zero if nothing is known:
+ * A peer's *home*: the room of its cluster, and its status there. The superblock stores it, so that
+ * after a restart the peer knows whether it returns to its own room or enters another one. It has
+ * 32 bits, all zero if nothing is known:
  *
  *   bit 0      the peer has left the room
  *   bit 1      the peer is a member there, or was. 0: it has only asked for admission
@@ -28,7 +29,10 @@ const hashIn = (bits: number): RoomHash => (bits & ~3) >>> 0
 /** The same for all Unicode forms of the room's name. */
 export const roomHash = (name: string): RoomHash => hashIn(viewOf(hashRoom(name.normalize())).getUint32(0))
 
-/** Each request and each draft asks for these. Joins go between tabs, so they get no such field. */
+/**
+ * A cache, because every request and draft needs the hash. It is no field of the join, because
+ * joins are posted between tabs.
+ */
 const hashesByJoin = new WeakMap<object, RoomHash>()
 
 /** As `roomHash`, computed once for each join. */

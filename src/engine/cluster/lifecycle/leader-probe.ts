@@ -1,9 +1,10 @@
 /**
- * Finds out which other clusters in the room have a leader that could admit this peer (ROOM13).
+ * Finds out which other clusters in the room have a leader that could admit this peer. A peer gives
+ * up its data only for such a cluster, or it might be left with nothing (ROOM13).
  *
- * The probe is a `depart` that asks for no vote, which a peer that gives up its data must not keep
- * anyway. In every release only a leader answers it, and only while no membership change is
- * pending.
+ * The probe reuses the message `depart`, which asks the leader to take away the sender's vote. That
+ * is harmless, because a peer that gives up its data must not keep a vote anyway. In every release
+ * only a leader answers it, and only while no membership change is pending.
  */
 import type { ClusterId, PeerId } from '../../../base/ids.ts'
 import type { Clock } from '../../../platform.ts'
@@ -17,7 +18,10 @@ const answerValidMs = 1000
 export class LeaderProbe {
   private readonly clock: Pick<Clock, 'now'>
   private readonly linked: ReadonlyMap<PeerId, Advert>
-  /** By advert, so that an answer ends with its link, and with the standing of its sender. */
+  /**
+   * When each leader last answered. Keyed by its advert, so that an answer is forgotten when the
+   * link ends or the sender's status changes.
+   */
   private readonly answeredMs = new WeakMap<Advert, number>()
   private sentMs = Number.NEGATIVE_INFINITY
 

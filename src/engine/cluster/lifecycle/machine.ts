@@ -1,42 +1,66 @@
 /**
- * The life of a peer as a pure state machine: how it joins and leaves a room, restarts and closes.
- * `step` has no callbacks, no clock and no `Peer`. `driver.ts` runs its effects, and ticks it until
- * the phase stays the same. The machine outlives each `Peer`.
+ * The lifecycle of a peer: how it joins and leaves a room, restarts and closes.
  *
- * A call sets the `desired`. A *job* is work on the disk or a departure, and is never interrupted.
- * Between two jobs, `advance` makes one move towards the desired state. So two things at once need
- * no rule of their own. Take a `leave` during a join, on a full disk:
+ * Raft assumes that an operator has set up the cluster. Here no operator does. Every peer starts as
+ * a *cluster* of one, with a log of its own, and meets other peers in a *room*, a name under which
+ * they find each other. It must then decide whose log continues. At any moment the application may
+ * also leave or close, the disk may fill up, or the process may crash.
+ *
+ * So this is a pure state machine that works towards a goal. A call only sets the *desired* state.
+ * A *job*, such as a write to the disk, is never interrupted. Between jobs, `advance` makes one
+ * move towards the desired state, so no pair of events needs a rule of its own. `step` has no
+ * callbacks and no clock, which lets tests try every order of events. `driver.ts` runs its effects.
+ *
+ *   outside --> looking ------------- keeps its own log -------------+
+ *      |           |                                                 v
+ *      |           +--> (saving) --> replacing --> asking ----> catchingUp --> member
+ *      |                                                             ^
+ *      +------------------------ is a member already ----------------+
+ *
+ * - `outside`: in no room. A peer returns here by `departing`, which hands over its duties.
+ * - `looking`: the links are open, and the peer finds out which clusters the room has. Until it is
+ *   past `asking`, it calls itself a *newcomer*. If the room is empty, it may *found* it.
+ * - `saving`, `replacing`: it copies its data for a merge, if one is wanted, and drops its log.
+ * - `asking`: it asks the other cluster for admission, until it is in the Raft configuration.
+ * - `catchingUp`: it waits for a linearizable read, and for the leader to choose the voters.
+ * - `member`: the join is complete. `home`, a field of the superblock, records that and the room.
+ * - `yielding`: a member is about to give up its data for another cluster's.
+ * - `paused`: the disk is full, and only local reads work. `blocked`: it is too full even for that.
+ * - `stopped`: an error has ended the peer. `closed`: the application has. `Job` lists all jobs.
+ *
+ * Take a `leave` during a join, on a full disk:
  *
  * 1. `call` sets the desired state to `left`, and answers the join with ABORTED.
- * 2. `advance` waits for a job that runs, and then starts `departing`.
+ * 2. `advance` waits for the running job, if any, and then starts `departing`.
  * 3. A write finds the disk full, and the peer stops. That ends the departure early, so the others
- *    may still list this peer. A failure is no event: `advance` finds it in `view.failure`, and
- *    calls `fail`, which reopens the store. That leads to `paused`.
+ *    may still list this peer. `advance` finds the error in `view.failure`, and calls `fail`, which
+ *    reopens the store. That leads to `paused`.
  * 4. `advancePaused` records `left` in the superblock, which needs no new space, and answers the
- *    `leave`. A peer that was no member yet has nothing to record.
- * 5. If that write or the reopening fails, the `leave` is answered with QUOTA instead. The desired
- *    state stays, and `advanceOutside` records it once the disk has space.
+ *    `leave`. If that write or the reopening fails, the answer is QUOTA instead. The desired state
+ *    stays, and `advanceOutside` records it once the disk has space.
+ *
+ * `docs/internals/lifecycle.md` gives the reasons, and `choose.ts` has the other ROOM rules.
  *
  * LIFE1  A call changes only `desired` and `callers`. It starts nothing itself.
  * LIFE2  At most one job runs. When none runs, the machine moves towards the desired state.
  * LIFE3  Each caller gets exactly one answer.
- * LIFE4  A peer asks for admission only after `asked` is on disk. Otherwise, after a crash, it
- *       could enter another room as a member.
+ * LIFE4  A peer asks for admission only after `home` says `asked` on disk. Otherwise, after a
+ *       crash, it could enter another room as a member.
  * LIFE5  A complete `join` or `leave` is answered only after `home` is on disk.
  * LIFE6  Data are dropped only by `replacing`. If others shared them, the peer gets a new id:
  *       a leader may still count on its vote and on what it has confirmed.
  * LIFE7  Health and refusals are functions of the state and the Raft status (`health.ts`).
  * LIFE8  A `leave` is carried out before any later desired state. A `join` while the desired state
  *       is `room` is VALIDATION.
- * LIFE9  A peer skips `looking` only if its configuration has other members, and `home` is neither
- *       `left` nor elsewhere. A lone founder looks again.
+ * LIFE9  A peer skips `looking` only if its configuration has other members, and `home` neither
+ *       says `left` nor names another room. A founder that is still alone looks again.
  * LIFE10 With other members in its configuration, `asked` counts as `member`, also for `leave`: a
  *       peer can be admitted and promoted, and crash before it has recorded that.
  *
  * ROOM1  One peer founds a room: among newcomers that see each other the one with data, else a
- *       server, else the lowest id. Where the platform has a founding lock, the others pass it on
- *       to that peer. A peer without data founds no room whose data another store on its device
- *       has.
+ *       server, else the lowest id. Where the platform has a lock for founding, as the tabs of
+ *       a browser do, the others pass it on to that peer. A peer without data founds no room if
+ *       another store on its device has that room's data.
  * ROOM3  When two clusters meet, the one without data dissolves, by an entry in its own log. So all
  *       its members agree, and no acknowledged write can slip in between. If neither has data, the
  *       one with the greater id dissolves. If both have data, nothing merges. A member that missed
@@ -46,15 +70,15 @@
  * ROOM6  Only a newcomer is kept out by a conflict. A peer whose cluster has other members stays in
  *       it and reports the conflict.
  * ROOM11 A newcomer that hears of no leader in the cluster that it has chosen tries another one.
- *       After a recovery, members of the old cluster may still be in the room, and can admit
- *       nobody.
+ *       After a recovery, members of the old cluster may still be in the room, but can admit no
+ *       peer.
  * ROOM12 A peer that waits for the data of one room, and enters another one, starts as a new peer.
  * FORK5  A forked peer (`cluster/divergence/ancestry.ts`) stays outside with its data, also after a
- *       restart, until `recover` or a join with `merge` or `discard-local`. Such a join replaces the desired
- *       state. The option of a join that was complete before the fork decides nothing.
+ *       restart, until `recover` or a join with `merge` or `discard-local`. Such a join replaces
+ *       the desired state. The `onConflict` of a join that was complete before the fork is ignored.
  * ROOM13 A peer gives up user data only for a cluster whose leader has just answered it.
  * ROOM14 If a merge loses the room before the peer is admitted, the peer becomes a cluster of its
- *       own again. It gets its data back there (STAGE6), and looks on.
+ *       own again. It gets its data back there (STAGE6), and keeps looking.
  * ROOM15 A member gives way to another cluster only if the application asks for it (`resolve`), and
  *       no linked member works with it, or the other cluster was recovered from its own or has
  *       the witness. It first declares itself a newcomer, to which no peer gives way. So two
@@ -63,9 +87,10 @@
  *       also lets a newcomer with a lower id go first, so that two which cannot link do not both
  *       found the room. This holds neither for `bootstrap: true` nor for a peer with this room's
  *       data.
- * REACH6 A peer that a signalling server turns away from a full room founds none. A peer that
- *       founds a room although none of its servers has answered warns of that. Neither holds for
- *       `bootstrap: true`, or for a peer that returns to its own room.
+ * REACH6 If a signalling server turns a peer away because the room is full, the room exists, so the
+ *       peer does not found it. A peer that founds a room although no signalling server has
+ *       answered prints a warning. Neither holds for `bootstrap: true`, or for a peer that returns
+ *       to its own room.
  */
 import { assert, unreachable } from '../../../base/assert.ts'
 import type { HarmonyError } from '../../../base/errors.ts'
@@ -98,7 +123,8 @@ export type CallId = number
 
 export interface State {
   /**
-   * `adopted`: the replica of another process. It never asks for admission, replaces or reopens.
+   * `adopted`: the peer runs on the store of a closed tab. It never asks for admission, and never
+   * replaces or reopens that store.
    */
   readonly role: 'own' | 'adopted'
   /** What the application asked for last. */
@@ -123,8 +149,10 @@ interface DesiredRoom {
   readonly options: PeerJoin
 }
 
+/** What to do with this peer's data if the room has other data: merge them, or discard them. */
 export type Decision = Exclude<PeerJoin['onConflict'], 'fail'>
 
+/** A call that tells a member to give way to another cluster in its room (ROOM15). */
 interface Resolve {
   readonly type: 'resolve'
   readonly id: CallId
@@ -136,7 +164,7 @@ type Caller =
   | { readonly type: 'join' | 'close' | 'recover'; readonly id: CallId }
   | { readonly type: 'leave'; readonly id: CallId; readonly room: RoomHash | undefined }
 
-/** One stay in a room, from the opening of the links to their closing. */
+/** One room session, from the opening of the links to their closing. */
 export interface Visit {
   readonly desired: DesiredRoom
   readonly sinceMs: number
@@ -167,8 +195,9 @@ interface FullDisk {
 interface Looking {
   readonly type: 'looking'
   readonly visit: Visit
-  /** The limit of the search counts from here. */
+  /** The time limit of the search counts from here. */
   readonly sinceMs: number
+  /** When signalling began to work. Undefined until then. */
   readonly reachableSinceMs: number | undefined
   /** The founding lock, if this peer takes part in the founding. */
   readonly lock: { readonly isHeld: boolean; readonly sinceMs: number } | undefined
@@ -217,7 +246,9 @@ interface Member extends Inside {
 /** A member waits for a leader of the cluster to which it gives way (ROOM15). */
 interface Yielding {
   readonly type: 'yielding'
-  /** The visit's desired state takes effect when the data are dropped. */
+  /**
+   * Its `desired` has the new `onConflict`, and becomes the machine's once the data are dropped.
+   */
   readonly visit: Visit
   readonly sinceMs: number
   /** Where the peer goes on if it keeps its data. */
@@ -237,21 +268,22 @@ export type Job =
   /** Closes the files and starts a paused peer from what is on disk. */
   | { readonly type: 'opening'; readonly full: FullDisk }
   /**
-   * Reopens the peer as the only member of a new cluster (`recovery/lost-majority.ts`).
-   * `keeps`: the join that waits for it.
+   * Reopens the peer as the only member of a new cluster (`recovery/lost-majority.ts`). `replaces`:
+   * the cluster of an outdated log on the witness. `keeps`: a pending join that goes on afterwards.
    */
   | { readonly type: 'recovering'; readonly caller: CallId; readonly replaces?: ClusterId; readonly keeps?: CallId }
   /** Reopens a copied or restored store under a new id. The peer asks for admission (ROOM4). */
   | { readonly type: 'renaming' }
   /** Tests whether the disk has space again. */
   | { readonly type: 'probing'; readonly full: FullDisk }
+  /** Writes `home` to the superblock, and then goes to `next`. */
   | { readonly type: 'recording'; readonly home: KnownHome; readonly next: Outside | Paused | InRoom }
   /** Copies the data for a merge, before the peer drops them for the cluster `into`. */
   | { readonly type: 'saving'; readonly from: InRoom; readonly into: ClusterId }
   /** Like `saving`, for a cluster that has all the peer's commits. Local reads go on (STAGE8). */
   | { readonly type: 'following'; readonly from: InRoom; readonly into: ClusterId }
   | Replacing
-  /** An undefined `kind` is the usual departure of a peer that closes. */
+  /** Hands over leadership and vote. An undefined `kind` is the default of a peer that closes. */
   | {
       readonly type: 'departing'
       readonly kind: DepartureKind | undefined
@@ -297,7 +329,7 @@ export type Event =
   /** The time of the last `wake` is over. */
   | { readonly type: 'due' }
   | { readonly type: 'lockGranted' }
-  /** The results of `barrier` and of `setVoting`. */
+  /** `read` is the result of the effect `barrier`, and `ordered` that of `setVoting`. */
   | { readonly type: 'read'; readonly isDone: boolean }
   | { readonly type: 'ordered' }
   /** A handshake has failed. */
@@ -321,6 +353,7 @@ export type Effect =
   /** Stops the peer at once. */
   | { readonly type: 'stop'; readonly why: HarmonyError }
   /**
+   * `barrier` is a linearizable read. `probeLeaders` asks whether other clusters have a leader.
    * `failRequests` fails the reads and writes of a peer that has left. `resume` ends a pause.
    * `abandon` closes the files without a write.
    */
@@ -391,10 +424,11 @@ function handle(machine: Machine, event: Event): void {
         machine.phase = { ...phase, stage: 'seating', stageMs: now }
       return
     case 'refused':
-      // The room has moved.
+      // The room has moved to a new link, and no longer accepts this one.
       if (event.error.code === 'FORBIDDEN') return refuseJoin(machine, event.error)
-      // A member, or a peer with a link, has proved its secret. Any other most likely has a wrong
-      // one. A link to another old peer is no way into a room above this build's level.
+      // A failed handshake ends the join only for a newcomer without any connection, which most
+      // likely has the wrong secret. It also ends it if the room's format level is too high for
+      // this build, because a connection to another old peer does not help then.
       if (
         statusIn(phase) === 'newcomer' &&
         (machine.view.linked.size === 0 || event.error instanceof BelowLevelError) &&
@@ -409,7 +443,7 @@ function handle(machine: Machine, event: Event): void {
   }
 }
 
-/** LIFE1 */
+/** Records a call in `desired` and `callers`, or refuses it. Starts no work (LIFE1). */
 function call(machine: Machine, event: Call): void {
   const { desired, phase } = machine
   const { type, id } = event
@@ -472,9 +506,10 @@ function advance(machine: Machine): void {
     return leaveAsForked(machine, phase)
   if (isWaiting(machine, 'leave')) return go(machine, { type: 'departing', kind: 'remove', from: phase })
   if (desired.type === 'closed') return go(machine, { type: 'departing', kind: desired.departure, from: phase })
-  // The join was refused.
+  // The join that opened this session was refused, so the session ends.
   if (desired.type !== 'room' || desired.id !== phase.visit.desired.id) return goOutside(machine)
-  // A witness is one vote, so SERVERS2 would wait for ever.
+  // A witness is the room's only voter, so declared servers would wait for ever for their votes
+  // (SERVERS2).
   if (desired.options.servers !== undefined && view.witness?.log?.votes === true)
     return reportObstacle(machine, phase, 'witness', messages.serversBesideWitness(), true)
   if (mayAnswerEarly(machine, phase.visit)) answer(machine, 'join', undefined)
@@ -565,7 +600,8 @@ const isStillWanted = ({ desired, view }: Machine, { visit }: InRoom): boolean =
 /** No links are open, and the disk takes writes. */
 function advanceOutside(machine: Machine): void {
   const { desired, view } = machine
-  // A blank peer is about to ask for admission, or else is stranded.
+  // A blank peer need not take its data back here: it is about to ask for admission, or else
+  // becomes a cluster of its own below.
   if (isHalfway(view) && !view.isBlank && desired.type !== 'closed') return takeDataBack(machine)
   const leaving =
     machine.callers.find(caller => caller.type === 'leave') ?? (desired.type === 'left' ? desired : undefined)
@@ -573,7 +609,7 @@ function advanceOutside(machine: Machine): void {
     if (recordLeave(machine, leaving.room, outside)) return
     if (isStranded(machine)) return goOutside(machine)
     answer(machine, 'leave', undefined, caller => caller.type === 'leave' && caller.room === leaving.room)
-    // LIFE8
+    // All pending leaves are carried out before any later desired state (LIFE8).
     if (isWaiting(machine, 'leave')) return advanceOutside(machine)
   }
   if (desired.type === 'closed') close(machine)
@@ -584,10 +620,13 @@ function advanceOutside(machine: Machine): void {
 const isHalfway = ({ hasStagedData, membership, home }: View): boolean =>
   hasStagedData && !membership.inConfiguration && home.status === 'asked'
 
-/** ROOM14. A peer whose log lacks its own admission was never promoted, so no vote is lost. */
+/**
+ * Abandons a half-done merge: the peer becomes a cluster of its own, and gets its saved data back
+ * there (ROOM14). A peer whose log lacks its own admission was never promoted, so no vote is lost.
+ */
 function takeDataBack(machine: Machine): void {
   const { desired } = machine
-  // The room is known to exist.
+  // The room is known to exist, so the peer must not found it again.
   if (desired.type === 'room') machine.desired = withOptions(desired, { bootstrap: false })
   if (isStranded(machine)) goOutside(machine)
   else giveUpData(machine, undefined)
@@ -604,7 +643,7 @@ function recordLeave(machine: Machine, desiredRoom: RoomHash | undefined, next: 
   const { hasOtherMembers, inConfiguration } = machine.view.membership
   const room = desiredRoom ?? home.room
   if (room === undefined || home.status === 'left' || isElsewhere(home, room)) return false
-  // LIFE10
+  // With other members in the configuration, `asked` counts as `member` (LIFE10).
   if (home.status !== 'member' && !hasOtherMembers) return false
   if (hasOtherMembers) machine.effects.push({ type: 'failRequests' })
   const isPartial = home.status === 'asked' && !inConfiguration
@@ -649,18 +688,19 @@ function recover(machine: Machine): void {
   )
     return answer(machine, 'recover', messages.nothingToRecover())
   const why = messages.recovering()
-  // A failed join leaves the room. One that lacks only a quorum gets that from the recovery.
+  // A pending join is refused, unless it only waits for a quorum, which the recovery provides.
   const { phase } = machine
   const isInside = phase.type === 'catchingUp' && phase.visit.desired.id === waitingJoin(machine)
   if (!isInside) refuseJoin(machine, why)
   answer(machine, 'resolve', why)
   machine.effects.push({ type: 'stop', why })
-  // A log without the vote admits no device, so it must not hold the room against a recovery.
+  // A witness that has a log but no vote can admit no device. The new cluster replaces that log,
+  // which would otherwise keep it out of the room.
   const stale = witness?.log?.votes === false ? { replaces: witness.log.cluster } : {}
   go(machine, { type: 'recovering', caller: caller.id, ...stale, ...(isInside && { keeps: phase.visit.desired.id }) })
 }
 
-/** FORK5. No leader counts on this peer, so it has no duties to hand over. */
+/** A forked peer goes outside (FORK5). No leader counts on it, so it has nothing to hand over. */
 function leaveAsForked(machine: Machine, { type, visit }: InRoom): void {
   const { desired } = machine
   if (type === 'member' && desired.type === 'room' && desired.id === visit.desired.id)
@@ -686,7 +726,10 @@ function fail(machine: Machine, { error, repair }: Failure): void {
   go(machine, { type: 'opening', full: { why: error, failures: fullDiskIn(machine.phase)?.failures ?? 0 } })
 }
 
-/** The application uses the peer without waiting for such a join, so it would not repeat it. */
+/**
+ * Whether a join continues after a full disk or damage. The application does not wait for such a
+ * background join, so it would not repeat it.
+ */
 const outlastsRepair = ({ view }: Machine, { background, bootstrap, room }: PeerJoin): boolean =>
   background === true && (bootstrap === false || isAtHome(view.home, roomHash(room)))
 
@@ -708,6 +751,7 @@ const failedAgain = ({ why, failures }: FullDisk): FullDisk => ({ why, failures:
 
 // Into a room
 
+/** Opens the links, and chooses the first phase in the room by where the peer comes from. */
 function enter(machine: Machine, given: DesiredRoom): void {
   const { view, now } = machine
   // The peer gets its data back while it looks, and those data must not keep it out of the room.
@@ -718,7 +762,7 @@ function enter(machine: Machine, given: DesiredRoom): void {
   if (origin === 'forked') answer(machine, 'resolve', messages.forked())
   if (origin === 'forked' && options.onConflict === 'fail')
     return options.background === true ? answer(machine, 'join', undefined) : refuseJoin(machine, messages.forked())
-  // ROOM12
+  // A peer that still waits for the data of another room starts as a new peer (ROOM12).
   if (origin === 'admitting' && isElsewhere(view.home, room)) return giveUpData(machine, undefined)
   const inBackground = options.background === true || !isWaiting(machine, 'join')
   const isCreator = options.bootstrap === false && isAtHome(view.home, room)
@@ -733,7 +777,7 @@ function enter(machine: Machine, given: DesiredRoom): void {
     // Only the owner of an adopted replica writes its home.
     return machine.role === 'adopted' ? go(machine, member) : record(machine, 'member', member)
   }
-  // LIFE9
+  // A returning member already knows its cluster, so it skips `looking` (LIFE9).
   if (origin === 'member') return go(machine, catchingUp(machine, visit))
   const lock =
     origin === 'alone' && mayFound(visit) === 'auto' && view.hasFoundingLock ? lockFounding(machine, visit) : undefined
@@ -763,7 +807,7 @@ function mayFound({ desired: { options }, isCreator }: Visit): boolean | 'auto' 
   return isCreator || options.bootstrap === 'settled' ? 'auto' : options.bootstrap
 }
 
-/** ROOM5 */
+/** A server keeps its cluster against visitors, unless it is only joining by a link (ROOM5). */
 function claimsRoom(visit: Visit): boolean {
   const { server, isByLink } = visit.desired.options
   return server === true && (isByLink !== true || mayFound(visit) !== false)
@@ -780,22 +824,24 @@ function mayAnswerEarly({ view, now, phase }: Machine, visit: Visit): boolean {
   return (!view.isReachable || isTurnedAway(view, visit)) && view.hasData && now - visit.sinceMs >= timing.offlineMs
 }
 
-/** REACH6 */
+/** Signalling says that the room is full, and it is not this peer's own room (REACH6). */
 const isTurnedAway = ({ lookout, home }: View, { desired }: Visit): boolean =>
   lookout === 'room-full' && !isAtHome(home, desired.room)
 
+/** Gathers the facts, gets a verdict from `choose`, and acts on it once its wait is over. */
 function advanceLooking(machine: Machine, earlier: Looking): void {
   const { view, now } = machine
   const { visit } = earlier
   const { origin, desired } = visit
   const { options } = desired
   assert(origin !== 'member' && origin !== 'admitting', 'a member looks for its room')
-  // ROOM1: the other store's peer is frozen or about to start. Its user may come back much later.
+  // An empty peer founds no room whose data another store on this device has (ROOM1). That store's
+  // tab is frozen or about to start. Its user may come back much later, so the wait has no limit.
   const isHeldBack = origin === 'alone' && !view.hasData && view.isHeldNearby
   const phase: Looking = {
     ...earlier,
     sinceMs: isHeldBack ? now : earlier.sinceMs,
-    // Discovery begins anew when a full room has space.
+    // The time for discovery starts again when a full room has space.
     reachableSinceMs: isTurnedAway(view, visit)
       ? undefined
       : (earlier.reachableSinceMs ?? (view.isReachable ? now : undefined)),
@@ -805,7 +851,8 @@ function advanceLooking(machine: Machine, earlier: Looking): void {
   const successor = followsMove ? successorOnWitness(view) : undefined
   if (successor !== undefined) return follow(machine, phase, successor)
   const other = otherCluster(view)
-  // REACH1
+  // Peers that were heard but are not linked hold back only a peer that is alone and lacks this
+  // room's data (REACH1).
   const heard = origin !== 'alone' || (view.hasData && isAtHome(view.home, desired.room)) ? [] : view.heard
   const members = heard.filter(({ status }) => status === 'member')
   const { verdict, wait } = choose({
@@ -838,7 +885,10 @@ function advanceLooking(machine: Machine, earlier: Looking): void {
   reportObstacle(machine, phase, other.cluster, error, isFinal)
 }
 
-/** SERVERS1. A server with a new disk cannot tell a new room from one that it does not reach. */
+/**
+ * Whether a declared server must wait for the other servers before it starts a room (SERVERS1).
+ * With a new disk, it cannot tell a new room from one that it does not reach.
+ */
 function awaitsServers(machine: Machine, phase: Looking, isFounding: boolean): boolean {
   const { view } = machine
   const { room, servers } = phase.visit.desired.options
@@ -850,14 +900,14 @@ function awaitsServers(machine: Machine, phase: Looking, isFounding: boolean): b
   return true
 }
 
-/** ROOM13 */
+/** Turns to another cluster. A peer with data first waits until a leader there answers (ROOM13). */
 function awaitLeader(machine: Machine, phase: Looking, best: ClusterId): void {
   const { view, now } = machine
-  // ROOM6: this peer has admitted another since it entered.
+  // This peer has admitted another one while it looked, so it stays in its own cluster (ROOM6).
   if (phase.visit.origin === 'alone' && view.membership.hasOtherMembers) return becomeMember(machine, phase.visit)
   const waitedMs = now - phase.sinceMs
   const isReady = !(view.hasData || view.hasStagedData) || view.isLed(best)
-  // ROOM11
+  // If the best cluster shows no leader for long, take one that has a leader (ROOM11).
   const into = isReady ? best : waitedMs > timing.leaderMsMax ? ledCluster(view)?.cluster : undefined
   if (into !== undefined) return yieldTo(machine, { ...phase, lock: undefined }, into)
   machine.effects.push({ type: 'probeLeaders' })
@@ -876,7 +926,7 @@ function hasWaited(machine: Machine, phase: Looking, wait: Choice['wait']): bool
 const isLinking = ({ view: { linking }, now }: Machine, sinceMs: number): boolean =>
   linking !== 'none' && now - sinceMs < timing.linkingMsMax[linking]
 
-/** ROOM1 */
+/** Founds the room once discovery is over, unless another newcomer should go first (ROOM1). */
 function tryFounding(machine: Machine, phase: Looking, reachableSinceMs: number, heard: readonly HeardPeer[]): void {
   const { view, now } = machine
   const { lock, founder, visit } = phase
@@ -886,7 +936,7 @@ function tryFounding(machine: Machine, phase: Looking, reachableSinceMs: number,
   if (now - reachableSinceMs < Math.max(discoveryMs, timing.slowDiscoveryMs(reachableSinceMs - visit.sinceMs))) return
   // The last holder of the lock may have founded the room, and not be linked yet.
   if (isLinking(machine, lock?.isHeld === true ? lockedMs : reachableSinceMs)) return
-  // REACH1
+  // A newcomer with a lower id may found the room first, even if no link to it works (REACH1).
   if (heard.some(({ id, ageMs }) => id < view.id && ageMs < timing.foundingMsMax)) return
   const first = founderOf(view, visit.desired.options.server === true)
   const sinceMs = founder?.sinceMs ?? now
@@ -900,7 +950,7 @@ function tryFounding(machine: Machine, phase: Looking, reachableSinceMs: number,
 function found(machine: Machine, visit: Visit): void {
   const { lookout, home } = machine.view
   const { room, options } = visit.desired
-  // REACH6
+  // No signalling server has answered, so the room may exist without this peer knowing (REACH6).
   if (lookout === 'no-server' && !isAtHome(home, room))
     machine.effects.push({ type: 'warn', message: messages.foundedWithoutServer(options.room) })
   becomeMember(machine, visit)
@@ -911,6 +961,7 @@ function lockFounding(machine: Machine, { desired }: Visit): Looking['lock'] {
   return { isHeld: false, sinceMs: machine.now }
 }
 
+/** No member of the room could be linked. Reports the most specific reason. */
 function reportNobody(machine: Machine, phase: Looking, origin: Origin, members: readonly HeardPeer[]): void {
   const { room, isByLink } = phase.visit.desired.options
   const { reachableSinceMs } = phase
@@ -930,8 +981,9 @@ function reportNobody(machine: Machine, phase: Looking, origin: Origin, members:
 }
 
 /**
- * SERVERS2. Outside the room a server would commit alone. So it outwaits a missing majority, and
- * gives up only if a caller learns of that.
+ * Whether a declared server must stay in the room despite this error. Outside, it would commit
+ * alone, against SERVERS2. So it waits out a missing majority, and gives up for other errors only
+ * if a caller of `join` learns of that.
  */
 const mustStay = (state: State, { code }: HarmonyError): boolean =>
   serversIn(state) !== undefined && (code === 'NO_QUORUM' || !isWaiting(state, 'join'))
@@ -964,15 +1016,20 @@ function yieldTo(machine: Machine, from: InRoom, into: ClusterId): void {
   else dropData(machine, from, into)
 }
 
+/** The cluster on the voting witness, if it was recovered from a state with all our commits. */
 const successorOnWitness = ({ witness }: View): ClusterId | undefined =>
   witness?.log?.isSuccessor === true && witness.log.votes ? witness.log.cluster : undefined
 
+/** Switches to such a recovered cluster. It has all of this peer's commits, so none is lost. */
 function follow(machine: Machine, from: InRoom, into: ClusterId): void {
   if (machine.role === 'adopted') giveUpData(machine, into)
   else if (machine.now >= (from.visit.unsaved?.retryAtMs ?? never)) go(machine, { type: 'following', from, into })
 }
 
-/** A join in the background has no caller that could repeat it when there is space again. */
+/**
+ * Schedules another attempt to save the data. A background join has no caller that could repeat it
+ * when the disk has space again.
+ */
 function saveLater(machine: Machine, from: InRoom, why: HarmonyError): void {
   const failures = from.visit.unsaved?.failures ?? 0
   const unsaved = { failures: failures + 1, retryAtMs: machine.now + timing.saveAgainMs(failures) }
@@ -980,7 +1037,7 @@ function saveLater(machine: Machine, from: InRoom, why: HarmonyError): void {
   go(machine, { ...from, visit: { ...from.visit, unsaved } })
 }
 
-/** LIFE6 */
+/** A peer that was alone drops only its history. Any other also gets a new id (LIFE6). */
 function dropData(machine: Machine, { type, visit }: InRoom, into: ClusterId): void {
   if (type === 'yielding') machine.desired = visit.desired
   return visit.origin === 'alone' ? switchCluster(machine, visit, into) : giveUpData(machine, into)
@@ -995,7 +1052,7 @@ function switchCluster(machine: Machine, visit: Visit, into: ClusterId): void {
   go(machine, { type: 'replacing', what: 'history', into, next: asking(machine, visit) })
 }
 
-/** Drops data that others have shared, and the id with them (LIFE6). The next peer enters anew. */
+/** Drops data that others have shared, and the id with them (LIFE6). A new peer then enters. */
 function giveUpData(machine: Machine, into: ClusterId | undefined): void {
   if (machine.role === 'adopted') return stop(machine, messages.ownerMustDecide())
   machine.effects.push({ type: 'stop', why: messages.givingUpData() })
@@ -1012,17 +1069,18 @@ function advanceAsking(machine: Machine, earlier: Asking): void {
   const { view, now } = machine
   const { visit } = earlier
   if (view.membership.inConfiguration) return go(machine, catchingUp(machine, visit))
-  // LIFE4
+  // Record the request first, so that the peer knows of it after a crash (LIFE4).
   const isRecorded = view.home.status === 'asked' && view.home.room === visit.desired.room
   if (!isRecorded && machine.role === 'own') return record(machine, 'asked', earlier)
   const leaderlessSinceMs = view.membership.hasLeader ? undefined : earlier.leaderlessSinceMs
   const other = otherCluster(view)
   const kin = kinOf(view)
-  // ROOM11
+  // No leader of the chosen cluster has been heard for long, so try another cluster (ROOM11).
   const isIgnored = leaderlessSinceMs !== undefined && now - leaderlessSinceMs > timing.leaderMsMax
-  // A peer that has replaced its store makes all links anew, and any of them may come first.
+  // A peer that has replaced its store must reconnect to all peers, and any link may come first. So
+  // its cluster counts as gone only once no more links are being made.
   const isGone = !areMembers(kin) && (leaderlessSinceMs === undefined || !isLinking(machine, leaderlessSinceMs))
-  // SERVERS1
+  // A declared server turns only to a cluster that has a server (SERVERS1).
   const mayTurn = other !== undefined && (other.hasServer || visit.desired.options.servers === undefined)
   if (mayTurn && (isIgnored || isGone || outranks(other, kin))) return switchCluster(machine, visit, other.cluster)
   if (view.dissolvedInto !== undefined) return switchCluster(machine, visit, view.dissolvedInto)
@@ -1030,7 +1088,7 @@ function advanceAsking(machine: Machine, earlier: Asking): void {
   awaitData(machine, phase)
 }
 
-/** @returns When the peer has last asked. */
+/** Asks for admission, at most every `askEveryMs`. Returns the time of the last request. */
 function askAdmission(machine: Machine, { visit, askedMs }: Asking | Inside): number {
   if (machine.role === 'adopted' || machine.now - askedMs < timing.askEveryMs) return askedMs
   machine.effects.push({ type: 'askAdmission', requestedRole: visit.desired.options.requestedRole })
@@ -1069,23 +1127,25 @@ function advanceInRoom(machine: Machine, earlier: CatchingUp | Member): void {
   const { log } = view.witness ?? {}
   const met = otherCluster(view)
   const other = view.witness === undefined || (met?.cluster === log?.cluster && !log?.isSuccessor) ? met : undefined
-  // ROOM3
+  // This cluster has dissolved, or its voters have gone to another one: follow them (ROOM3).
   const into = view.dissolvedInto ?? (view.isDissolved || isDeserted(view) ? other?.cluster : undefined)
   if (into !== undefined) return switchCluster(machine, visit, into)
   let { askedMs, proposedMs } = earlier
+  // A cluster without data dissolves into one with data, or into an empty one with a lower id.
   const yields = other !== undefined && !view.hasData && (other.hasData || view.cluster > other.cluster)
   if (yields && now - proposedMs >= timing.dissolveEveryMs) {
     machine.effects.push({ type: 'proposeDissolution', into: other.cluster })
     proposedMs = now
   }
-  // ROOM4
+  // The peer may have been removed while it was away, so it asks for admission again (ROOM4).
   if (view.membership.hasOtherMembers && !(view.membership.inConfiguration && view.membership.hasLeader))
     askedMs = askAdmission(machine, earlier)
   const phase = { ...earlier, askedMs, proposedMs }
   machine.phase = phase
   if (other?.hasData === true && view.hasData && !visit.reported.includes(other.cluster)) {
     const { bootstrap, onConflict } = visit.desired.options
-    // ROOM5, ROOM6
+    // Both clusters have data. A server stays against visitors (ROOM5), and so does a member of a
+    // cluster with others (ROOM6). Only a newcomer is kept out.
     const isOwner = bootstrap === 'settled' || (claimsRoom(visit) && !other.hasServer)
     const stays = isOwner || view.membership.hasOtherMembers || visit.origin === 'member'
     const isFinal = !stays && phase.type === 'catchingUp'
@@ -1095,7 +1155,7 @@ function advanceInRoom(machine: Machine, earlier: CatchingUp | Member): void {
     const error = messages.rivalry(visit.desired.options, view.cluster, other.cluster, stays)
     return reportObstacle(machine, phase, other.cluster, error, isFinal)
   }
-  // LIFE5
+  // The phase `member` is reached only after `home` is on disk, so the join is durable (LIFE5).
   if (phase.type === 'member') answer(machine, 'join', undefined)
   else catchUp(machine, phase)
 }
@@ -1129,7 +1189,7 @@ function onRead(machine: Machine, phase: CatchingUp, isDone: boolean): void {
   machine.phase = { ...phase, stage: voting === undefined ? 'seating' : 'ordering', stageMs: now }
   if (voting === undefined || desired.type !== 'room') return
   machine.effects.push({ type: 'setVoting', voting })
-  // After a restart, the peer joins the room with the rule that it has by then.
+  // The rule for voters is set only once. After a restart, the peer accepts the room's rule.
   machine.desired = { ...desired, options: { ...desired.options, voting: undefined } }
 }
 
@@ -1181,7 +1241,7 @@ function go(machine: Machine, next: Phase): void {
   machine.phase = next
 }
 
-/** Goes to `next` once the superblock has this standing in the room. */
+/** Goes to `next` once the superblock records this status in the room. */
 function record(machine: Machine, status: KnownHome['status'], next: InRoom): void {
   const home = { status, room: next.visit.desired.room }
   const isRecorded = machine.view.home.status === status && machine.view.home.room === home.room
@@ -1210,7 +1270,7 @@ function giveUpRoom(machine: Machine, error: HarmonyError): void {
   const { home } = machine.view
   answer(machine, 'join', error)
   answer(machine, 'resolve', error)
-  // A leave before this join stands, whether or not it is on disk yet (LIFE8).
+  // A leave that came before this join still holds, whether or not it is on disk yet (LIFE8).
   const left = machine.callers.find(caller => caller.type === 'leave') ?? (home.status === 'left' ? home : undefined)
   machine.desired = left === undefined ? { type: 'none' } : { type: 'left', room: left.room }
 }
@@ -1237,7 +1297,8 @@ const jobs: readonly Phase['type'][] = [
 export const isJob = (phase: Phase): phase is Job => jobs.includes(phase.type)
 
 /**
- * The phase in the room that this one is, leads to or ends. Undefined while the links are closed.
+ * The phase itself if it is one in a room. For a job, the phase in the room that it came from or
+ * leads to. Undefined while the links are closed.
  */
 export function roomPhaseIn(phase: Phase): InRoom | undefined {
   if ('visit' in phase) return phase
@@ -1257,7 +1318,10 @@ export function statusIn(phase: Phase): Advert['status'] | undefined {
 export const serversIn = ({ desired, phase }: State): number | undefined =>
   (desired.type === 'room' ? desired : visitIn(phase)?.desired)?.options.servers?.count
 
-/** No application decides for an adopted replica, or for a room in a cell. */
+/**
+ * No application could decide what happens after a fork: the peer is an adopted replica, or runs a
+ * hosted room in a cell (a group of hosts).
+ */
 export const isUnattended = ({ role, desired }: State): boolean =>
   role === 'adopted' || (desired.type === 'room' && desired.options.mesh !== undefined)
 

@@ -1,5 +1,6 @@
 /**
- * The errors with which the life machine refuses a call, or reports what keeps it out of a room.
+ * The errors with which the lifecycle machine refuses a call, or reports what keeps a peer out of a
+ * room. They are here so that the machine shows only its decisions.
  */
 import * as advice from '../../../base/advice.ts'
 import { HarmonyError } from '../../../base/errors.ts'
@@ -160,7 +161,7 @@ export const roomFull = (room: string): HarmonyError =>
     `the room "${room}" could not be joined: the signalling server has turned this peer away, because the room is full. Wait until a peer has left, or raise the server's limit (connectionsPerRoomMax, flag --connections-per-room-max)`,
   )
 
-/** A warning, because an honest first start looks the same. */
+/** Only a warning, because a real first start without signalling looks the same. */
 export const foundedWithoutServer = (room: string): string =>
   `this peer has created the room "${room}" although none of its signalling servers could be reached. If the room exists on another device, there are now two databases. bootstrap: 'auto' is for the tabs of one browser: invite other devices with a link from cluster.share(), or pass bootstrap: true to create the room, and false to join it`
 

@@ -1,7 +1,11 @@
-/** Every time in the life of a peer (`machine.ts`), in milliseconds. */
+/**
+ * The waits and time limits of the lifecycle machine (`machine.ts`), in milliseconds. No peer can
+ * know that a room is empty, only that no member has answered yet. So most of these trade a fast
+ * first start against the risk that two peers found the same room.
+ */
 import { backoffMs } from '../../../base/backoff.ts'
 
-/** How long a peer looks at a room before a verdict falls (`choose.ts`). */
+/** How long a peer looks at a room before it acts on a verdict (`choose.ts`). */
 export const waitMs = {
   /** Peers behind a busy signalling server need this long to answer. */
   discovery: 1200,
@@ -10,7 +14,10 @@ export const waitMs = {
   limit: 30_000,
 } as const
 
-/** With a founding lock, every peer that this one could miss is waiting for the lock. */
+/**
+ * Discovery is shorter with a founding lock: every peer that this one could miss is waiting for the
+ * lock.
+ */
 export const discoveryWithLockMs = 800
 
 /**
@@ -55,5 +62,8 @@ export const seatingMsMax = 1500
 /** The pause before a full disk is tried again. It doubles with each failure. */
 export const retryMs = (failures: number): number => backoffMs({ minMs: 1000, maxMs: 30_000 }, failures)
 
-/** The same for the copy of a merge. Each attempt holds writes back, and may fill the disk. */
+/**
+ * The pause before the copy for a merge is tried again. It grows longer, because each attempt holds
+ * writes back, and may fill the disk.
+ */
 export const saveAgainMs = (failures: number): number => backoffMs({ minMs: 2000, maxMs: 600_000 }, failures)

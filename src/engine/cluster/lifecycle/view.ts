@@ -1,6 +1,8 @@
 /**
- * What the life machine knows of its peer and of the room, as plain data, and what it concludes
- * from the adverts of the linked peers.
+ * The input of the lifecycle machine: what it knows of its peer and of the room, as plain data.
+ * Each linked peer sends an *advert*, which names its cluster and says whether it is a member, has
+ * data, and is a server. The functions here derive from the adverts which other clusters are in the
+ * room, and which peer should found it.
  */
 
 import type { HarmonyError } from '../../../base/errors.ts'
@@ -31,7 +33,7 @@ export interface WitnessView {
         readonly id: PeerId
         readonly cluster: ClusterId
         readonly votes: boolean
-        /** A recovery has made it from a state with all commits of this peer. */
+        /** That cluster was recovered from a state with all commits of this peer. */
         readonly isSuccessor: boolean
       }
     | undefined
@@ -45,9 +47,9 @@ export interface View {
   /** Durable whenever no job runs and the peer has not failed. */
   readonly home: Home
   readonly failure: Failure | undefined
-  /** FORK5 */
+  /** The peer's history contradicts that of its room (FORK5). */
   readonly isForked: boolean
-  /** SEAL1. Its cluster is over, even if it has a leader. */
+  /** The room has moved to a new link, so this cluster is over, even if it has a leader (SEAL1). */
   readonly isSealed?: boolean
   readonly health: PeerHealth
   /** The log that was found on disk is applied. Only then is `hasData` known. */
@@ -66,7 +68,10 @@ export interface View {
   readonly received: number
   /** The leader has chosen the voters. */
   readonly hasAllVoters: boolean
-  /** SERVERS4. True without declared servers. */
+  /**
+   * A declared server has caught up, and has its place in every space (SERVERS4). True for other
+   * peers.
+   */
   readonly isSeated: boolean
   /** Linked peers and their latest adverts. */
   readonly linked: ReadonlyMap<PeerId, Advert>
@@ -80,6 +85,7 @@ export interface View {
   readonly linking: 'none' | 'silent' | 'answered'
   /** Signalling works. */
   readonly isReachable: boolean
+  /** Whether a peer that finds no member may conclude that the room is empty. */
   readonly lookout: Lookout
   readonly hasFoundingLock: boolean
   /** Another store on this device has the room's data, or may have. */
@@ -133,7 +139,10 @@ export function kinOf(view: Pick<View, 'cluster' | 'linked'>): Kin {
 
 export const areMembers = (kin: Kin): boolean => kin === 'members' || kin === 'server'
 
-/** A room belongs to its servers: a peer without data to keep goes to the cluster that has one. */
+/**
+ * Whether to prefer the other cluster to the peer's own. A room belongs to its servers, so one with
+ * data and a server outranks one whose linked members are no servers.
+ */
 export const outranks = (other: Omit<Other, 'cluster'>, kin: Kin): boolean =>
   kin === 'members' && other.hasData && other.hasServer
 
@@ -148,8 +157,9 @@ export function isDeserted({ cluster, hasData, linked, membership: { hasLeader, 
 }
 
 /**
- * Among this peer and the linked newcomers: one with data first, then a server, then the lowest id
- * (ROOM1). Visitors often may not found a room, and a server would wait for them in vain.
+ * The peer that should found the room, among this one and the linked newcomers: one with data
+ * first, then a server, then the lowest id (ROOM1). A server comes early because other peers are
+ * often not allowed to found a room, and it would wait for them in vain.
  */
 export function founderOf(view: View, isServer: boolean): PeerId {
   const rank = (hasData: boolean, server = false): number => (hasData ? 2 : 0) + (server ? 1 : 0)

@@ -6,7 +6,7 @@
 import type { PeerId } from '../../../base/ids.ts'
 import type { SendResult } from '../../mesh/types.ts'
 
-/** For one peer. */
+/** The most bytes that wait for one peer. */
 const bytesMax = 64 * 1024 * 1024
 
 export class BulkBacklog {

@@ -1,7 +1,11 @@
 /**
- * The peer's side of the mesh. Holds the mesh while the peer is in a room, keeps the latest advert
- * of each linked peer, and encodes and decodes messages. Messages of other clusters are dropped
- * here.
+ * A peer's connections to the other peers of its room. The mesh below carries bytes, and this class
+ * makes typed messages of them. It holds the mesh while the peer is in a room, and keeps the latest
+ * *advert* of each peer: what that peer says about its cluster, status and build.
+ *
+ * Peers of several clusters can meet in one room. So every message names its cluster, and those of
+ * other clusters are dropped here, before Raft could see them. Large messages take a separate bulk
+ * lane, so that they do not delay heartbeats, and are compressed on slow connections.
  */
 
 import { concatBytes } from '../../../base/bytes.ts'
@@ -57,7 +61,7 @@ const isBulk = (sent: PeerMessage): boolean =>
   sent.type === 'snapshotPiece' ||
   (sent.type === 'raft' && sent.message.type === 'append' && sent.message.isBulk === true)
 
-/** What a peer with data adds to its links. */
+/** What the links need to compress messages, and to send them as deltas against stored values. */
 export interface Packing extends Pick<PackedLinkDeps, 'engineOf' | 'guarded'> {
   /** False for `compress: false`. */
   isWanted(): boolean
@@ -85,7 +89,7 @@ export interface LinksDeps {
 
 export class Links {
   pace: Pace = 'busy'
-  /** Of the latest room. */
+  /** What has gone wrong with the connections in the latest room. */
   troubles = new Troubles()
   readonly leaders: LeaderProbe
   private readonly deps: LinksDeps
@@ -130,13 +134,13 @@ export class Links {
     return this.hub
   }
 
-  /** Tells the linked peers the last news of presence, while they are still linked. */
+  /** Sends the last updates of presence while the peers are still linked, and ends it. */
   closePresence(): void {
     this.hub?.flush()
     this.hub?.close()
   }
 
-  /** SEAL1. Call it once `isSealed` holds. */
+  /** Stops sharing presence, because the room is sealed (SEAL1). Call it once `isSealed` holds. */
   unlinkPresence(): void {
     for (const peer of this.known.keys()) this.hub?.unlinked(peer)
   }
@@ -227,9 +231,11 @@ export class Links {
     if (parts !== undefined) return parts.every(part => this.send(to, part))
     const packed = distance && this.packedLink(to)?.pack(message, plain, distance)
     const bytes = packed === undefined ? plain : encodePeerMessage(this.deps.cluster(), packed)
-    // Pings that wait behind the compression would keep a fast link far for the whole snapshot.
+    // Measure the link again. Pings that have waited behind the compression would make a fast link
+    // count as far for the whole snapshot.
     if (packed?.type === 'packedPiece') this.mesh.measure?.(to)
-    // By its plain size, so that no delta overtakes its base.
+    // The lane is chosen by the uncompressed size, so that a small delta cannot overtake the large
+    // value that it refers to.
     if (plain.length > consensusBytesMax || isBulk(message)) return this.bulk.send(to, bytes)
     return this.mesh.send(to, 'consensus', bytes) !== 'unlinked'
   }
@@ -242,7 +248,10 @@ export class Links {
     return this.hasFeature(peer, 'packing') && this.mayPack
   }
 
-  /** Undefined: nothing is packed for this peer, as between servers, where that only costs time. */
+  /**
+   * How far away the peer is, which decides how its messages are compressed. Undefined: not at all,
+   * as between servers in one network, where that only costs time.
+   */
   distanceTo(peer: PeerId): Distance | undefined {
     if (!this.packsFor(peer)) return undefined
     const { medium, shortestMs = 0 } = this.qualityOf(peer) ?? {}
@@ -362,7 +371,7 @@ export class Links {
   lookout(): Lookout {
     return this.mesh?.lookout?.() ?? 'clear'
   }
-  /** By `partition`. */
+  /** Whether `partition` has cut this peer off. */
   isCut(): boolean {
     return this.mesh?.isCut?.() === true
   }
@@ -463,7 +472,8 @@ export class Links {
   }
 
   private receive(from: PeerId, bytes: Uint8Array): void {
-    // It belongs to the room and to no cluster, and wakes no group. A malformed one is reported.
+    // A frame of presence belongs to the room and to no cluster, and wakes no group. A malformed
+    // one falls through, and is reported below.
     if (bytes[0] === presenceType && this.presence.receive(from, bytes.subarray(1))) return
     const decoded = decodePeerMessage(bytes)
     if (!decoded.ok) return this.deps.onEvent({ type: 'error', error: decoded.error })

@@ -1,6 +1,7 @@
 /**
- * How much time a slow connection is given. Every wait for another peer is the larger one of its
- * fixed time and a multiple of the margin, so rooms on fast connections keep the fixed times.
+ * Adapts timeouts to slow connections. The *margin* of a link is the time in which a live peer
+ * answers, estimated from its round trips. A wait for another peer lasts its fixed time or a
+ * multiple of the margin, whichever is longer. So rooms on fast connections keep the fixed times.
  */
 import type { PeerId } from '../../../base/ids.ts'
 import type { LinkQuality } from '../../mesh/types.ts'

@@ -98,7 +98,10 @@ import { basesMax } from '../traffic/packed.ts'
 const orders = ['promote', 'remove', 'everyone', 'servers', 'witness', 'noWitness'] as const
 /** The peers that may vote in a room. */
 export type Voting = 'everyone' | 'servers'
-/** `everyone`, `servers`: the peers that may vote in this room. */
+/**
+ * An administrator's request: to promote or remove a member, to say which peers may vote
+ * (`everyone`, `servers`), or to add or remove the witness.
+ */
 export type Order = (typeof orders)[number]
 
 const obstacles = ['old', 'unknown', 'levelMax'] as const
@@ -146,7 +149,7 @@ export type VoteCheckMessage = { readonly type: 'committed'; readonly commit: In
 
 export type PeerMessage = GroupMessage | MembershipMessage | VoteCheckMessage
 
-/** `traffic/packed-link.ts` takes these out. */
+/** Messages of the compression. `traffic/packed-link.ts` handles them, so no group sees one. */
 export type PackingMessage =
   | { readonly type: 'packed'; readonly group: GroupId; readonly data: Uint8Array }
   | { readonly type: 'packedPiece'; readonly group: GroupId; readonly data: Uint8Array }

@@ -1,4 +1,8 @@
-/** What a peer does about a sealed room and removed devices. `revocation.ts` has the rules. */
+/**
+ * What a peer does when its room is sealed, which ends it for good, or when a device was removed
+ * from it. It fails the pending calls of a sealed room, and turns away removed devices that ask for
+ * admission. `revocation.ts` holds the facts, and explains the mechanism.
+ */
 import { HarmonyError } from '../../../base/errors.ts'
 import type { PeerId } from '../../../base/ids.ts'
 import { movedMessage } from '../../witness/wire.ts'
@@ -37,7 +41,10 @@ export class RevocationEffects {
     return this.parts.revocation.isAbandoned && isInOwnRoom(this.parts.deps)
   }
 
-  /** SEAL1. After a seal by commit the links stay, so that all members learn of it. */
+  /**
+   * Ends writes and presence if the room is sealed (SEAL1). After a committed seal the links stay
+   * open, so that all members learn of it.
+   */
   onChange(): void {
     const { deps, revocation, links, groups, changed } = this.parts
     if (!revocation.isSealed) return
@@ -48,6 +55,7 @@ export class RevocationEffects {
     changed()
   }
 
+  /** Tells the application that the link of its join is no longer valid. */
   refuseOldLink(): void {
     const { deps, revocation, report, changed } = this.parts
     const { desired } = deps.state()
@@ -59,8 +67,9 @@ export class RevocationEffects {
   }
 
   /**
-   * SEAL3. A device that is told of its removal while it returns says that it has left since.
-   * Returns whether the message was about that.
+   * Keeps removed devices out (SEAL3). The leader answers their `admit` with `dismissed`. A device
+   * that has left since, and joins again on purpose, replies `departed`, and may then be admitted.
+   * @returns Whether the message was part of this exchange.
    */
   handles(from: PeerId, { type }: PeerMessage): boolean {
     const { deps, revocation, links, groups } = this.parts

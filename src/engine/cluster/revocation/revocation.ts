@@ -1,13 +1,34 @@
 /**
- * What a peer knows of a seal on its room, and of removed devices. Two rows of space 0 say so, and
- * so does a witness. No backup or merge carries the rows, and releases up to 0.4 ignore them.
+ * Revocation: takes access to a shared room away from a device.
+ *
+ * A room's link contains its secret, so any device that has the link can join. Removing a member
+ * from the Raft configuration is not enough: a member that finds itself outside asks for admission
+ * again. And no peer can make another one forget a secret. So there are two means.
+ *
+ * A *removal* is for a device that cooperates. Its id goes on a replicated list. When it asks for
+ * admission, the leader answers that it was removed, and the device leaves.
+ *
+ * A *seal* is for a link that has fallen into the wrong hands. The room moves to a new link, and
+ * the old room is ended for good. Say that A, B and a stolen phone share a room:
+ *
+ * 1. A commits the seal, which is a write to a system row. It is the last command of the old log.
+ * 2. Each peer that applies it stops writing and admitting. So B cannot go on writing to a room
+ *    that the phone still reads.
+ * 3. A takes the data to a new room with a new secret (`kv/peer/move/`). B joins by the new link.
+ *    The phone keeps the data that it had, and gets nothing more.
+ *
+ * A room can also be sealed without a commit, for example by its witness. It is then *abandoned*.
+ *
+ * This class caches what a peer knows of both, and `effects.ts` acts on it. The facts are in two
+ * rows of space 0. No backup or merge carries the rows, and releases up to 0.4 ignore them. See
+ * also `docs/internals/sharing.md`.
  *
  *   60 000a 00   id128 cluster | id128 the device that has sealed it
  *   60 000a 01   id128 of each removed device, the latest last
  *
  * SEAL1  A peer whose cluster is sealed sends no write and no presence, and admits no device.
  *       It answers only local reads.
- * SEAL2  A leader appends no command behind a seal.
+ * SEAL2  A leader appends no command after a seal.
  * SEAL3  A removed device is sent no entry, until its application calls `join` after it has left.
  */
 
@@ -43,7 +64,9 @@ export interface RevocationDeps {
 }
 
 export class Revocation {
-  /** SEAL3. The devices that are joining again after their removal, this one included. */
+  /**
+   * The removed devices that have left and now join again on purpose (SEAL3). This peer may be one.
+   */
   readonly returning = new Set<PeerId>()
   private readonly deps: RevocationDeps
   private seal: readonly string[] = []
@@ -51,6 +74,7 @@ export class Revocation {
   private abandoned: ClusterId | undefined
   /** The place in this leader's log of a seal that may not have been read yet. */
   private proposed: { readonly replica: Replica; readonly term: number; readonly index: number } | undefined
+  /** Serial numbers of the last read of the rows that was started, and of the last one answered. */
   private lastRead = 0
   private lastAnswered = 0
 
@@ -58,7 +82,10 @@ export class Revocation {
     this.deps = deps
   }
 
-  /** The row moves along with the data, so it counts only in the cluster that it names. */
+  /**
+   * The device that has sealed the room. The row moves to the new room with the data, so it counts
+   * only in the cluster that it names.
+   */
   get sealedBy(): string | undefined {
     return this.seal[0] === this.deps.cluster() ? this.seal[1] : undefined
   }
@@ -78,11 +105,15 @@ export class Revocation {
     this.deps.onChange()
   }
 
+  /** Whether this device was removed, and must not be admitted (SEAL3). */
   keepsOut(id: PeerId): boolean {
     return this.removed.includes(id) && !this.returning.has(id)
   }
 
-  /** SEAL2. Whether the leader of space 0 may append this command. Called right before it does. */
+  /**
+   * Whether the leader of space 0 may append this command. Called right before it does. After a
+   * write to the seal's row, nothing is appended until that write is applied and read (SEAL2).
+   */
   admits(command: Command, replica: Replica): boolean {
     const { proposed } = this
     if (proposed?.replica === replica && proposed.term === replica.status().term) {
@@ -101,7 +132,9 @@ export class Revocation {
     if (changes(writes, sealRow) || changes(writes, removedRow)) this.reload()
   }
 
-  /** Damage is left to the reads of clients, which report it. */
+  /**
+   * Reads the two rows again. Errors are ignored here, because the reads of clients report damage.
+   */
   reload(): void {
     const serial = ++this.lastRead
     this.deps.engine.read(

@@ -124,6 +124,7 @@ const isRule = (order: Order): boolean => order === 'everyone' || order === 'ser
 
 const isMove = (order: Order): boolean => order === 'witness' || order === 'noWitness'
 
+/** Whether the configuration shows the result of this request. */
 function isSo({ configuration, changePending }: RaftStatus, { order, id }: Pending): boolean {
   // Before level 3, the leader may not know the order.
   if (order === 'noWitness' && configuration.witness === undefined) return true

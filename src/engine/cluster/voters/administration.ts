@@ -1,6 +1,11 @@
 /**
- * Membership work outside Raft: the leader's housekeeping, departures, administrative requests,
- * and the room's level.
+ * The membership work that Raft leaves to its user, behind one object for the peer. It passes ticks
+ * and messages to its parts:
+ *
+ * - `MembershipController`: on the leader, admits members and chooses the voters.
+ * - `Departures`: hands over this peer's duties when it closes or leaves.
+ * - `AdminRequests`: an administrator's calls, such as the removal of a member.
+ * - `LevelRequests`, `LevelGate`: raise the room's format level, and keep out builds below it.
  */
 import type { HarmonyError } from '../../../base/errors.ts'
 import type { PeerId } from '../../../base/ids.ts'
@@ -18,7 +23,7 @@ export interface AdministrationDeps
   extends LevelRequestsDeps,
     DeparturesDeps,
     Pick<ControllerDeps, 'witnessFacts' | 'votersMin'> {
-  /** That of space 0. */
+  /** The storage of space 0. */
   readonly engine: Pick<GroupEngine, 'read'>
   readonly policy: Partial<AutopilotPolicy> | undefined
   /** An administrator removed this peer from the cluster. */
@@ -66,7 +71,8 @@ export class Administration {
   }
 
   /**
-   * In a cell, a creation waits for each newcomer. So the leader does not wait for its next tick.
+   * Records that a peer is alive. In a cell, the creation of a hosted room waits until its members
+   * have joined. So there the leader reacts to a newcomer at once, and not on its next tick.
    */
   heard(from: PeerId): void {
     const { policy, clock, links, spaces } = this.deps

@@ -28,7 +28,8 @@ export function approach(
     if (successor !== undefined) replica.transferLeadership(successor)
     return
   }
-  // An odd number of voters until then, if another one is there.
+  // None of the new voters has a vote yet, so none can take over leadership. Promote them first,
+  // and keep this leader. Keep one more old voter if one is alive, so that the number stays odd.
   const voters = [...change.voters, self, ...others.filter(isAlive).slice(0, 1)].sort()
   replica.proposeConfiguration({ ...change, voters, learners: change.learners.filter(id => !voters.includes(id)) })
 }

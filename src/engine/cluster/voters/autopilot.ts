@@ -1,6 +1,31 @@
 /**
- * Chooses the voters: a pure function from what the leader sees to the next configuration, or
- * undefined if nothing should change.
+ * The autopilot: chooses which members of a cluster vote.
+ *
+ * Raft can change its configuration safely, but leaves it to an operator to say when. Here the
+ * members are often browser tabs, which come and go by the minute. If every tab voted, closing half
+ * of them would stop the database. If the voters were fixed, they would soon all be gone.
+ *
+ * So a peer is admitted as a *learner*, which receives the log but does not count for a majority.
+ * The leader keeps a small, odd set of *voters* among the members that are alive, and moves votes
+ * before the majority is at risk. The number is odd because four voters survive no more failures
+ * than three. For example, with A as the leader:
+ *
+ *   event                      voters   learners
+ *   A founds the room          A
+ *   B joins                    A        B          two voters would each depend on the other
+ *   C joins and catches up     A B C
+ *   D joins                    A B C    D
+ *   B is silent for 5 s        A C D    B          A and C are a majority, and commit the change
+ *   B is silent for 60 s       A C D
+ *   C closes in good order     A        C D        only two members can vote, so one does
+ *
+ * `planMembership` is a pure function from what the leader sees to the next configuration, or to
+ * undefined if nothing should change. `membership-controller.ts` calls it on the leader's ticks,
+ * and proposes the result to Raft. A bad choice here can cost availability, but no commit: Raft's
+ * joint consensus protects those. See also "Voters" in `docs/internals/cluster.md`.
+ *
+ * In the rules, a *server* is a peer that has joined with `role: 'server'`, and a *cell* is a group
+ * of hosts that replicate the rooms of their users.
  *
  *  PILOT1  One change at a time: none while another one is pending.
  *  PILOT2  The number of voters is odd, at most `votersMax`, and as large as the live members that
@@ -66,7 +91,7 @@ export interface ClusterView {
   readonly everyone: boolean
   /** Another peer is about to ask for admission. */
   readonly isAwaiting?: boolean
-  /** SERVERS3. Once the room has so many votes, it keeps them. */
+  /** The number of declared servers. Once the room has so many votes, it keeps them (SERVERS3). */
   readonly votersMin?: number
   /**
    * The members of the configuration, the leader included, and the peers that ask for admission.
@@ -81,7 +106,9 @@ export interface AutopilotPolicy {
   /** How long a learner must be steady before it replaces a voter. */
   readonly steadyAfterMs: number
   readonly removeAfterMs: number
-  /** PILOT11. A peer that closes keeps its vote, too. */
+  /**
+   * For the rooms of a cell, which keep three voters (PILOT11). A peer that closes keeps its vote.
+   */
   readonly keepsVoterCount?: boolean
 }
 
@@ -113,11 +140,11 @@ export function planMembership(
     member.requestedRole !== 'learner' &&
     alive(member.id) &&
     (member.caughtUp || isVoter(member.id))
-  // PILOT13
+  // A leader that has asked to be a learner keeps its vote until another can take it (PILOT13).
   const wantsVote = ({ id, requestedRole }: MemberView): boolean =>
     requestedRole !== 'learner' || (id === leader && !stays.some(canVote))
 
-  // PILOT9
+  // While a server can vote, other members are not eligible (PILOT9).
   const serves = (member: MemberView): boolean =>
     member.server === true &&
     member.requestedRole !== 'learner' &&
@@ -140,14 +167,15 @@ export function planMembership(
     (member.requestedRole === 'voter' ? 4 : 0) +
     (member.kind === 'tab' ? 0 : 2) +
     (isVoter(member.id) ? 1 : 0)
-  // SERVERS3. More votes than declared are only for servers that run at the same time. A machine
-  // that has just been replaced still looks alive.
+  // With declared servers, the room gets more votes than declared only if all those servers are
+  // steady (SERVERS3). A machine that has just been replaced still looks alive.
   const votersMaxOf = (able: readonly MemberView[]): number => {
     if (votersMin === 0) return policy.votersMax
     if (able.length <= votersMin) return votersMin
     const areSteady = able.every(({ id, steadyMs }) => id === leader || steadyMs >= policy.steadyAfterMs)
     return areSteady ? policy.votersMax : Math.max(votersMin, configuration.voters.length)
   }
+  // The best set of voters among the present ones and these learners.
   const voter = (newcomers: readonly MemberView[]): PeerId[] => {
     const ranked = [...sitting, ...newcomers].sort((a, b) => rank(b) - rank(a) || (a.id < b.id ? -1 : 1))
     const able = spread(ranked, member => rank(member) >= 4)
@@ -157,16 +185,19 @@ export function planMembership(
     }
     // Silent voters keep the number from shrinking (PILOT4).
     const size = withinDomains(able, oddSize(Math.max(able.length, presentVoters.length), votersMaxOf(able)))
-    // SERVERS3. A room that never had its votes gets no vacant ones: it would have no majority.
+    // Vacant voters keep the declared number of votes (SERVERS3). A room that never had that many
+    // gets none, because it would have no majority.
     if (size < votersMin && configuration.voters.length >= votersMin) {
       const padded = [...[...able, ...silentSitters].map(({ id }) => id), ...vacantVoters].slice(0, votersMin)
       return padded.length === votersMin && majorityAlive(padded, alive) ? padded.sort() : [...configuration.voters]
     }
     const best = [...able, ...silentSitters].map(({ id }) => id)
-    // PILOT6. A voter that departs cannot wait for a better one that has just gone.
+    // A departing voter cannot wait (PILOT6). If the best set has no live majority, prefer members
+    // that are alive.
     const isStuck = isVoterDeparting && !majorityAlive(best.slice(0, size), alive)
     return (isStuck ? [...best.filter(alive), ...best.filter(id => !alive(id))] : best).slice(0, size).sort()
   }
+  // Any candidate may fill a vacancy, but only a steady one may replace a voter (PILOT3).
   const filled = voter(candidates)
   const voters = presentVoters.every(member => filled.includes(member.id))
     ? filled
@@ -187,7 +218,7 @@ export function planMembership(
   return isSameRule ? { voters, learners } : { voters, learners, everyone }
 }
 
-/** PILOT12 */
+/** Makes the leader the only voter again if the other one of two departs or is gone (PILOT12). */
 export function planSoleVote(view: ClusterView, policy: AutopilotPolicy): ConfigurationChange | undefined {
   const { leader, members } = view
   const { voters, outgoing, learners } = view.configuration

@@ -1,6 +1,14 @@
 /**
- * A peer that has joined with `servers: N`. The number is neither stored nor sent, so the rules
- * hold once all servers declare it.
+ * The rules for a fixed number of servers, declared by joining with `servers: N`.
+ *
+ * By default a room adapts to the peers that are there, and a single one may commit alone. An
+ * operator who runs three servers wants the opposite: every commit is on a majority of three, and
+ * a server with a new disk never starts a second, empty database. So these servers found a room
+ * only together, and keep N votes. A *vacant* voter, which never answers, holds the place of a
+ * server that has left. Each server also reports whether it is *ready*, so that a rolling restart
+ * knows when it may stop the next one.
+ *
+ * The number is neither stored nor sent, so the rules hold once all servers declare it.
  *
  * SERVERS1  A newcomer creates the room, or enters a cluster without a linked server, only while N
  *       newcomer servers are linked, itself included. An empty one never creates it beside a server
@@ -39,7 +47,7 @@ interface Parts {
   home(): Group
   spaces(): Spaces
   cluster(): ClusterId
-  /** Why the peer takes no part in its cluster, whoever is there. */
+  /** Why the peer takes no part in its cluster, regardless of the other servers. */
   inactive(): HarmonyError | undefined
   /** `quorumMissing` was reported for the present outage. */
   isLasting(): boolean
@@ -68,12 +76,12 @@ export class DeclaredServers {
     this.parts = parts
   }
 
-  /** 0 without the option. */
+  /** The declared number of servers. 0 for a peer that has joined without the option. */
   get count(): number {
     return serversIn(this.deps.state()) ?? this.deps.declaration()?.count ?? 0
   }
 
-  /** SERVERS2 */
+  /** The group has fewer voters than declared, so it must take no writes (SERVERS2). */
   lacksVotes(group: Group): boolean {
     const { count } = this
     return count > 0 && configurationOf(group).voters.length < count
@@ -100,7 +108,7 @@ export class DeclaredServers {
     return new HarmonyError('NO_QUORUM', message, { maybeCommitted })
   }
 
-  /** Says so if this server's cluster cannot commit, and a linked server has other data. */
+  /** An explanation if this server's cluster cannot commit, and a linked server has other data. */
   get conflict(): string | undefined {
     const home = this.parts.home()
     if (this.count === 0 || !home.hasData || (home.leader !== undefined && !this.lacksVotes(home))) return undefined
@@ -112,7 +120,10 @@ export class DeclaredServers {
     return other && otherData(own, other, this.count)
   }
 
-  /** SERVERS3. The vote of this running server cannot become vacant, so it must stay. */
+  /**
+   * Refuses to let a running voter go if the remaining servers would be no majority. Its vote would
+   * become vacant (SERVERS3), and the room could commit nothing more.
+   */
   refusalToLose(id: PeerId): HarmonyError | undefined {
     const home = this.parts.home()
     const isWorking = this.count > 0 && home.leader !== undefined && !this.lacksVotes(home)
@@ -144,7 +155,7 @@ export class DeclaredServers {
     return new HarmonyError('VALIDATION', message)
   }
 
-  /** SERVERS6 */
+  /** A sync has run for so long that this server must not count as ready (SERVERS6). */
   get hasHungSync(): boolean {
     const { syncs, clientClock } = this.deps
     if (syncs === undefined) return false
@@ -152,7 +163,10 @@ export class DeclaredServers {
     return log >= hungMs || pages >= hungPagesMs
   }
 
-  /** SERVERS4, SERVERS6 */
+  /**
+   * The health that the application sees: `ok` only while this server is ready (SERVERS4,
+   * SERVERS6).
+   */
   shown(health: PeerHealth): PeerHealth {
     if (this.count === 0 || (health !== 'ok' && health !== 'solo')) return health
     if (this.isPaused) return 'no-quorum'
@@ -167,7 +181,10 @@ export class DeclaredServers {
     return { declared, vacant, unready: shown === 'ok' ? undefined : (this.unready(health) ?? { type: 'joining' }) }
   }
 
-  /** Since the last call. A link that falls silent causes no other change of the status. */
+  /**
+   * Whether the readiness has changed since the last call. It has to be polled, because a link that
+   * falls silent causes no other change of the status.
+   */
   hasChanged(health: PeerHealth): boolean {
     const before = this.lastShown
     this.lastShown = this.count > 0 ? JSON.stringify([health, this.isPaused, this.unready(health)]) : undefined
@@ -175,7 +192,9 @@ export class DeclaredServers {
   }
 
   /**
-   * SERVERS4, for a join. Later, a change that spares this peer's vote does not make it unready.
+   * Whether a join may complete: the server has caught up, has its place in every space, and no
+   * change of voters is pending (SERVERS4). That is stricter than readiness, which a pending change
+   * does not end if the server keeps its vote.
    */
   get isSeated(): boolean {
     if (this.count === 0) return true
@@ -186,14 +205,14 @@ export class DeclaredServers {
     return spaces.directory.isCurrent && [this.parts.home(), ...groups].every(isSettled) && !this.lackOfPlace
   }
 
-  /** SERVERS5 */
+  /** The join has failed, but its number of servers still holds (SERVERS5). */
   private get hasFailed(): boolean {
     return this.deps.declaration()?.join === 'ended'
   }
 
   /**
-   * SERVERS4, SERVERS6. Undefined if this server is ready. The first condition decides that. The
-   * rest only chooses the cause that an operator must mend first.
+   * Why this server is not ready, or undefined if it is (SERVERS4, SERVERS6). The first condition
+   * decides that. The rest only chooses the cause that an operator must fix first.
    */
   private unready(health: PeerHealth): Unready | undefined {
     const state = this.deps.state()
@@ -235,7 +254,10 @@ export class DeclaredServers {
     return isBehind || lack === undefined ? { type: 'catching-up' } : lack
   }
 
-  /** In the first space in which this server has no safe place. */
+  /**
+   * What is wrong in the first space in which this server has no safe place. A voter needs its vote
+   * and a reachable majority. A spare, which has no vote, must reach all voters.
+   */
   private get lackOfPlace(): Unready | undefined {
     const { links } = this.parts
     const spaces = this.parts.spaces()
@@ -271,7 +293,7 @@ export class DeclaredServers {
     return lack
   }
 
-  /** This one included. */
+  /** The number of linked servers, this one included. */
   private get linked(): number {
     return 1 + [...this.parts.links.adverts.values()].filter(({ server }) => server === true).length
   }

@@ -1,7 +1,12 @@
 /**
- * Leaves the group in good order: the peer repeats a request to the leader to remove it or its
- * vote. It gives up after a while, because a closing tab has little time, and the other members
- * usually cope with a peer that vanishes.
+ * A graceful departure. To Raft, a voter that just closes has crashed: it still counts towards the
+ * size of the majority, and if it led, writes wait for an election. So a peer that closes or leaves
+ * first hands over its leadership and, depending on the `DepartureKind`, its vote or membership.
+ *
+ * A follower repeats its request to the leader. A departing leader sends none: its membership
+ * controller reads `kind`, and transfers leadership. The departure ends when the leader confirms
+ * it, when the configuration shows it, or after a few seconds. A closing tab has little time, and
+ * the other members usually cope with a peer that vanishes.
  */
 import { HarmonyError } from '../../../base/errors.ts'
 import type { ClusterId, PeerId } from '../../../base/ids.ts'
@@ -33,7 +38,7 @@ export interface DeparturesDeps extends VotersDeps {
   readonly awakeClock: Pick<Clock, 'now'>
   /** The other groups of this peer, with the same members. */
   readonly spaces: {
-    /** RECON2 */
+    /** All of them have taken over the configuration of space 0 (RECON2). */
     readonly haveFollowed: boolean
     /** One of them still has this peer's leadership, vote or membership. */
     need(kind: DepartureKind): boolean
@@ -92,7 +97,8 @@ export class Departures {
     // Only a voter can take over leadership.
     const successors = kind === 'hand-over' ? voters : members
     if (!successors.some(id => id !== self && links.adverts.has(id))) {
-      // PILOT12. All that may be left to do is to take the vote back from an heir that has gone.
+      // No successor is linked. If one was lost amid a hand-over, the leader must still take its
+      // vote back (PILOT12).
       const mayTakeBack =
         kind !== 'hand-over' && role === 'leader' && members.length > 1 && votersOf(configuration).length <= 2
       return !mayTakeBack || !this.isChanging(status)
@@ -135,8 +141,8 @@ export function defaultDeparture(
   linked: ReadonlyMap<PeerId, Pick<Advert, 'cluster' | 'server'>>,
   hasUnmetLearner: boolean,
 ): 'demote' | 'hand-over' {
-  const stay = voters.filter(id => id !== self && linked.has(id)).length
-  if (stay * 2 > voters.length) return kind === 'node' || isServer ? 'hand-over' : 'demote'
+  const remaining = voters.filter(id => id !== self && linked.has(id)).length
+  if (remaining * 2 > voters.length) return kind === 'node' || isServer ? 'hand-over' : 'demote'
   // Two voters are amid a hand-over, which has to end with one (PILOT12).
   if (!isServer || everyone || voters.length === 2) return 'demote'
   const servers = [...linked].filter(([, said]) => said.server === true && said.cluster === cluster)

@@ -1,5 +1,6 @@
 /**
- * Decides which builds this peer links to.
+ * Keeps out peers whose build is too old for the room. The *level* of a room says which formats its
+ * log may contain, and a build that cannot read them must not replicate it.
  *
  * LEVEL6  A build below the room's level is refused with `reject` and `version`. Both sides get the
  *       event `peerOutdated`, which says which side is old. The old side keeps its data.
@@ -53,7 +54,7 @@ export class LevelGate {
     // A lone newcomer may yet give up its own history for that of an older room.
     if (links.about(self)?.status !== 'member' && members.every(id => id === self)) return firstReleaseLevel
     if (status.level > 1) return status.level
-    // A leader without levels admits release 0.1, whatever the other members do.
+    // A leader from before levels existed admits release 0.1, whatever the other members do.
     const leader = leaderOf(status)
     if (leader === undefined || links.about(leader)?.level === undefined || members.includes(peer))
       return firstReleaseLevel
@@ -77,7 +78,10 @@ export class LevelGate {
     }
   }
 
-  /** If the pages are not in memory, a later call has the answer. */
+  /**
+   * Whether the room has anything that release 0.1 cannot read. If the pages are not in memory,
+   * this returns the previous answer, and a later call has the new one.
+   */
   private isBeyondFirstRelease(): boolean {
     if (this.deps.replica()?.status().configuration.everyone === true) return true
     this.engine.read(hasLaterRows, found => {

@@ -1,6 +1,8 @@
 /**
- * Calls that need a level. Any peer accepts one, and repeats it to the leader until its own replica
- * has committed that level, the leader refuses, or the time is up.
+ * Calls that need a higher *level*. The level of a room says which formats its log may contain, so
+ * a feature with a new format must first raise it (`docs/internals/levels.md`). Any peer accepts
+ * such a call, and repeats the request to the leader until its own replica has committed that
+ * level, the leader refuses, or the time is up.
  */
 import * as advice from '../../../base/advice.ts'
 import { HarmonyError } from '../../../base/errors.ts'
@@ -87,7 +89,7 @@ export class LevelRequests {
     if (leader === self) return this.take(level)
     const said = links.adverts.get(leader)
     if (said?.level !== undefined) links.send(leader, { type: 'raise', level })
-    // A leader without levels can neither give up its vote nor say so.
+    // A leader from before levels existed would not understand the request, so refuse it here.
     else if (said !== undefined) this.refused(level, [{ id: leader, why: 'old' }])
   }
 

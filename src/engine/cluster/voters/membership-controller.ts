@@ -1,7 +1,12 @@
 /**
- * The leader's housekeeping: collects what it knows about the members, asks the autopilot what
- * should change, and proposes it. On other peers it only listens, so that a new leader knows at
- * once which members are active.
+ * The leader's control loop for membership. On each tick it collects what it knows about the
+ * members (which are alive, caught up, or departing), asks the autopilot for the next
+ * configuration, and proposes that to Raft. It does the same for a change of the witness or of the
+ * format level. On a follower it only records what it hears, so that a new leader knows at once
+ * which members are active.
+ *
+ * No request is stored or replicated. A peer repeats its request until it sees the result, and the
+ * controller ignores one that is older than `requestValidMs`. So a change of leader loses none.
  */
 import type { PeerId } from '../../../base/ids.ts'
 import { anyLevel } from '../../../base/levels.ts'
@@ -25,7 +30,7 @@ export const requestValidMs = 1500
 const askersMax = 1024
 
 export interface ControllerDeps extends VotersDeps {
-  /** See `LevelGate`. */
+  /** A peer of release 0.1 is linked, and cannot read what the room has. */
   hasOutgrownLink(): boolean
   /** The declared servers, or 0. */
   votersMin(): number
@@ -38,7 +43,7 @@ export class MembershipController {
   private readonly deps: ControllerDeps
   private readonly policy: AutopilotPolicy
   private readonly heardMs = new Map<PeerId, number>()
-  /** `Links.bulkBytesFrom` each member, at the last look. */
+  /** The bytes of large messages that had arrived from each member at the last tick. */
   private readonly bulkBytes = new Map<PeerId, number>()
   private readonly requestedRoles = new Map<PeerId, { readonly requestedRole: RequestedRole; readonly atMs: number }>()
   /** The role that the latest link of each peer has told. */
@@ -50,7 +55,7 @@ export class MembershipController {
   private readonly notified = new Set<PeerId>()
   /** The rule for voters that an administrator asked for last. */
   private rule: { readonly everyone: boolean; readonly by: PeerId; readonly atMs: number } | undefined
-  /** The last call of `setWitness` that no configuration has answered. */
+  /** A request to add or remove the witness, until the configuration reflects it. */
   private move: { readonly isWanted: boolean; readonly atMs: number } | undefined
   /** The level that each peer has asked for last. */
   private readonly raises = new Map<PeerId, { readonly level: number; readonly atMs: number }>()
@@ -79,14 +84,17 @@ export class MembershipController {
    * since, and joins again.
    */
   onLinked(peer: PeerId): void {
-    this.noteRole(peer)
+    this.recordRole(peer)
     if (!this.notified.delete(peer)) return
     this.dismissals.delete(peer)
     this.departures.delete(peer)
   }
 
-  /** A member that returns with another role asks for it, but not for admission. */
-  private noteRole(peer: PeerId): void {
+  /**
+   * A member that reconnects with another role sends no request for admission, so the change of its
+   * advertised role counts as its request.
+   */
+  private recordRole(peer: PeerId): void {
     const { requestedRole } = this.deps.links.about(peer) ?? {}
     if (requestedRole === undefined) return
     const former = this.linkedRoles.get(peer) ?? requestedRole
@@ -116,7 +124,7 @@ export class MembershipController {
       return
     }
     if (order === 'witness' || order === 'noWitness') {
-      // SERVERS3
+      // Declared servers keep their votes (SERVERS3), and a witness would take them all.
       if (order === 'witness' && this.deps.votersMin() > 0) return
       this.move = { isWanted: order === 'witness', atMs: this.deps.clock.now() }
       return
@@ -211,7 +219,7 @@ export class MembershipController {
     }
     const members = view.members.filter(isWelcome)
     if (isWitnessed(view.configuration)) return planDevices({ ...view, members }, this.policy)
-    // Release 0.1 could not read the new rule.
+    // The rule `everyone` waits until release 0.1 is out of the room, because it cannot read it.
     const isRuleHeld = level === 1 && step?.type !== 'done' && !everyone
     const votersMin = this.deps.votersMin()
     return planMembership({ ...view, members, votersMin, everyone: view.everyone && !isRuleHeld }, this.policy)
@@ -250,14 +258,17 @@ export class MembershipController {
     return id === this.deps.self ? { ...said, ...this.deps.build() } : said
   }
 
+  /** Transfers leadership if another voter reaches more peers than this leader does. */
   private isPassedOn(replica: Replica, status: RaftStatus): boolean {
     const successor = this.reach.successor(status, this.deps.clock.now())
     if (successor === undefined) return false
-    // If the heir does not take over, writes must not wait for it all the time.
+    // Writes wait during a transfer. If the successor does not take over, pause before the next
+    // try.
     this.reach.restart()
     return replica.transferLeadership(successor)
   }
 
+  /** Tells departing members that their change is committed. */
   private confirmDeparted(status: RaftStatus): void {
     if (status.changePending || status.configuration.outgoing.length > 0) return
     for (const [id, { kind }] of this.departures) {
@@ -332,7 +343,9 @@ export class MembershipController {
     return asked === 'voter' || isPromoted ? asked : told
   }
 
-  /** The answers of a member may wait behind its upload. */
+  /**
+   * Arriving bytes count as a sign of life, because a member's answers may wait behind its upload.
+   */
   private hearBytes(from: PeerId): void {
     const bytes = this.deps.links.bulkBytesFrom(from)
     if (bytes > (this.bulkBytes.get(from) ?? bytes)) this.heard(from)

@@ -1,5 +1,7 @@
 /**
- * The next step towards a higher level: a pure function of what the leader sees.
+ * Plans a rolling upgrade. The *level* of a room says which formats its log may contain, so it may
+ * rise only when all members can read the new ones. `planRaise` is a pure function from what the
+ * leader sees to the next step: replace old voters, then remove old learners, then raise the level.
  *
  * LEVEL4  The leader raises the level by a log entry, once every voter supports it. It first gives
  *       the votes of old voters to newer members. If it cannot, it changes nothing, and names them.
@@ -82,9 +84,9 @@ export function planRaise(
   )
   if (successors.length < voterCount) return { type: 'wait' }
   const presentVoters = [...kept, ...successors.map(({ id }) => id)]
-  // An old leader replaces the other old voters first, so that one of their heirs can lead.
+  // An old leader replaces the other old voters first, so that a successor can lead.
   const next = kept.length === 0 && voterCount > 1 ? [leader, ...presentVoters.slice(1)] : presentVoters
-  // PILOT5
+  // Both the old and the new voters need a live majority (PILOT5).
   const alive = members.filter(isAlive).map(({ id }) => id)
   const hasMajority = (ids: readonly PeerId[]): boolean => ids.filter(id => alive.includes(id)).length * 2 > ids.length
   if (!hasMajority(voters) || !hasMajority(next)) return { type: 'wait' }

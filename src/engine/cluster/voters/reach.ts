@@ -1,10 +1,12 @@
 /**
- * Two peers may have no way to each other, for example behind two strict routers. If one of them
- * leads, the other has no leader, or is never admitted, although it reaches the rest. So a leader
- * looks for a voter that reaches such a peer, and all whom the leader reaches itself.
+ * Moves leadership to a better connected voter. Two peers may be unable to connect, for example
+ * behind two strict routers, and links carry no messages for third peers. If one of the two leads,
+ * the other has no leader, or is never admitted, although it reaches the rest. So the leader looks
+ * for a voter that reaches such a peer, and also every peer that the leader reaches itself.
  *
- * Leadership cannot go back and forth: each leader reaches more peers than the one before. While
- * links come and go, no peer may count as apart, so the time is taken for each peer.
+ * Leadership cannot go back and forth, because each leader reaches more peers than the one before.
+ * A peer counts only after it has been out of reach for `apartMs`, so that links which come and go
+ * cause no transfer.
  */
 import type { PeerId } from '../../../base/ids.ts'
 import type { RaftStatus } from '../../raft/types.ts'
@@ -25,7 +27,7 @@ export class Reach {
     this.links = links
   }
 
-  /** This peer has begun to lead, or to hand over: all peers count anew. */
+  /** Restarts the wait for every peer. Called when this peer begins to lead, or to hand over. */
   restart(): void {
     this.apartSinceMs = new Map()
   }

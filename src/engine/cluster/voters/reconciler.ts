@@ -1,6 +1,7 @@
 /**
- * Gives every space the members and the leader of space 0. For space 0 the autopilot decides; in
- * each other group, the leader follows it.
+ * Keeps the members and the leader of every space in step with space 0. Each space is a Raft group
+ * with a configuration of its own, but all groups run on the same peers. So membership is decided
+ * once, by the autopilot in space 0, and the leader of each other group copies the result.
  *
  * RECON1  A leader proposes the configuration of space 0 only after a linearizable read there that
  *       began in its own term. Otherwise it could bring back an older configuration than the one
@@ -58,7 +59,8 @@ export class Reconciler {
     const model = home.replica?.status()
     if (status?.role !== 'leader' || status.transferee !== undefined || model === undefined) return
     const hasFollowed = hasSameMembers(status.configuration, model.configuration)
-    // A leader that departs follows first. If its heirs depart too, none of them would ever do so.
+    // A departing leader first copies the configuration, and only then hands over. If its
+    // successors depart too, none of them would ever copy it.
     const handsOver = this.deps.departure() !== 'no' && hasFollowed && !status.changePending
     if (handsOver && group.replica?.transferLeadership() === true) return
     if (this.isOutOfTouch()) return this.giveUp(group)
@@ -78,7 +80,10 @@ export class Reconciler {
     return true
   }
 
-  /** PILOT12. Only a sole voter can take back a promotion that is still pending in the group. */
+  /**
+   * Neither group may have a change pending. The exception is a sole voter, which can take back a
+   * promotion that is still pending in the group (PILOT12).
+   */
   private mayFollow(status: RaftStatus, model: RaftStatus): boolean {
     return !model.changePending && (!status.changePending || votesAlone(model.configuration, this.deps.self))
   }
@@ -93,7 +98,7 @@ export class Reconciler {
       const status = replica?.status()
       const model = home.replica?.status()
       if (error !== undefined || replica === undefined || model === undefined) return
-      // RECON1
+      // The read counts only if this peer has led the group in the same term throughout (RECON1).
       if (status?.role !== 'leader' || status.term !== term || !this.mayFollow(status, model)) return
       const { voters, learners } = model.configuration
       if (hasSameMembers(status.configuration, model.configuration)) return
@@ -106,14 +111,14 @@ export class Reconciler {
     return home.leader === undefined && clock.now() - home.leaderSeenMs > home.stretchedMs(outOfTouchMs)
   }
 
-  /** RECON4 */
+  /** Hands over a group, because space 0 is silent and may have removed this peer (RECON4). */
   private giveUp(group: Group): void {
     const now = this.deps.clock.now()
     if (now - this.transferredMs < transferEveryMs) return
     if (group.replica?.transferLeadership() === true) this.transferredMs = now
   }
 
-  /** RECON3 */
+  /** Transfers a group to the leader of space 0, so that one peer leads all groups (RECON3). */
   private passOn(group: Group, { configuration, progress, lastIndex, quiesced }: RaftStatus): void {
     const { home, self, clock } = this.deps
     const { leader } = home

@@ -1,6 +1,8 @@
 /**
- * Which members can hold a vote, and what the loss of one means. The autopilot decides with these
- * rules, and every peer explains with them.
+ * Arithmetic on sets of voters: how many there should be, how to spread them over failure domains,
+ * and which of them a majority depends on. A *failure domain* is a set of peers that fail together,
+ * such as the tabs of one browser. The autopilot chooses voters with these functions, and every
+ * peer uses them to explain its status.
  */
 import { type PeerId, peerId } from '../../../base/ids.ts'
 import type { Advert } from '../../mesh/types.ts'
@@ -11,7 +13,8 @@ import type { Configuration } from '../../raft/types.ts'
 export type About = (id: PeerId) => Pick<Advert, 'kind' | 'server' | 'domain'> | undefined
 
 /**
- * Voters that never speak, and so keep a majority large (PILOT11, SERVERS3). No key has such an id.
+ * Placeholders in the configuration that never answer. They keep the majority from shrinking while
+ * a real voter is missing (PILOT11, SERVERS3). No peer's key gives such an id.
  */
 export const vacantVoters = [peerId('0'.repeat(32)), peerId('1'.padStart(32, '0'))] as const
 

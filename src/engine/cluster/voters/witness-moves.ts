@@ -1,8 +1,15 @@
 /**
- * The leader's next step to or from a witness: a pure function. Each step is a configuration, so
- * any later leader goes on from there.
+ * Plans how a room gets or drops its *witness*: a server that stores the encrypted log and holds
+ * the only vote, so that any one device can commit while the others are off. `planWitness` is a
+ * pure function from the leader's status to the next step. Each step is a Raft configuration, so
+ * any later leader continues from there.
  *
  *   wanted → learner → only voter → leaving → none
+ *
+ * - wanted: the configuration names a witness, which is not a member yet.
+ * - learner: the witness receives a snapshot and the log.
+ * - only voter: the witness has the vote, and all devices are learners.
+ * - leaving: a device has the vote again, and the witness's log is being erased.
  *
  * WIT7  The votes move by a joint configuration. The witness votes only once it has a snapshot, and
  *       has caught up. It is erased only when its removal is committed.
@@ -15,10 +22,11 @@ import type { Finding } from '../witness/finding.ts'
 import type { AutopilotPolicy, ClusterView } from './autopilot.ts'
 
 export interface WitnessFacts {
-  /** What an application has just asked for. */
+  /** Whether an application has just asked for a witness, or for none. Undefined: neither. */
   readonly isWanted: boolean | undefined
+  /** What this peer has found on the witness's server. */
   readonly finding: Finding['type']
-  /** Of the server on which that was found. */
+  /** The address of that server. */
   readonly address: string | undefined
   readonly hasSpaces: boolean
   newId(): PeerId
@@ -49,7 +57,7 @@ export function planWitness(status: RaftStatus, facts: WitnessFacts): Configurat
     }
   }
   if (!isMember) {
-    // An entry before the wish may have created a space.
+    // A room with spaces cannot have a witness, and an unapplied entry may have created one.
     if (finding !== 'vacant' || applied < witness.generation) return undefined
     return { voters, learners: [...learners, witness.id], witness: { ...witness, address: facts.address! } }
   }
@@ -58,7 +66,10 @@ export function planWitness(status: RaftStatus, facts: WitnessFacts): Configurat
   return !isVoter && isReady ? { voters: [witness.id], learners: devices } : undefined
 }
 
-/** Devices that are on only for moments would otherwise never see an absent one expire. */
+/**
+ * Above this many devices, silent ones are removed at once. Leaders that are on only for moments
+ * would otherwise never see an absent device expire.
+ */
 const devicesMax = 64
 
 /** With a witness, all devices are learners. The leader admits itself like any other. */
@@ -72,7 +83,7 @@ export function planDevices(view: ClusterView, policy: AutopilotPolicy): Configu
   return view.changePending || isSame ? undefined : { voters, learners, everyone }
 }
 
-/** The autopilot does not see a witness that is still a learner. */
+/** Adds a witness that is still a learner to a change, because the autopilot does not see it. */
 export function keepingWitness({ witness, learners }: Configuration, change: ConfigurationChange): ConfigurationChange {
   return witness && learners.includes(witness.id) ? { ...change, learners: [...change.learners, witness.id] } : change
 }

@@ -1,4 +1,6 @@
-/** The life machine in every order of what can happen to it. `DEEP=1` starts from all scenes. */
+/**
+ * The lifecycle machine in every order of what can happen to it. `DEEP=1` starts from all scenes.
+ */
 import { expect, it } from 'vitest'
 import { reached } from './one-peer.ts'
 import { allScenes, crowds, exploreOne, exploreSeveral, usualScenes } from './scenes.ts'

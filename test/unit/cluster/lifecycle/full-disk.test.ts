@@ -1,4 +1,4 @@
-/** What the life machine still aims for after a full disk has ended a call. */
+/** What the lifecycle machine still aims for after a full disk has ended a call. */
 import { expect, it } from 'vitest'
 import { HarmonyError } from '../../../../src/base/errors.ts'
 import { roomHash } from '../../../../src/engine/cluster/lifecycle/home.ts'

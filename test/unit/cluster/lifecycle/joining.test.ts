@@ -1,4 +1,6 @@
-/** When the life machine founds, enters or gives up a room, on a clock that the test advances. */
+/**
+ * When the lifecycle machine founds, enters or gives up a room, on a clock that the test advances.
+ */
 import { describe, expect, it } from 'vitest'
 import type { HarmonyError } from '../../../../src/base/errors.ts'
 import type { PeerId } from '../../../../src/base/ids.ts'

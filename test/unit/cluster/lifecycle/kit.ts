@@ -1,4 +1,4 @@
-/** What the tests of the life machine share: views, joins, and a search through all orders. */
+/** What the tests of the lifecycle machine share: views, joins, and a search through all orders. */
 import { HarmonyError } from '../../../../src/base/errors.ts'
 import { clusterId, peerId } from '../../../../src/base/ids.ts'
 import { healthOf } from '../../../../src/engine/cluster/lifecycle/health.ts'

@@ -1,4 +1,4 @@
-/** Each rule of the life machine, broken on purpose, is found by the exploration and named. */
+/** Each rule of the lifecycle machine, broken on purpose, is found by the exploration and named. */
 import { afterAll, expect, it } from 'vitest'
 import { bundle, type Mutation, removeBundles } from '../../../support/mutated-bundle.ts'
 import type * as Scenes from './scenes.ts'

@@ -1,6 +1,6 @@
 /**
- * One life machine against a model of its disk and its room, in every order of calls, results of
- * jobs, failures and crashes. The model checks the LIFE rules from what it sees of the effects.
+ * One lifecycle machine against a model of its disk and its room, in every order of calls, results
+ * of jobs, failures and crashes. The model checks the LIFE rules from what it sees of the effects.
  */
 import { HarmonyError } from '../../../../src/base/errors.ts'
 import { type Home, roomHash } from '../../../../src/engine/cluster/lifecycle/home.ts'

@@ -1,5 +1,5 @@
 /**
- * Two or three life machines against a model of links and of a leader. Jobs end at once here,
+ * Two or three lifecycle machines against a model of links and of a leader. Jobs end at once here,
  * because `one-peer.ts` has their orders. No run may drop acknowledged data without
  * `discard-local`.
  */
