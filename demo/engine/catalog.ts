@@ -27,12 +27,12 @@ export const catalog = {
   mvcc: {
     name: 'MVCC',
     question: 'When is an old version garbage?',
-    source: 'src/engine/storage/mvcc/history-runs.ts',
+    source: 'src/engine/storage/mvcc/mvcc.ts',
   },
   filters: {
     name: 'Bloom filters, compression',
     question: 'How much work is the disk spared?',
-    source: 'src/engine/storage/btree/leaf-filters.ts',
+    source: 'src/engine/storage/btree/bloom-filters.ts',
   },
   'two-phase-commit': {
     name: 'Two-phase commit',

@@ -8,7 +8,7 @@ import { Worker } from 'node:worker_threads'
 import { BTree } from '../../src/engine/storage/btree.ts'
 import { BufferPool } from '../../src/engine/storage/buffer-pool/buffer-pool.ts'
 import type { Change } from '../../src/engine/storage/engine.ts'
-import { type WriteHelpers, writeTogether } from '../../src/engine/storage/threads/parallel-batch.ts'
+import { type WriteHelpers, writeInParallel } from '../../src/engine/storage/threads/parallel-batch.ts'
 import { MemorySource } from '../unit/storage/memory-source.ts'
 import { linesOf, type Measurement } from './lines.ts'
 import { type Measured, summary } from './measure.ts'
@@ -205,7 +205,7 @@ const together = (threads: readonly Thread[]): Step => {
   return async ({ tree, pool, records }, from, to) => {
     const changes = changesOf(records, from, to)
     const begunMs = performance.now()
-    const written = writeTogether(options => tree.section(options), pool.shared!, changes, helpers)
+    const written = writeInParallel(options => tree.section(options), pool.shared!, changes, helpers)
     tree.batch(written === undefined ? changes : written.rest).run()
     const ms = performance.now() - begunMs
     // Lets helpers that started too late discard the order.

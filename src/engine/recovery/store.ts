@@ -437,7 +437,7 @@ function replayWal(
         : new HarmonyError('CORRUPT', `the log record at ${position.lsn} is not what HarmonyDB writes: ${wrong}`)
   }
   const cipher = superblock.keys?.cipher('log')
-  const beforeSync = superblock.settle.bind(superblock)
+  const beforeSync = superblock.makeDurable.bind(superblock)
   Wal.open(log, { from: replay.from, durableMark, cipher, visit, beforeSync }, opened => {
     if (!opened.ok) return done(opened)
     if (damage !== undefined) return done({ ok: false, error: damage })

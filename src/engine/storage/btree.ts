@@ -1,17 +1,35 @@
 /**
- * A B+ tree over the pages of a buffer pool. Keys and values are bytes; keys sort as unsigned
- * bytes. Nothing here waits: if a page is not resident, the pool's `miss` is thrown, and the driver
- * loads `miss.page` and calls the same function again.
+ * The B+ tree: an ordered map from bytes to bytes that can be larger than memory.
  *
- *   btree/page.ts, page-entries.ts   layout of a page in memory; splitting and joining pages
- *   btree/overflow.ts                long values and keys
- *   btree/read.ts                    gets, scans and counts
- *   btree/change.ts                  one change: splits, merges, borrowing
- *   btree/new-keys.ts                runs of new keys, with one descent for a leaf
- *   btree/leaf-filters.ts            Bloom filters of leaves that are not in memory
- *   btree/snapshots.ts               older states for readers
- *   btree/verify.ts                  checks the whole tree
- *   threads/tree-section.ts          several threads change the tree
+ * A lookup should read few pages from disk, and a range should be cheap to scan. So each node is
+ * one page with many keys. Leaves hold the keys and values, and are linked to their neighbours.
+ * Branches hold only separators, which direct a search to one child. Keys sort as unsigned bytes.
+ *
+ * A leaf that overflows splits, and its parent gets a new separator: the shortest key that divides
+ * the halves. With room for three keys in a leaf, inserting "cat" does this:
+ *
+ *             [ m ]                                [ c | m ]
+ *            /     \                             /     |     \
+ *   [ant bee dog] - [mole owl]        [ant bee] - [cat dog] - [mole owl]
+ *
+ * A full parent splits in turn, and a split of the root adds a level, so all leaves stay at one
+ * depth. A page that a deletion leaves less than a quarter full merges with a neighbour or borrows
+ * from it, and a root with one child is removed.
+ *
+ * Pages come from the buffer pool, and nothing here waits. If a page is not in memory, the pool's
+ * `miss` is thrown; `page-waits.ts` loads the page and calls the same function again. This file has
+ * the tree's interface and its batches, and docs/internals/storage.md the design.
+ *
+ *   btree/page.ts               the layout of a page, and the search in it
+ *   btree/read.ts               gets, scans and counts
+ *   btree/insertion.ts          puts and splits
+ *   btree/change.ts             deletions, merges and borrowing
+ *   btree/overflow.ts           values and keys that are too long for a page
+ *   btree/new-keys.ts           several new keys for one leaf, with one descent
+ *   btree/bloom-filters.ts      Bloom filters of leaves that are not in memory
+ *   btree/snapshots.ts          older states for readers, by copy-on-write
+ *   btree/verify.ts             checks the whole tree
+ *   threads/latch-coupling.ts   several threads change the tree at once
  *
  * Invariants
  * - A single change is atomic. A batch is a sequence of changes. It first touches and pins the
@@ -25,9 +43,9 @@
  */
 import { assert } from '../../base/assert.ts'
 import { HarmonyError } from '../../base/errors.ts'
+import type { FilterStatus } from './btree/bloom-filters.ts'
 import { TreeChange } from './btree/change.ts'
 import { HeldPages } from './btree/held-pages.ts'
-import type { FilterStatus } from './btree/leaf-filters.ts'
 import { NewKeys } from './btree/new-keys.ts'
 import { ReadMemo } from './btree/overflow.ts'
 import { countRange, findRow, readKey, readRange } from './btree/read.ts'
@@ -38,7 +56,7 @@ import type { BufferPool } from './buffer-pool/buffer-pool.ts'
 import type { PageId, PageSource } from './buffer-pool/page-source.ts'
 import type { Change, Counted, Counting, Row, View } from './engine.ts'
 import type { Superseded } from './mvcc/superseded.ts'
-import type { TogetherWriter } from './threads/parallel-batch.ts'
+import type { ParallelWriter } from './threads/parallel-batch.ts'
 import { type SectionOptions, TreeSection } from './threads/tree-section.ts'
 
 /** The read methods of the tree and of its snapshots. */
@@ -60,7 +78,7 @@ export interface BTreeSnapshot extends TreeReader {
   release(): void
 }
 
-/** The sum of a batch's changes: `bytes` counts keys and values. */
+/** By how much a batch has changed the number of keys, and the length of all keys and values. */
 export interface BatchDelta {
   readonly keys: number
   readonly bytes: number
@@ -90,12 +108,14 @@ export interface BTreeOptions {
   readonly root: PageId | undefined
   /** The applied index of this tree, for readers in other threads. Default: 0. */
   readonly applied?: number
-  /** Receives the versions that commits displace. */
+  /** Receives the versions that commits supersede. */
   readonly superseded?: Superseded | undefined
 }
 
 export class BTree implements TreeReader {
-  /** For `storage/mvcc/`, whose runs are read as the tree is. */
+  /**
+   * For the history (`storage/mvcc/`), whose runs share this tree's pool and its code for reading.
+   */
   readonly core: TreeCore
   private readonly change: TreeChange
   private readonly newKeys: NewKeys
@@ -142,30 +162,30 @@ export class BTree implements TreeReader {
   /**
    * @param applied The applied index that readers in other threads see after the batch; undefined:
    *   unchanged.
-   * @param together Threads that may help.
+   * @param parallel Lets other threads apply a part of a large batch.
    */
-  batch(changes: readonly Change[], applied?: number, together?: TogetherWriter): TreeBatch {
-    return new Batch(this.core, this.change, this.newKeys, changes, applied, together)
+  batch(changes: readonly Change[], applied?: number, parallel?: ParallelWriter): TreeBatch {
+    return new Batch(this.core, this.change, this.newKeys, changes, applied, parallel)
   }
 
   /**
-   * Opens a section in which other threads change the tree too; undefined if that is impossible
-   * now. The owner must do nothing else here until the section is closed.
+   * Opens a section: a phase in which other threads change the tree too. Undefined if that is
+   * impossible now. The calling thread must do nothing else here until the section is closed.
    */
   section(options: SectionOptions): TreeSection | undefined {
     return TreeSection.open(this.core, options)
   }
 
-  /** The current state; not while a batch is midway. Costs nothing until pages change. */
+  /** Retains the current state. Not while a batch is midway. Costs nothing until pages change. */
   snapshot(): BTreeSnapshot {
     const { core } = this
     return new Snapshot(core, core.snapshots.take(core.root, core.hashIndex.shape))
   }
 
   /**
-   * Keeps the parts of long values and keys that an operation has read from one run to the next, so
-   * that a value larger than the pool can be read. Open it at the operation's first miss, pass it
-   * to `within` for each run, and close it at the end.
+   * A memo keeps the parts of long values and keys that an operation has read from one attempt to
+   * the next, so that a value larger than the pool can be read. Open it at the operation's first
+   * miss, pass it to `within` for each attempt, and close it at the end.
    */
   openMemo(): ReadMemo {
     const memo = new ReadMemo()
@@ -221,7 +241,7 @@ export class BTree implements TreeReader {
   }
 }
 
-/** After so many new keys in a row, more are likely. A wrong guess costs a descent. */
+/** After this many new keys in a row, a batch tries `NewKeys`. A wrong guess costs a descent. */
 const newKeysBeforeRun = 3
 
 class Batch implements TreeBatch {
@@ -230,8 +250,8 @@ class Batch implements TreeBatch {
   private readonly newKeys: NewKeys
   private changes: readonly Change[]
   private readonly applied: number | undefined
-  /** Cleared once the helpers have been asked. */
-  private together: TogetherWriter | undefined
+  /** Cleared once other threads were offered the batch, so that a retry does not offer it again. */
+  private parallel: ParallelWriter | undefined
   /** Other threads have made some of the changes. */
   private begun = false
   private hasEnded = false
@@ -249,9 +269,9 @@ class Batch implements TreeBatch {
     newKeys: NewKeys,
     changes: readonly Change[],
     applied: number | undefined,
-    together: TogetherWriter | undefined,
+    parallel: ParallelWriter | undefined,
   ) {
-    this.together = together
+    this.parallel = parallel
     this.core = core
     this.change = change
     this.newKeys = newKeys
@@ -269,12 +289,13 @@ class Batch implements TreeBatch {
     const { chains, pool } = core
     chains.memo = this.memo
     try {
-      if (this.together !== undefined) this.writeTogether(this.together)
+      if (this.parallel !== undefined) this.writeInParallel(this.parallel)
       const { changes } = this
       if (pool.waits && changes.length > 1) this.touch()
       while (this.at < changes.length)
         if (this.newInRow < newKeysBeforeRun || !this.insertRun()) this.apply(changes[this.at]!)
-      // This may wait for a page, too. Until then, the new rows would be read as the old version.
+      // Freeing may miss a page, too, so the batch stays midway until it is done. Otherwise readers
+      // would see the new rows under the old applied index.
       core.freeUnlinked()
       pool.signals?.endChange(core.root, this.applied)
       this.hasEnded = true
@@ -298,11 +319,11 @@ class Batch implements TreeBatch {
     if (this.memo !== undefined) this.core.chains.memos.delete(this.memo)
   }
 
-  private writeTogether(together: TogetherWriter): void {
-    this.together = undefined
+  private writeInParallel(parallel: ParallelWriter): void {
+    this.parallel = undefined
     // If the helpers fail, the tree stays midway: it holds no valid state.
     this.begun = true
-    const written = together.write(options => TreeSection.open(this.core, options), this.changes)
+    const written = parallel.write(options => TreeSection.open(this.core, options), this.changes)
     this.begun = written !== undefined
     if (written === undefined) return
     this.changes = written.rest
@@ -310,7 +331,10 @@ class Batch implements TreeBatch {
     this.bytes = written.bytes
   }
 
-  /** Touches at most half of the frames, to leave room for the changes themselves. */
+  /**
+   * Loads and pins the paths to the batch's keys before the first change, so that readers are not
+   * kept waiting in the middle of it. Leaves half of the frames for the changes themselves.
+   */
   private touch(): void {
     const { pool } = this.core
     while (this.touched < this.changes.length && this.at === 0) {
@@ -324,7 +348,7 @@ class Batch implements TreeBatch {
     }
   }
 
-  /** False if the next change begins no run. */
+  /** Inserts the next new keys that belong in one leaf. False if it has inserted none. */
   private insertRun(): boolean {
     const { changes, at: from } = this
     this.at = this.newKeys.insert(changes, from)

@@ -1,16 +1,17 @@
 /**
- * The groups of a peer share one tree, which changes one step at a time. Each change takes a turn,
- * in the order of the calls. A change that waits for pages delays those behind it.
+ * A mutex with a queue for changes of the tree. The Raft groups of a peer share one tree, and a
+ * change can be suspended while it waits for a page. So each change takes a turn, in the order of
+ * the calls, and one that waits for pages delays those behind it.
  */
 import type { HarmonyError } from '../../base/errors.ts'
 
-/** Called with the reason if the change cannot be made. */
+/** Starts a change. Gets an error instead if the change is refused. */
 type Turn = (refused: HarmonyError | undefined) => void
 
 export class ChangeTurns {
   private waiting: Turn[] = []
   private running = false
-  private transient = false
+  private isPassing = false
   private why: HarmonyError | undefined
 
   /** Why no change can be made any more. */
@@ -28,21 +29,21 @@ export class ChangeTurns {
     }
   }
 
-  /** The running change has ended. Call `pass` when its caller has been told. */
+  /** The running change has ended. Call `pass` after its completion callback. */
   end(): void {
     this.running = false
   }
 
   /** Starts the next changes. Never re-entered, so that many short ones need no deep stack. */
   pass(): void {
-    if (this.waiting.length === 0 || this.transient) return
-    this.transient = true
+    if (this.waiting.length === 0 || this.isPassing) return
+    this.isPassing = true
     while (!this.running && this.waiting.length > 0) {
       const turn = this.waiting.shift() as Turn
       this.running = true
       turn(this.why)
     }
-    this.transient = false
+    this.isPassing = false
   }
 
   /** The tree was emptied: the running change is over, and those that wait are refused. */

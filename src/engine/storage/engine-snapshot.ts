@@ -1,6 +1,7 @@
 /**
- * A retained snapshot of the paged engine. Reading it may wait for pages, and fails once the engine
- * has been emptied.
+ * Wraps a snapshot of the tree (`btree/snapshots.ts`) as the `EngineSnapshot` that callers of the
+ * paged engine get. Reading it may wait for pages, and fails with SNAPSHOT_TOO_OLD once the engine
+ * has been reset.
  */
 import { assert } from '../../base/assert.ts'
 import { HarmonyError } from '../../base/errors.ts'

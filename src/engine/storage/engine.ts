@@ -1,6 +1,7 @@
 /**
- * The seam between a group's state machine and the storage of its data: pages of a file, cached in
- * memory (`paged-engine.ts`), or an ordered map in memory alone (`memory-engine.ts`).
+ * The interface between a Raft group's state machine and the storage of its data. It is implemented
+ * over pages of a file (`paged-engine.ts`, and `parts.ts` for groups other than 0), and over an
+ * ordered map in memory (`memory-engine.ts`).
  *
  * An operation is a function over a `View`. It may run more than once: when a page is missing, the
  * paged engine throws a token of its own out of a view method, loads and pins the page, and runs
@@ -16,8 +17,8 @@ import type { Index } from '../../base/ids.ts'
 import type { Completion, Done } from '../../platform.ts'
 
 /**
- * The key under which an engine stores the note of its state machine. It sorts before every user
- * key, and no operation sees it.
+ * The key under which a checkpoint stores the state machine's metadata, such as its sessions. It
+ * sorts before every user key, and no operation sees it.
  */
 export const metadataKey = Uint8Array.of(0)
 /**
@@ -36,7 +37,7 @@ export interface Row {
   readonly value: Uint8Array
   readonly valueFrom: number
   readonly valueTo: number
-  /** Set in a scan that leaves long values where they are. `value` is then that of another row. */
+  /** Set if the scan has not read this row's long value (`leavesLong`). `value` is then stale. */
   readonly long?: LongValue | undefined
 }
 
@@ -44,8 +45,8 @@ export interface Row {
 export interface LongValue {
   readonly valueBytes: number
   /**
-   * @returns What `choose` has chosen. All of the value: valid as long as the row.
-   * @throws As a view.
+   * @returns The part that `choose` has selected. The whole value is valid only as long as the row.
+   * @throws What the methods of a `View` throw.
    */
   read(choose: ChooseRest): Uint8Array
 }
@@ -60,10 +61,11 @@ export const nothing = -1
 
 export type Visit = (row: Row) => boolean
 
+/** Splits a long count into operations: each stops at the end of a leaf, and the next resumes. */
 export interface Counting {
-  /** From so many rows on, a count ends before a leaf that is not in memory. */
+  /** Once it has this many rows, a count stops before a leaf that is not in memory. */
   readonly least: number
-  /** From so many rows on, it ends before any leaf. */
+  /** Once it has this many rows, it stops before any further leaf. */
   readonly most: number
   /** Gets the value of each row. */
   readonly values?: Pick<DistinctValues, 'add'> | undefined
@@ -83,7 +85,7 @@ export interface View {
   /**
    * Calls `visit` for the keys in from ≤ key < to (either may be undefined: no bound), ascending,
    * or descending if `reverse`, until it returns false.
-   * @param leavesLong The view may leave long values where they are (`Row.long`).
+   * @param leavesLong The view may leave long values unread, and offer them as `Row.long`.
    */
   scan(
     from: Uint8Array | undefined,
@@ -97,7 +99,9 @@ export interface View {
    * has to look at each row.
    */
   readonly count?: ((from: Uint8Array, to: Uint8Array, counting: Counting) => Counted) | undefined
-  /** Versions that later commits have displaced; undefined for snapshots, and without a history. */
+  /**
+   * Versions that later commits have superseded; undefined for snapshots, and without a history.
+   */
   readonly past?: PastVersions | undefined
 }
 
@@ -106,13 +110,13 @@ export interface PastVersion {
   readonly key: Uint8Array
   /** As it was stored. */
   readonly value: Uint8Array
-  /** Timestamp of the commit that displaced it. */
+  /** Timestamp of the commit that superseded it. */
   readonly end: number
 }
 
-/** See `storage/mvcc/`. Times are timestamps of commits. */
+/** The history of superseded versions (`mvcc/mvcc.ts`). Times are timestamps of commits. */
 export interface PastVersions {
-  /** Everything that was displaced after this moment is here. */
+  /** The horizon: every version that was superseded after this time is here. */
   readonly from: number
   /**
    * Roughly how many pages were read here so far, and how many one operation should read at most:
@@ -165,8 +169,8 @@ export interface Change {
   readonly key: Uint8Array
   readonly value: Uint8Array | undefined
   /**
-   * Timestamp of the commit. What the change displaces becomes history, if the engine keeps one.
-   * Undefined: it does not.
+   * Timestamp of the commit. If the engine keeps a history, the old value goes there with this end.
+   * Undefined: the old value is not kept.
    */
   readonly at?: number
 }
@@ -219,7 +223,7 @@ export interface EngineStatus {
     /** Checkpoints finished since the store was created. */
     readonly checkpoints: number
   }
-  /** Undefined if displaced versions are not kept. */
+  /** Undefined if superseded versions are not kept. */
   readonly history: { readonly from: number; readonly bytes: number } | undefined
 }
 
@@ -227,12 +231,12 @@ export interface EngineStatus {
 export interface GroupEngine {
   readonly applied: Index
   /**
-   * The state machine has its state again: at the start, or from a snapshot. Timestamps of later
-   * commits are greater than `at`.
+   * Reports that the state machine has restored its state, at the start or from a snapshot.
+   * Timestamps of later commits are greater than `at`.
    */
   restored(at: number): void
   /**
-   * The state machine's note from the checkpoint that this engine was opened from; undefined if
+   * The state machine's metadata from the checkpoint that this engine was opened from; undefined if
    * there was none.
    */
   readonly metadata: Uint8Array | undefined
@@ -260,12 +264,12 @@ export interface GroupEngine {
    * it, unless the engine `loadsBeside`.
    */
   reset(toBeFilled?: boolean): void
-  /** The row in which a checkpoint keeps the state machine's note. */
+  /** The row in which a checkpoint keeps the state machine's metadata. */
   metadataRow(metadata: Uint8Array): Change
   /** After `reset(true)` the old state stays until an update completes the new one. */
   readonly loadsBeside: boolean
   /**
-   * The owner is done: readers in other threads find nothing any more, and operations that wait for
+   * Closes the engine: readers in other threads find nothing any more, and operations that wait for
    * a state fail with CLOSED.
    */
   close(): void

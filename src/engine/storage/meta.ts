@@ -1,6 +1,7 @@
 /**
- * The metadata of a checkpoint (little-endian): u8 1, u32 root page, u64 applied index, u64 keys,
- * u64 bytes of keys and values. Rows of other groups than group 0 do not count.
+ * What a checkpoint records about the tree, besides its pages. Format (little-endian): u8 1, u32
+ * root page, u64 applied index, u64 keys, u64 bytes of keys and values. The last three are those of
+ * group 0.
  *
  * With a history (`storage/mvcc/`) the first byte is 2, and there follow: varint runs, the
  * oldest first, each with the overflow chain that describes it: u32 first page, u32 bytes.

@@ -1,6 +1,7 @@
 /**
- * What a store reports that has no pages, and so no cache and no threads that write. Kept apart
- * from the engines, because pages that only visit a host report it too.
+ * The status of a store that has no pages, and so no cache and no writer threads. It is apart from
+ * the engines, so that a browser page which only connects to a server can report it without loading
+ * them.
  */
 import type { EngineStatus } from './engine.ts'
 

@@ -11,13 +11,13 @@ import type { CacheBudget } from './buffer-pool/cache-budget.ts'
 import type { SharedPool } from './buffer-pool/pool-memory.ts'
 import { metadataKey } from './engine.ts'
 import { decodeMeta, type Meta } from './meta.ts'
-import { freeRun, type HistoryDeps, HistoryRuns, readRuns } from './mvcc/history-runs.ts'
+import { freeRun, type HistoryDeps, readRuns, VersionHistory } from './mvcc/mvcc.ts'
 import type { Run } from './mvcc/run.ts'
 import { Superseded } from './mvcc/superseded.ts'
 import type { OpenedPageStore } from './page-file/page-store.ts'
 import { PageWaits } from './page-waits.ts'
 import { PagedEngine } from './paged-engine.ts'
-import { TogetherWriter, type WriteHelpers } from './threads/parallel-batch.ts'
+import { ParallelWriter, type WriteHelpers } from './threads/parallel-batch.ts'
 
 export interface PagedEngineOptions {
   readonly opened: OpenedPageStore
@@ -25,11 +25,11 @@ export interface PagedEngineOptions {
   readonly cacheBytes: number
   readonly cacheBudget?: CacheBudget | undefined
   readonly clock: Pick<Clock, 'now' | 'after'>
-  /** Keep pages in memory that other threads can map; only on hosts that have it. */
+  /** Keep pages in memory that other threads can map; only on platforms that have it. */
   readonly shared?: boolean
   /** Starts threads that map `shared` memory and help with large updates. */
   readonly writeHelpers?: ((pool: SharedPool) => WriteHelpers) | undefined
-  /** Space for displaced versions. 0, the default, keeps none, and deletes the stored ones. */
+  /** Space for superseded versions. 0, the default, keeps none, and deletes the stored ones. */
   readonly historyBytes?: number | undefined
 }
 
@@ -61,11 +61,11 @@ export function openPagedEngine(options: PagedEngineOptions, done: Completion<Pa
     found?: { readonly meta: Meta; readonly metadata: Uint8Array },
   ) => {
     const makeHistory =
-      superseded && ((deps: HistoryDeps) => new HistoryRuns(tree.core, superseded, runs, bytesMax, deps))
-    // Other threads hand over nothing that they displace.
+      superseded && ((deps: HistoryDeps) => new VersionHistory(tree.core, superseded, runs, bytesMax, deps))
+    // Helper threads cannot record superseded versions, so a history rules them out.
     const mayHelp = pool.shared !== undefined && writeHelpers !== undefined && superseded === undefined
-    const together = mayHelp ? new TogetherWriter(pool.shared, writeHelpers(pool.shared)) : undefined
-    done({ ok: true, value: new PagedEngine({ store, clock, pool, tree, ...found, makeHistory, together }) })
+    const parallel = mayHelp ? new ParallelWriter(pool.shared, writeHelpers(pool.shared)) : undefined
+    done({ ok: true, value: new PagedEngine({ store, clock, pool, tree, ...found, makeHistory, parallel }) })
   }
   if (meta === undefined) return finish(new BTree({ pool, source: store, root: undefined, superseded }), [])
   const { root, applied } = meta.value

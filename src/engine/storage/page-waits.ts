@@ -5,7 +5,9 @@
  * number of operations that wait for pages at a time is limited so that their pins fit into a
  * quarter of the frames; others queue.
  *
- * While the tree is between two states (`midway`), only the operation that changes it runs.
+ * While the tree is between two states (`midway`), only its change runs, and reads are parked.
+ * So a waiting operation is in one of three places: `active` (loading pages), `queue` (waiting for
+ * its turn to load) or `parked`.
  */
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { SerialWindow } from '../../base/serial-window.ts'
@@ -35,7 +37,7 @@ interface Parked {
 const waitsMax = 32
 const never = (): boolean => false
 
-/** After a wait, no caller could catch it: a bug, or a lack of memory. */
+/** Wraps a bug or a lack of memory. After a wait, no caller is on the stack to catch it. */
 const failedLate = (cause: unknown): HarmonyError =>
   new HarmonyError('STORAGE_LOST', `an operation on the data failed: ${String(cause)}`, { cause })
 
@@ -84,7 +86,7 @@ export class PageWaits {
     for (const { run } of parked) run()
   }
 
-  /** If the tree is midway, it stays so: operations that wait for its end fail with `error`. */
+  /** Parked operations, present and future, fail with `error`: the tree will stay midway. */
   close(error: HarmonyError): void {
     this.closed ??= error
     const { parked } = this
@@ -175,6 +177,7 @@ export class PageWaits {
     looping = false
   }
 
+  /** Runs the operation again. If it misses another page, calls `loadNext`. */
   private go(wait: Wait, loadNext: () => void): void {
     if (wait.isMidway()) {
       return this.park({ run: () => this.go(wait, () => this.load(wait)), fail: error => wait.fail(error) })
@@ -186,6 +189,7 @@ export class PageWaits {
     wait.fail(new HarmonyError('TOO_LARGE', message))
   }
 
+  /** An operation that exceeds its share of pins gives up the older half of them. */
   private pin(wait: Wait, frame: number): void {
     this.pool.pin(frame)
     wait.pins.push(frame)

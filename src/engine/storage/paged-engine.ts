@@ -1,18 +1,20 @@
 /**
- * The engine of every real platform: a B+ tree over the pages of a file, of which the cache holds
- * as many as fit, made durable by checkpoints. Changes since the last checkpoint are only in the
- * log and are applied again at start.
+ * The storage engine of every real platform: a B+ tree over the pages of a file, of which the cache
+ * holds as many as fit. An update changes pages in memory only. A checkpoint makes them durable
+ * from time to time, and a start applies the write-ahead log since the last one again.
  *
- *   open-paged-engine.ts   opens it with the newest checkpoint
- *   write-checkpoint.ts    writes the next one, beside updates
- *   page-waits.ts          where operations wait for pages
- *   btree.ts               the tree
- *   buffer-pool.ts         pages in memory
- *   page-store.ts          pages in the file
- *   meta.ts                what a checkpoint has besides its pages
+ *   btree.ts                     the tree
+ *   buffer-pool/buffer-pool.ts   pages in memory
+ *   page-file/page-store.ts      pages in the file
+ *   mvcc/mvcc.ts                 past versions
+ *   page-waits.ts                where operations wait for pages
+ *   open-paged-engine.ts         opens the engine with the newest checkpoint
+ *   write-checkpoint.ts          writes the next one, while updates continue
+ *   meta.ts                      what a checkpoint has besides its pages
  *
- * The state machine's note is the value of the key 0x00, which no operation sees. Keys begin with
- * 0x03 or more: what lies between belongs to other groups (`parts.ts`).
+ * This class is the engine of Raft group 0, and lends its tree to the other groups (`parts.ts`).
+ * The metadata of its state machine is the value of the key 0x00, which no operation sees. Its own
+ * keys begin with 0x03 or more; what lies between belongs to the other groups.
  */
 
 import { assert } from '../../base/assert.ts'
@@ -38,13 +40,13 @@ import {
 } from './engine.ts'
 import { engineSnapshot } from './engine-snapshot.ts'
 import { encodeMeta, type Meta } from './meta.ts'
-import type { HistoryDeps, HistoryRuns } from './mvcc/history-runs.ts'
+import type { HistoryDeps, VersionHistory } from './mvcc/mvcc.ts'
 import { noWriters } from './no-cache.ts'
 import { type CompactOptions, compact } from './page-file/compact.ts'
 import type { PageStore } from './page-file/page-store.ts'
 import { PageWaits } from './page-waits.ts'
 import { type Changed, type SharedTree, Sweeper } from './shared-tree.ts'
-import type { TogetherWriter } from './threads/parallel-batch.ts'
+import type { ParallelWriter } from './threads/parallel-batch.ts'
 import { CheckpointPace, writeCheckpoint } from './write-checkpoint.ts'
 
 /** What an engine begins with. `open-paged-engine.ts` reads it from the store. */
@@ -57,8 +59,8 @@ export interface EngineBeginning {
   readonly meta?: Meta
   readonly metadata?: Uint8Array
   /** Undefined if past versions are not kept. */
-  readonly makeHistory: ((deps: HistoryDeps) => HistoryRuns) | undefined
-  readonly together: TogetherWriter | undefined
+  readonly makeHistory: ((deps: HistoryDeps) => VersionHistory) | undefined
+  readonly parallel: ParallelWriter | undefined
 }
 
 /** Roughly what an entry costs in the log besides its keys and values. */
@@ -70,9 +72,9 @@ export class PagedEngine implements GroupEngine, SharedTree {
   private readonly pool: BufferPool
   private readonly clock: Pick<Clock, 'now' | 'after'>
   private readonly waits: PageWaits
-  private readonly together: TogetherWriter | undefined
-  /** Only group 0 has a history, because timestamps compare only within one group. */
-  private readonly history: HistoryRuns | undefined
+  private readonly parallel: ParallelWriter | undefined
+  /** The past versions of all groups. Undefined if none are kept. */
+  private readonly history: VersionHistory | undefined
   private tree: BTree
   private view: View
   private appliedIndex: Index
@@ -98,7 +100,7 @@ export class PagedEngine implements GroupEngine, SharedTree {
   private heldAtCheckpoint = 0
   private readonly pace = new CheckpointPace()
 
-  constructor({ store, clock, pool, tree, meta, metadata, makeHistory, together }: EngineBeginning) {
+  constructor({ store, clock, pool, tree, meta, metadata, makeHistory, parallel }: EngineBeginning) {
     this.store = store
     this.clock = clock
     this.pool = pool
@@ -110,7 +112,7 @@ export class PagedEngine implements GroupEngine, SharedTree {
     this.waits = new PageWaits(pool, tree, () => this.midway)
     this.history = makeHistory?.({ clock, read: this.waits.read.bind(this.waits) })
     this.view = viewOf(tree, this.history?.past)
-    this.together = together
+    this.parallel = parallel
   }
 
   get applied(): Index {
@@ -118,7 +120,7 @@ export class PagedEngine implements GroupEngine, SharedTree {
   }
 
   /** For the demo's drawings. */
-  get inside(): { readonly tree: BTree; readonly store: PageStore; readonly history: HistoryRuns | undefined } {
+  get inside(): { readonly tree: BTree; readonly store: PageStore; readonly history: VersionHistory | undefined } {
     return { tree: this.tree, store: this.store, history: this.history }
   }
 
@@ -129,7 +131,7 @@ export class PagedEngine implements GroupEngine, SharedTree {
 
   /**
    * Memory in which other threads find the cached pages (`storage/threads/shared-reader.ts`);
-   * undefined on hosts without shared memory.
+   * undefined on platforms without shared memory.
    */
   get shared(): SharedPool | undefined {
     return this.pool.shared
@@ -139,7 +141,7 @@ export class PagedEngine implements GroupEngine, SharedTree {
     return this.midway ? undefined : this.peekAt(this.view, operation)
   }
 
-  /** Runs reads that load no page: those by `peek` answer only from memory. */
+  /** Calls `run`. A `peek` inside it loads no page, even from a file that answers at once. */
   inMemory<T>(run: () => T): T {
     const { pool } = this
     pool.isMemoryOnly = true
@@ -185,7 +187,11 @@ export class PagedEngine implements GroupEngine, SharedTree {
     })
   }
 
-  /** @param applied Undefined: the index of group 0 does not change. */
+  /**
+   * Runs `operation` in its turn, and applies the changes that it returns as one batch.
+   * @param applied Undefined: the index of group 0 does not change.
+   * @param isLogged As in `SharedTree.changeRows`.
+   */
   private change<T>(
     operation: (view: View) => Update<T>,
     applied: Index | undefined,
@@ -225,7 +231,7 @@ export class PagedEngine implements GroupEngine, SharedTree {
             this.pool.signals?.endChange(this.tree.root, applied)
             return finish(unchanged)
           }
-          const batch = this.tree.batch(changes, applied, this.together)
+          const batch = this.tree.batch(changes, applied, this.parallel)
           this.batch = batch
           this.waits.write(
             () => this.still(generation, () => batch.run()),
@@ -259,7 +265,7 @@ export class PagedEngine implements GroupEngine, SharedTree {
 
   // For the engines of other groups: see `parts.ts`
 
-  /** Other groups have rows in this tree from now on. */
+  /** Called when other groups get rows in this tree. Returns the sweeper that deletes such rows. */
   share(): Sweeper {
     this.sweeper ??= new Sweeper(this, this.clock)
     return this.sweeper
@@ -285,6 +291,7 @@ export class PagedEngine implements GroupEngine, SharedTree {
     this.change(operation, undefined, isLogged, done)
   }
 
+  /** As `midway`, for other groups: they need not wait while group 0 is being filled. */
   private readonly isHalfChanged = (): boolean => this.batch?.midway === true
 
   get checkpointing(): boolean {
@@ -300,8 +307,8 @@ export class PagedEngine implements GroupEngine, SharedTree {
   }
 
   /**
-   * Data that were removed since the last checkpoint, or whose snapshots have ended since. Their
-   * space is free after the next one.
+   * Bytes that were removed since the last checkpoint, or kept for snapshots that have been
+   * released since. Their space in the file is free after the next checkpoint.
    */
   get removedBytes(): number {
     return this.removedSince + Math.max(0, this.heldAtCheckpoint - this.tree.held.pages) * this.pool.pageBytes
@@ -322,7 +329,7 @@ export class PagedEngine implements GroupEngine, SharedTree {
     this.pace.hurry?.()
   }
 
-  /** See `BufferPool.isDiskFull`. */
+  /** Makes eviction prefer clean pages while the disk is full. */
   setDiskFull(isFull: boolean): void {
     this.pool.isDiskFull = isFull
   }
@@ -349,7 +356,7 @@ export class PagedEngine implements GroupEngine, SharedTree {
    * starts from it. `logDurable` is called once, before the checkpoint takes effect. Updates
    * continue meanwhile. One checkpoint at a time, and never during an update of any group.
    *
-   * @param others Rows that belong to the checkpoint, such as the notes of other groups.
+   * @param others Rows that belong to the checkpoint, such as the metadata of other groups.
    */
   checkpoint(metadata: Uint8Array, logDurable: (done: Done) => void, done: Done, others: readonly Change[] = []): void {
     if (this.failure !== undefined) return done(this.failure)
@@ -394,7 +401,7 @@ export class PagedEngine implements GroupEngine, SharedTree {
   }
 
   /**
-   * Returns free space of the file to the host, a little at a time. `checkpoint` must make a
+   * Returns free space of the file to the platform, a little at a time. `checkpoint` must make a
    * checkpoint as the owner does. Completes with the file's size before and after.
    */
   compact(
@@ -439,8 +446,8 @@ export class PagedEngine implements GroupEngine, SharedTree {
   }
 
   /**
-   * When the state of group 0 is replaced, other groups keep their rows, so its own are deleted
-   * first. If they still are, calls `then` after that.
+   * In a shared tree, replacing the state of group 0 begins with deleting its rows. Returns true
+   * while that is under way, and calls `then` when it is done.
    */
   private isEmptying(then: () => void): boolean {
     return this.filling && this.sweeper?.whenDeleted(ownRange.from, then) === false
@@ -475,7 +482,7 @@ export class PagedEngine implements GroupEngine, SharedTree {
     const closed = new HarmonyError('CLOSED', 'the database was closed before it had a state to read')
     this.waits.close(closed)
     this.turns.fail(closed)
-    this.together?.close()
+    this.parallel?.close()
     this.history?.stop()
     this.pool.close()
   }
@@ -498,7 +505,7 @@ export class PagedEngine implements GroupEngine, SharedTree {
       falsePositives: filters?.falsePositives ?? 0,
     }
     const pages = { pageBytes, fileBytes, usedBytes, bytesWritten, checkpoints: checkpoint }
-    const writers = this.together?.status ?? noWriters
+    const writers = this.parallel?.status ?? noWriters
     const { states, pages: kept } = this.tree.held
     const held = { states, bytes: kept * pageBytes }
     return { keys: this.keys, bytes: this.bytes, cache, pages, writers, held, history: this.history?.status }
@@ -531,7 +538,7 @@ const ownRange = { from: firstKey, to: undefined }
 
 const givenUp = sharedError(() => new HarmonyError('CLOSED', 'the state was emptied before this operation ended'))
 
-/** Hides the note. */
+/** A scan without a lower bound starts at `firstKey`, which hides metadata and other groups. */
 const viewOf = (tree: TreeReader, past?: PastVersions): View => ({
   get: key => tree.get(key),
   find: key => tree.find(key),

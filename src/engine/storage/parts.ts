@@ -1,20 +1,22 @@
 /**
- * The engines of all groups but group 0. They share the tree of the `PagedEngine`, in which each
- * group has a range of keys:
+ * The storage engines of all Raft groups but group 0. Each is a part of the one tree of the
+ * `PagedEngine`: it puts a prefix before its keys, and so has a range of its own.
  *
- *   0x00                                  the note of group 0
+ *   0x00                                  the metadata of group 0's state machine
  *   0x01                                  u64 offset where the log starts
- *   0x01 | u32 BE group                   the note of another group: u8 turn | u64 applied index
- *                                         | u64 keys | u64 bytes of keys and values
- *                                         | the same as in the note of group 0
+ *   0x01 | u32 BE group                   the metadata of another group: u8 turn
+ *                                         | u64 applied index | u64 keys
+ *                                         | u64 bytes of keys and values
+ *                                         | the metadata of its state machine
  *   0x02 | u32 BE group | u8 turn | key   a row of that group
  *   0x03 and greater                      the rows of group 0
  *
- * `turn` is 0 or 1. A snapshot from another peer is loaded under the turn that is not in use, while
- * reads and other groups continue. The update that completes it changes the turn in memory, and the
- * next checkpoint has a note that names the new one. So that checkpoint is the single step that
- * makes the new state valid. The old rows are then deleted in the background, and so are those of
- * removed groups. What a crash leaves of either is deleted after the next start.
+ * `turn` is 0 or 1, and gives each group two ranges, as in double buffering. A snapshot from
+ * another peer is loaded under the turn that is not in use, while reads and other groups continue.
+ * The update that completes it switches the turn in memory, and the next checkpoint stores the new
+ * turn in the group's metadata. So that checkpoint is the single step that makes the new state
+ * valid. The old rows are then deleted in the background, and so are those of removed groups. What
+ * a crash leaves of either is deleted after the next start.
  */
 import { assert } from '../../base/assert.ts'
 import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
@@ -42,7 +44,7 @@ const logStartKey = Uint8Array.of(1)
 const rowsFrom = Uint8Array.of(2)
 const rowsTo = Uint8Array.of(3)
 const prefixBytes = 6
-/** The length of a note's head. The engine does not read the rest. */
+/** The length of the fields before the state machine's own metadata, which is opaque here. */
 const headBytes = 25
 
 const metadataKeyOf = (group: GroupId): Uint8Array => groupKey(1, group, 0).subarray(0, prefixBytes - 1)
@@ -137,7 +139,7 @@ class Rows {
     return whole
   }
 
-  /** The same update, of the keys as they are in the tree. */
+  /** The same update, with the group's prefix before each key. */
   changed<T>({ changes, result }: Update<T>): Update<T> {
     return { changes: changes.map(change => ({ ...change, key: this.keyOf(change.key) })), result }
   }
@@ -147,7 +149,7 @@ class Rows {
     this.bytes += bytes - prefixBytes * keys
   }
 
-  /** These rows alone, under the keys of their group. */
+  /** A view of these rows alone, whose keys lack the prefix. */
   in(view: View): View {
     const { range, group } = this
     const past = (): PastVersions | undefined => view.past && new PastOfPart(view.past.inGroup(group), this)
@@ -223,6 +225,7 @@ class PastOfPart implements PastVersions {
 const ownVersion = (version: PastVersion | undefined): PastVersion | undefined =>
   version && { ...version, key: version.key.subarray(prefixBytes) }
 
+/** A row of a scan, without the group's prefix. */
 class OwnRow implements Row {
   key: Uint8Array = new Uint8Array(64)
   keyBytes = 0
@@ -306,7 +309,7 @@ export class PartEngine implements GroupEngine {
   update<T>(operation: (view: View) => Update<T>, applied: Index, done: Completion<T>): void {
     assert(applied > this.appliedIndex, `index ${applied} is applied after ${this.appliedIndex}`)
     const rows = this.loading ?? this.rows
-    // A group that this peer had before may have left rows there.
+    // An earlier group with this number may have left rows there, which must be deleted first.
     if (!this.sweeper.whenDeleted(rows.range.from, () => this.update(operation, applied, done))) return
     this.change(rows, operation, true, changed => {
       if (!changed.ok) return done(changed)
@@ -359,7 +362,7 @@ export class PartEngine implements GroupEngine {
     this.appliedIndex = index(0)
   }
 
-  /** The row in which a checkpoint keeps the note of the group's state machine. */
+  /** The row in which a checkpoint keeps the metadata of the group's state machine. */
   metadataRow(metadata: Uint8Array): Change {
     const { turn, keys, bytes } = this.rows
     const head = new ByteWriter(headBytes + metadata.length).u8(turn).u64(this.appliedIndex).u64(keys).u64(bytes)
@@ -371,8 +374,8 @@ export class PartEngine implements GroupEngine {
   }
 
   /**
-   * The group no longer exists. Its note leaves the tree before the next checkpoint, its rows in
-   * the background.
+   * The group no longer exists. Its metadata leaves the tree before the next checkpoint, its rows
+   * in the background.
    */
   remove(done: Done): void {
     const metadata = { key: metadataKeyOf(this.group), value: undefined }
@@ -439,8 +442,8 @@ export interface PartCount {
 const rowsAtOnce = 1000
 
 /**
- * Counts all rows that do not belong to group 0, notes included, and those of each state. To check
- * a store.
+ * Counts all rows that do not belong to group 0, metadata included, and those of each group and
+ * turn. For checking a store.
  */
 export function countRows(
   tree: Pick<SharedTree, 'readRows'>,

@@ -1,6 +1,7 @@
 /**
- * What the engines of other groups (`parts.ts`) need of the engine that has the tree, and the
- * deletion of rows that no group needs any more.
+ * All Raft groups of a peer share one tree. `SharedTree` is what the engines of the other groups
+ * (`parts.ts`) need from that of group 0, which owns the tree. `Sweeper` deletes, in the
+ * background, the rows of groups that were removed or whose state was replaced.
  */
 import { compareBytes } from '../../base/bytes.ts'
 import type { GroupId } from '../../base/ids.ts'
@@ -23,12 +24,15 @@ export interface SharedTree {
   peekRows<T>(operation: (view: View) => T): { readonly value: T } | undefined
   snapshotRows(done: Completion<EngineSnapshot>): void
   /**
-   * @param isLogged The log has these changes, so that they count as not yet checkpointed. Others
-   *   may run when a checkpoint is requested, which then waits for them.
+   * @param isLogged The changes come from the log, and count towards the next checkpoint. Unlogged
+   *   ones may be running when a checkpoint is requested, which then waits for them.
    */
   changeRows<T>(operation: (view: View) => Update<T>, isLogged: boolean, done: Completion<Changed<T>>): void
   whenIdle(run: () => void): void
-  /** The group has a state with this timestamp. Undefined: its state was replaced or removed. */
+  /**
+   * The group's state was restored with the timestamp `at`, so its history begins there at the
+   * latest. Undefined: its state was replaced or removed, which ends its history.
+   */
   historyBegins(group: GroupId, at: number | undefined): void
   status(): EngineStatus
   close(): void
@@ -54,7 +58,7 @@ export class Sweeper {
   private readonly clock: Pick<Clock, 'after'>
   private readonly ranges: KeyRange[] = []
   private waiting: { readonly from: Uint8Array; run(): void }[] = []
-  /** A slice is due or running. A second one would take the range after it for deleted, too. */
+  /** A slice is due or running. A second one at once could remove the next range from the list. */
   private isSweeping = false
 
   constructor(tree: SharedTree, clock: Pick<Clock, 'after'>) {
@@ -74,8 +78,8 @@ export class Sweeper {
   }
 
   /**
-   * Returns true if rows can be written behind `from`, because no range that contains it is to be
-   * deleted. Otherwise calls back once that is so.
+   * Returns true if no pending deletion covers the key `from`, so rows can be written there.
+   * Otherwise returns false, and calls `run` once that is so.
    */
   whenDeleted(from: Uint8Array, run: () => void): boolean {
     if (this.ranges.length === 0 || !this.isPending(from)) return true

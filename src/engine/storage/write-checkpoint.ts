@@ -1,7 +1,8 @@
 /**
- * Writes the pages of a checkpoint that has begun in the pool and in the store, and puts it into
- * force. The pages are written in slices of a few milliseconds, with a return to the event loop
- * between them, so updates continue meanwhile.
+ * The second half of a checkpoint. `PagedEngine.checkpoint` has fixed its state; this writes its
+ * dirty pages, waits until the log is durable that far, and switches the superblock to it. The
+ * pages are written in slices of a few milliseconds, with a return to the event loop between them,
+ * so updates continue meanwhile.
  */
 import type { Clock, Done } from '../../platform.ts'
 import type { BufferPool } from './buffer-pool/buffer-pool.ts'
@@ -14,7 +15,7 @@ const overheadPages = 64
 /** Also the estimate before the first checkpoint. */
 const pageMsMin = 0.05
 
-/** Estimates the time that a checkpoint takes from the last one: storages differ tenfold. */
+/** Estimates how long a checkpoint takes from the last one, because devices differ tenfold. */
 export class CheckpointPace {
   /** Set while a checkpoint pauses between two slices: writes all its other pages at once. */
   hurry: (() => void) | undefined
@@ -42,7 +43,7 @@ export interface BegunCheckpoint {
   logDurable(done: Done): void
 }
 
-/** @param spentMs In the slices so far. */
+/** @param spentMs The time that earlier slices have taken. */
 export function writeCheckpoint(begun: BegunCheckpoint, done: Done, spentMs = 0, pagesMin = 8): void {
   const { pool, store, clock, meta, pace } = begun
   pace.hurry = undefined

@@ -67,7 +67,7 @@ describe('several writers and several readers on one tree', () => {
 
 describe('the oracle detects each mutation', () => {
   const latches = 'src/engine/storage/threads/latched-pages.ts'
-  const coupled = 'src/engine/storage/threads/coupled-change.ts'
+  const coupled = 'src/engine/storage/threads/latch-coupling.ts'
   const mutations: Readonly<Record<string, Mutation>> = {
     'a latch that is not taken': {
       file: latches,
@@ -78,20 +78,20 @@ describe('the oracle detects each mutation', () => {
         ],
       ],
     },
-    'a latch that nobody waits for': {
+    'a latch that no thread waits for': {
       file: latches,
       edits: [['if (looks < looksMax) continue', 'if (looks < looksMax) return']],
     },
-    'a parent that is let go of before its child is latched': {
+    'a parent that is released before its child is latched': {
       file: coupled,
       edits: [
         [
           '      page = pages.child(base, position)\n      frame',
-          '      page = pages.child(base, position)\n      if (!this.careful) latched.finish()\n      frame',
+          '      page = pages.child(base, position)\n      if (!this.isPessimistic) latched.finish()\n      frame',
         ],
       ],
     },
-    'an ancestor that is let go of although it is not safe': {
+    'an ancestor that is released although it is not safe': {
       file: coupled,
       edits: [['if (!removes) return this.takesAnySeparator(base)', 'if (base >= 0) return true']],
     },

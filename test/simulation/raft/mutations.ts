@@ -311,7 +311,7 @@ export const missedByWorkloads: readonly TestedMutation[] = [
   {
     name: 'a run of past versions is deleted while a merge reads it',
     foundBy: ['unit/storage/history', 'gives up a merge'],
-    file: 'src/engine/storage/mvcc/history-runs.ts',
+    file: 'src/engine/storage/mvcc/mvcc.ts',
     edits: [['if (this.merge?.inputs.includes(oldest) === true) this.cancelMerge()', '']],
   },
 ]

@@ -15,7 +15,7 @@ import { BTree } from '../../../src/engine/storage/btree.ts'
 import { BufferPool } from '../../../src/engine/storage/buffer-pool/buffer-pool.ts'
 import type { Change, View } from '../../../src/engine/storage/engine.ts'
 import { decodeMeta } from '../../../src/engine/storage/meta.ts'
-import { readRuns } from '../../../src/engine/storage/mvcc/history-runs.ts'
+import { readRuns } from '../../../src/engine/storage/mvcc/mvcc.ts'
 import { HistoryVerification } from '../../../src/engine/storage/mvcc/verify.ts'
 import { openPagedEngine } from '../../../src/engine/storage/open-paged-engine.ts'
 import type { PagedEngine } from '../../../src/engine/storage/paged-engine.ts'
@@ -208,7 +208,7 @@ class World {
     }
     changes.reverse()
     expect(changes.slice(0, seen.length)).toEqual(seen)
-    // What is missing was displaced before the horizon.
+    // What is missing was superseded before the horizon.
     const missing = changes[seen.length]
     if (missing !== undefined) expect(Number(missing.split(' ')[0])).toBeLessThanOrEqual(this.from)
   }

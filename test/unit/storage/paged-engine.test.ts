@@ -140,13 +140,13 @@ class World {
   }
 
   checkpoint(): void {
-    const note = new Uint8Array(this.random.pick([1, 100, 5000])).fill(this.applied)
+    const metadata = new Uint8Array(this.random.pick([1, 100, 5000])).fill(this.applied)
     const state = { model: new Map(this.model), applied: this.applied }
     this.durable.push(state)
     let outcome: HarmonyError | 'done' | undefined
     let asked = 0
     this.engine.checkpoint(
-      note,
+      metadata,
       durable => {
         asked++
         durable(undefined)

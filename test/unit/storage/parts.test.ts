@@ -247,7 +247,7 @@ class World {
     if (this.groups.some(group => group.busy)) return
     const state = new Map(this.groups.map(({ number, applied, entries }) => [number, { applied, entries }]))
     this.durable.push(state)
-    const notes = this.groups.slice(1).map(({ number, applied, engine }) => {
+    const metadataRows = this.groups.slice(1).map(({ number, applied, engine }) => {
       return (engine as PartEngine).metadataRow(Uint8Array.of(number, applied & 0xff))
     })
     this.engine.checkpoint(
@@ -257,7 +257,7 @@ class World {
         expect(error).toBeUndefined()
         this.durable = this.durable.slice(this.durable.indexOf(state))
       },
-      [logStartRow(lsn(7)), ...notes],
+      [logStartRow(lsn(7)), ...metadataRows],
     )
   }
 

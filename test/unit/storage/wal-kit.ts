@@ -56,7 +56,7 @@ function showOne(record: WalRecord): string {
       return `hardState ${group} ${of} ${vote} ${commit}`
     }
     case 'bootstrap':
-      return `birth ${record.group} ${record.cluster} ${hexEncode(record.initialConfiguration)}`
+      return `bootstrap ${record.group} ${record.cluster} ${hexEncode(record.initialConfiguration)}`
     case 'removal':
       return `removal ${record.group}`
   }

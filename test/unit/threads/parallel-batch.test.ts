@@ -9,7 +9,7 @@ import { type SeededRandom, seededRandom } from '../../../src/base/random.ts'
 import { BTree } from '../../../src/engine/storage/btree.ts'
 import { BufferPool } from '../../../src/engine/storage/buffer-pool/buffer-pool.ts'
 import type { Change } from '../../../src/engine/storage/engine.ts'
-import { helpToWrite, TogetherWriter, type WriteHelpers } from '../../../src/engine/storage/threads/parallel-batch.ts'
+import { helpToWrite, ParallelWriter, type WriteHelpers } from '../../../src/engine/storage/threads/parallel-batch.ts'
 import {
   type SharedSection,
   sectionMemory,
@@ -56,7 +56,7 @@ describe('a batch that several threads apply', () => {
         offer: order => (random.chance(0.5) ? helpToWrite(shared, order) : undefined),
         close() {},
       }
-      const together = new TogetherWriter(shared, helpers, 20)
+      const together = new ParallelWriter(shared, helpers, 20)
       let [keys, bytes] = [0, 0]
       for (let round = 1; round <= 8; round++) {
         const changes = someChanges(random, 1 + random.below(900), 1500)
@@ -88,7 +88,7 @@ describe('a batch that several threads apply', () => {
       Atomics.store(sectionMemory(shared, section).control, sectionStateWord, sectionPoisoned)
     }
     const helpers: WriteHelpers = { threads: 1, offer: order => fail(order.section), close() {} }
-    const batch = tree.batch(someChanges(seededRandom(1), 500, 500), 1, new TogetherWriter(shared, helpers, 20))
+    const batch = tree.batch(someChanges(seededRandom(1), 500, 500), 1, new ParallelWriter(shared, helpers, 20))
     let thrown: unknown
     try {
       batch.run()

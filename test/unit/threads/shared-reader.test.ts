@@ -76,7 +76,7 @@ describe('a reader over shared memory', () => {
 
   it('starts at the first user key', () => {
     const { tree, reader } = bed()
-    // The notes and rows of other groups.
+    // The metadata and rows of other groups.
     for (const tag of [0, 1, 2]) tree.set(Uint8Array.of(tag), Uint8Array.of(1))
     tree.set(Uint8Array.of(3), Uint8Array.of(2))
     for (const reverse of [false, true]) {

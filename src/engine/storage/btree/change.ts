@@ -1,7 +1,8 @@
 /**
- * One change of a tree: puts or removes a key and keeps the tree balanced. Pages that are full
- * split (`insertion.ts`). One that would be less than a quarter full merges with a neighbour or
- * borrows from it.
+ * One change of the B+ tree: puts or removes a key, and keeps the tree balanced. The base class
+ * (`insertion.ts`) splits full pages; this file has the deletion. A page that would be less than a
+ * quarter full merges with a neighbour, which takes a separator from the parent and may leave that
+ * too empty in turn. If the two are too large for one page, they share their entries evenly.
  *
  * Invariants
  * - A change first visits and pins every page that it may need. Page misses and errors come only
@@ -9,8 +10,8 @@
  *   without interruption. So a change is atomic, whatever misses it meets.
  * - Every page that it changes is marked as being written (`beginWrite`) until the whole change is
  *   done: readers in other threads never see half a split.
- * - The overflow chain of a replaced or removed value is only unlinked. Freeing it would mean
- *   loading its pages.
+ * - The overflow chain of a replaced or removed value is only unlinked: queued to be freed at the
+ *   end of the batch. Freeing it here could miss a page.
  * - An empty leaf remains only as the root, or as its parent's only child.
  */
 import type { PageId } from '../buffer-pool/page-source.ts'
@@ -85,7 +86,7 @@ export class TreeChange extends TreeInsertion {
     const previous = pages.valueBytes(old)
     const oldRest = pages.restBytes(base, old)
     const oldChain = this.supersede(old)
-    const at = this.isFewWithout(level, slot) ? this.neighboursOf(level) : undefined
+    const at = this.underflowsWithout(level, slot) ? this.neighboursOf(level) : undefined
     if (at === undefined) this.removeAlone(level, slot)
     else {
       entries.clear(true)
@@ -94,7 +95,7 @@ export class TreeChange extends TreeInsertion {
       entries.append(at.right)
       entries.remove(removed)
       const siblingCount = pages.count(at.siblingIsRight ? at.right : at.left)
-      if (this.becomesOne(siblingCount === 0 || siblingCount === entries.count)) {
+      if (this.shouldMerge(siblingCount === 0 || siblingCount === entries.count)) {
         this.mergeLeaves(level, at)
       } else if (!this.shareLeaves(level, at)) this.removeAlone(level, slot)
     }
@@ -102,13 +103,14 @@ export class TreeChange extends TreeInsertion {
     return previous
   }
 
+  /** Removes the cell without rebalancing. */
   private removeAlone(level: number, slot: number): void {
     this.held.reserve(0)
     this.core.pages.removeCell(this.editLevel(level), slot)
   }
 
   /** Would the page be less than a quarter full without this slot? */
-  private isFewWithout(level: number, slot: number): boolean {
+  private underflowsWithout(level: number, slot: number): boolean {
     const { pages } = this.core
     if (level === 0) return false
     const base = this.base(level)
@@ -142,12 +144,16 @@ export class TreeChange extends TreeInsertion {
    * Two pages merge only with room to spare, or the next insertion would split them again; but an
    * empty page always merges.
    */
-  private becomesOne(oneIsEmpty: boolean): boolean {
+  private shouldMerge(oneIsEmpty: boolean): boolean {
     const { entries } = this
     const { usable } = this.core.pages
     return entries.size(0, entries.count) <= (oneIsEmpty ? usable : usable - (usable >>> 3))
   }
 
+  /**
+   * `entries` holds the content of both leaves. The left one takes it, and the right one is
+   * dropped.
+   */
   private mergeLeaves(level: number, at: Neighbours): void {
     const { core, entries } = this
     const { pages } = core
@@ -167,10 +173,13 @@ export class TreeChange extends TreeInsertion {
     if (pages.isLong(separator)) core.unlink(pages.chain(separator), pages.restBytes(parent, separator))
     this.held.drop(at.rightPage)
     pages.removeCell(parent, at.slot)
-    this.mend(level - 1)
+    this.rebalanceBranch(level - 1)
   }
 
-  /** Returns false, and changes nothing, if the parent has no room for the new separator. */
+  /**
+   * Divides `entries` evenly between the two leaves. Returns false, and changes nothing, if they do
+   * not fit, or the parent has no room for the new separator.
+   */
   private shareLeaves(level: number, at: Neighbours): boolean {
     const { core, entries, parentEntries } = this
     const { pages } = core
@@ -197,6 +206,7 @@ export class TreeChange extends TreeInsertion {
     return base
   }
 
+  /** Puts the parent's cells, with one replaced, into `parentEntries`. False if they do not fit. */
   private stageReplacement(parent: number, slot: number, cell: Cell): boolean {
     const { parentEntries } = this
     parentEntries.clear(false)
@@ -213,7 +223,7 @@ export class TreeChange extends TreeInsertion {
   private planAbove(level: number, slot: number): void {
     let lost = slot
     for (let above = level; above > 0; above--) {
-      if (!this.isFewWithout(above, lost)) return
+      if (!this.underflowsWithout(above, lost)) return
       const neighbours = this.neighboursOf(above)
       if (neighbours === undefined) return
       this.neighbours[above] = neighbours
@@ -222,7 +232,7 @@ export class TreeChange extends TreeInsertion {
   }
 
   /** Rebalances the branch at this level after it has lost a cell. */
-  private mend(level: number): void {
+  private rebalanceBranch(level: number): void {
     const { core, entries, parentEntries } = this
     const { pages } = core
     const base = this.base(level)
@@ -236,6 +246,7 @@ export class TreeChange extends TreeInsertion {
     if (at === undefined) return
     const parent = this.base(level - 1)
     const between = pages.cell(parent, at.slot)
+    // The separator between the two branches comes down from the parent, between their entries.
     const down = emptyCell()
     down.local = pages.localBytes(parent, between)
     down.key = new Uint8Array(down.local)
@@ -248,11 +259,11 @@ export class TreeChange extends TreeInsertion {
     entries.append(at.left)
     entries.insert(entries.count, down)
     entries.append(at.right)
-    if (this.becomesOne(pages.count(at.left) === 0 || pages.count(at.right) === 0)) {
+    if (this.shouldMerge(pages.count(at.left) === 0 || pages.count(at.right) === 0)) {
       entries.build(this.editAt(at.leftPage, at.left), 0, entries.count)
       this.held.drop(at.rightPage)
       pages.removeCell(this.editLevel(level - 1), at.slot)
-      this.mend(level - 1)
+      this.rebalanceBranch(level - 1)
       return
     }
     const cut = entries.cut(true)

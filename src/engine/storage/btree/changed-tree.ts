@@ -1,6 +1,7 @@
 /**
- * The seam between a change of a tree (`storage/btree/change.ts`) and the threads that make it: the
- * owner alone, or several at once.
+ * What the code that changes a B+ tree (`change.ts`) needs from its surroundings. There are two
+ * implementations, so the same splits and merges serve both the owner (the thread that made the
+ * pool) working alone, and several threads that write at once.
  */
 
 import type { PageId } from '../buffer-pool/page-source.ts'
@@ -21,7 +22,7 @@ export interface ChangedTree extends RestOrder {
   readonly hashIndex?: HashIndex
   /** Takes over the values that changes replace or remove. Undefined without a history. */
   readonly superseded?: SupersededSink | undefined
-  /** Nothing refers to the chain any more. */
+  /** Nothing refers to this overflow chain any more. It is freed at the end of the batch. */
   unlink(first: PageId, total: number): void
 }
 
@@ -30,14 +31,14 @@ export interface ChangedTree extends RestOrder {
  * other threads (`storage/threads/latched-pages.ts`).
  */
 export interface PageAccess {
-  /** Returns the frame. @throws PageMiss */
+  /** Pins or latches the page until `finish`, and returns its frame. @throws PageMiss */
   hold(page: PageId): number
   /** Reserves frames for `made` new pages before anything is changed. */
   reserve(made: number): void
   /** Call it before the first change of the page. */
   edit(page: PageId, frame: number): void
   create(kind: number, level: number): { page: PageId; base: number }
-  /** A page of a chain was created. */
+  /** Reports a new page of an overflow chain, which no existing snapshot can read. */
   made(page: PageId): void
   /** The tree no longer uses the page. */
   drop(page: PageId): void

@@ -6,10 +6,11 @@
  *
  * Entries are hints: the reader compares the whole key, and descends the tree if it is not there.
  * So cells may move within a leaf and between leaves without an update here. But a hint must never
- * lead to a page that is not a leaf of the tree being read. So each hint is valid for one shape of
- * the tree, and every page added to the tree or removed from it changes the shape. A snapshot has
- * the shape that the tree had when it was taken. Readers do not follow a hint to a leaf that is not
- * in memory: the leaf's filter may answer without a read (`storage/btree/leaf-filters.ts`).
+ * lead to a page that is not a leaf of the tree being read. So the tree has a counter, its `shape`,
+ * that grows whenever a page is added or removed, and a hint is valid only for the shape at which
+ * it was recorded. A snapshot keeps the shape that the tree had when it was taken. Readers do not
+ * follow a hint to a leaf that is not in memory: the leaf's Bloom filter may answer without a read
+ * (`bloom-filters.ts`).
  *
  * Hashing a key costs as much as a level of the tree. So while few lookups hit, as with random
  * reads of many keys, most of them skip the index.
@@ -49,7 +50,7 @@ export class HashIndex {
     this.mask = size - 1
   }
 
-  /** Drops all hints if the size is another one. */
+  /** Drops all hints if the size changes. */
   resize(size: number): void {
     if (size === this.mask + 1) return
     this.words = new Int32Array(size * wordsEach)

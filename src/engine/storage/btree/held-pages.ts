@@ -1,7 +1,8 @@
 /**
- * The pages that one change of a tree uses. They are pinned while it looks around, and marked as
- * being written from the first change of each until the whole change is done, so that readers in
- * other threads never see half a split. Copies for snapshots are made before the first change.
+ * The pages that one change of the B+ tree uses, when only one thread writes. They stay pinned
+ * until the change ends. Before a page first changes, it is copied if a snapshot still needs its
+ * content (`snapshots.ts`). From then until the whole change is done it is marked as being written,
+ * so that readers in other threads never see half a split.
  */
 import { exhausted } from '../buffer-pool/buffer-pool.ts'
 import type { PageId } from '../buffer-pool/page-source.ts'
@@ -94,7 +95,9 @@ export class HeldPages implements PageAccess {
   }
 }
 
-/** For such short lists, popping is faster than setting the length, which calls into the engine. */
+/**
+ * For such short lists, popping is faster than setting the length, which calls into the runtime.
+ */
 export function clear(list: unknown[]): void {
   while (list.length > 0) list.pop()
 }

@@ -1,6 +1,13 @@
 /**
- * Puts a key into a tree (`change.ts`). If its leaf has no room, the leaf splits, and a separator
- * goes into the branch above, which may have to split, too.
+ * Insertion into the B+ tree. `descend` walks from the root to the key's leaf, and keeps the path.
+ * `put` then takes the cheapest way that works:
+ * 1. overwrite a value of the same length in place;
+ * 2. add the cell to the leaf's free space;
+ * 3. rebuild the leaf, which reclaims dead cells and recomputes the prefix of its keys;
+ * 4. split the leaf, and insert a separator into its parent, which may have to split, too.
+ *
+ * A leaf splits in the middle, unless keys arrive in ascending order: then the left half would
+ * never fill up, so it stays almost full. `change.ts` adds deletion, and has the invariants.
  */
 import { assert } from '../../../base/assert.ts'
 import type { PageId } from '../buffer-pool/page-source.ts'
@@ -55,7 +62,10 @@ export class TreeInsertion {
     this.cell.value = noBytes
   }
 
-  /** Called before anything is changed if the change may extend to this level. */
+  /**
+   * Announces, before anything is changed, that the change may extend up to this level. With latch
+   * coupling, it throws if that level's latch has been released.
+   */
   protected reach(_level: number): void {}
 
   protected base(level: number): number {
@@ -89,6 +99,9 @@ export class TreeInsertion {
     if (cell.long) this.core.unlink(cell.chain as PageId, cell.restBytes + cell.valueBytes)
   }
 
+  /**
+   * Puts the key into the leaf that `descend` has reached. Returns the old value's length, or -1.
+   */
   protected put(key: Uint8Array, value: Uint8Array): number {
     const { core, cell, entries } = this
     const { pages } = core
@@ -133,8 +146,8 @@ export class TreeInsertion {
   }
 
   /**
-   * The value in this cell of a leaf is about to be replaced or removed. Returns its chain, for
-   * `supersedeChain` after the change, or 0.
+   * Passes the value in this cell to the history, before it is replaced or removed. For a long
+   * value it only returns the chain, for `supersedeChain` after the change. Otherwise returns 0.
    */
   protected supersede(cell: number): PageId {
     const { pages, superseded } = this.core
@@ -198,6 +211,7 @@ export class TreeInsertion {
     return made + 1
   }
 
+  /** Whether this branch has room for the largest possible separator, and so cannot split. */
   protected takesAnySeparator(base: number): boolean {
     const { pages } = this.core
     const spare = pages.gap(base) + pages.dead(base)

@@ -1,9 +1,10 @@
 /**
- * Inserts runs of new keys. Keys that follow each other into one leaf share a descent, and only the
- * leaf is held. The tree ends up as single changes (`change.ts`) would leave it.
+ * A fast path for bulk inserts. Consecutive new keys of a batch that belong in the same leaf share
+ * one descent, and only that leaf is pinned. The tree ends up as single changes (`change.ts`) would
+ * leave it.
  *
- * A run ends before any change that needs more: a removal, a key that exists, an overflow chain, or
- * a leaf that has to be rebuilt or split. So it displaces nothing for the history.
+ * The path stops before any change that needs more: a removal, a key that exists, an overflow
+ * chain, or a leaf that has to be rebuilt or split. So it never supersedes a version.
  */
 import type { PageId } from '../buffer-pool/page-source.ts'
 import type { Change } from '../engine.ts'
@@ -17,7 +18,7 @@ export class NewKeys {
   private readonly core: TreeCore
   private readonly held: HeldPages
   private readonly cell: Cell = emptyCell()
-  /** The branch with the separator after the leaf; 0 for the last leaf. */
+  /** The branch whose separator bounds the leaf from above; 0 for the last leaf. */
   private fence = 0 as PageId
   private fencePosition = 0
 
@@ -27,7 +28,8 @@ export class NewKeys {
   }
 
   /**
-   * Makes changes from this one on, all in one leaf. Returns the first that it has not made.
+   * Applies `changes[from]` and those after it that fit into the same leaf. Returns the index of
+   * the first change that it has not applied.
    * @throws PageMiss and TOO_LARGE, before it changes anything.
    */
   insert(changes: readonly Change[], from: number): number {
@@ -55,7 +57,10 @@ export class NewKeys {
     }
   }
 
-  /** Fills the cell. A search for a key without a chain reads no chain, and so cannot miss. */
+  /**
+   * Fills `cell` from the change. False for a removal or a long entry. The search for a short key
+   * reads no overflow chain, and so cannot miss a page.
+   */
   private take({ key, value }: Change): boolean {
     if (value === undefined) return false
     const { pages } = this.core
@@ -89,7 +94,7 @@ export class NewKeys {
     return fits ? ~pages.search(base, cell.key, core) : -1
   }
 
-  /** Also false if the branch has left memory. */
+  /** Whether the key is below the leaf's upper bound. Also false if that branch was evicted. */
   private isBeforeFence(key: Uint8Array): boolean {
     const { core, fence } = this
     if (fence === 0) return true

@@ -1,7 +1,8 @@
 /**
- * Storage for what does not fit into a leaf or a branch: long values, and the rest of a long key
- * after its local part. A chain holds a key's rest followed by the value. Chains never change: they
- * are written, read and freed as a whole.
+ * Overflow chains: pages for what does not fit into a leaf or a branch. That is a long value, and
+ * the "rest" of a long key: the bytes after its "local" part, which stays in the node. A chain
+ * holds a key's rest followed by the value. Chains never change: they are written, read and freed
+ * as a whole.
  *
  * Format (integers little-endian)
  *   data page    u8 kind 3, three zeros, u32 number of bytes that follow
@@ -45,11 +46,14 @@ export type ChainPool = Pick<BufferPool, 'pageBytes' | 'arena' | 'frameOf' | 'cr
   Partial<Pick<BufferPool, 'copiedOut'>>
 
 const noBytes = new Uint8Array(0)
-/** `ChooseRest` sees at least as many bytes, or the whole value. */
+/** A `ChooseRest` callback sees at least this many bytes of a value, or all of it. */
 const beginBytes = 64
-/** Longer chains are read page by page, as all are once their operation has had to wait. */
+/**
+ * Chains up to this length are read in one go. Longer ones are read page by page, as are all chains
+ * once their operation has had to wait.
+ */
 const pagesAtOnceMax = 64
-/** Reading so much costs little more than reading its beginning. */
+/** A chain up to this size is read ahead as a whole: that costs little more than its first page. */
 const shortBytesMax = aheadBytesMax / 2
 
 export class Chains {
@@ -132,8 +136,8 @@ export class Chains {
 
   /**
    * The first `wanted` of the chain's `total` bytes.
-   * @param reused Where they may be put if they fit. Rows give it; a change, which counts on the
-   *   pages that it has looked at, does not.
+   * @param reused A buffer for the result, used if it is large enough. Passing one also lets the
+   *   pool evict the chain's pages at once, so a change, which needs them again, passes none.
    * @throws PageMiss
    */
   read(first: PageId, total: number, wanted: number, reused?: Uint8Array): Uint8Array {
@@ -171,7 +175,7 @@ export class Chains {
   }
 
   /**
-   * As `LongValue.read`, of the `valueBytes` behind the key's rest.
+   * Reads the part of a long value that `choose` selects, as `LongValue.read` (`engine.ts`).
    * @throws PageMiss
    */
   readPart(first: PageId, restBytes: number, valueBytes: number, choose: ChooseRest, reused: Uint8Array): Uint8Array {
@@ -197,7 +201,7 @@ export class Chains {
     this.pool.copiedOut?.(this.ids, total > this.dataBytes ? dataPages + 1 : 1)
   }
 
-  /** Notes the pages with the first `wanted` bytes in `ids`; returns their number. */
+  /** Puts the ids of the pages with the first `wanted` bytes into `ids`; returns their number. */
   private find(first: PageId, total: number, wanted: number): number {
     const { ids, dataBytes } = this
     const pages = Math.ceil(wanted / dataBytes)

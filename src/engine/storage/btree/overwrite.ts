@@ -1,6 +1,6 @@
 /**
- * The smallest change of a tree: a value replaces one of the same length, so nothing in the leaf
- * moves.
+ * The fastest change of the B+ tree: a value replaces one of the same length, so nothing in the
+ * leaf moves, and no page can split.
  */
 
 import type { PageId } from '../buffer-pool/page-source.ts'
@@ -9,18 +9,18 @@ import type { ChangedTree, PageAccess } from './changed-tree.ts'
 export const notThere = -1
 
 /**
- * Overwrites without a descent if the hash index knows the key's place. Returns the length of both
- * values; -1, and changes nothing, if a full change is needed.
+ * Overwrites without a descent if the hash index knows the key's leaf and slot. Returns the length
+ * of the value; `notThere`, with nothing changed, if a full change is needed.
  * @throws PageMiss
  */
 export function overwriteKnown(core: ChangedTree, held: PageAccess, key: Uint8Array, value: Uint8Array): number {
-  const { pages, hashIndex: places } = core
-  const page = places?.find(key, places.shape) ?? 0
-  if (places === undefined || page === 0) return notThere
-  const { slot } = places
+  const { pages, hashIndex } = core
+  const page = hashIndex?.find(key, hashIndex.shape) ?? 0
+  if (hashIndex === undefined || page === 0) return notThere
+  const { slot } = hashIndex
   const frame = held.hold(page)
-  const stands = pages.stands(frame * pages.pageBytes, slot, key, core)
-  const length = stands ? overwrite(core, held, page, frame, slot, value) : notThere
+  const isThere = pages.hasKeyAt(frame * pages.pageBytes, slot, key, core)
+  const length = isThere ? overwrite(core, held, page, frame, slot, value) : notThere
   if (length === notThere) held.finish()
   return length
 }

@@ -170,7 +170,7 @@ export class PageEntries {
     for (let place = a * words; place < b * words; place += words, slot += slotBytes) {
       const cell = places[place + cellWord]!
       const length = places[place + sizeWord]! - slotBytes - prefix
-      // The suffix loses so many bytes to the prefix, or gains them if that is negative.
+      // The key's suffix loses this many bytes to the new prefix, or gains them if negative.
       const lost = prefix - places[place + prefixBytesWord]!
       const head = view.getUint16(cell, true) - lost
       const keyAt = head >= longFlag ? 12 : shortHead

@@ -1,7 +1,10 @@
 /**
- * Slotted pages: the layout of B+ tree nodes in the frames of the pool. There is no object per page
- * or per entry: every method takes the offset of the page in the arena (`base`) and works on the
- * bytes there.
+ * Slotted pages: the layout of a B+ tree node. Small slots in key order grow from the front of the
+ * page, and the cells that they point to grow from the back. So a binary search runs over the
+ * slots, and an insertion moves only slots, never cells.
+ *
+ * There is no object per page or per entry: every method takes the page's offset (`base`) in the
+ * buffer pool's memory (the arena), and works on the bytes there.
  *
  * Format (integers little-endian)
  *    0 u8   kind: 1 leaf, 2 branch (3 and 4: `storage/btree/overflow.ts`)
@@ -251,8 +254,8 @@ export class Pages {
     return ~low
   }
 
-  /** Is this page a leaf with this key in this slot? */
-  stands(base: number, slot: number, key: Uint8Array, rest: RestOrder): boolean {
+  /** Whether this page is a leaf with this key in this slot. Checks a hint of the hash index. */
+  hasKeyAt(base: number, slot: number, key: Uint8Array, rest: RestOrder): boolean {
     return (
       this.bytes[base] === kindLeaf &&
       slot < this.count(base) &&
@@ -262,8 +265,8 @@ export class Pages {
   }
 
   /**
-   * Were the cells before this slot written last, in the order of their keys, and are they a
-   * third of all cells or more? Then keys arrive in ascending order here.
+   * Detects keys that arrive in ascending order: true if the cells before this slot were written
+   * last, in the order of their keys, and take at least a third of the bytes of all cells.
    */
   continuesRun(base: number, slot: number): boolean {
     const newest = base + this.heap(base)
@@ -313,12 +316,12 @@ export class Pages {
 
   /** Keeps the slot and marks the old cell as dead. The gap must have room. */
   replaceCell(base: number, slot: number, cell: Cell): void {
-    this.bury(base, this.cell(base, slot))
+    this.eraseCell(base, this.cell(base, slot))
     this.writeCell(base, slot, cell)
   }
 
   removeCell(base: number, slot: number): void {
-    this.bury(base, this.cell(base, slot))
+    this.eraseCell(base, this.cell(base, slot))
     const count = this.count(base)
     const from = base + pageHeaderBytes + slotBytes * slot
     const end = base + pageHeaderBytes + slotBytes * count
@@ -327,14 +330,15 @@ export class Pages {
     this.view.setUint16(base + 2, count - 1, true)
   }
 
-  private bury(base: number, cell: number): void {
+  /** Zeroes a cell. Its space is free at once if it borders the gap, otherwise after a rebuild. */
+  private eraseCell(base: number, cell: number): void {
     const length = this.cellBytes(base, cell)
     this.clear(cell, cell + length)
     if (cell - base === this.heap(base)) this.view.setUint32(base + 12, cell - base + length, true)
     else this.view.setUint32(base + 16, this.dead(base) + length, true)
   }
 
-  /** Zeroes four bytes or more. Uses a loop, because `fill` calls into the host. */
+  /** Zeroes four bytes or more. Uses a loop, because `fill` calls into the runtime. */
   private clear(from: number, to: number): void {
     const { view } = this
     for (let at = from; at < to - 4; at += 4) view.setInt32(at, 0)

@@ -1,6 +1,10 @@
 /**
- * Gets, scans and counts, of the current tree or of a snapshot. All functions throw the pool's
- * `PageMiss`.
+ * Reads of the B+ tree. A get tries the hash index, and otherwise descends from the root to the
+ * key's leaf, unless that leaf's Bloom filter excludes the key. A scan or count descends once, and
+ * follows the links between leaves. With a snapshot, each page number is first resolved to the copy
+ * that the snapshot sees (`snapshots.ts`).
+ *
+ * All functions throw the pool's `PageMiss` if they have to wait for a page.
  */
 
 import { compareBytes, viewOf } from '../../../base/bytes.ts'
@@ -105,22 +109,22 @@ export function findRow(
 
 /** Offset of the leaf that has the key, whose slot is in `core.slot`; -1 if the key is absent. */
 function leafWith(core: TreeCore, root: PageId, snapshot: TreeSnapshot | undefined, key: Uint8Array): number {
-  const { hashIndex: places, pages, pool } = core
-  const shape = snapshot === undefined ? places.shape : snapshot.shape
-  const near = places.find(key, shape)
+  const { hashIndex, pages, pool } = core
+  const shape = snapshot === undefined ? hashIndex.shape : snapshot.shape
+  const near = hashIndex.find(key, shape)
   const page = near === 0 || snapshot === undefined ? near : snapshot.resolve(near)
   // Follow the hint only to a leaf in memory: the key may have moved or be gone, which the leaf's
   // filter can tell without a read.
   if (page !== 0 && pool.find(page) >= 0) {
     const base = core.node(page) * pages.pageBytes
-    core.slot = places.slot
-    if (pages.stands(base, core.slot, key, core)) return base
+    core.slot = hashIndex.slot
+    if (pages.hasKeyAt(base, core.slot, key, core)) return base
   }
   const base = leafOf(core, root, snapshot, key)
   if (base === absent) return absent
   core.slot = pages.search(base, key, core)
   if (core.slot >= 0) {
-    places.found(core.leaf, core.slot, shape)
+    hashIndex.found(core.leaf, core.slot, shape)
     return base
   }
   core.notFound(base)

@@ -1,6 +1,7 @@
 /**
- * The row that reads of a tree return: one reused object, whose value is a view of the page itself
- * (`engine.ts`).
+ * The row that finds and scans of the B+ tree return (`Row` in `engine.ts`). To save an allocation
+ * for each row, it is one reused object, whose value is a view of the page itself. So it is valid
+ * only until the next row is read.
  */
 import type { ChooseRest, LongValue, Row } from '../engine.ts'
 import type { Pages } from './page.ts'
@@ -23,7 +24,7 @@ export class TreeRow implements Row, LongValue {
   value: Uint8Array
   valueFrom = 0
   valueTo = 0
-  /** This row itself, if it has a long value that was left where it is. */
+  /** This row itself, if the scan has not read its long value: the visitor may call `read`. */
   long: this | undefined = undefined
   leavesLong = false
   private readonly pages: Pages
@@ -84,7 +85,7 @@ export class TreeRow implements Row, LongValue {
     return this.valueOf(slot, cell, this.pages.isLong(cell))
   }
 
-  /** This row, or a copy if the value has memory of its own, which an idle tree must not retain. */
+  /** This row; or a copy if the value is large, so that the reused row does not keep it alive. */
   handOver(): Row {
     if (this.valueTo - this.valueFrom <= reusedBytesMax) return this
     const { key, keyBytes, value, valueFrom, valueTo } = this

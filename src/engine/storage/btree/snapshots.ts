@@ -1,7 +1,25 @@
 /**
- * Snapshots of a tree, page by page. Taking one costs nothing. While one is retained, a page is
- * copied once to a new page before it changes, and snapshots find the copy by the original's
- * number.
+ * Copy-on-write snapshots: a reader keeps seeing one state of the B+ tree while writes go on.
+ *
+ * Taking a snapshot only records the root. The tree goes on changing its pages in place, but before
+ * a page first changes after the newest snapshot, its content is copied to a new page. That
+ * snapshot maps the page's number to the copy. An older snapshot without a copy of its own uses
+ * that of a younger one, because the page did not change between the two.
+ *
+ *   take S1
+ *   page 7 changes   S1.copies = { 7: 21 }
+ *   take S2
+ *   page 7 changes   S2.copies = { 7: 22 }
+ *   page 9 changes   S2.copies = { 7: 22, 9: 23 }
+ *
+ * S1 now reads page 7 from 21, page 9 from 23, and every other page from the tree itself.
+ *
+ * Garbage collection happens in `release`: the next older snapshot inherits what it can still read,
+ * and the rest is freed. Releasing S2 frees 22, because S1 has its own copy of page 7, and passes
+ * 23 to S1. Releasing S1 then frees 21 and 23. Pages that the tree drops are kept and freed
+ * likewise.
+ *
+ * Snapshots end with the process. `mvcc/mvcc.ts` keeps past versions for reads that come later.
  *
  * Invariants
  * - `copies` of a snapshot holds the earlier content of pages that changed after it and before the

@@ -1,6 +1,7 @@
 /**
- * The parts that reading and changing a tree share: its root, its pages in the pool, its chains,
- * its snapshots.
+ * The state that the readers and the writers of one B+ tree share: its root, its pages in the
+ * buffer pool, its overflow chains, snapshots, hash index and Bloom filters. It also frees pages,
+ * so that none of these keeps a page that is gone.
  */
 import { compareBytes, copyInto } from '../../../base/bytes.ts'
 import { isHarmonyError } from '../../../base/errors.ts'
@@ -8,8 +9,8 @@ import type { BufferPool } from '../buffer-pool/buffer-pool.ts'
 import type { PageId, PageSource } from '../buffer-pool/page-source.ts'
 import type { ChooseRest } from '../engine.ts'
 import type { Superseded } from '../mvcc/superseded.ts'
+import { emptyHash, finishHash, hashBytes, LeafFilters } from './bloom-filters.ts'
 import { HashIndex } from './hash-index.ts'
-import { emptyHash, finishHash, hashBytes, LeafFilters } from './leaf-filters.ts'
 import { Chains, corrupt } from './overflow.ts'
 import { kindBranch, kindLeaf, Pages, type RestOrder } from './page.ts'
 import { TreeRow } from './row.ts'
@@ -17,16 +18,18 @@ import { TreeSnapshots } from './snapshots.ts'
 
 /** More levels than any tree has: a descent that gets this far follows a cycle of damaged pages. */
 export const levelsMax = 40
-const placesMax = 8192
-const placesForFrame = 64
+/** The size of the hash index: `hintsForFrame` for each frame of the pool, up to this limit. */
+const hintsMax = 8192
+const hintsForFrame = 64
+/** Values up to `slabShareMax` bytes are copied out into shared arrays of this size. */
 const slabBytes = 16384
 const slabShareMax = 2048
 /** Filters may take this fraction (1/8) of the cache's memory, in addition to it. */
 const filterShare = 8
 const filterBytesMin = 1024
 
-const placesFor = ({ capacity }: BufferPool): number =>
-  Math.min(placesMax, 2 ** Math.ceil(Math.log2(capacity * placesForFrame)))
+const hintsFor = ({ capacity }: BufferPool): number =>
+  Math.min(hintsMax, 2 ** Math.ceil(Math.log2(capacity * hintsForFrame)))
 
 export class TreeCore implements RestOrder {
   root: PageId
@@ -64,14 +67,14 @@ export class TreeCore implements RestOrder {
     this.source = source
     this.pages = new Pages(pool.arena, pool.pageBytes)
     this.chains = new Chains(pool, source)
-    this.hashIndex = new HashIndex(placesFor(pool))
+    this.hashIndex = new HashIndex(hintsFor(pool))
     pool.onMoved = () => {
       this.pages.moveTo(pool.arena)
       this.chains.moved()
       // Unused rows would keep the old arena alive.
       this.rows.length = 0
       this.found = new TreeRow(this.pages, this)
-      this.hashIndex.resize(placesFor(pool))
+      this.hashIndex.resize(hintsFor(pool))
       this.filters?.limitTo(pool.arena.length / filterShare)
     }
     this.found = new TreeRow(this.pages, this)
@@ -104,7 +107,7 @@ export class TreeCore implements RestOrder {
     return false
   }
 
-  /** The leaf at `base` was searched for a key and does not have it. */
+  /** Tells the Bloom filters that a lookup has searched the leaf at `base` in vain. */
   notFound(base: number): void {
     this.filters?.askedForAbsent()
     if (this.letThrough === 0) return
@@ -112,6 +115,7 @@ export class TreeCore implements RestOrder {
     this.letThrough = 0 as PageId
   }
 
+  /** Called as the pool evicts a page: builds the Bloom filter of a leaf from its keys. */
   private makeFilter(page: PageId, frame: number): void {
     const { pages, filters } = this
     const base = frame * pages.pageBytes
@@ -199,6 +203,7 @@ export class TreeCore implements RestOrder {
     return slab.subarray(to, to + length)
   }
 
+  /** Queues an overflow chain that nothing refers to any more, for `freeUnlinked`. */
   unlink(first: PageId, total: number): void {
     this.unlinked.push({ first, total })
   }

@@ -28,7 +28,7 @@ export interface TreeReport {
 
 const problemsMax = 1000
 
-/** Another tree than the current one: a run of the history (`storage/mvcc/`). */
+/** A tree to check instead of the current one: a run of the history (`storage/mvcc/`). */
 export interface OtherTree {
   readonly root: PageId
   /** Overflow chains that belong to it, besides those of its own cells. */
@@ -51,10 +51,7 @@ interface ChainTask {
   readonly owner: PageId
   /** Bytes still expected. */
   left: number
-  /**
-   * Remaining data pages of the current index page; undefined: `page` is an index page, or the only
-   * data page.
-   */
+  /** The data pages of the current index page that are still to be checked, the next one last. */
   ids: PageId[]
   readonly single: boolean
 }

@@ -1,7 +1,10 @@
 /**
- * Decides which long values stay in a full pool: those that are loaded again before the values that
- * were turned away would have filled it. A value that is read once would push out several pages
- * that may be needed again, and write to memory that has long left the processor's caches.
+ * Scan resistance: keeps long values that are read only once from flushing a full buffer pool. The
+ * first time that such a value is loaded, it is refused: its frames are reused at once, and only
+ * its first page's id is remembered. If it is loaded again while it is remembered, it stays. The
+ * list is cleared whenever the refused values would have filled the pool.
+ *
+ * Reusing the same few frames is also faster, because they are still in the processor's caches.
  */
 import type { PageId } from './page-source.ts'
 
@@ -11,7 +14,7 @@ export class Admission {
   /** The frames that these would have taken. */
   private frames = 0
 
-  /** A value of so many `pages` was loaded into a pool with `capacity` frames. */
+  /** Whether a value of `pages` pages, just loaded into a pool of `capacity` frames, may stay. */
   admits(first: PageId, pages: number, capacity: number): boolean {
     if (this.refused.has(first)) return true
     if (this.frames >= capacity) {

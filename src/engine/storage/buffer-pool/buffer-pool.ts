@@ -1,27 +1,39 @@
 /**
- * The buffer pool: frames, each of which holds one page in memory. It makes no object per frame:
- * frames, header words and the page table are typed arrays. If other threads read the pages, all of
- * them lie in one SharedArrayBuffer of the full size. Otherwise the pool starts small, and moves to
- * larger memory when it is full. Frames keep their numbers, but any call that takes a frame may
- * replace `arena`. An earlier arena still has the pages as they were; it must not be written to.
+ * The buffer pool: a cache of the file's pages, in a bounded amount of memory.
+ *
+ * The tree can be larger than memory, but works only on pages that are in it. So the pool has
+ * frames of one page each, and a table from page ids to frames. A page that is missing is loaded
+ * into a free frame. If there is none, another page is evicted. A page in use is pinned, and cannot
+ * be evicted. A changed page is dirty, and is written back before its frame is reused.
+ *
+ * The victim should be a page that has not been used lately. The clock algorithm (`replacement.ts`)
+ * finds one cheaply: each access sets the frame's `used` bit, and a hand goes round, clears the
+ * bits that are set, and stops at an unpinned frame whose bit is clear. Page 8 is needed here:
+ *
+ *   frame   page   used   pinned   dirty   the hand, starting at frame 0,
+ *   0       5      1      no       no      clears `used`: page 5 gets a second chance
+ *   1       2      0      yes      no      skips the pinned page
+ *   2       9      0      no       yes     stops: page 9 is written back, and 8 takes its frame
  *
  * To get a page, call `frameOf`. A missing page is read at once if the file answers at once.
- * Otherwise `frameOf` throws the pool's `miss`, and the driver of the operation calls
- * `load(miss.page)` and runs the operation again from its start. Pages that must stay between two
- * steps are pinned; pins belong to operations.
+ * Otherwise `frameOf` throws the pool's `miss`, and `page-waits.ts` calls `load(miss.page)` and
+ * runs the operation again from its start. So the tree needs no asynchronous code.
+ *
+ * The pool makes no object per frame: frames (the `arena`), their headers and the table are typed
+ * arrays (`pool-memory.ts`). If other threads read the pages, all of them lie in one
+ * SharedArrayBuffer of the full size. Otherwise the pool starts small, and moves to larger memory
+ * when it is full. Frames keep their numbers, but any call that allocates a frame may replace
+ * `arena`. An earlier arena still has the pages as they were; it must not be written to.
  *
  * Invariants
  * - A page is in at most one frame. A pinned frame is never given to another page.
  * - A dirty frame holds the only copy of its content: it is written to the source before the frame
  *   is reused.
  * - There are never more than `frames` frames: that is the hard limit of memory.
- * - Checkpoint: `beginCheckpoint` marks the dirty frames as part of the closing epoch. A marked
- *   frame is written, to the closing epoch, before its content changes or the frame is reused, or
- *   by `writeSome`. So the closing epoch keeps the state at the mark without copying a frame, and
- *   updates continue.
- *
- * `storage/buffer-pool/pool-memory.ts` describes the layout of the memory, and what readers in
- * other threads may trust. Flags of a frame: 1 dirty, 2 closing.
+ * - A checkpoint saves the state at one moment, while updates continue. `beginCheckpoint` marks the
+ *   dirty frames as `closing`: they belong to the epoch (the changes between two checkpoints) that
+ *   it closes. A marked frame is written for that epoch before its content changes or the frame is
+ *   reused, or by `writeSome`. So no frame has to be copied.
  */
 import { assert } from '../../../base/assert.ts'
 import { HarmonyError } from '../../../base/errors.ts'
@@ -46,9 +58,9 @@ import { Replacement } from './replacement.ts'
 
 export interface BufferPoolOptions {
   readonly source: PageSource
-  /** The limit, at least `framesMin`. It falls if the host does not provide the memory. */
+  /** The limit, at least `framesMin`. It falls if the platform does not provide the memory. */
   readonly frames: number
-  /** Memory that other threads can map; the caller knows whether the host allows it. */
+  /** Memory that other threads can map; the caller knows whether the platform allows it. */
   readonly shared?: boolean
   /** Ignored for shared memory, which cannot move. */
   readonly budget?: CacheBudget | undefined
@@ -73,8 +85,8 @@ class PageMiss {
 export const framesMin = 16
 
 /**
- * Operations that miss a page start to load it at once while loads take less than this fraction
- * (1/8) of the frames. Otherwise many of them would leave no frame for the others.
+ * An operation that misses a page starts its load at once only while pending loads take less than
+ * 1/8 of the frames. Otherwise a burst of misses would leave no frame for other operations.
  */
 const loadsShare = 8
 
@@ -86,6 +98,7 @@ const framesAtFirst = 8
  */
 const doubledBytesMax = 4 * 1024 * 1024
 
+/** The flags in a frame's header. */
 const dirty = 1
 const closing = 2
 
@@ -119,15 +132,15 @@ export class BufferPool implements BudgetedCache {
   private unusedFrom = 0
   private readonly loading = new Map<PageId, Done[]>()
   /**
-   * Set during reads that another one follows if they fail. They load missing pages only where the
-   * file answers at once, and leave it to the other read to report damage.
+   * Set during a `peek`: a read that is repeated as a normal one if it fails. It loads missing
+   * pages only where the file answers at once, and leaves it to the normal read to report damage.
    */
   peeking = false
-  /** Set during reads that load nothing. */
+  /** While this is set, a `peek` loads no page at all. */
   isMemoryOnly = false
   /**
-   * True once an operation had to wait for a page. Until then it is needless to look ahead for the
-   * pages that it will touch.
+   * True once an operation had to wait for a page, so the file is known to be asynchronous. Only
+   * then does it pay to prefetch pages.
    */
   waits = false
   /** Eviction then prefers clean pages, because a refused write-back makes all later reads fail. */
@@ -188,7 +201,7 @@ export class BufferPool implements BudgetedCache {
     return frame
   }
 
-  /** A function of its own, because one with a closure makes an object in each call. */
+  /** Kept out of `frameOf`, because a function with a closure allocates in every call. */
   private loadNow(page: PageId, along: number): number {
     if (this.peeking && (this.isMemoryOnly || this.waits)) throw this.miss
     if (this.waits && this.loading.size >= this.frames / loadsShare) return this.missed(page)
@@ -234,7 +247,7 @@ export class BufferPool implements BudgetedCache {
       this.header[frame * words + pinsWord] = 0
       if (!isWaiting || this.loading.get(page) === dones) {
         if (isWaiting) this.loading.delete(page)
-        if (error === undefined) this.settle(frame, page)
+        if (error === undefined) this.assign(frame, page)
         else this.free.push(frame)
         for (const waiter of dones) waiter(error)
       } else {
@@ -258,8 +271,9 @@ export class BufferPool implements BudgetedCache {
   }
 
   /**
-   * A long value was copied out of the first `count` of these pages. If it had to be loaded, and is
-   * not admitted (`admission.ts`), the next loads get its frames. Where loads take time, all stay.
+   * Reports that a long value was copied out of the first `count` of these pages. If it had to be
+   * loaded, and is not admitted (`admission.ts`), its frames are freed for the next loads. With an
+   * asynchronous file, all values stay.
    */
   copiedOut(pages: Uint32Array, count: number): void {
     if (this.counts.evictions === 0 || this.waits) return
@@ -268,7 +282,7 @@ export class BufferPool implements BudgetedCache {
     if (!wasLoaded || this.admission.admits(pages[0] as PageId, count, this.capacity)) return
     for (let i = 0; i < count; i++) {
       const frame = this.table.find(pages[i] as PageId)
-      if (frame === -1 || this.isDirty(frame) || !this.mayGo(frame)) continue
+      if (frame === -1 || this.isDirty(frame) || !this.isEvictable(frame)) continue
       this.vacate(frame)
       this.free.push(frame)
     }
@@ -276,23 +290,24 @@ export class BufferPool implements BudgetedCache {
 
   /**
    * Creates a dirty page of zeros.
-   * @param written The caller fills so many bytes at the beginning, whatever they are now.
+   * @param written The caller overwrites this many bytes at the beginning, so they are not zeroed.
    * @throws HarmonyError if every frame is in use.
    */
   create(page: PageId, written = 0): number {
     const { unusedFrom } = this
     const frame = this.take()
     if (frame === -1) throw exhausted(this.frames)
-    // Memory that was never used has zeros, and no pages of the system yet.
+    // A frame that was never used is zero already, and filling it would make the system back it.
     if (unusedFrom === this.unusedFrom) this.bytes(frame).fill(0, written)
-    this.settle(frame, page)
+    this.assign(frame, page)
     this.setDirty(frame)
     return frame
   }
 
   /**
-   * Creates a page with the content of a pinned frame that is about to change. Few copies are ever
-   * read. So one that the source has already takes no frame, if loads are known to take no time.
+   * Copies a pinned frame that is about to change to the new page `copy`, for a snapshot. Few
+   * copies are ever read. So if the frame is clean and the file answers at once, the copy takes no
+   * frame: it refers to the content in the file.
    * @throws HarmonyError if every frame is in use.
    */
   copy(frame: number, copy: PageId): void {
@@ -333,7 +348,7 @@ export class BufferPool implements BudgetedCache {
 
   unpin(frame: number): void {
     const at = frame * words + pinsWord
-    // Without the frame's number: until the code is compiled, each call would make the text.
+    // The message has no frame number: unoptimised code would build the string in every call.
     assert((this.header[at] as number) > 0, 'only a pinned frame is unpinned')
     const pins = (this.header[at] as number) - 1
     this.header[at] = pins
@@ -361,7 +376,7 @@ export class BufferPool implements BudgetedCache {
   lend(page: PageId): number {
     const frame = this.take()
     assert(frame !== -1, 'frames that are lent are reserved before')
-    this.settle(frame, page)
+    this.assign(frame, page)
     this.pin(frame)
     this.nextVersion(frame)
     return frame
@@ -380,7 +395,10 @@ export class BufferPool implements BudgetedCache {
     return page
   }
 
-  /** Another thread changed the frame's page. The closing epoch no longer needs the old content. */
+  /**
+   * Marks a frame dirty that another thread has changed, and returns its page. No checkpoint needs
+   * the old content, because threads write only while no frame is `closing`.
+   */
   changedElsewhere(frame: number): PageId {
     this.setDirty(frame)
     return this.pageIn(frame)
@@ -461,14 +479,15 @@ export class BufferPool implements BudgetedCache {
     return { ...this.replacement.inside, header: this.header }
   }
 
-  private settle(frame: number, page: PageId): void {
+  /** Records that the frame now holds this page. */
+  private assign(frame: number, page: PageId): void {
     this.header[frame * words + pageWord] = page
     this.nextVersion(frame)
     this.table.insert(page, frame)
     this.replacement.touched(frame)
   }
 
-  /** Only other threads look at versions. */
+  /** Advances the frame's version, by which other threads notice changes (`pool-memory.ts`). */
   private nextVersion(frame: number): void {
     if (this.shared !== undefined) Atomics.add(this.header, frame * words + versionWord, 1)
   }
@@ -500,7 +519,7 @@ export class BufferPool implements BudgetedCache {
     return false
   }
 
-  /** False: the pool is at its limit, or the host has no more memory. */
+  /** False: the pool is at its limit, or the platform has no more memory. */
   private grow(): boolean {
     const { capacity, nextCapacity } = this
     if (nextCapacity === capacity) return false
@@ -543,20 +562,21 @@ export class BufferPool implements BudgetedCache {
     return frame
   }
 
-  private readonly mayGo = (frame: number): boolean => {
+  private readonly isEvictable = (frame: number): boolean => {
     const at = frame * words
     return this.header[at + pageWord] !== 0 && this.header[at + pinsWord] === 0
   }
 
   private evict(): number {
-    // Reads need frames too.
+    // On a full disk, prefer clean victims, but only while half of the frames are left for reads.
     const keepsDirty = this.isDiskFull && 2 * this.dirtyCount <= this.capacity
-    let frame = keepsDirty ? this.replacement.victim(one => this.mayGo(one) && !this.isDirty(one)) : -1
-    if (frame === -1) frame = this.replacement.victim(this.mayGo)
+    let frame = keepsDirty ? this.replacement.victim(one => this.isEvictable(one) && !this.isDirty(one)) : -1
+    if (frame === -1) frame = this.replacement.victim(this.isEvictable)
     if (frame !== -1) this.vacate(frame)
     return frame
   }
 
+  /** Evicts the frame's page, and writes it back first if it is dirty. */
   private vacate(frame: number): void {
     this.onEvict?.(this.pageIn(frame), frame)
     this.writeClosing(frame)

@@ -1,7 +1,8 @@
 /**
- * One limit for the page caches of many databases in a thread. A cache asks before it grows. If the
- * budget is used up, caches that are larger than it would become give half of their memory back. So
- * a busy database gets what the others leave, and several busy ones get similar shares.
+ * One memory limit for the buffer pools of many databases in a thread. A pool asks before it grows.
+ * If the budget is used up, the pools that are larger than the asking one would become are halved,
+ * the largest first. So a busy database gets what the others leave, and several busy ones get
+ * similar shares.
  *
  * The budget never makes an operation fail: each cache may have its 16 frames, and those that
  * running operations have pinned. Only these can take `usedBytes` above `bytesMax`.

@@ -1,6 +1,6 @@
 /**
- * The seam between the buffer pool, which holds pages in memory, and the page store, which holds
- * them in a file.
+ * The interface through which the buffer pool, which holds pages in memory, reads and writes them.
+ * The page store (`page-file/page-store.ts`) implements it over a file.
  */
 import type { Done } from '../../../platform.ts'
 
@@ -18,13 +18,13 @@ export interface PageSource {
    * Fills `into` (`pageBytes` long) with the page's newest written content, after verifying its
    * checksum. May complete before it returns. Errors: CORRUPT (names the page and its location),
    * and those of the page file.
-   * @param along So many pages with the next ids will probably be read soon; if negative, with the
-   *   ids before. Default: 0.
+   * @param along A hint for reading ahead: this many pages with the following ids will probably be
+   *   read soon; if negative, with the preceding ids. Default: 0.
    */
   read(page: PageId, into: Uint8Array, done: Done, along?: number): void
   /**
-   * Copies the content before it returns: `bytes` is a frame and may change afterwards. The content
-   * becomes part of `epoch`.
+   * Copies the content before it returns: `bytes` is a frame and may change afterwards.
+   * @param epoch The checkpoint that gets this content: the one being written, or the next one.
    * @param asIs Does not try to compress it. Default: false.
    */
   write(page: PageId, bytes: Uint8Array, epoch: 'closing' | 'current', asIs?: boolean): void

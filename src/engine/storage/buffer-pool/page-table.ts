@@ -7,7 +7,7 @@
  * a small database over megabytes, and most lookups would miss the processor's caches. Only a table
  * in shared memory has its full size from the start, because other threads map it.
  *
- * Layout: pairs of u32 (page id, frame); page id 0 is an empty place.
+ * Layout: pairs of u32 (page id, frame); page id 0 marks an empty pair.
  */
 import { assert } from '../../../base/assert.ts'
 import type { PageId } from './page-source.ts'

@@ -1,23 +1,22 @@
 /**
- * Memory layout of a buffer pool: one piece, so that other threads can map it. Only the thread that
- * made the pool (its owner) writes to it, except during a section
- * (`storage/threads/tree-section.ts`), when others change pages too.
- * `storage/threads/shared-reader.ts` reads from any thread.
+ * The memory layout of a buffer pool: one buffer, so that other threads can map it. Any thread may
+ * read it (`threads/shared-reader.ts`). Only the thread that made the pool, its owner, changes
+ * pages, except during a section: a phase of parallel writing (`threads/tree-section.ts`).
  *
  *   arena     frames × pageBytes
  *   header    frames × four i32: page id (0: none) | pins | flags | version
  *   table     the page table (`storage/buffer-pool/page-table.ts`); unused unless shared
  *   used      frames × u8: 1 if the frame was used since the clock's hand last passed
  *   control   16 i32, below
- *   slots     `slotsMax` × 64 bytes, an i32 each: the owner changes them before it changes anything
- *             that readers may be reading
- *   slack     in shared memory: keeps all 16-bit offsets and counts of torn pages in bounds
+ *   slots     `slotsMax` × 64 bytes, an i32 each: one counter per reader, which the owner
+ *             increments before it changes anything that the reader may be reading
+ *   slack     padding in shared memory, so that no offset in a torn page points out of bounds
  *
- * The version of a frame is odd while its content is not a valid page: a thread is writing to it,
- * it is being filled, or it is free. During a section it is the page's latch: the thread that makes
- * it odd holds it. Bytes read between two looks at an even version belong to the page only if both
- * looks found the same number, and the second one read and wrote the word in one step
- * (`storage/threads/shared-reader.ts`).
+ * A frame's version works as a sequence lock. It is odd while the content is not a valid page: a
+ * thread is writing to it, it is being filled, or it is free. During a section it is also the
+ * page's latch: the thread that makes it odd holds it. A reader can trust the bytes that it read
+ * between two looks at the version only if both found the same even number, and the second look was
+ * an atomic read-modify-write (`threads/shared-reader.ts` says why).
  *
  * Control words
  * - u32 sequence number: odd while a batch of changes is half done
@@ -62,7 +61,7 @@ export const slotWords = 16
 /** The farthest that a torn page can point: 2^16 slots of 6 bytes, then a 16-bit offset. */
 const slackBytes = 0x10000 * 6 + 0x10000
 
-/** Below this number, a host without the memory cannot run the database. */
+/** A failed allocation is retried with half the frames, but not from this number down. */
 const framesCertain = 1024
 
 export interface PoolMemory {
@@ -87,7 +86,7 @@ function layoutOf(frames: number, pageBytes: number) {
 
 /**
  * Allocates the memory of a new pool, or maps that of an existing one. A new one has fewer frames
- * if the host does not provide as much as requested.
+ * if the platform does not provide as much as requested.
  */
 export function poolMemory(frames: number, pageBytes: number, from: 'own' | 'shared' | SharedArrayBuffer): PoolMemory {
   const { header, table, used, control, slots, end } = layoutOf(frames, pageBytes)

@@ -1,6 +1,9 @@
 /**
- * Chooses the frame to evict, by the clock algorithm: a hand goes round, and skips a frame once if
- * it was used meanwhile (Corbató 1969).
+ * The buffer pool's replacement policy: the clock algorithm (Corbató 1969), which approximates
+ * "least recently used" without reordering a list on each access. An access only sets the frame's
+ * `used` bit. To find a victim, a hand goes round the frames. It clears a bit that is set, which
+ * gives that page a second chance, and stops at the first evictable frame whose bit is clear.
+ * `buffer-pool.ts` has an example.
  */
 
 export class Replacement {
@@ -34,14 +37,14 @@ export class Replacement {
     this.used[frame] = 0
   }
 
-  /** Returns a frame that `mayGo` accepts, or -1. */
-  victim(mayGo: (frame: number) => boolean): number {
+  /** Returns the frame to evict, or -1. Two rounds suffice, because the first clears every bit. */
+  victim(isEvictable: (frame: number) => boolean): number {
     const { used } = this
     for (let step = 0; step < 2 * used.length; step++) {
       const frame = this.hand
       this.hand = this.hand + 1 === used.length ? 0 : this.hand + 1
       if (used[frame] === 1) used[frame] = 0
-      else if (mayGo(frame)) return frame
+      else if (isEvictable(frame)) return frame
     }
     return -1
   }

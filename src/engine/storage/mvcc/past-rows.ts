@@ -1,6 +1,10 @@
 /**
- * Reads displaced versions from the runs and from the sink. Every method may throw the pool's
- * `PageMiss`, and is then called again.
+ * Looks up superseded versions in the history (`mvcc.ts`): in its runs, and among the rows that are
+ * still in memory. These sources cover consecutive intervals of end times. So the version that
+ * ended first after a time t is in the oldest source that has any version of the key ending after
+ * t. A scan merges the keys of all sources.
+ *
+ * Every method may throw the pool's `PageMiss`. The caller then loads the page and calls it again.
  */
 import { compareBytes, copyBytes, viewOf } from '../../../base/bytes.ts'
 import { readRange } from '../btree/read.ts'
@@ -11,7 +15,7 @@ import { beforeRows, behindRows, endOf, keyOf, rowKey } from './row-key.ts'
 import type { Run } from './run.ts'
 import { kindInline, type SupersededRows } from './superseded-rows.ts'
 
-/** Rows of versions that ended after `before`, and at `to` or before. */
+/** A run, or rows in memory: the versions with `before` < end ≤ `to`. */
 interface Source {
   readonly before: number
   readonly to: number
@@ -20,7 +24,9 @@ interface Source {
 
 const nothing = { before: 0, to: 0 }
 
-/** What commits of one group have displaced. */
+/**
+ * The superseded versions of one Raft group. `PastVersions` (`engine.ts`) describes the methods.
+ */
 export class PastRows implements PastVersions {
   pagesRead = 0
   readonly pagesAtOnce: number
@@ -56,7 +62,7 @@ export class PastRows implements PastVersions {
 
   after(key: Uint8Array, at: number): PastVersion | undefined {
     for (const source of this.sources(at)) {
-      const found = this.lastBefore(source, key, at)
+      const found = this.firstEndedAfter(source, key, at)
       if (found !== undefined) return found
     }
     return undefined
@@ -79,7 +85,7 @@ export class PastRows implements PastVersions {
         let found: PastVersion | undefined
         for (const one of keys) {
           if (one.key === undefined || compareBytes(one.key, first) !== 0) continue
-          found ??= this.lastBefore(one.source, first, at)
+          found ??= this.firstEndedAfter(one.source, first, at)
           one.next()
         }
         if (found !== undefined) return found
@@ -126,8 +132,11 @@ export class PastRows implements PastVersions {
     return sources
   }
 
-  /** The first version in this source that ended after `at`. */
-  private lastBefore(source: Source, key: Uint8Array, at: number): PastVersion | undefined {
+  /**
+   * Of the key's versions in this source that ended after `at`, the one that ended first. Rows sort
+   * newest first, so that is the first row of a backward scan.
+   */
+  private firstEndedAfter(source: Source, key: Uint8Array, at: number): PastVersion | undefined {
     let found: PastVersion | undefined
     source.scan(beforeRows(key), rowKey(key, at), true, row => {
       found = this.versionOf(row)
@@ -178,7 +187,8 @@ class KeysOfSource {
       if (this.key === undefined) return
       if (reverse) this.to = beforeRows(this.key)
       else this.from = behindRows(this.key)
-      // The rows of a key stand behind the key itself, and so behind a bound just after it.
+      // A key's rows sort after the key itself, so a bound just above a key does not separate them
+      // from the next key. Hence the keys are compared with the bounds again.
     } while (compareBytes(this.key, low) < 0 || (high !== undefined && compareBytes(this.key, high) >= 0))
   }
 }

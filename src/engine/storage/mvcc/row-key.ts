@@ -1,19 +1,19 @@
 /**
- * The key of a displaced version in a run or in the sink (`storage/mvcc/superseded.ts`):
+ * The key under which the history stores a superseded version, in a run or in memory:
  *
  *   engine key | 00 | u64 big-endian ~end
  *
- * `end` is the timestamp of the commit that displaced the version. The rows of a key follow each
- * other, the newest first.
+ * `end` is the timestamp of the commit that replaced or deleted the version. Its bits are inverted,
+ * so the rows of one key follow each other with the newest first.
  *
- * Requirement: no engine key is another one followed by 00 (`kv/encoding/key.ts`: every
- * part begins with a tag of 10 or more). So rows sort as their keys do.
+ * Requirement: no engine key is another one followed by 00 (`kv/encoding/key.ts`: every part begins
+ * with a tag of 10 or more). So rows sort as their keys do.
  */
 import { copyBytes, keySuccessor } from '../../../base/bytes.ts'
 
 /**
- * The number of the group whose row this is (`storage/parts.ts`). Timestamps compare only within a
- * group.
+ * The number of the Raft group that owns this key (`storage/parts.ts` has the layout). Timestamps
+ * compare only within a group.
  */
 export function groupOfKey(key: Uint8Array): number {
   return key[0] === 2 ? ((key[1]! << 24) | (key[2]! << 16) | (key[3]! << 8) | key[4]!) >>> 0 : 0
@@ -42,7 +42,7 @@ export function rowKey(key: Uint8Array, end: number): Uint8Array {
   return row
 }
 
-/** The two bounds of all rows of a key. */
+/** All rows of a key lie between `beforeRows(key)` and `behindRows(key)`. */
 export const beforeRows = keySuccessor
 export function behindRows(key: Uint8Array): Uint8Array {
   const bound = keySuccessor(key)
@@ -58,5 +58,5 @@ export function endOf(row: Uint8Array, rowBytes: number): number {
   return high * two32 + low
 }
 
-/** Returns a copy. */
+/** A copy of the engine key in row[0, rowBytes). */
 export const keyOf = (row: Uint8Array, rowBytes: number): Uint8Array => copyBytes(row, 0, rowBytes - suffixBytes)

@@ -1,8 +1,10 @@
 /**
- * Builds a run: a small tree that never changes, in the format of the main one (`btree/page.ts`),
- * from rows in the order of their keys. Each page is written once, straight to the file, so a run
- * takes no room in the cache until it is read. Pages are not compressed: that would cost as much as
- * everything else that the history does.
+ * Builds a run of the history (`mvcc.ts`): an immutable B+ tree of superseded versions, in the page
+ * format of the main tree (`btree/page.ts`). This is bulk loading: the rows arrive sorted, the
+ * leaves are filled from left to right, and the branches are then built level by level.
+ *
+ * Each page is written once, straight to the file, so a run takes no room in the cache until it is
+ * read. Pages are not compressed: that would cost as much as everything else that the history does.
  */
 import { copyInto, copyWords, viewOf } from '../../../base/bytes.ts'
 import { type ChainPool, Chains } from '../btree/overflow.ts'
@@ -22,7 +24,7 @@ import type { Row } from '../engine.ts'
 
 const noBytes = new Uint8Array(0)
 
-/** Holds one new page at a time: the next one, or `flush`, writes it. */
+/** Stands in for the buffer pool, with one frame. The next `create` or `flush` writes its page. */
 class NewPages implements ChainPool {
   readonly pageBytes: number
   readonly arena: Uint8Array
@@ -70,8 +72,8 @@ export class RunBuilder {
   private readonly chains: Chains
   private readonly pages: Pages
   /**
-   * The rows of the leaf to come: row i is bytes[starts[i], ends[i]), and its key has keyBytes[i]
-   * bytes.
+   * The rows gathered for the next leaf: row i is bytes[starts[i], ends[i]), and its key has
+   * keyBytes[i] bytes.
    */
   private bytes: Uint8Array
   private view: DataView
@@ -136,7 +138,7 @@ export class RunBuilder {
     this.shared = shared
   }
 
-  /** As `add`; the row may change afterwards. */
+  /** As `add`, but copies the row, so the caller may reuse it. */
   addCopy({ key, keyBytes, value, valueFrom, valueTo }: Row): void {
     const at = this.copied
     const end = at + keyBytes + valueTo - valueFrom
@@ -150,14 +152,14 @@ export class RunBuilder {
     this.add(this.copies, at, keyBytes, end)
     this.copied = end
     if (this.count > 1 || at === 0) return
-    // The rows before this one are in the file.
+    // This row began a new leaf. The rows before it are written, so their space can be reused.
     this.copies.copyWithin(0, at, end)
     this.starts[0] = 0
     this.ends[0] = end - at
     this.copied = end - at
   }
 
-  /** Returns the root. */
+  /** Writes the last leaf and the branches above the leaves. Returns the root. */
   finish(): PageId {
     this.writeLeaf(0 as PageId)
     let children: readonly Child[] = this.leaves
@@ -166,7 +168,7 @@ export class RunBuilder {
     return children[0]!.page
   }
 
-  /** Frees everything. */
+  /** Gives up the run, and passes each page that it has allocated to `free`. */
   abandon(free: (page: PageId) => void): void {
     for (const page of this.made) free(page)
     if (this.leaf !== 0) free(this.leaf)
@@ -239,6 +241,7 @@ export class RunBuilder {
     view.setUint16(2, count, true)
     view.setUint32(12, heap, true)
     view.setUint16(20, prefix, true)
+    // Marks the page as part of a run (`Pages.isOfRun`).
     bytes[22] = 1
     this.leaves.push({ page, separator: this.separator })
     this.leafBefore = page

@@ -1,6 +1,8 @@
 /**
- * Merges neighbouring runs into one, in steps. Reads each leaf once, and removes it from the cache
- * at once.
+ * Merges neighbouring runs of the history (`mvcc.ts`) into one, so that a read has fewer runs to
+ * search. It is a k-way merge of their sorted rows, done in short steps between other work. It
+ * reads each leaf once and then discards it from the cache, so as not to evict pages that clients
+ * use.
  */
 import { compareParts, copyInto } from '../../../base/bytes.ts'
 import { kindLeaf, Pages } from '../btree/page.ts'
@@ -64,7 +66,7 @@ const compare = (a: TreeRow, b: TreeRow): number => compareParts(a.key, 0, a.key
 /** Reads the rows of a run in order, from a copy of one leaf at a time. */
 class LeafReader implements LongEntries {
   readonly row: TreeRow
-  /** The merge has the current row; so before the first one. */
+  /** The merge has consumed the current row, or no row has been read yet. */
   taken = true
   private readonly core: TreeCore
   private readonly pages: Pages
@@ -79,7 +81,7 @@ class LeafReader implements LongEntries {
     this.page = root
   }
 
-  /** Returns false at the end. @throws PageMiss, and has not moved then */
+  /** Moves to the next row; false at the end. @throws PageMiss, before it has moved */
   next(): boolean {
     const { pages } = this
     if (this.slot + 1 >= this.count) {

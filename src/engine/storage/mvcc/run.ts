@@ -1,6 +1,7 @@
 /**
- * One run of displaced versions: a tree of its own in the page file, which never changes, and a
- * description of it. The checkpoint's metadata lists the descriptions (`storage/meta.ts`).
+ * A run of the history (`mvcc.ts`) is an immutable B+ tree of superseded versions in the page file.
+ * This file has its description: the times that it covers, and the pages to free when it is
+ * deleted. The checkpoint's metadata lists the descriptions (`storage/meta.ts`).
  *
  * Format of a description, an overflow chain (`btree/overflow.ts`):
  *   u8 2 | varint groups, each varint group, u64 from, u64 before, u64 to
@@ -8,7 +9,7 @@
  *   | varint chains of long values, each u32 first page, u32 bytes in it
  * The pages are those of the tree, and of chains that belong to its own keys.
  *
- * The bounds are here, not in the metadata, which has no room for them.
+ * The time bounds are here because the checkpoint's metadata has no room for them.
  */
 import { ByteReader, ByteWriter } from '../../../base/byte-codec.ts'
 import type { PageId } from '../buffer-pool/page-source.ts'
@@ -17,18 +18,18 @@ import type { SupersededChain } from './superseded-rows.ts'
 const format = 2
 
 /**
- * What a run has of one group (`storage/parts.ts`): every version that ended after `before`, and at
- * `to` or before. Times are timestamps of the group's commits.
+ * The interval that a run covers for one Raft group: it has every version with `before` < end ≤
+ * `to`. Times are timestamps of the group's commits.
  */
 export interface GroupBounds {
-  /** The group has a history since this moment. The newest run counts. */
+  /** The group's horizon when this description was written. That of the newest run is in force. */
   readonly from: number
   readonly before: number
   readonly to: number
 }
 
-/** For `from`: the group's state was replaced or removed, and its history with it. */
-export const over = Number.MAX_SAFE_INTEGER
+/** A value of `from`: the group's state was replaced or removed, so no past time can be read. */
+export const historyEnded = Number.MAX_SAFE_INTEGER
 
 export interface RunContent {
   readonly groups: ReadonlyMap<number, GroupBounds>

@@ -1,12 +1,18 @@
 /**
- * Displaced versions in memory, until they become a run (`storage/mvcc/history-runs.ts`).
+ * Superseded versions in memory, until they become a run of the history (`mvcc.ts`). Rows are
+ * appended to one buffer, and sorted only when they are read, so a commit pays for little more than
+ * a copy of the old value.
  *
- * A row is [key | value]. Keys: `storage/mvcc/row-key.ts`. Value: u8 0 | the stored value; or, for
- * one in an overflow chain,
+ * A row is added in two steps, because a change of the tree can be interrupted by a page miss and
+ * run again: `addValue` or `addChain` writes it tentatively, and `keep` confirms it.
+ *
+ * A row is [key | value]. `row-key.ts` has the key. The value is one of
+ *   u8 0 | the stored value
  *   u8 1 | u32 first page | u32 bytes in the chain | u16 bytes of the key's rest at its beginning
+ * where the second form refers to a long value in an overflow chain (`btree/overflow.ts`).
  *
- * If one commit writes a key twice, both of its changes displace a version at the same time. Only
- * the first was ever visible, so only the first counts.
+ * If one commit writes a key twice, it supersedes two versions with the same end: a duplicate. Only
+ * the first was ever visible, so sorting drops the second.
  */
 import { compareParts, copyInto, copyWords, viewOf } from '../../../base/bytes.ts'
 import type { PageId } from '../buffer-pool/page-source.ts'
@@ -22,13 +28,13 @@ export interface SupersededChain {
 export const kindInline = 0
 const kindChain = 1
 const chainValueBytes = 11
-/** So few new rows are inserted one by one when the rows are read. */
+/** Up to this many new rows are inserted into the sorted order. With more, all are sorted again. */
 const insertedMax = 64
 
 export class SupersededRows {
   buffer = new Uint8Array(16 * 1024)
   private view = viewOf(this.buffer)
-  /** The buffer that the last value came from: the pages in memory. */
+  /** The array that the last value came from, usually the pool's arena. Its view is cached. */
   private source: Uint8Array = this.buffer
   private sourceView = this.view
   /** Row i is buffer[starts[i], starts[i + 1]); its key has keyBytes[i] bytes. */
@@ -37,20 +43,20 @@ export class SupersededRows {
   private count = 0
   private chains = new Map<number, SupersededChain>()
   private chainBytes = 0
-  /** Chains that are no history after all. */
+  /** Chains of dropped duplicates, which are waiting to be freed. */
   private unused: SupersededChain[] = []
-  /** Rows in the order of their keys. The first `ordered` rows are in it, except repetitions. */
+  /** Row numbers in the order of their keys. Covers the first `ordered` rows, less duplicates. */
   private order = new Int32Array(256)
   private orderCount = 0
   private ordered = 0
   /** The last sort has found two rows with the same key. */
-  private hasRepetitions = false
-  /** The next row is written, but its change is not made yet. */
+  private hasDuplicates = false
+  /** A tentative row is written, but not confirmed by `keep` yet. */
   private pending = false
   private pendingChain: SupersededChain | undefined
   private pendingEnd = 0
   private pendingGroup = 0
-  /** The newest row, and that of each group before it. */
+  /** End and group of the newest row. They go into `ends` only on demand, to save a map update. */
   private lastEnd = 0
   private lastGroup = 0
   private readonly ends = new Map<number, number>()
@@ -70,11 +76,11 @@ export class SupersededRows {
 
   /** For each group, when its newest row ended. */
   get lastEnds(): ReadonlyMap<number, number> {
-    this.metadataEnd()
+    this.recordLastEnd()
     return this.ends
   }
 
-  private metadataEnd(): void {
+  private recordLastEnd(): void {
     if (this.lastEnd > 0) this.ends.set(this.lastGroup, this.lastEnd)
   }
 
@@ -100,7 +106,7 @@ export class SupersededRows {
     this.pendingChain = chain
   }
 
-  /** The row that was added last counts. */
+  /** Confirms the tentative row, if there is one. */
   keep(): void {
     if (!this.pending) return
     const { count, pendingChain } = this
@@ -108,20 +114,20 @@ export class SupersededRows {
       this.chains.set(count, pendingChain)
       this.chainBytes += pendingChain.total
     }
-    if (this.pendingGroup !== this.lastGroup) this.metadataEnd()
+    if (this.pendingGroup !== this.lastGroup) this.recordLastEnd()
     this.lastGroup = this.pendingGroup
     this.lastEnd = this.pendingEnd
     this.count = count + 1
     this.abandon()
   }
 
-  /** The row that was added last does not count. */
+  /** Discards the tentative row, if there is one. */
   abandon(): void {
     this.pending = false
     this.pendingChain = undefined
   }
 
-  /** Forgets all rows, but keeps their memory for others. */
+  /** Forgets all rows, but keeps the buffers for reuse. */
   clear(): void {
     this.count = 0
     this.chains = new Map()
@@ -140,12 +146,12 @@ export class SupersededRows {
     return this.order.subarray(0, this.orderCount)
   }
 
-  /** Chains of all rows. Call it after `inOrder`, which drops repetitions. */
+  /** The overflow chains of all rows. Call it after `inOrder`, which drops duplicates. */
   get keptChains(): readonly SupersededChain[] {
     return [...this.chains.values()]
   }
 
-  /** The caller frees these chains. */
+  /** Returns the chains of dropped duplicates. The caller frees them. */
   takeUnused(): readonly SupersededChain[] {
     const { unused } = this
     this.unused = []
@@ -209,13 +215,13 @@ export class SupersededRows {
       return
     }
     for (let row = 0; row < count; row++) this.order[row] = row
-    this.hasRepetitions = false
+    this.hasDuplicates = false
     this.sortBy(this.order.subarray(0, count), 0)
     this.orderCount = count
-    if (this.hasRepetitions) this.dropRepetitions()
+    if (this.hasDuplicates) this.dropDuplicates()
   }
 
-  private dropRepetitions(): void {
+  private dropDuplicates(): void {
     const { order, orderCount } = this
     let kept = 0
     for (let i = 0; i < orderCount; i++) {
@@ -236,7 +242,7 @@ export class SupersededRows {
     this.orderCount++
   }
 
-  /** The commit that displaced this version had written it itself. */
+  /** Drops a duplicate: a version that was written and superseded by the same commit. */
   private drop(row: number): void {
     const chain = this.chains.get(row)
     if (chain === undefined) return
@@ -269,25 +275,26 @@ export class SupersededRows {
   }
 
   /**
-   * Sorts rows that agree in the first `depth` bytes; equal ones stay in the order of their
-   * numbers.
+   * Sorts rows whose keys agree in the first `depth` bytes. Equal keys stay in the order in which
+   * they were added.
    *
-   * Takes some six bytes of each key, after those that all keys share, and sorts them as numbers,
-   * with the row's place in the low bits. That takes a tenth of the time of a sort with a
-   * comparison function, which would also look at rows all over the memory.
+   * This is a radix sort. It packs some six bytes of each key, after those that all keys share,
+   * into a 64-bit number with the row's position in the low bits, sorts the numbers, and recurses
+   * into ties. That takes a tenth of the time of a sort with a comparison function, which would
+   * also jump around in memory.
    */
   private sortBy(rows: Int32Array, depth: number): void {
     if (rows.length <= fewRows) return this.sortFew(rows, depth)
     const shared = this.sharedFrom(rows, depth)
     // No key is the beginning of another one, so these are all equal.
     if (shared >= this.keyBytes[rows[0]!]!) {
-      this.hasRepetitions = true
+      this.hasDuplicates = true
       return
     }
     const { buffer, starts, keyBytes } = this
     const placeBits = 32 - Math.clz32(rows.length - 1)
     const numbers = new BigUint64Array(rows.length)
-    // The same numbers as pairs of words, the low one first (every host is little-endian).
+    // The same numbers as pairs of words, the low one first (every platform is little-endian).
     const words = new Uint32Array(numbers.buffer)
     for (let i = 0; i < rows.length; i++) {
       const row = rows[i]!
@@ -326,7 +333,7 @@ export class SupersededRows {
       let at = i
       for (; at > 0; at--) {
         const order = this.compare(rows[at - 1]!, row, depth)
-        if (order === 0) this.hasRepetitions = true
+        if (order === 0) this.hasDuplicates = true
         if (order <= 0) break
         rows[at] = rows[at - 1]!
       }

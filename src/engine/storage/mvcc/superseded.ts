@@ -1,33 +1,36 @@
 /**
- * Takes over the versions that changes of the tree displace: each stored value that is replaced or
- * removed. A long value stays where it is, and only its overflow chain (`btree/overflow.ts`)
- * changes hands.
+ * Where old values enter the history (`mvcc.ts`). Before the tree replaces or removes a value, it
+ * reports it here, and this class records it with the key and the timestamp of the running change.
+ * A short value is copied. A long one stays in its overflow chain (`btree/overflow.ts`), which the
+ * history then owns.
+ *
+ * For each change the order is: `begin`, then `value` or `chain` if the key existed, then `keep`.
  */
 import type { PageId } from '../buffer-pool/page-source.ts'
 import { SupersededRows } from './superseded-rows.ts'
 
-/** What a change of the tree tells about the value that it replaces or removes. */
+/** Receives the value that a change of the tree replaces or removes. */
 export interface SupersededSink {
   /** The value is bytes[from, to) of the pages in memory. */
   value(bytes: Uint8Array, from: number, to: number): void
-  /** Returns false if the chain stays with the tree, which then frees it. */
+  /** Takes over a long value. False: it is not kept, so the tree frees the chain. */
   chain(first: PageId, total: number, restBytes: number): boolean
 }
 
 const spareBytesMax = 8 * 1024 * 1024
 
 export class Superseded implements SupersededSink {
-  /** What was displaced since `seal`. */
+  /** The versions that were superseded since the last `seal`. */
   rows = new SupersededRows()
-  /** The change that is being made. Undefined end: what it displaces is no history. */
+  /** Key and timestamp of the running change, as passed to `begin`. */
   private key = new Uint8Array(0)
   private end: number | undefined
-  /** Memory for the next rows: new memory costs more than what is written there. */
+  /** Emptied rows, for reuse: allocating their buffers costs more than filling them. */
   private spare: SupersededRows | undefined
 
   /**
    * A change of this key begins, or begins again after a page miss.
-   * @param end Timestamp of its commit; undefined: what it displaces is no history.
+   * @param end Timestamp of its commit. Undefined: the old value is not kept.
    */
   begin(key: Uint8Array, end: number | undefined): void {
     this.key = key as Uint8Array<ArrayBuffer>
@@ -45,7 +48,7 @@ export class Superseded implements SupersededSink {
     return true
   }
 
-  /** The change is made: what it displaced is history. */
+  /** The change has succeeded, so the value that it superseded is now part of the history. */
   keep(): void {
     this.rows.keep()
   }
@@ -58,7 +61,7 @@ export class Superseded implements SupersededSink {
     return rows
   }
 
-  /** Nothing needs these rows any more. */
+  /** These sealed rows are in a run now, so their buffers can be reused. */
   recycle(rows: SupersededRows): void {
     rows.clear()
     if (rows.buffer.length <= spareBytesMax) this.spare = rows

@@ -1,6 +1,7 @@
 /**
- * Checks the runs of a checkpoint: each as a tree (`btree/verify.ts`), with the chains that belong
- * to it, the times of its versions, and the pages that its description lists.
+ * Checks the runs of the history (`mvcc.ts`) in a checkpoint. Each must be a valid B+ tree
+ * (`btree/verify.ts`) that reaches the pages which its description lists, and shares none with
+ * another run. Its versions must have ended within its interval, and intervals must not overlap.
  */
 
 import type { TreeCore } from '../btree/tree-core.ts'

@@ -1,8 +1,8 @@
 /**
- * Returns free space to the host: pages at the end of the file move into holes further down, a
- * checkpoint makes that durable and frees their old extents, and the free end is cut. It works in
- * rounds of bounded size, each a few milliseconds long and ended by one of the owner's checkpoints;
- * the store works on meanwhile. It stops when a round no longer shortens the file.
+ * Compaction shrinks the page file. Pages at its end move into holes further down, a checkpoint
+ * makes that durable and frees their old extents, and the free end is truncated. It works in rounds
+ * of bounded size, each a few milliseconds long and ended by one of the owner's checkpoints; the
+ * store stays in use meanwhile. It stops when rounds no longer shorten the file.
  */
 import { repeat } from '../../../base/repeat.ts'
 import type { Completion, Done } from '../../../platform.ts'
@@ -24,9 +24,9 @@ export interface CompactOptions {
    * Default: 0.
    */
   readonly freeShare?: number
-  /** Ends after so many rounds, with what they have moved. Default: as many as it takes. */
+  /** Ends after this many rounds, with what they have moved. Default: as many as it takes. */
   readonly roundsMax?: number
-  /** Asked after each round. True ends it likewise. */
+  /** Called after each round. If it returns true, the compaction ends with what it has moved. */
   yields?(): boolean
 }
 

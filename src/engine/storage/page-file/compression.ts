@@ -1,7 +1,25 @@
 /**
- * Snappy's raw format in JavaScript, for hosts without WebAssembly (`page-codec.ts`). In
- * measurements with 8 KiB pages of JSON-like rows it was as fast as LZ4 in JavaScript, and its
- * output was smaller.
+ * Page compression, with Snappy.
+ *
+ * Pages are redundant: their rows repeat field names, and their free space is zeros. Compressing
+ * them saves disk space and I/O. A page is compressed on its way to the file and decompressed on
+ * its way into the buffer pool, so the tree never sees compressed bytes. The result varies in size,
+ * so the file stores a page as an extent of as many sectors as it needs (`extent-format.ts`). With
+ * its header, a page of 8 KiB takes 17 sectors of 512 bytes, and 6 if it shrinks to 3,000 bytes. A
+ * page that would save no sector is stored as it is.
+ *
+ * Snappy is of the LZ77 family: it replaces bytes that occurred before by a reference to them. Its
+ * output is the original length, then elements that each begin with a tag byte. The tag's low two
+ * bits say whether a literal follows (0), or a copy with an offset of one byte (1) or two (2). The
+ * 12 bytes "abcabcabcabc" can be written in 7:
+ *
+ *   0c            the length, 12
+ *   08 61 62 63   a literal of 3 bytes: "abc"
+ *   15 03         a copy of 9 bytes from 3 bytes back, which overlaps its own output
+ *
+ * This file has Snappy in JavaScript. Where the platform allows it, `page-codec.ts` uses a faster
+ * implementation in WebAssembly. In measurements with 8 KiB pages of JSON-like rows, Snappy in
+ * JavaScript was as fast as LZ4, and its output was smaller.
  *
  * Elements with lengths or offsets of three and four bytes are refused: compressors work in blocks
  * of 64 KiB and never make them.

@@ -3,9 +3,9 @@
  *
  * Format 5, after the first 16 bytes that all formats share (`superblock.ts`):
  *   16  24  salt of the store's keys
- *   40  16  check value: tells another key from damage
- *   56 200  encrypted, with bytes 0…11 bound to it: the format that the store would have without
- *           encryption (u32), its bytes 16…140
+ *   40  16  check value: tells a wrong key from damage
+ *   56 200  encrypted, with bytes 0…11 as associated data: the format that the store would have
+ *           without encryption (u32), and its bytes 16…140
  */
 import * as advice from '../../../base/advice.ts'
 import { copyBytes, viewOf } from '../../../base/bytes.ts'

@@ -1,7 +1,8 @@
 /**
- * The header of every extent of the page file. It prevents a misplaced, outdated or damaged extent
- * from passing for the right one: the page table knows each extent's checksum and epoch, and the
- * extent names its own id.
+ * An extent is a run of whole sectors of the page file that stores one page, or one piece of the
+ * page table. This file encodes and decodes extents: header, compression, encryption, checksum. The
+ * header prevents a misplaced, outdated or damaged extent from passing for the right one: the page
+ * table knows each extent's checksum and epoch, and the extent names its own id.
  *
  * Format (integers little-endian), then the stored bytes, then zeros to the end of the sector:
  *    0   4  CRC-32C of bytes 4 to 24 and the stored bytes
@@ -16,8 +17,8 @@
  * Content is compressed only if that saves at least one sector.
  *
  * Encrypted content has a nonce before it and a tag after it, which count as stored bytes. Bytes 4
- * to 24 are bound to it. The checksum covers what is stored, so damage is found without the key. A
- * store has either only encrypted extents or none.
+ * to 24 are its associated data. The checksum covers what is stored, so damage is found without the
+ * key. A store has either only encrypted extents or none.
  */
 import { getU32, viewOf } from '../../../base/bytes.ts'
 import { nonceBytes, sealBytes } from '../../../base/encryption.ts'

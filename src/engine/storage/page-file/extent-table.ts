@@ -1,6 +1,7 @@
 /**
- * A table of extents by number, in pieces that can be written and shared one by one. One is the
- * page table (numbered by page id), another the directory of its pieces.
+ * A copy-on-write table from numbers to extents (ranges of sectors in the page file). It is split
+ * into pieces of one page each, so a checkpoint writes only those that changed. The page store has
+ * two such tables: the page table, by page id, and the directory of the page table's pieces.
  *
  * Versions share pieces: `fork` copies only an array of references, and a newer version copies a
  * piece before its first change. So the tables of the durable checkpoint and of one being written
@@ -15,6 +16,7 @@ import type { Extent } from './extent-format.ts'
 
 export const entryBytes = 16
 
+/** Whether an entry that was read from the file is plausible. */
 export type SoundExtent = (sector: number, sectors: number, epoch: number) => boolean
 
 interface Piece {
@@ -67,7 +69,7 @@ export class ExtentTable {
     for (let number = 0; number < this.pieces.length; number++) this.forEachOf(number, visit)
   }
 
-  /** Visits the numbers that have an extent, those that follow one another in a piece together. */
+  /** Visits the numbers that have an extent, as ranges of consecutive numbers within a piece. */
   forEachRun(visit: (first: number, count: number) => void): void {
     const { entriesPerPiece } = this
     for (const [number, piece] of this.pieces.entries()) {
@@ -109,7 +111,8 @@ export class ExtentTable {
 
   /**
    * Installs a piece read from the file. Returns false, and installs nothing, if an entry is
-   * impossible. It makes no objects: every start runs it for every page, before it is compiled.
+   * impossible. It allocates nothing per entry: at each start it sees every page, and is not
+   * optimised yet.
    */
   decodePiece(number: number, bytes: Uint8Array, sound: SoundExtent): boolean {
     if (bytes.length !== this.entriesPerPiece * entryBytes) return false

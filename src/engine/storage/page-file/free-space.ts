@@ -1,7 +1,7 @@
 /**
- * The taken sectors of the page file, one bit each. The search for free runs is first-fit from low
- * offsets, so the file grows only when no hole fits, and its end becomes free as its content
- * shrinks.
+ * The allocator of the page file: a bitmap with one bit for each sector that is taken. The search
+ * for a run of free sectors is first-fit from low offsets, so the file grows only when no hole
+ * fits, and its end becomes free as its content shrinks.
  *
  * A file that is written at random has thousands of small holes. So each block of sectors has a
  * bound: no free run that starts in it is longer. Releasing sectors raises bounds; taking them
@@ -71,7 +71,7 @@ export class FreeSpace {
     const { words } = this
     const word = at >>> 5
     const bit = at & 31
-    // A start takes the extent of every page, and most lie within one word.
+    // A fast path within one word: opening a store takes the extent of every page.
     if (bit + count < 32 && word < words.length) {
       const bits = ~(-1 << count) << bit
       if ((words[word]! & bits) !== 0) return false

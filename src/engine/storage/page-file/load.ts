@@ -1,7 +1,8 @@
 /**
- * Reads the tables of the page store's newest checkpoint when it is opened. Everything that they
- * reach is marked as taken; the rest is free, whatever a crash left there. An extent that lies
- * outside the file, or overlaps another one, is damage.
+ * Loads the page table of the newest checkpoint when the page store is opened. The superblock names
+ * the root, the root the pieces of the directory, those the pieces of the page table, and those the
+ * pages. Everything that they reach is marked as taken; the rest is free, whatever a crash left
+ * there. An extent that lies outside the file, or overlaps another one, is damage.
  *
  * Format of the root's content (u32 little-endian): page size, length of the metadata, the
  * metadata, number of directory pieces, an entry of 16 bytes for each

@@ -1,7 +1,8 @@
 /**
- * Checksums and compression of pages: in WebAssembly where the host has it, three to four times as
- * fast as the JavaScript that does the same elsewhere. Both write the same formats and accept the
- * same input; their compressed bytes may differ.
+ * Chooses the code for checksums and for the compression of pages (`compression.ts` explains it):
+ * WebAssembly (`page-codec.wat`) where the platform allows it, and otherwise JavaScript, which is
+ * several times slower. Both write the same formats and accept the same input; their compressed
+ * bytes may differ.
  */
 import { base64Decode } from '../../../base/base64.ts'
 import { accelerateChecksums, crc32cInScript, crcTables } from '../../../base/checksum.ts'
@@ -14,8 +15,8 @@ export interface PageCodec {
   /** Set by the page store if its pages are encrypted. */
   cipher: Cipher | undefined
   /**
-   * Memory for one extent at a time, which all stores of this thread share: its content is valid
-   * until the caller returns. What is read into it, or written from it, is not copied once more.
+   * A scratch buffer for one extent, which all stores of this thread share: its content is valid
+   * only until the caller returns. It lies in the codec's own memory, so using it saves a copy.
    */
   readonly extent: Uint8Array<ArrayBuffer>
   /** As `crc32c` (`base/checksum.ts`). */
@@ -35,7 +36,7 @@ const extentBytes = 81_920
 
 type Routines = Omit<PageCodec, 'cipher'>
 
-/** One for each thread, because an instance of a program takes 10 GiB of address space. */
+/** One for each thread, because a WebAssembly instance reserves 10 GiB of address space. */
 const routinesOf = new Map<WebAssemblyHost | undefined, Routines>()
 
 export function createPageCodec(host: WebAssemblyHost | undefined): PageCodec {
@@ -54,7 +55,7 @@ function makeRoutines(host: WebAssemblyHost | undefined): Routines {
       const { extent } = codec
       return { extent, checksum, compress: codec.compress.bind(codec), decompress: codec.decompress.bind(codec) }
     } catch {
-      // A policy forbids programs, or the processor lacks the instructions for 16 bytes at a time.
+      // A Content-Security-Policy forbids WebAssembly, or SIMD is missing: JavaScript takes over.
     }
   }
   return inScript()
@@ -87,7 +88,7 @@ class WasmCodec implements Routines {
   /** The last part of `content` that was used: nearly always a page. */
   private part: Uint8Array
 
-  /** @throws what the host throws if it does not run programs. */
+  /** @throws what the runtime throws if it cannot run the WebAssembly module. */
   constructor(host: WebAssemblyHost) {
     const { exports } = new host.Instance(new host.Module(base64Decode(program)!))
     this.exports = exports as Exports

@@ -1,19 +1,28 @@
 /**
- * Pages in a file. Logical page ids map to extents by a page table; a checkpoint makes a whole
- * state durable at once.
+ * The page store keeps pages in a file, by shadow paging. A page is never overwritten: each write
+ * goes to a free extent (a run of sectors), and a page table maps the page's id to it. A checkpoint
+ * writes the changed parts of that table, and then switches the superblock to the new table. That
+ * one write makes a whole state durable at once.
+ *
+ *   superblock -> table of checkpoint 4:   page 7 at sector 100
+ *                 table in memory:         page 7 at sector 260, since it was written again
+ *
+ * A crash now finds page 7 at sector 100, and 260 free. Once checkpoint 5 is durable, 100 is free.
+ *
+ * An epoch is the changes that belong to one checkpoint, and has its number. The owner runs a
+ * checkpoint in steps. `beginCheckpoint` closes the epoch. The owner then writes the remaining
+ * pages of the closed state ('closing'). New changes ('current'), `allocate` and `free` already
+ * belong to the next checkpoint. `finishCheckpoint` writes the changed pieces of the tables and the
+ * root, syncs, and writes both superblocks, each with a sync. Before calling it, the owner makes
+ * the log durable as far as the state reaches.
  *
  * Invariants
- * - No write overwrites anything that the last durable superblock reaches: content always goes to a
- *   free extent. So a crash at any write leaves the last finished checkpoint intact.
- * - An extent is free as soon as no checkpoint and no copy reaches it (`pending-frees.ts`).
+ * - No write overwrites anything that the last durable superblock reaches. So a crash at any write
+ *   leaves the last finished checkpoint intact.
+ * - An extent is free as soon as no checkpoint and no snapshot's copy reaches it
+ *   (`pending-frees.ts`).
  * - Free space is what the tables do not reach: nothing has to be recovered after a crash, and
  *   nothing leaks.
- *
- * The owner runs a checkpoint in steps. `beginCheckpoint` closes the epoch. The owner then writes
- * the remaining pages of the closed state ('closing'). New changes ('current'), `allocate` and
- * `free` already belong to the next checkpoint. `finishCheckpoint` writes the changed pieces of the
- * tables and the root, syncs, and writes both superblocks, each with a sync. Before calling it, the
- * owner makes the log durable as far as the state reaches.
  *
  * Memory: 16 bytes for every page in the file, and as much again for pages that changed since the
  * durable checkpoint.
@@ -62,6 +71,7 @@ export interface OpenedPageStore {
   readonly checkpoint: { readonly number: number; readonly meta: Uint8Array } | undefined
 }
 
+/** The checkpoint that is being written. */
 interface Closing {
   readonly epoch: number
   readonly table: ExtentTable
@@ -88,7 +98,9 @@ export class PageStore implements PageSource {
   /** The newest state. */
   private table: ExtentTable
   private changed = new Set<number>()
-  /** Pages that are in no table: each has an extent that was written for the page `id`. */
+  /**
+   * Snapshots' copies of pages. Each shares the extent of the original, `id`, and is in no table.
+   */
   private readonly copies = new Map<PageId, Numbered>()
   /** Pages that the last checkpoint left out of the table on disk. */
   private transient: ReadonlySet<PageId> = new Set()
@@ -178,13 +190,13 @@ export class PageStore implements PageSource {
     assert(into.length === this.pageBytes, 'a frame has the size of a page')
     const extent = this.extentOf(page)
     if (extent === undefined) return done(new HarmonyError('CORRUPT', `page ${page} is not in the page table`))
-    const settle = (read: Result<Uint8Array>): void => {
+    const decode = (read: Result<Uint8Array>): void => {
       if (!read.ok) return done(read.error)
       if (!sameExtent(this.extentOf(page), extent)) return this.read(page, into, done)
       const problem = decodeExtentInto(read.value, this.expected(page, extent), into, this.codec)
       done(problem === undefined ? undefined : damage(`page ${page}`, extent, this.pages, problem))
     }
-    this.reader.read(this.table, page, extent, along, settle)
+    this.reader.read(this.table, page, extent, along, decode)
   }
 
   /**
@@ -218,7 +230,7 @@ export class PageStore implements PageSource {
 
   free(page: PageId): void {
     const copy = this.copies.get(page)
-    if (copy !== undefined) this.frees.letGo(copy.extent)
+    if (copy !== undefined) this.frees.dropHold(copy.extent)
     this.copies.delete(page)
     this.replace(page, undefined)
     this.ids.release(page, 1)
@@ -245,8 +257,7 @@ export class PageStore implements PageSource {
   /**
    * Only one checkpoint at a time.
    * @param transient Pages that only this process uses, until it frees them. The table on disk
-   * leaves
-   *   them out, so that they do not stay allocated if the process is killed.
+   *   leaves them out, so that they do not stay allocated if the process is killed.
    */
   beginCheckpoint(transient: ReadonlySet<PageId> = new Set()): void {
     assert(this.closing === undefined, 'one checkpoint at a time')
@@ -297,7 +308,7 @@ export class PageStore implements PageSource {
           const old = this.durable
           this.durable = next
           this.closing = undefined
-          this.frees.bury(old?.root, epoch)
+          this.frees.retire(old?.root, epoch)
           this.frees.releaseDead(epoch)
           done(undefined)
         })
@@ -354,7 +365,7 @@ export class PageStore implements PageSource {
       const copy = this.copies.get(page)
       if (copy === undefined) this.replace(page, moved)
       else {
-        this.frees.letGo(extent)
+        this.frees.dropHold(extent)
         this.frees.hold(moved, true)
         this.copies.set(page, { id: copy.id, extent: moved })
       }
@@ -416,15 +427,15 @@ export class PageStore implements PageSource {
     // The newest state follows, unless the page was written or freed since the epoch was closed.
     const follows = newest?.sector === old?.sector && this.ids.isTaken(page)
     this.setNewest(page, newest, follows ? extent : newest)
-    if (!follows) this.frees.bury(extent, this.epoch)
-    this.frees.bury(old, closing.epoch)
+    if (!follows) this.frees.retire(extent, this.epoch)
+    this.frees.retire(old, closing.epoch)
   }
 
   private replace(page: PageId, extent: Extent | undefined): void {
     const old = this.table.get(page)
     if (old === undefined && extent === undefined) return
     this.setNewest(page, old, extent)
-    this.frees.bury(old, this.epoch)
+    this.frees.retire(old, this.epoch)
   }
 
   private setNewest(page: PageId, old: Extent | undefined, extent: Extent | undefined): void {
@@ -465,13 +476,13 @@ export class PageStore implements PageSource {
     for (const piece of changed) {
       const content = table.encodePiece(piece, transient)
       const extent = content === undefined ? undefined : this.put(kinds.piece, piece, epoch, content)
-      this.frees.bury(directory.get(piece), epoch)
+      this.frees.retire(directory.get(piece), epoch)
       directory.set(piece, extent, epoch)
       changedDirectories.add(directory.pieceOf(piece))
     }
     for (const number of changedDirectories) {
       const content = directory.encodePiece(number)
-      this.frees.bury(this.directoryPieces[number], epoch)
+      this.frees.retire(this.directoryPieces[number], epoch)
       while (this.directoryPieces.length < number) this.directoryPieces.push(undefined)
       this.directoryPieces[number] =
         content === undefined ? undefined : this.put(kinds.directory, number, epoch, content)

@@ -1,8 +1,9 @@
 /**
- * Extents that the newest state no longer uses, but some checkpoint does. An extent was written for
- * checkpoint b ("born") and replaced in checkpoint d ("died"), so the checkpoints b ≤ c < d reach
- * it. It is free once checkpoint d is durable; at once if b = d. An extent that a copy holds
- * (`PageStore.copy`) is free when that has let it go, too.
+ * Delays freeing an extent of the page file until no checkpoint needs it. If an extent was written
+ * for checkpoint b and replaced in checkpoint d (`died`), the checkpoints b ≤ c < d reach it, and a
+ * crash may return to one of them. So it is free once checkpoint d is durable; at once if b = d. An
+ * extent that a snapshot's copy of a page shares (`PageStore.copy`) also waits until that copy is
+ * freed.
  */
 import { assert } from '../../../base/assert.ts'
 import type { Extent } from './extent-format.ts'
@@ -15,10 +16,10 @@ interface Dying {
 
 export class PendingFrees {
   private readonly space: FreeSpace
-  /** By first sector. */
+  /** Extents that wait for a checkpoint to become durable, by first sector. */
   private readonly dying = new Map<number, Dying>()
 
-  /** By first sector. `isDead`: only the copy uses it. */
+  /** Extents that copies share, by first sector. `isDead`: only the copy still uses it. */
   private readonly held = new Map<number, { readonly extent: Extent; isDead: boolean }>()
 
   constructor(space: FreeSpace) {
@@ -34,7 +35,7 @@ export class PendingFrees {
     this.held.set(extent.sector, { extent, isDead })
   }
 
-  letGo({ sector, sectors }: Extent): void {
+  dropHold({ sector, sectors }: Extent): void {
     if (this.held.get(sector)?.isDead === true) this.space.release(sector, sectors)
     this.held.delete(sector)
   }
@@ -44,13 +45,13 @@ export class PendingFrees {
    * current epoch may drop an extent before the closing one does. The second call, with the lower
    * number, then counts.
    */
-  bury(extent: Extent | undefined, died: number): void {
+  retire(extent: Extent | undefined, died: number): void {
     if (extent === undefined) return
     if (extent.epoch < died) this.dying.set(extent.sector, { extent, died })
     else this.release(extent)
   }
 
-  /** @param durable The newest durable checkpoint. */
+  /** Frees the extents that only checkpoints before `durable`, the newest durable one, reach. */
   releaseDead(durable: number): void {
     for (const { extent, died } of this.dying.values()) if (died <= durable) this.release(extent)
   }

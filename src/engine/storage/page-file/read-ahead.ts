@@ -1,10 +1,11 @@
 /**
- * Reads the extents of pages. The pages of a long value have consecutive ids and are written one
- * after the other, so their extents mostly adjoin. One call to the file then reads them all, and
- * the others wait here until the pool asks for them.
+ * Reads the extents of pages, and reads ahead for long values. Their pages have consecutive ids and
+ * are written one after the other, so their extents mostly adjoin. One call to the file then reads
+ * them all, and they are buffered here until the pool asks for them.
  *
- * What waits here is as it is stored, and is verified like any other read. It is used only while
- * the page table has the same extent for the page, so writes need not tell this object anything.
+ * The buffer holds the bytes as they are stored, and they are verified like any other read. They
+ * are used only while the page table has the same extent for the page, so writes need not
+ * invalidate the buffer.
  */
 import type { Completion, PageFile } from '../../../platform.ts'
 import { aheadBytesMax } from '../buffer-pool/page-source.ts'

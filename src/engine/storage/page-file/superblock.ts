@@ -1,7 +1,11 @@
 /**
- * The first things that a peer must know, in two places of its page file that are written in turn:
- * a crash during one write leaves the other intact. The newest valid one counts. They are 4096
- * bytes apart, or one sector if sectors are larger; nothing else uses these two strides.
+ * The superblock: the fixed place at the start of the page file from which everything else is
+ * found. It has the peer's identity, the root of the newest checkpoint, and how far the log was
+ * durable.
+ *
+ * There are two copies, which are written in turn, so a crash during one write leaves the other
+ * intact. The valid one with the higher epoch counts. They are 4096 bytes apart, or one sector if
+ * sectors are larger; nothing else is stored in the space that they take.
  *
  * Format: 256 bytes, the rest of the sector zeros; integers little-endian:
  *    0   8  magic "Harmony\n"
@@ -136,14 +140,14 @@ export function openSuperblock(
       const finish: Done = error =>
         done(error === undefined ? { ok: true, value: { current, store } } : { ok: false, error })
       if (current?.clean === true && agree(slots)) finish(undefined)
-      else store.settle(finish)
+      else store.makeDurable(finish)
     })
   })
 }
 
 /**
- * Both blocks are valid, and say the same but for the end of the log. The older one is durable, so
- * nothing depends on the newer one until the next write.
+ * Whether both blocks are valid and say the same, apart from the epoch, `clean` and the end of the
+ * log. The older one is durable, so nothing depends on the newer one until the next write.
  */
 function agree(slots: readonly [DecodedSuperblock, DecodedSuperblock]): boolean {
   const [a, b] = slots.map(slot => {
@@ -314,7 +318,7 @@ function choose(slots: readonly [DecodedSuperblock, DecodedSuperblock], pages: P
   return refuse(damagedStorage(`no superblock is valid: ${stateText(a)}, ${stateText(b)}`))
 }
 
-/** The other one may have been newer, so it is unknown whether the peer closed in order. */
+/** The only valid block. A damaged other one may have been newer, so `clean` cannot be trusted. */
 function alone(block: Superblock, other: DecodedSuperblock): Superblock {
   return other.state === 'empty' ? block : { ...block, clean: false }
 }
@@ -345,8 +349,8 @@ export class SuperblockStore {
   /** Written with the next block. Undefined: not recorded. */
   historyBytes: number | undefined
   /**
-   * The store has replaced another one, but its readers expect no data of that one (SHOWN3).
-   * Written with the next block.
+   * The store has replaced another one, but its readers expect no data of that one, so it may serve
+   * local reads as a new store does (SHOWN3 in `cluster/group.ts`). Written with the next block.
    */
   countsAsNew: boolean
   private readonly pages: PageFile
@@ -354,17 +358,17 @@ export class SuperblockStore {
   private block: Superblock | undefined
   private active: Write | undefined
   private next: Write | undefined
-  private death: HarmonyError | undefined
+  private failure: HarmonyError | undefined
   private newestSharedWith: ClusterId | undefined
   private newestHome: number
   private admitsGroups: boolean
   private level: number
   private forkedPeer: PeerId | undefined
   /** What was found in the file is known to be durable. */
-  private isSettled: boolean
+  private isDurable: boolean
 
-  constructor(pages: PageFile, slot: 0 | 1, current: Superblock | undefined, keys = current?.keys, isSettled = true) {
-    this.isSettled = isSettled
+  constructor(pages: PageFile, slot: 0 | 1, current: Superblock | undefined, keys = current?.keys, isDurable = true) {
+    this.isDurable = isDurable
     this.keys = keys
     this.pages = pages
     this.slot = slot
@@ -383,21 +387,21 @@ export class SuperblockStore {
    * and the next write replaces the other one. A store that was closed in order does this before
    * its first write, and any other when it is opened.
    */
-  settle(done: Done): void {
-    if (this.isSettled) return done(undefined)
+  makeDurable(done: Done): void {
+    if (this.isDurable) return done(undefined)
     const { pages } = this
     if (this.block !== undefined) pages.rewrite(this.slot * strideBytes(pages), extentBytes(pages))
     pages.sync(error => {
-      if (error === undefined) this.isSettled = true
-      else this.death ??= error
+      if (error === undefined) this.isDurable = true
+      else this.failure ??= error
       done(error)
     })
   }
 
   /** The newest block says that the peer closed in order with its log at this offset. */
   isClosedAt(durableLsn: Lsn): boolean {
-    const { block, active, death } = this
-    return active === undefined && death === undefined && block?.clean === true && block.durableLsn === durableLsn
+    const { block, active, failure } = this
+    return active === undefined && failure === undefined && block?.clean === true && block.durableLsn === durableLsn
   }
 
   /** Builds below this level refuse the store once this completes. The level never falls. */
@@ -494,8 +498,8 @@ export class SuperblockStore {
   }
 
   private start(write: Write): void {
-    if (this.death !== undefined) return this.finish(write, this.death)
-    if (!this.isSettled) return this.settle(() => this.start(write))
+    if (this.failure !== undefined) return this.finish(write, this.failure)
+    if (!this.isDurable) return this.makeDurable(() => this.start(write))
     const fields = write.fields ?? this.block
     assert(fields !== undefined, 'a superblock begins with an identity')
     const root = write.root ?? this.block?.root
@@ -525,7 +529,7 @@ export class SuperblockStore {
       if (error === undefined) {
         this.slot = slot
         this.block = block
-      } else this.death = error
+      } else this.failure = error
       this.finish(write, error)
     })
   }

@@ -1,6 +1,6 @@
 /**
- * The pages that one change uses when several threads write: each is latched, so that only this
- * thread touches it.
+ * Page latches, for threads that change the B+ tree at once (`latch-coupling.ts`). This class holds
+ * the latches of one change, so that only this thread touches those pages.
  *
  * The latch of a page is the version of its frame (`storage/buffer-pool/pool-memory.ts`). A thread
  * takes it by making an even version odd in one atomic step, and releases it by making it even
@@ -8,9 +8,9 @@
  * restart. A thread that finds it odd spins briefly, then sleeps on that word.
  *
  * If a thread dies with a latch, the threads that sleep there notice after ten seconds. They count
- * wake-ups, not time, so a program that was suspended and resumes takes no thread for dead. Nothing
- * can be saved then: the section is poisoned, its owner fails with STORAGE_LOST, and the database
- * must be reopened.
+ * wake-ups, not time, so a program that was suspended and resumes takes no thread for dead. The
+ * page may be half changed, so the whole phase of parallel writing (the section) is marked as
+ * poisoned: its owner fails with STORAGE_LOST, and the database must be reopened.
  */
 
 import type { PageAccess } from '../btree/changed-tree.ts'
@@ -40,12 +40,14 @@ import {
   sectionStateWord,
 } from './shared-section.ts'
 
-/** Thrown before anything is changed. */
+/** Thrown before anything is changed: a page is not in memory, and only the owner can load it. */
 export const pageMissing = { missing: true }
+/** Thrown before anything is changed: the frames reserved for new pages are used up. */
 export const reserveEmpty = { empty: true }
 /** A thread died with a latch, or failed: no thread may change anything more. */
 export const sectionLost = { lost: true }
 
+/** How often a thread spins on a latch before it sleeps. */
 const looksMax = 200
 const sleepMs = 20
 const sleepsMax = 500
@@ -92,7 +94,7 @@ export class LatchedPages implements PageAccess {
   }
 
   /** Releases all latches but the newest. */
-  letGoAbove(): void {
+  releaseAbove(): void {
     const { frames, edited } = this
     const last = frames.length - 1
     for (let i = 0; i < last; i++) this.unlatch(frames[i]!, edited[i]!)
@@ -145,8 +147,8 @@ export class LatchedPages implements PageAccess {
   }
 
   /**
-   * Tells readers, where they can see single changes, that pages will change. All pages that the
-   * change will touch are latched by now.
+   * If readers may see single changes (`shown`), tells them that pages are about to change. All
+   * pages that the change will touch are latched by now.
    */
   notifyReaders(again = false): void {
     if (!this.shown || (this.areReadersNotified && !again)) return

@@ -1,9 +1,10 @@
 /**
- * A large batch that several threads apply together. Its owner packs the changes into shared
- * memory, in portions, and opens a section. The owner and the helpers take one portion after
- * another until none is left. The owner then applies what remains (pages not in memory, no room in
- * the reserve) in the order of the batch. It waits only for helpers that are working on a portion:
- * a helper that is busy or late finds nothing left to do.
+ * Applies a large batch of changes with several threads. The thread that owns the tree packs the
+ * changes into shared memory, in portions, and opens a section (a phase of parallel writing,
+ * `tree-section.ts`). The owner and its helper threads take one portion after another until none is
+ * left. The owner then applies what they had to decline (a page was not in memory, or no frame was
+ * left for a new one) in the order of the batch. It waits only for helpers that are working on a
+ * portion: a helper that is busy or late finds nothing left to do.
  *
  * Two changes of one key are in the same portion, in order. If the keys ascend, portions are slices
  * of the batch, so threads work in different parts of the tree; otherwise a hash of the key selects
@@ -40,7 +41,7 @@ export interface WriteHelpers {
   close(): void
 }
 
-export interface Together {
+export interface ParallelResult {
   /** The remaining changes, for the owner. */
   readonly rest: readonly Change[]
   /** Changes that helpers made. */
@@ -63,13 +64,13 @@ const portionsMax = 4096
 /** A batch may reserve at most this fraction (1/8) of the cache's frames for new pages. */
 const reserveShare = 8
 /**
- * How many batches the helpers skip after one of which they could not do half: its pages are not in
- * memory.
+ * If more than half of a batch was left to the owner, its pages are probably not in memory. The
+ * next this many large batches are then applied without helpers.
  */
 const skippedBatches = 20
 
 /** Applies the large batches of one tree, with helpers where that pays. */
-export class TogetherWriter {
+export class ParallelWriter {
   private readonly pool: SharedPool
   private readonly helpers: WriteHelpers
   private readonly changesMin: number
@@ -82,18 +83,18 @@ export class TogetherWriter {
     this.changesMin = changesMin
   }
 
-  /** As `writeTogether`. */
-  write(open: OpenSection, changes: readonly Change[]): Together | undefined {
+  /** As `writeInParallel`. */
+  write(open: OpenSection, changes: readonly Change[]): ParallelResult | undefined {
     if (changes.length < this.changesMin) return undefined
     if (this.batchesToSkip > 0) {
       this.batchesToSkip--
       return undefined
     }
-    const together = writeTogether(open, this.pool, changes, this.helpers)
-    if (together === undefined) return undefined
-    this.helped += together.helped
-    if (together.rest.length > changes.length / 2) this.batchesToSkip = skippedBatches
-    return together
+    const result = writeInParallel(open, this.pool, changes, this.helpers)
+    if (result === undefined) return undefined
+    this.helped += result.helped
+    if (result.rest.length > changes.length / 2) this.batchesToSkip = skippedBatches
+    return result
   }
 
   get status(): { readonly threads: number; readonly changes: number } {
@@ -113,12 +114,12 @@ type OpenSection = (options: SectionOptions) => TreeSection | undefined
  *
  * @throws HarmonyError STORAGE_LOST: a helper died during a change.
  */
-export function writeTogether(
+export function writeInParallel(
   open: OpenSection,
   pool: SharedPool,
   changes: readonly Change[],
   helpers: WriteHelpers,
-): Together | undefined {
+): ParallelResult | undefined {
   const { frames, pageBytes } = pool
   let bytes = 0
   for (const { key, value } of changes) bytes += key.length + (value?.length ?? 0)
@@ -192,7 +193,7 @@ function parts({ memory, count, portions }: WriteOrder) {
   }
 }
 
-/** Packs the changes and returns the place of each. */
+/** Packs the changes into shared memory. `places[i]` is the position of change i there. */
 function pack(changes: readonly Change[], total: number, section: SharedSection) {
   const count = changes.length
   const portions = Math.min(portionsMax, Math.ceil(count / perPortion))

@@ -1,7 +1,8 @@
 /**
- * Reads the tree in a shared pool from any thread, while its owner changes it. The reader writes
- * only unchanged versions and the marks for the clock. So a reader that dies harms no other thread,
- * and the owner never waits for one.
+ * Optimistic reads of the B+ tree from any thread, while its owner (the thread that made the pool)
+ * changes it. A reader takes no latch: it reads, and then checks that nothing has changed. The only
+ * shared data that it changes are the clock's `used` bits and the count of reader slots. So a
+ * reader that dies harms no other thread, and the owner never waits for one.
  *
  * An operation reads optimistically and restarts on a conflict. Every frame that it reads goes into
  * its read set, with the version that the frame had before the first byte was read. At the end
@@ -95,7 +96,7 @@ export interface SharedReaderCounts {
 
 const conflict = { conflict: true }
 /** Thrown for counts that no page can hold. */
-const rubbish = sharedError(
+const impossiblePage = sharedError(
   () => new HarmonyError('CORRUPT', 'a page in memory is damaged: close the database and open it again'),
 )
 const miss = { miss: true }
@@ -220,7 +221,7 @@ export class SharedTreeReader implements View, RestOrder {
     for (let leaves = 0; leaves <= this.frames; leaves++) {
       const begun = leaves > 0
       const count = pages.count(base)
-      if (count > pages.pageBytes >> 1) throw rubbish()
+      if (count > pages.pageBytes >> 1) throw impossiblePage()
       const near = begun ? (reverse ? count : 0) : this.lowerBound(base, reverse ? to : start)
       const far = this.lowerBound(base, reverse ? start : to)
       this.row.enter(base)
@@ -369,7 +370,7 @@ export class SharedTreeReader implements View, RestOrder {
   private checkCell(cell: number): void {
     const { pages } = this
     if (!pages.isLong(cell) && pages.inlineValue(cell) - cell + pages.valueBytes(cell) > pages.pageBytes)
-      throw rubbish()
+      throw impossiblePage()
   }
 
   /** The whole key or value of a row that continues in a chain. */

@@ -1,6 +1,6 @@
 /**
- * The memory that threads share, besides the pool, while a section is open for them to write in
- * together (`storage/threads/tree-section.ts`).
+ * The layout of the memory that writing threads share besides the buffer pool. It lasts for one
+ * section: a phase in which several threads change the tree at once (`tree-section.ts`).
  *
  *   sums      two i64: keys and bytes (of keys and values) added; each writer adds its own when it
  *             leaves

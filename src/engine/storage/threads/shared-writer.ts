@@ -1,15 +1,15 @@
 /**
- * Changes the tree in a shared pool from any thread that may sleep, together with others, while its
- * owner has a section open (`storage/threads/tree-section.ts`).
+ * One thread's handle for changing the B+ tree together with other threads, during a section: a
+ * phase of parallel writing that the tree's owner opens (`tree-section.ts`). The thread must be
+ * allowed to sleep, because it may wait for latches.
  *
- *   coupled-change.ts   one change: latches from the root down, early release, no deadlock
+ *   latch-coupling.ts   one change: latches from the root down, early release, no deadlock
  *   latched-pages.ts    latches
  *   shared-section.ts   memory that writers share besides the pool
  *
- * A change is atomic. If the section is `shown`, readers in other threads
- * (`storage/threads/shared-reader.ts`) see each change as one step: all pages that it touches are
- * odd at one moment, before the first is changed. Otherwise they see no change until the owner
- * closes the section.
+ * A change is atomic. If the section is `shown`, readers in other threads (`shared-reader.ts`) see
+ * each change as one step: at one moment, before the first page changes, all pages that it touches
+ * are latched. Otherwise they see no change until the owner closes the section.
  *
  * What a writer cannot do, its owner does afterwards: `miss`, a page is not in memory (or is
  * damaged, which the owner detects and reports); `full`, the reserve has no frame left for a new
@@ -25,7 +25,7 @@ import { Pages } from '../btree/page.ts'
 import { levelsMax } from '../btree/tree-core.ts'
 import type { PageId } from '../buffer-pool/page-source.ts'
 import { poolMemory, rootWord, type SharedPool } from '../buffer-pool/pool-memory.ts'
-import { CoupledChange } from './coupled-change.ts'
+import { CoupledChange } from './latch-coupling.ts'
 import { LatchedPages, pageMissing, reserveEmpty, sectionLost } from './latched-pages.ts'
 import {
   insideWord,

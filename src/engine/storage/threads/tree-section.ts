@@ -1,13 +1,13 @@
 /**
- * A section: a period in which several threads change one tree at once
- * (`storage/threads/shared-writer.ts`). The owner opens it, passes `shared` to the others, may
- * write as one of them, and closes it; meanwhile it does nothing else with the pool.
+ * A section is a phase in which several threads change one B+ tree at once (`shared-writer.ts`).
+ * The owner, the thread that made the pool, opens it, passes `shared` to the others, may write as
+ * one of them, and closes it. Meanwhile it does nothing else with the pool.
  *
  * Work that only the owner may do happens before or after. Writers get a reserve of empty frames
  * with page numbers of their own, which are in the page table already, and nothing is evicted,
  * loaded or written back. So the table does not change, and pages in memory stay there. No section
- * can be opened while snapshots are retained (changed pages would have to be copied) or while the
- * closing epoch of a checkpoint has unwritten pages.
+ * can be opened while snapshots are retained (changed pages would have to be copied) or while a
+ * running checkpoint has unwritten pages.
  *
  * `close` waits for the writers inside and takes over their results: the root, dirty pages, dropped
  * pages, unlinked chains, counts. A writer that does not leave has died: `close` fails with
@@ -65,7 +65,7 @@ export class TreeSection {
     this.memory = sectionMemory(pool, this.shared)
   }
 
-  /** Undefined if no section is possible now, or on this host. */
+  /** Undefined if no section is possible now, or on this platform. */
   static open(core: TreeCore, options: SectionOptions): TreeSection | undefined {
     const { pool, snapshots } = core
     if (pool.shared === undefined || snapshots.any || pool.writeSome(0) > 0 || !pool.reserve(options.pages)) return

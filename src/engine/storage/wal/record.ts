@@ -20,14 +20,14 @@
  *   type 1, entry:      group varint, index varint, term varint, kind u8, data to the end
  *   type 2, hardState:  group varint, term varint, commit varint, voted bool,
  *                       then the vote (id128) if it is true
- *   type 3, birth:      group varint, cluster id128, birth to the end
+ *   type 3, bootstrap:  group varint, cluster id128, initial configuration to the end
  *   type 4, removal:    group varint
  *
  *   type 5, encrypted:  nonce; type and payload of one of the records above, encrypted; tag
  *
- * An encrypted store has only records of type 5, with bytes 8…24 bound to what is encrypted. Length
- * and place are open, and the checksum covers what is stored, so the end of the log and damage are
- * found in the same way.
+ * An encrypted store has only records of type 5, which authenticate bytes 8…24 as associated data.
+ * Length and offset are not encrypted, and the checksum covers what is stored, so the end of the
+ * log and damage are found in the same way.
  *
  * A record names its own offset, so neither bytes left over from elsewhere nor a copy of a record
  * inside a value can pass for one. Zeros cannot either: a length of 0 is too short. A record whose
@@ -170,7 +170,7 @@ export function sealRecords(bytes: Uint8Array, durable: Lsn, cipher?: Cipher): v
   }
 }
 
-/** Does the header at bytes[at] name the offset `place`? Its first 16 bytes must be there. */
+/** Whether the header at bytes[at] gives `place` as its LSN. Its first 16 bytes must be there. */
 export function claimsPlace(bytes: Uint8Array, at: number, place: number): boolean {
   return getU32(bytes, at + 8) === place % two32 && getU32(bytes, at + 12) === Math.floor(place / two32)
 }

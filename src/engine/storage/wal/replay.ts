@@ -1,18 +1,25 @@
 /**
- * Reads a write-ahead log, from its start or from the offset in a checkpoint, and decides where it
- * ends.
+ * Recovery of the write-ahead log (`wal.ts`): reads its records, from the start or from the offset
+ * in a checkpoint, and decides where the log ends.
  *
- * A crash may leave any part of what was not synced: the log then ends at the first invalid record,
- * and the rest is a torn tail that was never acknowledged. Damage to durable bytes looks the same
- * at that place. It is recognised by proof elsewhere:
- * - a valid record further on whose durable LSN lies past the bad place: when it was written, the
- *   bad place had been synced;
- * - the caller's mark (from the superblock) lies past it.
- * With proof the answer is CORRUPT and nothing is changed. Without it the rest may be cut.
+ * A crash may leave any part of what was not synced. The log then ends at the first invalid record,
+ * and the rest is a torn tail that was never acknowledged, and may be cut. But a durable record
+ * that was damaged later looks the same, and cutting there would lose acknowledged commits. So
+ * replay looks for proof that the invalid record had been synced:
+ * - a valid record further on whose durable LSN (the synced length of the log when that record was
+ *   written) lies past the invalid one;
+ * - the caller's `durableMark`, from the superblock, lies past it.
+ * With proof the answer is CORRUPT, and nothing is changed. For example, with B invalid:
+ *
+ *   A | B | C (durable LSN: end of A)    B and C were unsynced together: the log ends after A
+ *   A | B | C (durable LSN: end of B)    B had been synced: CORRUPT
+ *
+ * Steps: `head` checks the file's head; `records` visits records up to the first invalid one;
+ * `tail` searches the rest for proof; `finished` has reported the result.
  *
  * The search goes byte by byte, so it trusts no length field. It computes the checksum only of
  * candidates that name their own offset and would be proof. Caveat: durable records that lie past
- * the mark and were the last ever written cannot be told from a torn tail; the owner is told of
+ * the mark and were the last ever written cannot be told from a torn tail. So the caller is told of
  * every cut.
  */
 import { firstNonZero } from '../../../base/bytes.ts'
@@ -51,7 +58,7 @@ export interface ReplayOptions {
 export interface Replayed {
   /** The offset after the last valid record; 0 for a log that was never begun. */
   readonly end: Lsn
-  /** From `end` through the last nonzero byte. */
+  /** The length of the torn tail: from `end` through the last nonzero byte. */
   readonly cutBytes: number
   /** Everything before this offset is proven to be on the medium; at most `end`. */
   readonly durable: Lsn
@@ -77,7 +84,7 @@ class Replay {
   private readonly done: Completion<Replayed>
   private step: 'head' | 'records' | 'tail' | 'finished' = 'head'
   private window: Window = { from: 0, bytes: new Uint8Array(0) }
-  /** For every window, where reads complete at once. */
+  /** A buffer that the log file may read each window into, to save allocations. */
   private memory = this.window.bytes
   private waiting = false
   private running = false
@@ -189,7 +196,9 @@ class Replay {
     }
   }
 
-  /** No valid record starts at `at`: was it durable? */
+  /**
+   * No valid record starts at `at`. Starts the search for proof that one had been durable there.
+   */
   private search(): void {
     if (this.options.durableMark > this.at) {
       return this.damaged(`everything before byte ${this.options.durableMark} had been durable`)
@@ -235,6 +244,7 @@ class Replay {
     this.end({ ok: true, value: { end: lsn(this.at), cutBytes: this.nonZeroEnd - this.at, durable } })
   }
 
+  /** Whether the header at `place` would prove damage at `at`, if its checksum is right. */
   private couldProve(bytes: Uint8Array, offset: number, place: number): boolean {
     if (!claimsPlace(bytes, offset, place)) return false
     const length = claimedLength(bytes, offset)

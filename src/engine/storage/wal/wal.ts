@@ -1,7 +1,27 @@
 /**
- * One peer's write-ahead log, shared by all of its groups, over a `LogFile`.
- * `storage/wal/record.ts` has the byte format, `storage/wal/replay.ts` finds the log's end after a
- * crash.
+ * The write-ahead log (WAL): one append-only file for all Raft groups of a peer.
+ *
+ * A commit must survive a power cut once it is confirmed. Writing the tree's changed pages for each
+ * commit would be slow, and a crash between two of them would break the tree. So a commit appends
+ * one record here, and waits only until the log is synced (in a cluster, on a majority of the
+ * voters). Pages change in memory, and a checkpoint writes them later. Recovery opens the last
+ * checkpoint and replays the log from there.
+ *
+ * This log is also Raft's. Its records are log entries, terms and votes, not images of pages. Only
+ * committed entries are applied to the tree, so recovery has nothing to undo. A record's log
+ * sequence number (LSN) is its byte offset in the log.
+ *
+ * A sync takes about as long for many records as for one, so commits share it (group commit):
+ *
+ *   append A, flush    A goes to the file, and sync 1 starts
+ *   append B, flush    a sync is running: B waits in memory
+ *   append C, flush    so does C
+ *   sync 1 ends        A's flush completes; B and C go to the file, and sync 2 starts
+ *   sync 2 ends        the flushes of B and C complete
+ *
+ * A crash during sync 2 keeps A, but may leave any part of B and C: a torn tail. Neither was
+ * confirmed, so replay cuts the log at the first record whose checksum fails. `replay.ts` tells
+ * that from damage, `record.ts` has the byte format, and docs/internals/storage.md the design.
  *
  * Rules
  * WAL1  `flush` completes without an error once everything appended before the call is durable.
@@ -10,16 +30,17 @@
  *       the log file in one piece, with the next sync or `write`. A record on disk whose durable
  *       LSN is x proves that all bytes before x were synced. Where a sync blocks the thread, it
  *       starts only after the events that are ready have been handled.
- * WAL3  After a failed sync the log is dead: every flush and read completes with that error, and
- *       appends are dropped. The owner treats it as its own crash. Nothing is retried.
+ * WAL3  A failed sync is final: every flush and read completes with that error, and appends are
+ *       dropped. The owner treats it as its own crash. Nothing is retried, because a second sync
+ *       can report success for bytes that the system has already discarded.
  * WAL4  Replay yields a prefix of what was appended that includes everything whose flush completed,
  *       or CORRUPT.
  * WAL5  `read` returns the record that was appended at a position, synced or not, or an error:
  *       never another record.
- * WAL6  A log that is proven to be durable to its end is opened without a write. What opening does
- *       for any other log then precedes the first sync.
+ * WAL6  A log that is proven to be durable to its end is opened without a write. The rewrite and
+ *       sync with which any other log is opened are put off until just before its first sync.
  * WAL7  `write` completes without an error once everything appended before the call survives the
- *       end of the process. It syncs only if the log file needs that (LOG12).
+ *       end of the process. It syncs only if the log file needs that (LOG12 in `platform.ts`).
  *
  * The owner limits what is buffered here: it checks `bufferedBytes` before it accepts more work.
  */
@@ -80,9 +101,10 @@ export interface WalCounters {
   readonly bytes: number
 }
 
+/** A `flush` or `close` that waits until the log is durable up to the offset `through`. */
 interface Waiter {
   readonly through: number
-  /** Set for refused calls, which only wait for their turn. */
+  /** Set for a call after `close`. It fails with this error, but in its turn (WAL1). */
   readonly refusal: HarmonyError | undefined
   readonly done: Done
 }
@@ -96,21 +118,22 @@ export class Wal {
   private durable: number
   /** The end of the last record that is not optional. */
   private needed = 0
-  /** WAL6: the part of opening that has not been done yet. */
-  private settle: ((done: Done) => void) | undefined
+  /** The rewrite and sync that `open` has put off (WAL6). Undefined once they are done. */
+  private finishOpening: ((done: Done) => void) | undefined
   private readonly waiters: Waiter[] = []
   private syncing = false
   /** The next sync waits until the events that are ready have been handled. */
   private gathering = false
-  /** The front was dropped, and no sync has started since. */
+  /** `dropFront` needs a sync to free its space, and none has started since. */
   private dropping = false
   private pumping = false
   private closing = false
-  private death: HarmonyError | undefined
+  /** The error of the sync that failed (WAL3). */
+  private failure: HarmonyError | undefined
   private readonly counts = { records: 0, syncs: 0, bytes: 0 }
 
-  private constructor(log: LogFile, cipher: Cipher | undefined, settle: Wal['settle']) {
-    this.settle = settle
+  private constructor(log: LogFile, cipher: Cipher | undefined, finishOpening: Wal['finishOpening']) {
+    this.finishOpening = finishOpening
     this.log = log
     this.cipher = cipher
     this.handed = log.end
@@ -130,10 +153,12 @@ export class Wal {
       const { end, cutBytes, durable } = replayed.value
       if (end < log.end) log.truncate(end)
       if (end === 0) log.append(encodeHead())
-      const settle = settlerOf(log, durable, beforeSync)
+      const finishOpening = lastStepOfOpening(log, durable, beforeSync)
       const opened = (wal: Wal): void => done({ ok: true, value: { wal, cutBytes, cutFrom: end } })
-      if (end > 0 && durable === end && cutBytes === 0) return opened(new Wal(log, cipher, settle))
-      settle(error => (error === undefined ? opened(new Wal(log, cipher, undefined)) : done({ ok: false, error })))
+      if (end > 0 && durable === end && cutBytes === 0) return opened(new Wal(log, cipher, finishOpening))
+      finishOpening(error =>
+        error === undefined ? opened(new Wal(log, cipher, undefined)) : done({ ok: false, error }),
+      )
     })
   }
 
@@ -168,7 +193,7 @@ export class Wal {
    */
   append(record: WalRecord, isOptional = false): Position {
     const at = this.endLsn
-    if (this.death !== undefined || this.closing) return { lsn: at, bytes: recordHeaderBytes }
+    if (this.failure !== undefined || this.closing) return { lsn: at, bytes: recordHeaderBytes }
     const bytes = encodeRecord(this.pending, record, at, this.cipher !== undefined)
     this.counts.records++
     this.counts.bytes += bytes
@@ -189,7 +214,7 @@ export class Wal {
    * space is free.
    */
   dropFront(at: Lsn): void {
-    if (this.death !== undefined || this.closing) return
+    if (this.failure !== undefined || this.closing) return
     assert(at <= this.durable, `dropped to ${at}, durable to ${this.durable}`)
     this.log.dropFront(at)
     this.dropping = true
@@ -202,10 +227,13 @@ export class Wal {
     this.pump()
   }
 
-  /** WAL7 */
+  /**
+   * Like `flush`, but the records need only survive a crash of the process, not a power cut (WAL7).
+   */
   write(done: Done): void {
     const { log } = this
-    if (this.settle !== undefined || this.death !== undefined || this.closing || !log.isWritten) return this.flush(done)
+    if (this.finishOpening !== undefined || this.failure !== undefined || this.closing || !log.isWritten)
+      return this.flush(done)
     this.handOver()
     if (log.isWritten) done(undefined)
     else this.flush(done)
@@ -216,7 +244,7 @@ export class Wal {
    * order.
    */
   read(position: Position, done: Completion<WalRecord>): void {
-    if (this.death !== undefined) return done({ ok: false, error: this.death })
+    if (this.failure !== undefined) return done({ ok: false, error: this.failure })
     if (this.closing) return done({ ok: false, error: closed() })
     const { lsn: at, bytes } = position
     if (at < this.log.start || bytes < recordHeaderBytes || at + bytes > this.endLsn) return done(unreadable(at))
@@ -242,7 +270,7 @@ export class Wal {
     assert(first !== undefined && last !== undefined, 'one record at least')
     const end = last.lsn + last.bytes
     const length = end - first.lsn
-    const dead = this.death !== undefined || this.closing
+    const dead = this.failure !== undefined || this.closing
     if (positions.length === 1 || dead || end > this.handed || length <= 0 || first.lsn < this.log.start) {
       return this.read(first, read => done(read.ok ? { ok: true, value: [read.value] } : read))
     }
@@ -298,9 +326,9 @@ export class Wal {
       if (first === undefined) return
       const { through, refusal, done } = first
       const waits = through > this.durable || (this.closing && this.dropping)
-      if (refusal === undefined && this.death === undefined && waits) return
+      if (refusal === undefined && this.failure === undefined && waits) return
       this.waiters.shift()
-      done(refusal ?? this.death)
+      done(refusal ?? this.failure)
     }
   }
 
@@ -321,9 +349,9 @@ export class Wal {
   }
 
   private startSync(): void {
-    const { settle } = this
+    const { finishOpening } = this
     this.syncing = true
-    if (settle !== undefined) return settle(error => this.synced(this.durable, error))
+    if (finishOpening !== undefined) return finishOpening(error => this.synced(this.durable, error))
     this.handOver()
     const through = this.handed
     this.dropping = false
@@ -331,6 +359,7 @@ export class Wal {
     this.log.sync(error => this.synced(through, error))
   }
 
+  /** Seals the buffered records and appends them to the log file, without a sync. */
   private handOver(): void {
     if (this.pending.length === 0) return
     const batch = this.log.copies ? this.pending.peek() : this.pending.finish()
@@ -342,11 +371,11 @@ export class Wal {
   }
 
   private synced(through: number, error: HarmonyError | undefined): void {
-    this.settle = undefined
+    this.finishOpening = undefined
     this.syncing = false
     if (error === undefined) this.durable = through
     else {
-      this.death ??= error
+      this.failure ??= error
       this.dropping = false
       this.pending.reset()
     }
@@ -354,8 +383,11 @@ export class Wal {
   }
 }
 
-/** Not a closure of `open`, which would keep the visitor's memory while the log is only read. */
-const settlerOf =
+/**
+ * The last step of opening: rewrites what is not proven to be durable, and syncs. A closure inside
+ * `open` would keep the visitor's memory alive for as long as this step is put off.
+ */
+const lastStepOfOpening =
   (log: LogFile, durable: Lsn, beforeSync: (done: Done) => void) =>
   (done: Done): void =>
     beforeSync(error => {

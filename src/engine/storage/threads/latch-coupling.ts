@@ -1,7 +1,10 @@
 /**
- * One change of a tree that several threads change at once. `storage/btree/change.ts` decides what
- * happens to the pages; this class decides how they are latched: by latch coupling, which latches a
- * child before it releases the parent. Latches are exclusive.
+ * Latch coupling (or "crabbing"): how several threads change one B+ tree at once.
+ *
+ * One lock for the whole tree would let only one thread work. With a latch (a short exclusive lock)
+ * on each page, threads in different leaves do not meet. But between leaving a parent and reaching
+ * its child, a thread could be overtaken by a split that moves its key elsewhere. So it latches the
+ * child before it releases the parent.
  *
  * 1. The optimistic descent keeps only the leaf. Nine of ten changes need no more.
  * 2. A change that turns out to need the parent (a split, a neighbour) has changed nothing yet. It
@@ -9,6 +12,15 @@
  *    last safe one on. A branch is safe if its parent is not affected, whatever happens to its
  *    child: it has room for any separator, or stays full enough without one. A deletion also
  *    latches, on the way down, the neighbour that an unsafe branch may borrow from or merge with.
+ *
+ * The latches that an insertion into a full leaf L holds, on the path root R, branch B, leaf L:
+ *
+ *   optimistic    R  >  R B  >  B  >  B L  >  L     L must split, and B is released: start again
+ *   pessimistic   R  >  R B  >  B  >  B L           B is safe, so R is released; L splits under B
+ *
+ * `btree/change.ts` decides what happens to the pages, this class which of them are latched, and
+ * `latched-pages.ts` has the latches. Readers take none (`shared-reader.ts`). See also
+ * docs/internals/threads.md.
  *
  * Why there is no deadlock
  * - Latches are taken from the root down, and a branch's only by a thread that holds its parent's.
@@ -32,12 +44,14 @@ import { kindLeaf } from '../btree/page.ts'
 import { levelsMax } from '../btree/tree-core.ts'
 import type { LatchedPages } from './latched-pages.ts'
 
-const tooNarrow = { narrow: true }
-const letGo = -1
+/** Thrown when the optimistic descent has released a latch that the change needs. */
+const needsAncestor = { needsAncestor: true }
+/** In `frames`: the latch of this level has been released. */
+const released = -1
 
 export class CoupledChange extends TreeChange {
   private readonly latched: LatchedPages
-  private careful = false
+  private isPessimistic = false
 
   constructor(tree: ChangedTree, latched: LatchedPages) {
     super(tree, latched)
@@ -45,13 +59,13 @@ export class CoupledChange extends TreeChange {
   }
 
   override run(key: Uint8Array, value: Uint8Array | undefined): number {
-    this.careful = false
+    this.isPessimistic = false
     try {
       return super.run(key, value)
     } catch (error) {
-      if (error !== tooNarrow) throw error
+      if (error !== needsAncestor) throw error
     }
-    this.careful = true
+    this.isPessimistic = true
     return super.run(key, value)
   }
 
@@ -71,9 +85,9 @@ export class CoupledChange extends TreeChange {
       const base = frame * pages.pageBytes
       const isLeaf = pages.kind(base) === kindLeaf
       if (level > 0) {
-        if (!this.careful || (!isLeaf && this.isSafe(base, removes))) {
-          latched.letGoAbove()
-          for (let above = 0; above < level; above++) frames[above] = letGo
+        if (!this.isPessimistic || (!isLeaf && this.isSafe(base, removes))) {
+          latched.releaseAbove()
+          for (let above = 0; above < level; above++) frames[above] = released
         } else if (!isLeaf && removes) this.neighboursOf(level)
       }
       if (isLeaf) return
@@ -86,7 +100,7 @@ export class CoupledChange extends TreeChange {
   }
 
   protected override reach(level: number): void {
-    if (level >= 0 && this.frames[level] === letGo) throw tooNarrow
+    if (level >= 0 && this.frames[level] === released) throw needsAncestor
   }
 
   /** A branch is safe if its parent is not affected, whatever happens to its child. */

@@ -1,22 +1,34 @@
 /**
- * Bloom filters of leaves that are not in memory (Bloom 1970; two hashes derive all others, Kirsch
- * and Mitzenmacher 2006). They answer many lookups of absent keys without reading the leaf.
+ * Bloom filters: they answer most lookups of absent keys without reading a leaf from disk.
  *
- * A leaf's filter is made when the leaf is evicted from the cache, and dropped before the leaf
- * changes, so it always matches the file. Filters are not stored: after a start, a leaf gets one
- * when it has been in memory.
+ * A search for an absent key still descends to a leaf, and may have to load it only to find
+ * nothing. A Bloom filter (Bloom 1970) summarises the leaf's keys in a few bits, which stay in
+ * memory. Adding a key sets the bits that its hashes select. If one of a key's bits is clear, the
+ * key was never added. With 8 bits and 2 hashes:
  *
- * Only lookups of absent keys gain by a filter. Without any for a while, no more filters are made,
- * because making one takes nearly as long as decompressing the leaf.
+ *   bit                0 1 2 3 4 5 6 7
+ *   add "ant" (1, 4)   . x . . x . . .
+ *   add "bee" (4, 6)   . x . . x . x .
+ *   get "cat" (2, 6)   bit 2 is clear: absent, without a read
+ *   get "dog" (1, 6)   both are set: the leaf is read in vain, a false positive
  *
- * All filters have the same size, a 64th of a page: about ten bits for each key of 100 bytes. Their
- * memory is bounded; when it is full, filters that have not been used for a while are evicted
- * (clock).
+ * Here each filter is a 64th of a page, and a key sets 6 bits, all derived from two hashes (Kirsch
+ * and Mitzenmacher 2006). A leaf of 8 KiB with 100 keys has 1,024 bits, and about 1 % of absent
+ * keys pass them.
+ *
+ * A Bloom filter cannot forget a key. So a leaf's filter is made when the leaf is evicted from the
+ * cache (`tree-core.ts`), and dropped before the leaf changes. Filters are not stored: after a
+ * start, a leaf gets one when it has been in memory.
+ *
+ * Making a filter takes nearly as long as decompressing the leaf. So none are made while no lookup
+ * has asked for an absent key for a while. Their memory is bounded; when it is full, the clock
+ * algorithm evicts a filter that has not been used lately.
  */
 import type { PageId } from '../buffer-pool/page-source.ts'
 import { PageTable } from '../buffer-pool/page-table.ts'
 
 const hashes = 6
+/** No more filters are made after this many without a lookup of an absent key. */
 const unaskedMax = 4096
 const slotsAtFirst = 64
 
@@ -39,6 +51,7 @@ export class LeafFilters {
   // The memory grows with the filters: while all pages fit in the cache, there is none.
   private bits = new Uint8Array(0)
   private pages = new Uint32Array(0)
+  /** The clock's reference bits: 1 if the slot's filter was used since the hand last passed. */
   private asked = new Uint8Array(0)
   /** Slots that are empty again. */
   private readonly free: number[] = []

@@ -1,23 +1,53 @@
 /**
- * The history of a store: versions that commits have displaced, in runs beside the tree.
+ * Multi-version concurrency control (MVCC): how old versions are kept, read and collected.
  *
- *   superseded.ts     the newest ones, in memory
- *   run-builder.ts   sorted rows become a run
- *   run-merge.ts     neighbouring runs become one
- *   run.ts           what the file says of a run
- *   past-rows.ts     reading
+ * A reader wants one consistent state while commits go on, and must not block them. The B+ tree
+ * holds only the newest version of each key, with the timestamp of the commit that wrote it. If the
+ * database keeps a history, a commit that replaces or deletes a value moves the old one here, under
+ * (key, end), where `end` is the timestamp of that commit. Such a superseded version is visible at
+ * time t if began ≤ t < end. After these four commits:
+ *
+ *   10: put k=a    20: put k=b    30: delete k    40: put k=c
+ *
+ *   tree      k            c, began 40
+ *   history   (k, end 30)  b, began 20    in run 2, which has the ends in (20, 30]
+ *             (k, end 20)  a, began 10    in run 1, which has the ends in (0, 20]
+ *
+ * Reading at time t (`raft-group/past.ts`, over `past-rows.ts`): take the tree's version if it
+ * began by t. Otherwise take the version with the smallest end after t, if that one began by t.
+ *
+ *   at 45   c        the tree's version is old enough
+ *   at 35   absent   c is too new, and no version ended after 35: no tombstone is needed
+ *   at 25   b        the smallest end after 25 is 30, and b began at 20
+ *   at 5    absent   the smallest end after 5 is 20, but a began only at 10
+ *
+ * Storing. Superseded versions gather in memory (`superseded.ts`). When there are enough, and
+ * before each checkpoint, they are sorted into a run: a small immutable B+ tree in the page file
+ * (`run-builder.ts`). Each run covers one interval of end times, so a read at t skips the runs
+ * that end by t.
+ *
+ * Garbage collection goes by space, not by readers. When the runs exceed their budget, `trim`
+ * deletes the oldest one whole, and the horizon, the earliest readable time, moves to its end.
+ * Without run 1 the horizon is 20: a read at 20 still finds b, and one at 15 fails with
+ * SNAPSHOT_TOO_OLD.
+ *
+ * A transaction or scan that starts from the present state needs no history. It retains a snapshot
+ * of the tree: while that exists, a page is copied before it first changes, and the copy is freed
+ * when the last snapshot that can read it is released. `btree/snapshots.ts` has an example, and
+ * docs/internals/storage.md ("Past versions") the alternatives.
  *
  * Invariants
- * - For each group, the runs lie one after the other in time, and the sink after them: a version
- *   that ended after the group's horizon is in exactly one of them.
- * - A checkpoint finds the sink empty. After a crash, the log since the checkpoint displaces the
- *   same versions again. So runs are derived data, and not replicated.
+ * - Each Raft group has its own timestamps, and so its own horizon. For each group, the runs follow
+ *   one another in time, and the versions in memory follow them: a version that ended after the
+ *   horizon is in exactly one of these places.
+ * - A checkpoint leaves no version in memory. After a crash, replaying the log since the checkpoint
+ *   supersedes the same versions again. So runs are derived data, and not replicated.
  * - A run is deleted only if no merge reads it.
  *
- * Size: `bytesMax` counts uncompressed pages. When there is more, the oldest run is deleted. A read
- * needs pages of every run in memory, so a cache allows for 16 to 102 runs, depending on its size.
- * When there are more, eight neighbours are merged, those that are smallest together, if they take
- * a quarter of `bytesMax` at most.
+ * Size: `bytesMax` counts uncompressed pages. A read may need pages of every run in memory, so a
+ * cache allows for 16 to 102 runs, depending on its size. When there are more, eight neighbours are
+ * merged (`run-merge.ts`): those that are smallest together, if they take a quarter of `bytesMax`
+ * at most. A merge drops no version.
  */
 import { assert } from '../../../base/assert.ts'
 import type { Clock, Completion } from '../../../platform.ts'
@@ -25,37 +55,39 @@ import { corrupt } from '../btree/overflow.ts'
 import type { TreeCore } from '../btree/tree-core.ts'
 import type { PageId } from '../buffer-pool/page-source.ts'
 import { PastRows } from './past-rows.ts'
-import { decodeRun, encodeRun, type GroupBounds, over, type Run, type RunContent, withSize } from './run.ts'
+import { decodeRun, encodeRun, type GroupBounds, historyEnded, type Run, type RunContent, withSize } from './run.ts'
 import { RunBuilder } from './run-builder.ts'
 import { RunMerge } from './run-merge.ts'
 import type { Superseded } from './superseded.ts'
 import type { SupersededChain, SupersededRows } from './superseded-rows.ts'
 
-/** Versions in memory become a run when they take this much, at most. */
+/** Versions in memory become a run at this size at the latest, not counting long values. */
 const rowBytesMax = 4 * 1024 * 1024
 /** Versions in memory become a run at `bytesMax / runShare` bytes, long values included. */
 const runShare = 64
 const runPagesMin = 8
-/** Rows that are added to a run at once: about a millisecond. */
+/** How many rows are added to a run in one step: about a millisecond of work. */
 const rowsAtOnce = 2048
+/** How many neighbouring runs one merge combines. */
 const mergedRuns = 8
-/** Between two steps of a merge, which nothing waits for. */
+/** The pause between two steps of a merge. A merge is never urgent, so clients go first. */
 const mergePauseMs = 1
+/** A merged run takes at most `bytesMax / mergedShare`, because it will be deleted as a whole. */
 const mergedShare = 4
-/** Each run that a read looks into takes a page in memory or two. */
+/** One run is allowed per this many frames of the cache: a read needs a page or two of each. */
 const framesForRun = 32
 const runsMin = 16
-/** The metadata of a checkpoint has room for so many. */
+/** The metadata of a checkpoint has room for this many runs. */
 const runsMax = 110
 
-/** The history of a group is complete since `from`. Its newest version in a run ended at `to`. */
+/** The group's horizon is `from`, and its newest version in a run ended at `to`. */
 interface GroupHistory {
   readonly from: number
   readonly to: number
 }
 
-/** The history of a group that began with its log. */
-const begun: GroupHistory = { from: 0, to: 0 }
+/** The history of a group that has kept every version since its first commit. */
+const sinceStart: GroupHistory = { from: 0, to: 0 }
 
 export interface HistoryDeps {
   readonly clock: Pick<Clock, 'after'>
@@ -73,29 +105,29 @@ export function readRuns(core: TreeCore, descriptions: readonly SupersededChain[
   })
 }
 
-export class HistoryRuns {
+export class VersionHistory {
   past: PastRows
   readonly superseded: Superseded
   private readonly deps: HistoryDeps
   private readonly bytesMax: number
   private core: TreeCore
   private runs: readonly Run[]
-  /** A group that began with its log is missing before its first run. */
+  /** By group number. A group whose history is `sinceStart` has no entry before its first run. */
   private readonly groups = new Map<number, GroupHistory>()
-  /** The newest run does not say from when on the history of every group is complete. */
+  /** `groups` has changed since the newest run stored it. `flush` then stores it again. */
   private isOutdated = false
-  /** A run that is being made. Its versions are still read from memory. */
+  /** The run that is being built. Until it is finished, its versions are read from memory. */
   private building: RunOfRows | undefined
   private merge: RunMerge | undefined
   private stopped = false
 
-  /** `core` passes what commits displace to `superseded`. */
+  /** The tree `core` passes the versions that commits supersede to `superseded`. */
   constructor(core: TreeCore, superseded: Superseded, stored: readonly Run[], bytesMax: number, deps: HistoryDeps) {
     this.core = core
     this.superseded = superseded
     this.runs = stored
     for (const [group, { from, to }] of stored.at(-1)?.groups ?? [])
-      if (from !== over) this.groups.set(group, { from, to })
+      if (from !== historyEnded) this.groups.set(group, { from, to })
     this.bytesMax = bytesMax
     this.deps = deps
     this.past = this.reading()
@@ -112,7 +144,7 @@ export class HistoryRuns {
     return this.runs
   }
 
-  /** All versions of this group that ended later are here. */
+  /** The earliest time at which the group can be read: all versions that ended later are here. */
   private horizonOf(group: number): number {
     return Math.max(this.groups.get(group)?.from ?? 0, this.runs[0]?.groups.get(group)?.before ?? 0)
   }
@@ -128,27 +160,27 @@ export class HistoryRuns {
   }
 
   /**
-   * The group has a state with this timestamp. If its history is not known to go back further, it
-   * begins here.
+   * The group's state was restored, and has the timestamp `at`. Unless its history is known to go
+   * back further, `at` becomes its horizon.
    */
   beginsAfter(group: number, at: number): void {
     const known = this.groups.get(group)
-    if (known !== undefined && known.from !== over) return
+    if (known !== undefined && known.from !== historyEnded) return
     // Versions of a state that was replaced may still be in memory, and become part of a run.
     this.groups.set(group, { from: at, to: Math.min(at, known?.to ?? at) })
     this.isOutdated = true
   }
 
-  /** The state of the group was replaced, or the group is gone. */
+  /** Ends the group's history, because its state was replaced or the group was removed. */
   forget(group: number): void {
     const isInMemory = this.inMemory().some(({ lastEnds }) => lastEnds.has(group))
-    const known = this.groups.get(group) ?? (isInMemory ? begun : undefined)
+    const known = this.groups.get(group) ?? (isInMemory ? sinceStart : undefined)
     if (known === undefined) return
-    this.groups.set(group, { ...known, from: over })
+    this.groups.set(group, { ...known, from: historyEnded })
     this.isOutdated = true
   }
 
-  /** A batch of changes is complete. */
+  /** Call it after each batch of changes. Starts a run if enough versions are in memory. */
   changed(): void {
     const { rowBytes, bytes } = this.superseded.rows
     if (rowBytes < rowBytesMax && bytes < this.runBytesMax) return
@@ -167,6 +199,7 @@ export class HistoryRuns {
     if (this.isOutdated) this.updateNewest()
   }
 
+  /** Rewrites the description of the newest run, from which a restart learns the horizons. */
   private updateNewest(): void {
     this.isOutdated = false
     const newest = this.runs.at(-1)
@@ -178,13 +211,14 @@ export class HistoryRuns {
     for (const [group, { from, to }] of this.groups) {
       const { before } = groups.get(group) ?? { before: to }
       groups.set(group, { from, before, to })
-      if (from === over) this.groups.delete(group)
+      if (from === historyEnded) this.groups.delete(group)
     }
     const run = this.withDescription({ ...content, groups }, new RunBuilder(core.source))
     core.unlink(description.first, description.total)
     this.runs = [...this.runs.slice(0, -1), run]
   }
 
+  /** Returns to the event loop between slices, so that commits continue meanwhile. */
   private buildInSlices(building: RunOfRows): void {
     this.deps.clock.after(0, () => {
       if (building !== this.building) return
@@ -208,20 +242,20 @@ export class HistoryRuns {
     this.mergeSome()
   }
 
-  /** What a run with these rows, the newest one, has of each group. */
+  /** The interval of end times that a new run of these rows covers, for each group. */
   private boundsOf({ lastEnds }: SupersededRows): Map<number, GroupBounds> {
     const bounds = new Map<number, GroupBounds>()
     for (const group of new Set([...this.groups.keys(), ...lastEnds.keys()])) {
-      const { from, to: before } = this.groups.get(group) ?? begun
+      const { from, to: before } = this.groups.get(group) ?? sinceStart
       const to = Math.max(before, lastEnds.get(group) ?? 0)
       bounds.set(group, { from, before, to })
-      if (from === over && !this.superseded.rows.lastEnds.has(group)) this.groups.delete(group)
+      if (from === historyEnded && !this.superseded.rows.lastEnds.has(group)) this.groups.delete(group)
       else this.groups.set(group, { from, to })
     }
     return bounds
   }
 
-  /** For the metadata of a checkpoint. Undefined: there are no runs. */
+  /** Where the runs' descriptions are, for the metadata of a checkpoint. Undefined: no runs. */
   meta(): readonly SupersededChain[] | undefined {
     assert(
       this.inMemory().every(rows => rows.isEmpty),
@@ -230,12 +264,17 @@ export class HistoryRuns {
     return this.runs.length === 0 ? undefined : this.runs.map(({ description }) => description)
   }
 
-  /** Pages that belong to no run yet. */
+  /**
+   * Pages that a running merge has written. A checkpoint leaves them out, so a crash frees them.
+   */
   get unfinished(): readonly PageId[] {
     return this.merge?.builder.made ?? []
   }
 
-  /** The state is emptied, and its pages are freed with the next batch of changes. */
+  /**
+   * Deletes the whole history, because the state of group 0 is about to be replaced. Overflow
+   * chains are freed with the next batch of changes.
+   */
   drop(): void {
     const { core, building } = this
     this.cancelMerge()
@@ -243,13 +282,13 @@ export class HistoryRuns {
     for (const rows of [...this.inMemory()])
       for (const { first, total } of [...rows.keptChains, ...rows.takeUnused()]) core.unlink(first, total)
     for (const run of this.runs) freeRun(core, run)
-    // Other groups keep their state, and lose the versions that were displaced until now.
+    // Other groups keep their state but lose their old versions, so their horizons move up.
     const ends = this.inMemory().map(({ lastEnds }) => lastEnds)
     // A new group is not in `groups` before its first run.
     for (const group of new Set([...this.groups.keys(), ...ends.flatMap(lastEnds => [...lastEnds.keys()])])) {
-      const { from, to } = this.groups.get(group) ?? begun
+      const { from, to } = this.groups.get(group) ?? sinceStart
       const newest = Math.max(to, ...ends.map(lastEnds => lastEnds.get(group) ?? 0))
-      if (group === 0 || from === over) this.groups.delete(group)
+      if (group === 0 || from === historyEnded) this.groups.delete(group)
       else this.groups.set(group, { from: Math.max(from, newest), to: newest })
     }
     this.superseded.seal()
@@ -257,7 +296,7 @@ export class HistoryRuns {
     this.runs = []
   }
 
-  /** All pages were freed. */
+  /** Starts an empty history over a new tree. The caller has freed all pages of the store. */
   reset(core: TreeCore): void {
     this.core = core
     this.superseded.seal()
@@ -299,8 +338,9 @@ export class HistoryRuns {
     return withSize(content, description, this.core.pages.pageBytes)
   }
 
-  /** Deletes the oldest runs while there is too much. */
+  /** Garbage collection: deletes the oldest runs while they are too large or too many. */
   private trim(): void {
+    // Leaves room in the budget for two runs' worth of versions in memory.
     const most = this.bytesMax - 2 * this.runBytesMax
     while (this.runs.length > runsMax || (this.runs.length > 0 && this.runBytes > most)) {
       const [oldest, ...others] = this.runs as [Run, ...Run[]]
@@ -319,6 +359,7 @@ export class HistoryRuns {
     this.merge = undefined
   }
 
+  /** Starts a merge in the background if there are more runs than the cache allows for. */
   private mergeSome(): void {
     if (this.merge !== undefined || this.stopped) return
     const runsWanted = Math.min(runsMax - mergedRuns, Math.max(runsMin, this.core.pool.frames / framesForRun))
@@ -342,7 +383,7 @@ export class HistoryRuns {
         () => merge !== this.merge || merge.step(),
         stepped => {
           if (merge !== this.merge) return
-          // A damaged run stays as it is, and nothing else is merged: reads of it report the
+          // A damaged run stays as it is, and the merge is given up. Reads of that run report the
           // damage.
           if (!stepped.ok) return this.cancelMerge()
           if (!stepped.value) return this.continueMerge(merge)
@@ -353,6 +394,7 @@ export class HistoryRuns {
     })
   }
 
+  /** Replaces the inputs of a finished merge by its result. */
   private merged({ inputs, builder }: RunMerge): void {
     const groups = new Map<number, GroupBounds>()
     for (const input of inputs)
@@ -362,18 +404,21 @@ export class HistoryRuns {
     this.merge = undefined
     const at = this.runs.indexOf(inputs[0]!)
     this.runs = [...this.runs.slice(0, at), run, ...this.runs.slice(at + inputs.length)]
-    // The new run has their chains.
+    // Their long values now belong to the new run, and must not be freed.
     for (const input of inputs) freeRun(this.core, { ...input, chains: [] })
   }
 }
 
-/** Chains are freed with the next batch of changes. */
+/** Frees the run's pages. Its overflow chains follow with the next batch of changes. */
 export function freeRun(core: TreeCore, { pages, chains, description }: Run): void {
   for (const page of pages) core.freePage(page)
   for (const { first, total } of [...chains, description]) core.unlink(first, total)
 }
 
-/** Undefined: together they would be too large to be deleted at once. */
+/**
+ * The `mergedRuns` consecutive runs that are smallest together. Undefined if even those take more
+ * than `bytesMax`.
+ */
 function smallestNeighbours(runs: readonly Run[], bytesMax: number): readonly Run[] | undefined {
   let found: readonly Run[] | undefined
   let least = bytesMax
@@ -388,7 +433,7 @@ function smallestNeighbours(runs: readonly Run[], bytesMax: number): readonly Ru
   return found
 }
 
-/** Rows in memory that become a run, some at a time. */
+/** Feeds sorted rows from memory to a `RunBuilder`, a slice at a time. */
 class RunOfRows {
   readonly rows: SupersededRows
   readonly builder: RunBuilder
@@ -400,7 +445,7 @@ class RunOfRows {
     this.builder = new RunBuilder(core.source)
   }
 
-  /** Returns true once all are in the run. */
+  /** Adds up to `most` more rows. Returns true once all are in the run. */
   add(most: number): boolean {
     const { rows, builder } = this
     const order = this.order ?? rows.inOrder()

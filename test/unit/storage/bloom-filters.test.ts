@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from 'vitest'
 import { seededRandom } from '../../../src/base/random.ts'
-import { emptyHash, finishHash, hashBytes, LeafFilters } from '../../../src/engine/storage/btree/leaf-filters.ts'
+import { emptyHash, finishHash, hashBytes, LeafFilters } from '../../../src/engine/storage/btree/bloom-filters.ts'
 import { BTree } from '../../../src/engine/storage/btree.ts'
 import type { PageId } from '../../../src/engine/storage/buffer-pool/page-source.ts'
 import { poolOf } from './btree-kit.ts'
