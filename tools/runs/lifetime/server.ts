@@ -38,6 +38,8 @@ export class Server {
   readonly deviations = new Map<HostMachine, Deviation>()
   /** The operator has given the hosts a reason to be fenced. Any other fence is a fault. */
   expectsFence = false
+  /** The bucket has moved, and the operator has not seen it saved since. */
+  hasNewBucket = false
   private rulesVersion = 1
   private readonly context: Context
   private readonly random: SeededRandom
@@ -170,7 +172,7 @@ export class Server {
       await this.insist(host => host.takeOverBackup())
     }
     const isSaved = await context.until(() => this.isSaved, limitMs)
-    if (isSaved) this.expectsFence = false
+    if (isSaved) this.expectsFence = this.hasNewBucket = false
     return isSaved
   }
 

@@ -95,8 +95,8 @@ export const hostEvents = {
   }),
   'second-host': task('a second host restores from the bucket, and writes', async scene => {
     const { context, server, forMs } = scene
-    // In the first moments of a run, the bucket does not have the room yet.
-    if (context.nowMs < 5000) await server.untilSaved(120_000)
+    // In the first moments of a run, and right after a move, the bucket may not be whole.
+    if (context.nowMs < 5000 || server.hasNewBucket) await server.untilSaved(120_000)
     expectFence(scene)
     // Right after a change of the key, the backup still needs the former one.
     const options = { keys: server.keys }
@@ -137,6 +137,7 @@ export const hostEvents = {
     await context.sleep(forMs)
     context.tell('the hosts get the new endpoint')
     server.bucket = copy
+    server.hasNewBucket = true
     await server.restartAll()
   }),
 } satisfies Events
