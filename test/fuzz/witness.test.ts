@@ -1,4 +1,4 @@
-/** The decoders of a witness and its devices are total, and bound what they allocate. */
+/** The decoders of a witness and its devices never throw, and bound what they allocate. */
 import { expect, it } from 'vitest'
 import { randomBytes, seededRandom } from '../../src/base/random.ts'
 import { defaultLimits } from '../../src/engine/cluster/peer-types.ts'

@@ -56,5 +56,5 @@ export const answers: readonly Answer[] = [
     (code): Answer => ({ type: 'refused', code, message: code }),
   ),
   ...[movedMessage, removedMessage].map((message): Answer => ({ type: 'refused', code: 'FORBIDDEN', message })),
-  { type: 'lockout', sealedBy: device, removed: [log] },
+  { type: 'revocation', sealedBy: device, removed: [log] },
 ]

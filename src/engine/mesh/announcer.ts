@@ -3,8 +3,9 @@
  * It announces itself when a rendezvous opens, again after a few moments, because signals get lost
  * and peers arrive at the same time, and then at regular intervals.
  *
- * At a sparing rendezvous, a peer with a link says only its first word, and otherwise listens. It
- * answers newcomers there. It says one more word when it loses a link without a goodbye.
+ * A *sparing* rendezvous, such as a Nostr relay, belongs to strangers, and gets as little traffic
+ * as possible. A peer that has a link announces itself there once, and then only answers others. It
+ * announces itself again when it loses its last link, or any link without a goodbye.
  */
 
 import { Budget } from '../../base/budget.ts'
@@ -17,7 +18,7 @@ import type { Lookout } from './types.ts'
 
 const firstDelaysMs = [250, 1000, 3000] as const
 const sparingFirstDelaysMs = [1000, 3000, 10_000] as const
-/** With its random part still less than the minute after which a silent peer stops counting. */
+/** Even with jitter, this is less than the minute after which others forget a silent peer. */
 const seldomEveryMs = 45_000
 /** TCP, TLS and the upgrade, with round trips of two seconds. */
 const openingMsMax = 7000
@@ -53,6 +54,7 @@ interface RendezvousState {
   past: 'none' | 'failed' | 'opened'
   /** The server has refused this peer for a full room, and has not accepted it since. */
   isFull: boolean
+  /** Announcements since it opened, or since the series was restarted. */
   said: number
   nextMs: number
   readonly budget: Budget
@@ -66,7 +68,10 @@ export class Announcer {
   private readonly linked = new Set<PeerId>()
   private readonly startedMs: number
   private closed = false
-  /** A room has several places on one server, which open and end together. */
+  /**
+   * The last state that was reported. A room uses several rendezvous on one server, which open and
+   * close together, and are reported once.
+   */
   private reportedState = ''
 
   constructor(options: AnnouncerOptions) {
@@ -75,9 +80,9 @@ export class Announcer {
   }
 
   /**
-   * True if a rendezvous has been open at least once. That of a browser's tabs opens at once, so it
-   * counts only when the servers had their turn: on a slow connection, the room would be founded
-   * again.
+   * True if a rendezvous has been open at least once. The local one between a browser's tabs opens
+   * at once, so it counts only after each server has answered or failed, or after a timeout.
+   * Otherwise a peer on a slow connection would find no members, and found the room a second time.
    */
   get hasOpened(): boolean {
     const opened = this.places.filter(({ past }) => past === 'opened')
@@ -91,10 +96,10 @@ export class Announcer {
     return this.places.some(isRemote) && this.places.every(one => !isRemote(one) || (!one.open && one.past !== 'none'))
   }
 
-  /** What the servers let a peer know that looks for its room. */
+  /** Whether the servers allow a peer that finds no member to conclude that the room is empty. */
   get lookout(): Lookout {
     const servers = this.places.filter(isRemote)
-    // Strangers can fill a public place, so that says nothing about the members.
+    // Strangers can fill a public rendezvous, so that says nothing about the members.
     if (servers.some(({ host, isFull }) => isFull && host.isPublic !== true)) return 'room-full'
     return servers.length === 0 || servers.some(({ past }) => past === 'opened') ? 'clear' : 'no-server'
   }

@@ -1,7 +1,8 @@
 /**
- * One attempt to connect to one peer. Numbers the transport's outgoing introductions, and passes
- * the incoming ones to the transport in order and once each, even if signalling reordered or
- * duplicated them.
+ * One attempt to connect to one peer. To open a direct connection, the two transports exchange
+ * *introductions*, such as WebRTC's offer, answer and candidates. This class numbers the outgoing
+ * ones. It passes the incoming ones to the transport in order and once each, even if signalling
+ * reordered or duplicated them.
  */
 import type { PeerId } from '../../base/ids.ts'
 import type { Connection, ConnectionEvents, Endpoint, Introduction, Transport } from '../../platform.ts'
@@ -14,7 +15,10 @@ const aheadCharsMax = 64 * 1024
 /** How introductions travel: a rendezvous, by its number, or a neighbour that relays them. */
 export type Way = number | PeerId
 
-/** `direct`: by the host's transport, with introductions. */
+/**
+ * `direct`: by the platform's transport, with introductions. `pipe`: through a signalling server.
+ * `adopted`: over a connection that the application made.
+ */
 export type AttemptKind = 'direct' | 'pipe' | 'adopted'
 
 export interface AttemptOptions {

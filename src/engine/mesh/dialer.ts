@@ -1,11 +1,15 @@
 /**
- * Opens connections to announced peers: decides which peer dials, when, and how the introductions
- * travel. `mesh/mesh.ts` lists the rules. Signals are unauthenticated, so they can only cause a
- * bounded number of attempts.
+ * Opens connections to announced peers. Of two peers, the one with the lower id dials, and retries
+ * with a growing delay while the other stays announced. The other side only answers.
  *
- * Members with a generated secret also meet where no stranger does (`mesh/meeting.ts`). What is
- * said there goes first: a peer that was heard there is not heard elsewhere, and strangers have a
- * limit of their own for attempts.
+ * Announcements and introductions are *signals*. They travel by a *way*: a rendezvous, or a linked
+ * neighbour that relays them. Signals are unauthenticated, so they may cause only a bounded number
+ * of attempts, and never close an established link.
+ *
+ * A rendezvous is *public* if strangers can speak there in a member's name. Members with a
+ * generated secret also meet at a private one (`mesh/meeting.ts`), which has priority: public
+ * signals about a peer that was heard in private are ignored, and attempts to reach strangers have
+ * a limit of their own.
  *
  * A link starts over a pipe (`mesh/paths/pipes.ts`) if both peers and the server offer one, unless
  * the two are tabs of one browser. Otherwise, and when pipes keep failing, it starts directly.
@@ -25,7 +29,10 @@ import type { Remote, Remotes } from './remotes.ts'
 import type { MeshTiming } from './types.ts'
 
 const attemptsMax = 32
-/** Each attempt takes milliseconds, and signals can void it at once. */
+/**
+ * An attempt costs milliseconds, and a forged signal can restart it at once, so they are
+ * rate-limited.
+ */
 const attemptsBurstMax = 256
 const attemptsPerSecondMax = 32
 /** Shortest time between two answers to the announcements of one peer. */
@@ -33,7 +40,10 @@ const replyEveryMs = 100
 /** An attempt without an answer for this long starts again when its peer announces itself. */
 const patienceMs = 1000
 
-/** After this many, one direct attempt follows. Where no direct path exists, it takes long. */
+/**
+ * After this many failed pipes, one direct attempt follows. Only one, because it takes long to fail
+ * where no direct path exists.
+ */
 const pipeFailuresMax = 2
 
 const refusedFactor = 4
@@ -106,7 +116,7 @@ export class Dialer {
     return ways.length === 0 ? undefined : this.options.announcer.openPipe(ways[0]!, remote.id)
   }
 
-  /** Notes that the peer was heard. Undefined: what it says is to be ignored. */
+  /** Records that the peer was heard. Undefined if its signal is to be ignored. */
   private hear(way: Way, from: PeerId, isLeaving: boolean): Remote | undefined {
     const { remotes, announcer, clock, timing } = this.options
     const now = clock.now()
@@ -138,7 +148,10 @@ export class Dialer {
     return ways.filter(way => typeof way === 'number')
   }
 
-  /** The peer is heard among members, so what strangers may have said in its name is void. */
+  /**
+   * The peer was heard at a private rendezvous. Discards what was learned at public ones, where
+   * strangers may have spoken in its name.
+   */
   private forgetStrangers(remote: Remote): void {
     const { announcer, remotes, clock } = this.options
     const open = [...remote.heardMs.keys()].filter(way => announcer.isPublic(way))
@@ -159,7 +172,10 @@ export class Dialer {
       if (typeof way === 'number' && announcer.send(way, remote.id, signal)) return
   }
 
-  /** Anyone can send this signal in the peer's name, so the link decides. */
+  /**
+   * The peer says that it has lost the link. Anyone can forge that signal, so the link is pinged,
+   * and this side dials again only if no answer comes.
+   */
   private doubt(remote: Remote): void {
     const { link, doubtedUntilMs } = remote
     if (link === undefined || isStale(remote) || doubtedUntilMs < Number.POSITIVE_INFINITY) return
@@ -193,7 +209,8 @@ export class Dialer {
     if (ways.length + piped.length === 0 || !this.mayBegin(remote)) return
     this.release(remote, 'a new attempt')
     const way = piped[remote.failures % piped.length]
-    // Between attempts over pipes, the direct ones still take their ways in turn.
+    // Only every third attempt is direct where pipes are offered. Count just those, so that they
+    // rotate through all ways.
     const turn = offered.length > 0 ? Math.floor(remote.failures / (pipeFailuresMax + 1)) : remote.failures
     const pipe = way === undefined ? undefined : announcer.openPipe(way, remote.id)
     if (pipe === undefined) return this.connect(remote, ++this.sessions, ways[turn % ways.length])
@@ -306,7 +323,8 @@ export class Dialer {
   private onIntro(remote: Remote, way: Way, signal: SignalIntroduction): void {
     if (signal.instanceFor !== undefined && signal.instanceFor !== this.options.instance) return
     const { session, number, payload } = signal
-    // A stranger may have used a high number in the name of this peer, in vain.
+    // A stranger may have sent a high session number in this peer's name. That must not lock out
+    // the real peer's lower numbers.
     const isOther = number === 0 && session !== remote.session && remote.attempt === undefined
     const isNew = session > remote.session || (isOther && remote.link === undefined)
     if (isNew && !this.dials(remote)) this.expect(remote, session)
@@ -406,7 +424,7 @@ export class Dialer {
     else remote.attempt = undefined
   }
 
-  /** Strangers cannot use up what members need. */
+  /** Members and strangers have separate limits, so that strangers cannot crowd out members. */
   private mayBegin({ isMember }: Remote): boolean {
     const { remotes, clock } = this.options
     const rivals = remotes.all().filter(remote => remote.isMember === isMember)

@@ -15,7 +15,7 @@
  *    2 proof         32 HMAC | 64 signature (`mesh/handshake.ts`)
  *    3 reject        u8 code (1 unauthorized, 2 version, 3 copy: see `mesh/mesh.ts`)
  *                    | text reason, at most 200 bytes
- *    4 advert        u8 kind | id128 cluster | u8 standing (0 newcomer, 1 member) | bool has data
+ *    4 advert        u8 kind | id128 cluster | u8 status (0 newcomer, 1 member) | bool has data
  *                    | from protocol version 2 on: bool server | id128 domain (zeros: none)
  *    5 ping          u32 number
  *    6 pong          u32 number of the ping
@@ -36,9 +36,8 @@
  * LEVEL8  Features of a link are agreed in the hellos, and need no level. Builds whose hello has no
  *       features close the link at any frame that they do not know.
  *
- * The CRC covers the format byte, so a damaged byte is
- * not taken for another version, which would keep two peers apart for a minute. (Format 1, before
- * release 0.1, left the header out of its CRC.)
+ * The CRC covers the format byte, so a damaged byte is not mistaken for another version, which
+ * would keep two peers apart for a minute.
  *
  * Decoding never throws: it accepts any bytes. The CRC detects accidental damage by a bridge or a
  * bug, and always finds up to three flipped bits. DTLS and the handshake protect against deliberate

@@ -1,14 +1,15 @@
 /**
  * Authenticates a guest and a host to each other. A guest does not know the room's secret: it knows
- * the public key that stands in its page (`guest-key.ts`).
+ * only the public *guest key*, which the app embeds in its page (`guest-key.ts`).
  *
  *   guest -> host   hello     u16 version | u16 oldest understood | 32 visitor's public key
  *                             | 32 nonce | 16 id of this run
  *   host  -> guest  hello     u16 version | u16 oldest understood | id128 peer | 32 nonce
  *                   proof     Ed25519(room's guest key, 'harmonydb host proof v1' | transcript)
- *   guest -> host   proof     Ed25519(visitor's key, 'harmonydb guest proof v1' | transcript |
- *   token) | token transcript = SHA-256('harmonydb guest transcript v1' | for the guest's hello,
- *   the host's hello and the binding: u32 length | bytes)
+ *   guest -> host   proof     Ed25519(visitor's key, 'harmonydb guest proof v1' | transcript
+ *                             | token) | token
+ *   transcript = SHA-256('harmonydb guest transcript v1' | for the guest's hello, the host's hello
+ *                and the binding: u32 length | bytes)
  *
  * U1  The guest checks the host's proof before it sends its own, so a stranger never sees a token.
  * U2  Over `wss:` the binding is the constant `tls`, because a browser does not show its TLS

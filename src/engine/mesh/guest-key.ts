@@ -1,7 +1,7 @@
 /**
  * The key pair with which members prove to guests that they belong to the room.
  *
- *   guest key   'hg1_' | base64url of an Ed25519 public key, 43 characters. It stands in web pages.
+ *   guest key   'hg1_' | base64url of an Ed25519 public key, 43 characters. Web pages embed it.
  *   its seed    HKDF-SHA256(room key, no salt, info = label)
  *
  * With a pass phrase as secret, the public half would let every visitor test guesses offline. So a

@@ -1,7 +1,13 @@
 /**
- * Authenticates two peers to each other over one endpoint, before any other message. A pure state
- * machine: it takes frames, and returns payloads to send and a verdict. Both sides run the same
- * steps. The peer with the lower id is the `initiator`, which only separates the two roles.
+ * Authenticates two peers to each other over one connection, before any other message. A pure state
+ * machine: it takes frames, and returns payloads to send and a verdict.
+ *
+ *   start ── hello received: send the proof ──> wait ── valid proof received ──> proven
+ *     └───────────── a check fails, or the other side rejects ─────────> refused
+ *
+ * Both sides run the same steps. The peer with the lower id is the `initiator`, which only makes
+ * the two proofs differ. The *binding* is a hash that is equal at both ends of an encrypted
+ * connection only if no third party stands between them.
  *
  *   both    hello    versions, id, public key, fresh nonce, hash of the room's name
  *   both    proof    MAC       = HMAC-SHA256(room key, 'harmonydb proof v1' | role | transcript)
@@ -22,8 +28,9 @@
  *       reordered all the same, the handshake only takes longer: it ignores repeated frames and
  *       early proofs, and both sides repeat theirs until the link is up.
  * HAND5  A second, different hello is refused. `proven` and `refused` are final.
- * HAND6  A build below the room's level is refused after the proofs. So it can believe that the
- *       room exists, and that it is the old side.
+ * HAND6  A build that is too old for the room's level is refused only after the proofs. The refusal
+ *       is then authentic, so that build can trust that the room exists, and that it must be
+ *       updated.
  */
 import { hmac } from '@noble/hashes/hmac.js'
 import { sha256 } from '@noble/hashes/sha2.js'

@@ -1,19 +1,23 @@
 /**
- * One link over one endpoint: the handshake, then messages and control frames, with a heartbeat of
- * its own.
+ * One link to one peer. Over an *endpoint* (an open connection with two ordered lanes), it runs the
+ * handshake, and then carries messages and control frames, with a heartbeat of its own.
  *
  *   proving ── valid proof received ──> proven ── advert received ──> linked ──> closed
  *      └──────── refused, malformed, silent, timed out, closed by either side ────────┘
  *
- * - Before `proven`, a side sends only the handshake; before `linked`, only its advert. The advert
- *   also confirms that its sender accepted the proof. So each side knows the other before the first
- *   message arrives on either lane. Bulk messages can overtake the consensus lane, and wait if they
- *   arrive in state `proven`.
- * - `onClosed` is the last event and comes once. Methods of this class never raise events: if a
- *   method finds the link unusable (overflow), the next `flush` closes it.
+ *   proving  The other side is not authenticated. This side sends only its hello and its proof.
+ *   proven   The other side's proof is valid. This side sends its *advert*, which describes it,
+ *            and also confirms that it has accepted the proof.
+ *   linked   Each side has accepted the other. Messages flow, and pings test the connection.
+ *   closed   Final. A new connection gets a new link.
+ *
+ * - Each side knows the other before the first message is delivered. Bulk messages can overtake the
+ *   advert, which is in the consensus lane, so those that arrive in `proven` wait.
+ * - `onClosed` is the last event and comes once. `send` never raises an event: if it finds the link
+ *   unusable (overflow), the next `flush` closes it.
  * - Memory is bounded against any sender: the outbox limits the queues, the inbox unfinished
  *   messages, and this class early bulk messages.
- * - `pulse.ts` says when to ping, and when the link is dead.
+ * - A link is dead once several pings have gone unanswered for some seconds (`pulse.ts`).
  */
 
 import { Budget } from '../../base/budget.ts'
@@ -104,12 +108,13 @@ export class Link {
   features = 0
   /** The highest level that the other side can read. */
   level = 0
-  /** The part of the other side's advert that its hello has told. */
+  /** The fields of the other side's advert that travel in its hello. */
   private fromHello: Pick<Advert, 'level' | 'levelMax' | 'requestedRole'> = {}
-  /** See `Mesh.bulkBytesFrom`. */
+  /** Bytes received in the bulk lane or in large messages, unfinished ones included. */
   bulkBytesReceived = 0
   private repeatedMs = Number.NEGATIVE_INFINITY
   private proof: { readonly payload: Uint8Array; readonly sentMs: number } | undefined
+  /** Why the next `flush` must close the link. */
   private doomed: string | undefined
   private advertDue = false
   /** The advert that was sent last. */
@@ -120,7 +125,7 @@ export class Link {
   private readonly pulse: Pulse
   /** The ping that must be answered to pass a challenge; undefined if there is no challenge. */
   private challenged: number | undefined
-  /** The running mesh at the other end; empty until proven. */
+  /** The random id of the other side's running mesh; empty until proven. */
   instance = ''
   /** Limits the introductions that the other side can have relayed. */
   readonly relays: Budget
@@ -272,7 +277,10 @@ export class Link {
     if (clock.now() >= this.pingDueMs) this.ping()
   }
 
-  /** Not into silence: a burst of pings would count as many that went unanswered (PULSE2). */
+  /**
+   * Samples the round trip, unless a ping is unanswered. A burst of pings would count as many
+   * unanswered ones, and could make the link look dead (PULSE2).
+   */
   measure(): void {
     if (this.isLinked && !this.pulse.isWaiting) this.ping()
   }
@@ -359,7 +367,10 @@ export class Link {
     }
   }
 
-  /** The sender's pings may wait behind these bytes, so it must hear from this side unasked. */
+  /**
+   * The sender's pings may be queued behind this large message, so it gets no pongs. This side
+   * pings instead, to show that it is alive.
+   */
   private onBulkBytes(bytes: number): void {
     this.bulkBytesReceived += bytes
     if (this.deps.clock.now() >= this.pulse.dueMs('busy')) this.ping()
@@ -398,8 +409,8 @@ export class Link {
   }
 
   /**
-   * Before the proof this violates the protocol. After it, the frames before this one were lost, so
-   * this one is dropped too.
+   * A frame has arrived before the link is up. Before the proof, that violates the protocol. After
+   * it, the advert was lost, so this frame is dropped too.
    */
   private early(frame: Frame): void {
     if (this.state === 'proving') this.end(`malformed: ${frame.type} frame before the handshake was done`)

@@ -1,13 +1,13 @@
 /**
  * The names under which members of a room meet on signalling servers.
  *
- *   the name of the room   peers of earlier builds know no other. For one release.
- *   32 hexadecimal digits  HKDF-SHA256(room key, no salt, info = label), first 16 bytes
+ *   the name of the room   public. Peers of earlier builds know no other. For one release.
+ *   32 hexadecimal digits  private: HKDF-SHA256(room key, no salt, info = label), first 16 bytes
  *
- * A server gives a place in a room to every client that knows its name. With the second name, a
- * client that knows only the first one can neither fill the room nor see its members. Pass phrases
- * have no second name: the server could test guesses with it. Pipes under the second name have a
- * pre-shared key, which is derived in the same way with another label.
+ * A server admits every client that knows a room's name. A stranger that knows only the public name
+ * can neither fill the private room nor see who is in it. Pass phrases have no private name: the
+ * server could test guesses with it. Pipes under the private name have a pre-shared key, which is
+ * derived in the same way with another label.
  */
 import { hkdf } from '@noble/hashes/hkdf.js'
 import { sha256 } from '@noble/hashes/sha2.js'
@@ -26,7 +26,7 @@ export const deriveFromRoom = (room: string, secret: string, info: Uint8Array, b
 
 const meetingName = (room: string, secret: string): string => hexEncode(deriveFromRoom(room, secret, label, 16))
 
-/** Ways to meet the members of this room on a server. The first one goes first. */
+/** The rendezvous at which the members of this room meet on a server, the preferred one first. */
 export function meetingsOn(
   server: Rendezvous,
   { room, secret }: { readonly room: string; readonly secret: string },

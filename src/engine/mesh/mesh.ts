@@ -1,26 +1,39 @@
 /**
- * The mesh finds the peers of a room, links to each, and keeps the links up. `mesh/types.ts` has
- * its contract.
+ * The mesh: an authenticated link between every two peers of a room.
  *
- * - Of two peers the one with the lower id dials, and the other waits for its introductions, so
- *   attempts never cross.
- * - A peer is announced by its own signals at a rendezvous, or by a linked peer that is linked to
- *   it. While it is announced, the dialler retries at growing, random intervals.
- * - A link starts over a pipe of the signalling server where that is offered, and moves to a direct
- *   path by itself (`mesh/paths/moving-endpoint.ts`). Otherwise it starts on a direct path.
- * - Its introductions go through a rendezvous where the peer was heard, or through a common
- *   neighbour. Each retry takes the next way, so the mesh survives the loss of the signalling
- *   server once the first link is up.
- * - A reloaded tab has the same id and another instance, so the dialler connects at once. The new
- *   link replaces the old one after its handshake, never because of a signal alone.
- * - A copied store has the same id, too. So the old link is challenged first. If it answers, two
- *   processes run with one identity: the later one is refused as a copy before any of its messages
- *   is accepted, and it stops with LOCKED. If the old link is silent for half a second, it is dead,
- *   and the new one replaces it. A copy that no peer linked to the original can reach is not
- *   detected: see `docs/internals/mesh.md`.
+ * The problem: Raft assumes that each peer can send to the others. But a browser tab has no
+ * address, cannot listen for connections, and may be reloaded at any time. And any stranger can
+ * claim to be a peer.
  *
- * Limits: 128 known peers, 32 attempts at a time, and budgets for signals per rendezvous, peer and
- * neighbour. See also `mesh/link.ts`.
+ * The idea: peers announce themselves at a *rendezvous*, such as a signalling server. Of two peers
+ * that hear each other, the one with the lower id *dials*, so attempts never cross. Once they have
+ * a connection, each proves that it knows the room's secret and holds its own key. The result is a
+ * *link*, with two ordered *lanes*: `consensus`, and `bulk` for large data.
+ *
+ *   A (lower id)          rendezvous          B
+ *   "here" ------------------> | ------------------>    announcer.ts
+ *          <------------------ | <--------------- "here"
+ *   opens a pipe ------------> | ------------------>    dialer.ts, paths/pipes.ts
+ *   hello, proof, advert <===through the pipe===>       handshake.ts, link.ts
+ *   messages <=======directly, if that works======>     paths/moving-endpoint.ts
+ *
+ * A *pipe* is an encrypted connection through the signalling server. Where none is offered, the
+ * link starts on a direct path. To open that, the two exchange *introductions* (WebRTC's offers,
+ * answers and candidates), through a rendezvous or a common neighbour.
+ *
+ * - A peer counts as announced by its own signals, or by a linked peer that is linked to it. While
+ *   it is announced, the dialler retries at growing, random intervals. Each retry takes the next
+ *   route, so the mesh survives the loss of the signalling server once the first link is up.
+ * - Each start of a mesh has a random *instance*. A reloaded tab has the same id and a new
+ *   instance, so the dialler connects at once. The new link replaces the old one after its
+ *   handshake, never because of a signal alone.
+ * - A copied store has the same id, too. So the old link is first *challenged* with a ping. If it
+ *   answers, two processes run with one identity: the later one is refused before any of its
+ *   messages is accepted, and stops with LOCKED. If the old link is silent for half a second
+ *   (longer on a slow connection), the new one replaces it.
+ *
+ * At most 128 peers are known, and signals and attempts are rate-limited. `types.ts` has the
+ * contract. docs/internals/mesh.md has the limits, and says which copies go unnoticed.
  */
 
 import { HarmonyError } from '../../base/errors.ts'
@@ -380,7 +393,7 @@ class RunningMesh implements Mesh, LinkDeps {
     remote.resolved = true
     remote.refused = false
     this.neighboursChanged = true
-    // The link may have waited for a while, in which only the former one was kept up to date.
+    // The advert may have changed while this link waited for the challenge of the former one.
     link.advertise()
     this.announcer.onLinked(link.peer)
     this.events.onLinked(link.peer, advert)
@@ -441,7 +454,7 @@ class RunningMesh implements Mesh, LinkDeps {
     challenger.link.refuseCopy()
   }
 
-  /** The former link is silent or closed, so the challenger replaces it. */
+  /** The former link has failed its challenge or has closed, so the new link replaces it. */
   private succeed(remote: Remote): void {
     const { challenger } = remote
     if (challenger === undefined || challenger.link.isClosed) {
@@ -475,7 +488,7 @@ class RunningMesh implements Mesh, LinkDeps {
       if (signal?.type === 'intro' && from !== this.self) this.dialer.onSignal(link.peer, from, signal)
       return
     }
-    // Relays once, and only in the sender's own name.
+    // An introduction is relayed over one hop only, and only in the name of the peer that sent it.
     if (from === link.peer && link.relays.take(this.clock.now())) {
       this.remotes.get(to)?.link?.introduce(from, to, json)
     }
@@ -502,7 +515,10 @@ class RunningMesh implements Mesh, LinkDeps {
     this.stopTicking = this.clock.after(delayMs, () => this.tick())
   }
 
-  /** A resting mesh sleeps until its next deadline, and now there may be an earlier one. */
+  /**
+   * Brings the next tick forward. An idle mesh sleeps until its next deadline, and there may now be
+   * an earlier one.
+   */
   private rouse(): void {
     if (!this.closed && this.tickMs > this.clock.now() + tickEveryMs) this.tickIn(tickEveryMs)
   }
@@ -510,7 +526,8 @@ class RunningMesh implements Mesh, LinkDeps {
   private tickRemote(remote: Remote): void {
     const { link, attempt, adopted } = remote
     remote.listen(tickEveryMs, way => this.announcer.isOpen(way), this.timing)
-    // This device may have another address now, with which its sockets are dead, too (PACE5).
+    // This device's address may have changed, which also kills its sockets to the servers. So they
+    // are tested (PACE5).
     if (link?.quality.isOverdue === true && !this.cut) this.announcer.probe()
     link?.tick()
     for (const one of [attempt, adopted]) if (one?.link !== link) one?.link?.tick()

@@ -1,5 +1,6 @@
 /**
- * Addresses of Nostr relays among those of signalling servers, and what members know there.
+ * Recognizes the address of a Nostr relay among those of signalling servers, and derives the secret
+ * that the members of a room share there.
  *
  *   address   'nostr+' | the relay's ws:// or wss:// address
  *   secret    HKDF-SHA256(room key, no salt, info = label), 32 bytes

@@ -109,7 +109,7 @@ export class Outbox {
   private readonly writer = new FrameWriter()
   /** `message` returned 'full' for the bulk lane, and the caller has yet to get `onDrain`. */
   private drainOwed = false
-  /** So many of the next channel messages of the bulk lane are short. */
+  /** How many of the next channel messages of the bulk lane are short. */
   private shortChunks = 0
   private readonly traffic: Traffic
   private readonly prefersSmall: () => boolean

@@ -5,10 +5,11 @@
  *
  * PULSE1  The round trip and its variance are smoothed as in RFC 9002, section 5.3. The handshake
  *       gives a first guess, which the first pong replaces.
- * PULSE2  A link is dead after enough time and enough unanswered pings. A frozen or throttled tab
- *       has not listened, so time alone proves nothing. Any bytes that arrive are an answer.
- * PULSE3  At rest a link is pinged only after a long silence. While that ping has no answer, the
- *       link is pinged as a busy one is.
+ * PULSE2  A link is dead after enough time and enough unanswered pings. Time alone proves nothing,
+ *       because this tab may have been frozen or throttled. Any bytes that arrive count as an
+ *       answer.
+ * PULSE3  An idle link is pinged only after a long silence. While that ping has no answer, the link
+ *       is pinged as often as a busy one.
  */
 import type { MeshTiming, Pace } from './types.ts'
 
@@ -61,7 +62,7 @@ export class Pulse {
     return this.unanswered > 0
   }
 
-  /** PULSE1 */
+  /** Sets the first estimate of the round trip (PULSE1). */
   guess(roundTripMs: number): void {
     this.roundTripMs = Math.min(roundTripMs, roundTripMsMax)
     this.varianceMs = this.roundTripMs / 2
@@ -82,7 +83,7 @@ export class Pulse {
 
   /** @returns The number of the ping to send. */
   ping(nowMs: number): number {
-    // The time before this ping was no silence: nothing was asked.
+    // Silence counts only from about the first unanswered ping: before it, no answer was due.
     if (this.unanswered++ === 0) this.heardMs = Math.max(this.heardMs, nowMs - this.timing.pingEveryMs)
     this.pingedMs = nowMs
     this.lastNumber = (this.lastNumber + 1) % 0x1_0000_0000

@@ -2,7 +2,7 @@
  * The peers that a mesh has heard of: linked, connecting, or only announced. The number is limited,
  * because every client of a rendezvous can announce any number of peers. When the table is full, a
  * peer without any connection is dropped for the new one; if there is none, the new one is refused.
- * Strangers take no place of a member.
+ * A possible stranger never displaces a member.
  */
 
 import { Budget } from '../../base/budget.ts'
@@ -29,11 +29,11 @@ export class Remote {
   /** How many attempts over a pipe have failed in a row. */
   pipeFailures = 0
   readonly trials = new Trials()
-  /** When it was last heard where only members meet. */
+  /** When it was last heard at a private rendezvous, where only members meet. */
   metMs = Number.NEGATIVE_INFINITY
-  /** By its latest announcement. Earlier builds do not tell, and count as members. */
+  /** According to its latest announcement. Earlier builds do not say, and count as members. */
   isNewcomer = false
-  /** Where it was last heard among members, and how long this peer has listened there since. */
+  /** The private rendezvous where it was last heard, and for how long it has been silent there. */
   private presence: { readonly way: number; silentMs: number } | undefined
   /** Linked peers that report a link to it. */
   readonly via = new Set<PeerId>()
@@ -64,7 +64,7 @@ export class Remote {
   resolved = false
   /** The handshake was refused, so an early retry would fail again. */
   refused = false
-  /** With the last refusal, it has proved to be a member of a room above this build's level. */
+  /** It refused this peer after authenticating, because the room's level is above this build's. */
   isAbove = false
 
   constructor(id: PeerId, nowMs: number) {
@@ -77,7 +77,10 @@ export class Remote {
     return this.link === undefined && this.attempt === undefined && this.adopted === undefined
   }
 
-  /** Until then it needs no tick. Only a peer with one link, which is not in doubt, can rest. */
+  /**
+   * Until this time it needs no tick. It always needs one unless it has exactly one link, which is
+   * not being challenged.
+   */
   get restsUntilMs(): number {
     const { link, attempt, adopted, challenger } = this
     const isSettled = [attempt, adopted].every(one => one === undefined || one.link === link)
@@ -86,7 +89,10 @@ export class Remote {
     return mayRest && isCurrent ? link.pingDueMs : Number.NEGATIVE_INFINITY
   }
 
-  /** Members say so. Otherwise it may be a stranger. */
+  /**
+   * It is linked, was heard at a private rendezvous, or has a link to a linked peer. Otherwise it
+   * may be a stranger.
+   */
   get isMember(): boolean {
     return this.metMs > Number.NEGATIVE_INFINITY || this.via.size > 0 || this.link !== undefined
   }
@@ -148,7 +154,7 @@ export class Remotes {
 
   /**
    * Undefined if the table is full.
-   * @param isStranger Only strangers may have named it.
+   * @param isStranger It was named only at a public rendezvous.
    */
   obtain(id: PeerId, nowMs: number, isStranger = false): Remote | undefined {
     const known = this.remotes.get(id)
@@ -159,7 +165,7 @@ export class Remotes {
     return remote
   }
 
-  /** Forgets everything about the peer but what linked peers have told. */
+  /** Forgets everything about the peer, except which neighbours report a link to it. */
   renew({ id, via }: Remote, nowMs: number): void {
     const fresh = new Remote(id, nowMs)
     for (const neighbour of via) fresh.via.add(neighbour)

@@ -15,7 +15,7 @@ export class TrialRecord {
     this.state = 'trying'
   }
 
-  /** Notes the kind of an ICE candidate. Other introductions have none. */
+  /** Records the kind of an ICE candidate. Other introductions have none. */
   see(side: 'own' | 'other', { candidate }: Introduction): void {
     if (typeof candidate !== 'string') return
     for (const kind of candidateKinds) if (candidate.includes(` typ ${kind}`)) this.candidates[side].add(kind)

@@ -27,7 +27,7 @@ export interface Advert {
   readonly status: 'newcomer' | 'member'
   /** The store holds a user key, or once did. */
   readonly hasData: boolean
-  /** The peer was started to stay (`role: 'server'`). Undefined: its version does not tell. */
+  /** The peer runs as a server (`role: 'server'`). Undefined: its release does not say. */
   readonly server?: boolean
   /** 32 hex digits that are equal for peers which fail together, such as all tabs of a browser. */
   readonly domain?: string | undefined
@@ -114,7 +114,7 @@ export interface MeshEvents {
   onDrain(peer: PeerId): void
   /**
    * The handshake failed: UNAUTHORIZED (secret or key) or VERSION_MISMATCH (protocol).
-   * @param isStranger Members are there, and have not said that this is one.
+   * @param isStranger Other peers are known to be members, and this one is not.
    */
   onRefused(peer: string, error: HarmonyError, isStranger: boolean): void
   /** A connection passed to `adopt` gave no link. It is not retried. */
@@ -157,7 +157,7 @@ export interface LinkQuality {
   readonly varianceMs: number
   /** The link is still up, but its pings go unanswered. */
   readonly isOverdue: boolean
-  /** The shortest round trip, which no load has prolonged. */
+  /** The shortest round trip so far, which estimates the latency without queueing. */
   readonly shortestMs?: number
   readonly medium?: LinkMedium | undefined
 }
@@ -219,14 +219,12 @@ export type SendResult = 'sent' | 'unlinked' | 'full'
 export interface Mesh {
   /**
    * Messages of one event-loop turn leave as one channel message per lane, up to the size limit.
-   */
-  /**
    * At most 4 MiB on `consensus` and 32 MiB on `bulk` (assertion). The caller must not change the
    * bytes afterwards.
    */
   send(to: PeerId, lane: Lane, bytes: Uint8Array): SendResult
   links(): readonly LinkInfo[]
-  /** For diagnosis. Without peers that only strangers have named. */
+  /** The attempts to reach each member, for diagnosis. Omits peers that may be strangers. */
   reach(): readonly Reach[]
   /** Undefined without a link. */
   qualityOf(peer: PeerId): LinkQuality | undefined
@@ -250,20 +248,20 @@ export interface Mesh {
    * room waits for them.
    */
   unresolved(): number
-  /** One of these has answered, and the connection to it is being made. */
+  /** Whether an unresolved peer has answered, and the connection to it is being made. */
   isAnswered(): boolean
   /**
-   * Without those that said goodbye, refused the handshake, or were silent for a minute. A member
-   * that has proved itself, and found this build too old, still counts.
+   * The announced peers without a link. Omits those that said goodbye, refused the handshake, or
+   * were silent for a minute. An authenticated member that found this build too old still counts.
    */
   heard(): readonly HeardPeer[]
   /** Linked peers that report a link to this one. */
   neighboursOf(peer: PeerId): ReadonlySet<PeerId>
   /** The peers without a link to which linked peers report one. */
   unreached(): readonly PeerId[]
-  /** See `Announcer.hasOpened`. Also true if there is no rendezvous. */
+  /** A rendezvous has been open at least once (`Announcer.hasOpened`), or there is none. */
   reachable(): boolean
-  /** See `Announcer.isDown`. */
+  /** There are signalling servers, and the latest attempt at each has failed. */
   isSignallingDown?(): boolean
   lookout?(): Lookout
   advertise(advert: Advert): void

@@ -1,12 +1,12 @@
 /**
- * What one receiver of a hub has not been told yet.
+ * The presence changes and messages that one receiver, a tab or a linked peer, has yet to get.
  *
  * PRESENCE1  A backlog has the ids of changed tabs, and no states. So a slow receiver gets only the
  *       newest state of each tab. Messages wait up to a limit, and then the oldest are dropped.
  */
 import type { Absence, Entry, Gone, Message, News } from './wire.ts'
 
-/** Of the entries in one piece of news, and of the messages that wait. */
+/** The limit for the entries in one batch of news, and for the waiting messages. */
 const bytesMax = 128 * 1024
 /** The id, the serial, and the lengths. */
 const originBytes = 32
@@ -16,13 +16,15 @@ const bytesOf = ({ who, name, data }: Message): number => originBytes + who.leng
 export class Backlog {
   /** What the receiver has, by tab. */
   private readonly told = new Map<string, Entry>()
-  /** The tabs to look at, in the order of their first change, and `Gone.why` of the last. */
+  /**
+   * The changed tabs, in the order of their first change, with the reason to give if one is gone.
+   */
   private readonly due = new Map<string, Absence>()
   private messages: Message[] = []
   private messageBytes = 0
   private startsAgain = false
 
-  /** The next news are whole. */
+  /** The next news replace all that the receiver has. */
   get isWhole(): boolean {
     return this.startsAgain
   }
@@ -31,12 +33,12 @@ export class Backlog {
     this.due.set(id, why)
   }
 
-  /** The receiver may now be owed other tabs than before. */
+  /** Checks every tab again, because the receiver may now be interested in other ones. */
   review(ids: Iterable<string>): void {
     for (const id of [...this.told.keys(), ...ids]) if (!this.due.has(id)) this.due.set(id, 'lost')
   }
 
-  /** It is not known what the receiver has. */
+  /** Starts over with the full state, because it is unknown what the receiver has. */
   restart(ids: Iterable<string>): void {
     this.startsAgain = true
     this.told.clear()

@@ -1,16 +1,29 @@
 /**
- * The presence of one peer, as a state machine that knows only a clock. Its own tabs and guests
- * have *sessions*. Each linked peer that has presence is a *neighbour*. Nothing is stored.
+ * Presence: tells each tab which other tabs are online, and what state (a cursor, say) each has
+ * published. It needs no agreement and no durability, so it bypasses Raft, and stores nothing.
  *
- * PRESENCE2  Each receiver has at most one piece of news under way. A tab asks for the next with
- *       `listen`, and a neighbour by saying what it has heard. After a gap the news are whole.
- * PRESENCE3  A hub sends tabs only to neighbours that want them. So a room that does not use
+ * Each peer has one *hub*, a state machine that knows only a clock. The peer's own tabs and guests
+ * have *sessions* with it, and the hubs of linked peers are its *neighbours*. An *entry* is the
+ * state of one tab. *News* are a batch of changed entries, departures and messages. *Whole* news
+ * replace all that the receiver had.
+ *
+ *   tab ──say──> hub ──frame──> neighbour's hub ──answer to `listen`──> tab
+ *
+ * Frames may be lost, so they count the news that were sent. A neighbour is in one of three states:
+ *
+ *   following  No news were missed, so its changes are applied.
+ *   broken     The count has a gap. Its changes are ignored until it sends whole news.
+ *   silent     It has not answered for `silentTicks`. Its entries are dropped, until whole news.
+ *
+ * PRESENCE2  Each receiver has at most one batch of news under way. A tab asks for the next with
+ *       `listen`, and a neighbour by acknowledging the last. After a gap the news are whole.
+ * PRESENCE3  A hub sends entries only to neighbours that want them. So a room that does not use
  *       presence sends nothing, and a peer without tabs gets no states.
- * PRESENCE4  A hub relays the tabs of a neighbour to those neighbours that have no link to it. It
- *       never relays what was relayed, so no entry can outlive its tab by going round.
- * PRESENCE5  The hub that has an entry asks for signs of life, and its source only answers. So the
- *       slowed timers of a hidden tab do no harm. Silence is counted in ticks, because a hub that
- *       was frozen has not listened.
+ * PRESENCE4  A hub relays the entries of a neighbour to those neighbours that have no link to it.
+ *       It never relays what was relayed, so no entry can outlive its tab by going round.
+ * PRESENCE5  The hub that holds an entry asks for signs of life, and the entry's source only
+ *       answers. So the slowed timers of a hidden tab do no harm. Silence is counted in ticks and
+ *       not by the clock, because a hub that was frozen has not listened.
  */
 import { equalBytes } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
@@ -55,13 +68,13 @@ interface Neighbour {
   readonly id: string
   readonly backlog: Backlog
   readonly entries: Map<string, Entry>
-  /** Its own. */
+  /** Which tabs the neighbour wants to hear of. */
   interest: Interest
-  /** This hub's, as it was last told them. */
+  /** This hub's interest, as it was last sent to the neighbour. */
   told: string
   sent: number
   heard: number
-  /** What of `sent` it has not confirmed yet. */
+  /** What the last frame with news carried, until the neighbour acknowledges it. */
   underWay: 'nothing' | 'news' | 'interest'
   /** `broken` and `silent` last until its next whole news. */
   state: 'following' | 'broken' | 'silent'
@@ -71,9 +84,9 @@ interface Neighbour {
 
 const noInterest: Interest = { wants: false, links: undefined }
 const textOf = ({ wants, links }: Interest): string => `${wants} ${links}`
-/** A new tab waits at most so many ticks for the tabs of other peers. */
+/** A new tab waits at most this many ticks for the entries of other peers. */
 const greetingTicks = 2
-/** Of one neighbour, with those that it relays. */
+/** The most entries kept from one neighbour, including those that it relays. */
 const entriesMax = 4 * sessionsMax
 
 export class Hub {
@@ -91,7 +104,7 @@ export class Hub {
 
   /**
    * Takes a `TabRequest`. Errors: CLOSED, VALIDATION, TOO_LARGE.
-   * @param who As others see the tab.
+   * @param who The identity under which others see the tab.
    */
   request(id: string, who: Uint8Array, bytes: Uint8Array, done: Completion<Uint8Array>): void {
     const refuse = (error: HarmonyError): void => done({ ok: false, error })
@@ -206,7 +219,7 @@ export class Hub {
     }
   }
 
-  /** PRESENCE5 */
+  /** Asks quiet neighbours for a sign of life, and drops silent tabs and neighbours (PRESENCE5). */
   private readonly tick = (): void => {
     this.cancelTick = undefined
     for (const session of [...this.sessions.values()])
@@ -329,7 +342,10 @@ export class Hub {
     return found
   }
 
-  /** @param why Counts if the tab turns out to have no entry. */
+  /**
+   * Marks the tab as changed for all receivers.
+   * @param why The reason to report if the tab turns out to have no entry.
+   */
   private changed(id: string, why: Absence): void {
     for (const { backlog } of this.sessions.values()) backlog.mark(id, why)
     for (const { backlog, interest } of this.neighbours.values()) if (interest.wants) backlog.mark(id, why)
@@ -341,7 +357,10 @@ export class Hub {
   }
 }
 
-/** PRESENCE3, PRESENCE4 */
+/**
+ * Whether to send an entry or message to a neighbour: an own one if it wants any (PRESENCE3), a
+ * neighbour's if it has no link to that neighbour (PRESENCE4).
+ */
 const isFor = (to: Neighbour, { hops }: Origin, from: Neighbour | undefined): boolean =>
   from === undefined ? to.interest.wants : hops === 1 && needsRelay(to, from)
 

@@ -1,9 +1,9 @@
-/** The limits and times of presence. Tabs keep them, and hosts enforce them on guests. */
+/** The limits and times of presence. Tabs observe them, and hosts enforce them on guests. */
 
-/** Of a state, and of the data of a message, as encoded values. */
+/** The largest state, and the largest data of a message, as encoded values. */
 export const presenceBytesMax = 8 * 1024
 export const nameLengthMax = 128
-/** Of the id of a user together with the claims that others see. */
+/** The limit for a user's id together with the claims that others see. */
 export const whoBytesMax = 4 * 1024
 export const messagesPerSecond = 50
 export const messagesBurst = 200
@@ -16,14 +16,15 @@ export const sayEveryMs = 40
 export const flushEveryMs = 25
 
 export const tickMs = 1_000
-/** After so many ticks without a word, a hub asks for one. */
+/** After this many ticks of silence, a hub asks for a sign of life. */
 export const askTicks = 4
-/** After so many, it gives up the tab, or the tabs of a neighbour. */
+/** After this many, it drops the tab, or the tabs of a neighbour. */
 export const silentTicks = 8
 /**
- * How long a tab is still shown, by the reason for its absence. After a connection has ended, most
- * come back at once. A silent one has had its time, and only a relay may still know of it.
+ * How long an absent tab is still shown, by the reason for its absence. Most tabs that lose their
+ * connection come back at once. A silent one was already waited for, and gets only the time for a
+ * relay to take over.
  */
 export const graceMs = { left: 0, lost: 3_000, silent: 400 } as const
-/** What a guest's request has beside a state, or the name and the data of one message, at most. */
+/** The most that a guest's request takes besides a state, or the name and data of one message. */
 export const requestBytes = 64

@@ -8,7 +8,7 @@
 import { graceMs } from './limits.ts'
 import type { Absence, Entry, Message, News } from './wire.ts'
 
-/** So many senders are remembered. */
+/** How many senders are remembered, to drop repeated messages. */
 const sendersMax = 4_096
 
 export class Roster {

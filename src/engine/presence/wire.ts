@@ -17,9 +17,8 @@
  *
  * Between the hubs of two peers:
  *
- *   frame    = varint sent | varint heard | bool broken | bool asks | bool has interest |
- *   [interest]
- *              | bool has news | [news]
+ *   frame    = varint sent | varint heard | bool broken | bool asks
+ *              | bool has interest | [interest] | bool has news | [news]
  *   interest = bool wants | bool has tabs | [varint count | id128 peer…]
  *
  * Decoding never throws, and copies what a hub keeps.
@@ -50,8 +49,8 @@ export interface OwnMessage {
 export type Message = Origin & OwnMessage
 
 /**
- * `left`: the tab has closed, or was removed. `lost`: its link has ended. `silent`: its link was
- * given up. The position is the number in news.
+ * `left`: the tab has closed, or was removed. `lost`: its connection has ended. `silent`: it has
+ * stopped answering. The position in this list is the number on the wire.
  */
 const absences = ['left', 'lost', 'silent'] as const
 export type Absence = (typeof absences)[number]
@@ -84,7 +83,7 @@ export type TabRequest =
 
 /** The answer to `listen`. */
 export interface Heard {
-  /** The tab's own, as others see it. Empty unless the news are whole. */
+  /** The identity under which others see this tab. Empty unless the news are whole. */
   readonly who: Uint8Array
   readonly news: News
 }

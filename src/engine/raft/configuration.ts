@@ -1,10 +1,26 @@
 /**
- * Configurations: how a change becomes the next one, their history along the log, and their
- * encoding.
+ * Membership changes and joint consensus (paper, section 6; thesis, chapter 4).
  *
- * A change that adds or removes at most one voter is *simple*. Any majority of the old voters then
- * overlaps any majority of the new ones, so one entry is enough. Every other change goes through a
- * *joint* configuration (thesis, 4.3), which the leader leaves by itself.
+ * The problem: the set of voters must change while the group runs, but peers learn of a change at
+ * different times. On the way from {A, B, C} to {A, B, C, D, E}, A and B could elect one leader by
+ * the old set, while C, D and E elect another by the new one.
+ *
+ * The idea: a *configuration* lists the voters and the *learners*, which get the log but have no
+ * vote. It is an entry of the log, and is in force on a peer as soon as that peer has appended it.
+ * A change that adds or removes at most one voter is *simple*: any majority of the old voters
+ * overlaps any majority of the new ones, so one entry is enough. Every other change passes through
+ * a *joint* configuration, in which each election and commit needs a majority of both *halves*:
+ *
+ *   entry   voters      outgoing   a decision needs
+ *   old     A B C                  2 of A B C
+ *   joint   A B C D E   A B C      3 of A B C D E, and 2 of A B C
+ *   new     A B C D E              3 of A B C D E
+ *
+ * The leader appends the new configuration by itself, once the joint one is committed. So there is
+ * no moment at which both the old voters and the new ones can decide alone. Only one change may be
+ * pending at a time; docs/internals/raft.md explains the one exception.
+ *
+ * This file computes the next configuration, keeps their history along the log, and encodes them:
  *
  *   configuration = u8 format (1; 2: every peer may vote; 3: a level above 1; 4: a witness)
  *                   | [u16 level | bool every peer may vote, from format 3 on]
@@ -14,9 +30,10 @@
  *                   | varint count | that many id128 predecessors
  *   ids           = varint count | that many id128, strictly ascending
  *
- * The decoder never throws and accepts only well-formed configurations: see `isWellFormed`. It also
- * refuses a level that this build cannot read. So a follower takes neither the entry that raises
- * the level beyond its own, nor any entry after it.
+ * The decoder never throws, and accepts only well-formed configurations (`isWellFormed`). The
+ * *level* says which formats the room may use, and the decoder refuses one that this build cannot
+ * read. So a follower takes neither the entry that raises the level beyond its own, nor any later
+ * entry.
  */
 import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
 import { HarmonyError } from '../../base/errors.ts'
@@ -38,11 +55,11 @@ export const isJoint = (configuration: Configuration): boolean => configuration.
 
 export const levelOf = (configuration: Configuration): number => configuration.level ?? 1
 
-/** Its vote counts, in one half or in both. */
+/** Whether the peer votes, in one half or in both. */
 export const isVoter = (configuration: Configuration, id: PeerId): boolean =>
   configuration.voters.includes(id) || configuration.outgoing.includes(id)
 
-/** It is a majority by itself. False for a newcomer's configuration, which has no voters. */
+/** Whether the peer is the only voter. False for a newcomer's configuration, which has none. */
 export function votesAlone(configuration: Configuration, id: PeerId): boolean {
   const voters = votersOf(configuration)
   return voters.length === 1 && voters[0] === id

@@ -1,22 +1,43 @@
 /**
- * Elections. PreVote (thesis, 9.6) first asks whether an election could be won, so that a peer that
- * was cut off does not return with a higher term and depose a working leader. The election itself
- * follows the paper, 5.2 and 5.4.1.
+ * Leader election, and why a network partition cannot cause a split brain.
  *
- *   follower --timeout--> preCandidate --a majority would--> candidate --a majority did--> leader
+ * The problem: a follower cannot tell a dead leader from one that it cannot reach. It must replace
+ * the leader in both cases, so two peers may believe that they lead. Only one may commit.
+ *
+ * The idea (paper, 5.2 and 5.4.1): a follower that hears no leader for a random timeout starts a
+ * new term, and asks for votes. Each voter has one vote a term, and refuses a candidate whose log
+ * is behind its own. Elections and commits both need a majority, which at most one side of a
+ * partition has. Here leader A is cut off from B and C in term 1:
+ *
+ *   A alone                             B and C
+ *   appends x, but cannot commit it     B times out, and wins term 2 with the vote of C
+ *   hears no majority, and steps down   B commits y
+ *   asks for pre-votes in vain
+ *   -------------------- the partition heals --------------------
+ *   follows B, whose entries replace x. No client was told that x had committed.
+ *
+ * A *pre-vote* (thesis, 9.6) asks whether an election could be won, and changes no term. Without
+ * it, A would raise its term at each timeout, and depose B on its return.
+ *
+ *   follower --timeout--> preCandidate --a majority would vote--> candidate --it did--> leader
  *   follower --timeoutNow (the leader transfers leadership)--> candidate
+ *   preCandidate, candidate --refused, or hears a leader or a later term--> follower
+ *
+ * A voter that has heard a leader ignores vote requests for `electionTicks` (thesis, 4.2.3). This
+ * is its *promise* to the leader, on which lease reads rely.
  *
  * A vote request is sent only after the candidate's own term, vote and log are durable. Otherwise a
  * candidate that crashes could campaign in the same term again with a shorter log, and be elected
  * by the answers to its first request.
  *
- * The promise to a leader protects its lease. A group without leases may be hasty
- * (`hasFastElections`), and then waits for no timeout where its links tell more:
+ * A group without leases may use *fast elections* (`hasFastElections`). It takes a closed link as
+ * the sign that the leader is gone, and waits for no timeout:
  *
- * HASTE1  A voter holds no promise at its start, and none to a leader whose link has ended.
+ * HASTE1  A voter holds no promise at its start, and none to a leader whose link has closed.
  * HASTE2  A voter without a linked leader campaigns as soon as it is linked to a majority, unless
- *       an election is under way. Of those that do so together, one prevails (WAIT3).
- * HASTE3  A voter without a leader that refuses a pre-vote for its shorter log campaigns itself.
+ *       an election is under way. If several do so together, all but one give way (WAIT3).
+ * HASTE3  A voter without a leader campaigns itself when it refuses a pre-vote because the
+ *       candidate's log is behind its own.
  */
 import { type PeerId, type Term, term } from '../../base/ids.ts'
 import { hasWitnessVote, isVoter, votersOf, votesAlone } from './configuration.ts'
@@ -63,14 +84,20 @@ export function tickElection(state: State): void {
   if (state.configurations.current.learners.includes(state.id)) callLeader(state)
 }
 
-/** WAIT5: true on one tick of each pre-vote. A witness can replace any leader by itself. */
+/**
+ * WAIT5: true once in each pre-vote, when half a timeout has passed without a majority. Never where
+ * a witness votes, because its vote alone can replace the leader.
+ */
 const isPreVoteStuck = ({ role, electionElapsed, leaderlessTerms, limits, configurations }: State): boolean =>
   role === 'preCandidate' &&
   electionElapsed === Math.ceil(limits.electionTicks / 2) &&
   leaderlessTerms === 0 &&
   !hasWitnessVote(configurations.current)
 
-/** HASTE1, HASTE2: a link has opened or closed. */
+/**
+ * With fast elections, a voter that has no link to a leader drops its promise (HASTE1), and
+ * campaigns if it is linked to a majority (HASTE2).
+ */
 export function shortenElectionTimeout(state: State): void {
   const { id, role, leader, linked, limits } = state
   if (limits.hasFastElections !== true || linked === undefined || role === 'leader') return
@@ -139,10 +166,10 @@ export function onVoteRequest(state: State, message: VoteRequest): void {
     const free = message.term > state.term || mayVoteFor(state, message)
     const granted = free && upToDate
     replyPreVote(state, message.from, granted ? message.term : state.term, granted)
-    // WAIT3
+    // WAIT3: of two pre-candidates, one gives way, so that they do not split the vote.
     const isAhead = message.lastTerm > log.lastTerm || message.lastIndex > log.last || message.from < state.id
     if (granted && isAhead && state.role === 'preCandidate') becomeFollower(state, state.term, undefined)
-    // HASTE3
+    // HASTE3: this peer has the better log, so it campaigns itself.
     if (!upToDate && state.leader === undefined) shortenElectionTimeout(state)
     return
   }
@@ -156,8 +183,8 @@ export function onVoteRequest(state: State, message: VoteRequest): void {
 }
 
 /**
- * A request of this term is held to the promise, too. Any message of a candidate brings its term to
- * this peer, and may arrive before the request.
+ * The promise to the leader also applies to a request of the current term. Another message of the
+ * candidate may have arrived first, and have brought this peer into that term.
  */
 const mayVoteFor = (state: State, message: VoteRequest): boolean =>
   state.vote === message.from ||

@@ -1,5 +1,10 @@
 /**
- * How followers handle the messages of a leader (paper, 5.3).
+ * The follower's side of log replication (paper, 5.3).
+ *
+ * An append names the entry that precedes its own. If the follower has that entry, the logs agree
+ * up to there. It then takes the new entries, truncates any of its own that conflict, and
+ * acknowledges once they are durable. Otherwise it refuses, with a hint where the leader should try
+ * next.
  *
  * A follower never changes a committed entry, whatever it is sent. It drops an append that
  * contradicts one, an append that is not well-formed (indexes in a row, terms that do not fall,
@@ -83,9 +88,10 @@ export function onAppend(state: State, message: Append): void {
   const { log, commit } = state
   const { entries } = message
   const lastNew = index(message.prevIndex + entries.length)
-  // Entries below the commit index are settled, so a late message cannot change them.
+  // Committed entries are final, so a late message cannot change them.
   const skipped = Math.min(entries.length, Math.max(0, commit - message.prevIndex))
-  // Entries of this very leader that were pulled from a witness need not come again.
+  // With a witness, this peer may have downloaded entries of this leader's term from it. It
+  // acknowledges those too, so that the leader does not send them again.
   const known = isRandomTerm(message.term) && log.lastTerm === message.term ? log.last : commit
   if (message.prevIndex < commit && lastNew <= commit) return acknowledge(state, known)
   const prevIndex = index(message.prevIndex + skipped)
@@ -155,7 +161,7 @@ export function cut(state: State, from: Index): void {
   if (state.acknowledged >= from) state.acknowledged = index(0)
 }
 
-/** The next Ready sends it, once everything that is in the log now is durable. */
+/** Schedules an acknowledgement. The next Ready sends it, once the log as it is now is durable. */
 function acknowledge(state: State, match: Index): void {
   if (state.acknowledgement === undefined || state.acknowledgement < match) state.acknowledgement = match
 }

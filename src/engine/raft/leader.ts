@@ -1,18 +1,37 @@
 /**
- * The leader: the first entry of its term, proposals, replication, commit, configurations, reads,
- * leadership transfer.
+ * The leader: it replicates and commits entries, and can transfer its leadership.
  *
- * Appends and read rounds are sent when a Ready is made (`flushLeader`), not when they become
- * possible. So everything that arrives in one turn of the event loop leaves in as few messages as
- * possible.
+ * Replication (paper, 5.3). A new leader appends a no-op, probes each follower for the point up to
+ * which their logs agree, and then streams entries to it. An entry of the leader's term is
+ * committed once a majority has it on disk, and all earlier entries with it. A leader that no
+ * longer hears a majority steps down (CheckQuorum).
  *
- * The commit index piggybacks on the next append. Only followers with a waiting client
- * (`Peer.awaits`) get an extra message for it. The others learn it a moment later, when the caller
- * requests that (`sendCommit`), or with the next heartbeat.
+ * Leadership transfer (thesis, 3.10). If a leader simply left, the group would be without one for
+ * an election timeout, and any voter might win. Instead the leader chooses a successor, brings it
+ * up to date, and tells it to campaign at once:
+ *
+ *   leader A, term 3                                 successor B
+ *   transfer(B): refuses new proposals
+ *   sends the entries that B lacks   ---append-----> stores them
+ *   sees that B has the whole log    <--reply-------
+ *                                    --timeoutNow--> campaigns in term 4, without a pre-vote
+ *   sees term 4, and steps down      <--vote--------
+ *   votes for B                      ---reply------> leads
+ *
+ * B has the leader's whole log, and marks its request as a transfer, so voters grant it although
+ * they have just heard A. The election itself is an ordinary one, so a transfer that fails costs
+ * only time: if A still leads after about an election timeout, it accepts proposals again.
+ *
+ * Appends and read rounds are sent when a Ready is made (`flushLeader`), so that all proposals of
+ * one turn of the event loop share their messages. The commit index piggybacks on the next append.
+ * Only followers with a waiting client (`Progress.awaits`) get an extra message for it. The others
+ * learn it a moment later, when the caller asks for that (`sendCommit`), or with the next
+ * heartbeat.
  *
  * SEND1  Data are sent again only after the follower has refused an append. The answer to a
  *       heartbeat causes at most an append without data, which finds out whether one was lost.
- *       While appends are pipelined that happens once in a tick, however many read rounds it has.
+ *       While appends are pipelined, that happens at most once a tick, however many read rounds
+ *       run.
  * SEND2  An append with a large entry is marked `isBulk`, so that heartbeats can overtake it.
  *       Appends must not overtake each other: the follower would refuse one. So a large entry waits
  *       until all unmarked appends are acknowledged, and all appends after it are marked while a
@@ -94,7 +113,7 @@ function sendHeartbeat({ id, term, commit, rounds, messages }: State, { id: to, 
   messages.push({ type: 'heartbeat', from: id, to, term, commit: known, context: rounds.context })
 }
 
-/** WAIT5 */
+/** WAIT5: a member has missed the heartbeats, so it gets one now, without waiting for a tick. */
 export function onMissed(state: State, by: PeerId): void {
   const peer = state.peers.get(by)
   if (peer !== undefined) sendHeartbeat(state, peer)
@@ -115,7 +134,10 @@ function append(state: State, kind: EntryKind, data: Uint8Array): Entry {
 
 const accepted = ({ index: at, term }: Entry): ProposeResult => ({ ok: true, index: at, term })
 
-/** The leader that has moved the vote to a witness was not elected by it. So it campaigns again. */
+/**
+ * A leader must be a voter, or have been elected by the witness, which a random term shows. So the
+ * leader that has moved the vote to a witness steps down, and campaigns again.
+ */
 const mayLead = ({ configurations: { current }, id, term }: State): boolean =>
   isVoter(current, id) || (hasWitnessVote(current) && isRandomTerm(term))
 
@@ -202,7 +224,8 @@ export function ownAppendDurable(state: State): void {
 }
 
 function advanceCommit(state: State): void {
-  // WIT3: an acknowledged entry is on two disks.
+  // WIT3: with a witness as the only voter, a commit also waits for the leader's own disk, so that
+  // a committed entry is on two disks.
   const own = hasWitnessVote(state.configurations.current) ? state.log.durable : Number.POSITIVE_INFINITY
   const reached = Math.min(own, state.peers.matchReached())
   if (reached <= state.commit || reached < state.termStart) return
@@ -254,7 +277,8 @@ function replicate(state: State, peer: Progress): void {
     if (peer.paused) return
     // An empty append is enough to find where the logs diverge, so nothing is fetched for it.
     const entries = (peer.next > log.last ? undefined : log.slice(peer.next, log.last, limits.messageBytesMax)) ?? []
-    // By the entry that opens the term, a follower knows a leader that has lost committed entries.
+    // Even a probe without data carries the no-op that opens the term. By its index, a follower can
+    // tell that this leader has lost committed entries.
     const bare = entries[0]?.kind === 'noop' ? entries.slice(0, 1) : []
     sendAppend(state, peer, peer.nudged || hasLarge(state, entries) ? bare : entries)
     return
@@ -333,8 +357,9 @@ export function onHeartbeatReply(state: State, message: HeartbeatReply): void {
 }
 
 /**
- * A learner with a new link may have been restored from a backup. No commit rests on what it has
- * confirmed, so it may catch up from there, and keep its data meanwhile.
+ * A learner with a new link may have been restored from a backup, and have lost entries that it
+ * acknowledged. No commit depends on those acknowledgements, so the leader forgets them and probes
+ * again. The learner then catches up, and keeps its data meanwhile.
  */
 export function probeLearner(state: State, id: PeerId): void {
   if (changePending(state) || !state.configurations.current.learners.includes(id)) return
@@ -371,7 +396,7 @@ function beginRound(state: State): void {
 export const leaseRound = (state: State): number => {
   const { role, transferSent, configurations, id } = state
   const concludes = role === 'leader' && !transferSent && knowsCommit(state) && isVoter(configurations.current, id)
-  // The promise of a witness ends with the connection.
+  // A witness's promise ends with the connection, so no lease can rely on it.
   return concludes && !configurations.mayWitnessVote ? state.peers.readRoundReached() : 0
 }
 
@@ -387,7 +412,10 @@ export function askRead(state: State, question: Question): void {
   else if (!state.rounds.ask(question)) refuseRead(state, question)
 }
 
-/** The question stands for its sender's answer to a heartbeat (`read-index.ts`). */
+/**
+ * A forwarded question proves that its sender was in this term after the read began, as the answer
+ * to a heartbeat would. If the two are a majority, no round is needed.
+ */
 const needsNoRound = (state: State, { from }: Question): boolean =>
   from !== undefined && knowsCommit(state) && state.peers.areMajority(id => id === from)
 
@@ -416,7 +444,7 @@ export function transfer(state: State, to: PeerId | undefined): boolean {
   wake(state)
   const peer = to === undefined ? mostAdvanced(state) : state.peers.get(to)
   if (peer === undefined || peer === state.peers.self) return false
-  if (!mayInherit(state, peer)) return false
+  if (!maySucceed(state, peer)) return false
   if (state.transferee === peer.id) return true
   state.transferee = peer.id
   state.transferElapsed = 0
@@ -429,7 +457,7 @@ export function transfer(state: State, to: PeerId | undefined): boolean {
   return true
 }
 
-const mayInherit = ({ configurations: { current } }: State, { id }: Progress): boolean =>
+const maySucceed = ({ configurations: { current } }: State, { id }: Progress): boolean =>
   id !== current.witness?.id && (isWitnessed(current) || current.voters.includes(id))
 
 /** The voter with the longest known log among those heard recently. */
@@ -437,7 +465,7 @@ function mostAdvanced(state: State): Progress | undefined {
   let best: Progress | undefined
   for (const peer of state.peers.followers) {
     const active = state.peers.isActive(peer, state.now)
-    if (!active || !mayInherit(state, peer)) continue
+    if (!active || !maySucceed(state, peer)) continue
     if (best === undefined || peer.match > best.match) best = peer
   }
   return best

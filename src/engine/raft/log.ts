@@ -1,6 +1,7 @@
 /**
  * The log of one group, as the consensus core sees it: the terms of all entries (as runs), and the
- * newest entries in memory.
+ * newest entries in memory. The caller owns the log file. An entry is *handed* once a Ready has
+ * given it to the caller to write, and *durable* once the caller has reported that write as synced.
  *
  *   base          | base + 1 ………… cached.first ………… handed ………… last
  *   its term only | in the log file only | in memory   | in memory, not yet in a Ready
@@ -209,8 +210,9 @@ export class RaftLog {
   }
 
   /**
-   * Forgets everything before `base`, which is applied. A checkpoint has made the effects durable,
-   * although the answer of the log file may still be on its way: other groups write to it, too.
+   * Forgets the entries up to `base`, which are applied. They count as durable, because a
+   * checkpoint has their effects. The log file, which other groups share, may report their write
+   * only later.
    */
   compact(base: Index): void {
     this.becameDurable(base)

@@ -1,16 +1,21 @@
 /**
  * What a leader knows of each peer, itself included, and what a majority of them has reached.
  *
- *   probe      the point where the logs diverge is unknown: one append at a time, the next one
- *              after an answer, or one without data after the answer to a heartbeat
- *   snapshot   the peer needs entries that the leader's log no longer has: it is told so, again
- *              with each answer to a heartbeat, gets a snapshot outside the log, and acknowledges
- *              it
- *   replicate  the logs agree up to `match`: appends are pipelined (`next` runs ahead of the
- *              answers) within the window
+ * For each follower, `match` is the last entry that it is known to have, and `next` the first one
+ * to send. A follower starts in probe, and is in one of three states:
  *
- * If a peer in replicate refuses an append, a message was lost, and the peer returns to probe at
- * match + 1.
+ *   probe      It is unknown up to where the logs agree. The leader sends one append at a time,
+ *              and moves `next` back at each refusal. The answer to a heartbeat allows another
+ *              append, without data, in case the last one was lost.
+ *   replicate  The logs agree up to `match`. Appends are pipelined: `next` runs ahead of the
+ *              answers, as far as the limits on appends in flight allow.
+ *   snapshot   The follower needs entries that the leader's log no longer has. The leader tells
+ *              it so, again after each answer to a heartbeat. The follower fetches a snapshot,
+ *              outside this core, and acknowledges it.
+ *
+ *   probe, snapshot --acknowledgement--> replicate
+ *   replicate --refusal, so an append was lost--> probe, at match + 1
+ *   any state --`next` has been compacted away--> snapshot
  */
 import { type Index, index, type PeerId } from '../../base/ids.ts'
 import { membersOf } from './configuration.ts'
@@ -26,7 +31,7 @@ export class Inflight {
   private start = 0
   private messages = 0
   private bytes = 0
-  /** Their lane (SEND2). It means nothing while there are none. */
+  /** The appends in flight travel in the bulk lane (SEND2). Meaningless while there are none. */
   areBulk = false
   private readonly messagesMax: number
   private readonly bytesMax: number
@@ -70,7 +75,7 @@ export class Inflight {
 
 export class Progress {
   readonly id: PeerId
-  /** On the leader itself: what is durable. */
+  /** The last entry that the peer is known to have. On the leader itself: the last durable one. */
   match = index(0)
   next: Index
   state: 'probe' | 'replicate' | 'snapshot' = 'probe'
@@ -90,7 +95,7 @@ export class Progress {
   largeBytes = 0
   /** The newest read round that it confirmed. */
   readRound = 0
-  /** Its next entries are not in memory. The peer that was served the longest ago is next. */
+  /** Its next entries must be read from the log file. The lowest `fetchServed` goes first. */
   awaitsFetch = false
   fetchServed = 0
   readonly inflight: Inflight
@@ -147,7 +152,7 @@ export class Progress {
     this.inflight.clear()
   }
 
-  /** An append could tell it the commit index at once, and none has yet. */
+  /** It has not been sent this commit index, and an append could carry it now. */
   mayHear(commit: Index): boolean {
     return this.state === 'replicate' && this.commitSent < commit
   }

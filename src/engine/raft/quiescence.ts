@@ -1,28 +1,32 @@
 /**
- * Quiescence: an idle group sends next to no messages.
+ * Quiescence: an idle group stops its heartbeats, so that a peer can have many groups at little
+ * cost. While a group is *awake*, it runs ordinary Raft. While it is *quiesced*, the leader sends
+ * only a rare `rest` message, and the followers wait much longer before they campaign.
  *
  *   awake --idle for `idleTicks`, every peer up to date--> quiesced --any activity--> awake
  *
- * QUIET1  A leader quiesces the group while every member, itself included, has the same log, all of
- *       it is committed and known to be, and every member was heard recently. Instead of heartbeats
- *       it then sends `rest`, every `restTicks`. A member that has not answered by the next one
- *       wakes the leader. CheckQuorum is suspended, too.
- * QUIET2  A follower quiesces with its leader if its log matches what the leader describes, all
- *       committed. It then campaigns only if it has heard nothing for three times `restTicks` plus
- *       its timeout.
+ * The caller is the code that drives this core, and knows the links. A link is *watched* if both of
+ * its ends are told when it closes.
+ *
+ * QUIET1  A leader quiesces the group when every member, itself included, has the same log, all of
+ *       it is committed and applied at the leader, and every member was heard recently. Instead of
+ *       heartbeats it then sends `rest`, every `restTicks`. If a member has not answered by the
+ *       next one, the leader wakes. CheckQuorum is suspended, too.
+ * QUIET2  A follower quiesces on a `rest` if its log ends at the commit index in that message. It
+ *       then campaigns only if it has heard nothing for three times `restTicks` plus its timeout.
  * QUIET3  A proposal, a read, a vote request, or another message of the leader wakes a peer. So
  *       does the caller when a link changes or a client needs the group (`wakeGroup`). A follower
  *       that the caller wakes tells all members (`wake`), and they tell the leader. Then all
  *       timeouts run again, and a peer that does not hear from its leader within an election
  *       timeout campaigns.
- * QUIET4  If the caller tells which members are linked, a group quiesces without the others, as
- *       long as a majority is there, and names them (`restWithout`). A new link to one of them must
- *       wake the group: it may have missed entries. Otherwise one dead member would keep all groups
- *       awake.
- * QUIET5  Over a link that the caller watches at both ends, `rest` is sent only once, and the
- *       follower waits without a limit. When the link ends, the caller wakes the group. So an idle
- *       group needs no ticks, and one ping of the link serves all groups. A new link gets `rest`
- *       again. A learner that has lost its leader cannot campaign, so it sends `wake` instead.
+ * QUIET4  If the caller reports which members are linked, a group quiesces without the absent ones,
+ *       as long as a majority is linked, and names them (`restWithout`). Otherwise one dead member
+ *       would keep all groups awake. A new link to an absent member must wake the group, because
+ *       that member may have missed entries.
+ * QUIET5  Over a watched link, `rest` is sent only once, and the follower waits without a limit.
+ *       When the link closes, the caller wakes the group. So an idle group needs no ticks, and one
+ *       ping of the link serves all groups. A new link gets `rest` again. A learner that has lost
+ *       its leader cannot campaign, so it sends `wake` instead.
  *
  * Quiescence can only cost time. If a leader dies and no link breaks, the others notice when a
  * client needs the group, or after three times `restTicks`. Safety does not depend on it: leases
@@ -66,18 +70,24 @@ function sendRest({ id, term, commit, absent, messages }: State, to: PeerId): vo
   messages.push(absent.length === 0 ? { type: 'rest', ...common } : { type: 'restWithout', ...common, absent })
 }
 
-/** QUIET5: the member may have restarted, and know no leader. An absent one wakes the group. */
+/**
+ * QUIET5: repeats `rest` on a new link, because the member may have restarted, and know no leader.
+ * For an absent member, the caller wakes the group instead.
+ */
 export function onNewLink(state: State, id: PeerId): void {
   if (!state.quiesced || state.role !== 'leader' || state.absent.includes(id)) return
   if (state.peers.followers.some(peer => peer.id === id)) sendRest(state, id)
 }
 
-/** QUIET5: a leader without a majority has to find that out, and step down. */
+/** QUIET5: a leader that has lost the links to its majority wakes, so that CheckQuorum runs. */
 export function onLostLink(state: State): void {
   if (state.quiesced && state.role === 'leader' && !state.peers.areMajority(id => !isAbsent(state, id))) wake(state)
 }
 
-/** QUIET5, WAIT5 */
+/**
+ * Sends `wake` to each voter with a watched link, so that the one that leads sends a heartbeat
+ * (QUIET5, WAIT5).
+ */
 export function callLeader(state: State): void {
   for (const id of state.configurations.current.voters) if (isWatched(state, id)) tell(state, id)
 }
@@ -90,11 +100,11 @@ function isIdle(state: State): boolean {
   const { commit, applied, log, termStart, transferee, rounds, configurations, peers } = state
   if (commit < log.last || applied < commit || commit < termStart || transferee !== undefined) return false
   if (rounds.hasQuestions || configurations.current.outgoing.length > 0) return false
-  if (!peers.followers.every(peer => isLevel(peer, state) || isAbsent(state, peer.id))) return false
+  if (!peers.followers.every(peer => isCaughtUp(peer, state) || isAbsent(state, peer.id))) return false
   return state.linked === undefined || peers.areMajority(id => !isAbsent(state, id))
 }
 
-const isLevel = (peer: Progress, { log, now, peers }: State): boolean =>
+const isCaughtUp = (peer: Progress, { log, now, peers }: State): boolean =>
   peer.state === 'replicate' && peer.match === log.last && peers.isActive(peer, now)
 
 /** Ends quiescence on this peer. */

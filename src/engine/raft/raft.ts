@@ -1,17 +1,35 @@
 /**
- * The consensus core: one peer of one group, as a pure state machine. Its inputs and outputs, and
- * the duties of the caller, are in `types.ts`; the rules are in `election.ts`, `follower.ts` and
- * `leader.ts`. This file dispatches messages by term and builds Readys.
+ * Raft: one peer's part in keeping a replicated log.
  *
- * What is sent before an append is durable, and what after it:
+ * The problem: several peers must apply the same commands in the same order, although peers crash
+ * and messages are lost, late or repeated.
  *
- *   at once       appends, heartbeats and their answers, pre-votes and their answers, refusals,
- *                 reads, timeoutNow
- *   after append  vote requests and votes (term and vote), acknowledgements (entries): everything
- *                 that a restart must not take back
+ * The idea: the peers elect a leader for a numbered *term*. Only the leader appends to the log, and
+ * it copies each entry to its followers. An entry of its term is *committed* once a majority has it
+ * on disk. Any two majorities share a peer, and no peer votes for a candidate whose log is behind
+ * its own. So every later leader has every committed entry.
  *
- * If nothing is being written and there is nothing new to write, the second kind is sent at once,
- * too.
+ * This class is a pure state machine, without a clock, a disk or a network. The caller feeds it
+ * inputs (`tick`, `step`, `propose`), and collects the work that results as a `Ready`: what to
+ * store, to send and to apply. One write among three voters, of which one follower is shown:
+ *
+ *   leader                                    follower
+ *   propose(x)
+ *   ready(): store x, send `append` --------> step(append)
+ *   appended(): x is on 1 disk of 3           ready(): store x, and once it is durable,
+ *   step(appendReply): on 2 of 3    <-------- send `appendReply`
+ *   ready(): x is committed, apply it
+ *   the next message has the commit index --> ready(): apply x
+ *
+ * A message that a restart must not take back waits until the disk has what it reports. These are
+ * vote requests and votes (term and vote), and acknowledgements (entries). They are in
+ * `Ready.messagesAfterAppend`, unless nothing is being written and nothing is new. All other
+ * messages leave at once, even a leader's new entries.
+ *
+ * This file dispatches messages by term, and builds Readys. The rules are in `election.ts`,
+ * `leader.ts`, `follower.ts`, `read-index.ts` and `configuration.ts`, and the caller's duties in
+ * `types.ts`. See also docs/internals/raft.md. In this folder, "paper" is the extended version of
+ * the Raft paper, and "thesis" is Ongaro's dissertation.
  */
 import { assert } from '../../base/assert.ts'
 import type { PeerId } from '../../base/ids.ts'
@@ -80,8 +98,8 @@ export class Raft implements RaftCore {
   private fetching: FetchRequest | undefined
   private fetches = 0
   /**
-   * Number of the last fetch for the state machine. Like `Peer.fetchServed`, it decides which
-   * reader is next.
+   * The sequence number of the last fetch for the state machine. `Progress.fetchServed` is the same
+   * for a follower. The reader with the lowest number is served next.
    */
   private applyServed = 0
 
@@ -93,7 +111,7 @@ export class Raft implements RaftCore {
     assert(this.state.log.last === 0 || this.state.log.lastTerm > 0, 'the terms of a restored log are known')
   }
 
-  /** @param applied For a caller that knows more than this core was told. */
+  /** @param applied Overrides the applied index, for a caller that has not reported it yet. */
   status(applied = this.state.applied): RaftStatus {
     const { state } = this
     const { id, role, term, vote, leader, commit, log, configurations, transferee } = state
@@ -126,7 +144,7 @@ export class Raft implements RaftCore {
     return this.state.commit
   }
 
-  /** As far as this peer knows. A candidate has no leader, whatever it remembers. */
+  /** The leader, as far as this peer knows. Undefined while this peer campaigns. */
   get leader(): PeerId | undefined {
     const { role, leader } = this.state
     return role === 'leader' || role === 'follower' ? leader : undefined
@@ -142,7 +160,7 @@ export class Raft implements RaftCore {
     return state.role === 'leader' && knowsCommit(state) && isSoleVoter(state)
   }
 
-  /** The term in which this peer leads and knows all commits. Undefined if it does not. */
+  /** The current term, if this peer leads and has committed an entry of that term. */
   get leadsIn(): Term | undefined {
     const { state } = this
     return state.role === 'leader' && knowsCommit(state) ? state.term : undefined
@@ -217,14 +235,18 @@ export class Raft implements RaftCore {
     }
   }
 
-  /** For a message of a later term. False if the message must be ignored. */
+  /**
+   * Handles a message's later term, usually by entering it as a follower. Returns false if the
+   * message must be ignored.
+   */
   private enterTerm(message: Message): boolean {
     const { state } = this
     switch (message.type) {
       case 'preVote':
         return !ignoresVoteRequest(state, message)
       case 'preVoteReply':
-        // A granted one carries a term that no peer has entered yet.
+        // A granted pre-vote carries the term that this peer proposed, which no peer has entered
+        // yet.
         if (!message.granted) becomeFollower(state, message.term, undefined)
         return true
       case 'vote':
@@ -331,12 +353,12 @@ export class Raft implements RaftCore {
     campaign(this.state, from)
   }
 
-  /** Returns false if the entries were not taken. */
+  /** Takes entries that were downloaded from a witness. Returns false if it did not take them. */
   pulled(pulled: Pulled): boolean {
     return onPulled(this.state, pulled)
   }
 
-  /** The witness no longer follows the leader that this peer knows, or is. */
+  /** Forgets the leader, or steps down, because the witness no longer follows that leader. */
   dropLeader(): void {
     becomeFollower(this.state, this.state.term, undefined)
   }
@@ -354,7 +376,7 @@ export class Raft implements RaftCore {
     return this.state.configurations
   }
 
-  /** Valid on the leader. */
+  /** The size of the entries that this leader has appended in its term, and not committed yet. */
   get uncommittedBytes(): number {
     return this.state.uncommittedBytes
   }
@@ -450,7 +472,7 @@ export class Raft implements RaftCore {
     state.log.evict(state.applied, state.limits.cacheBytesMax)
   }
 
-  /** With `halve`, the log's entries in memory as a `CommitCache`. */
+  /** The memory of the cached entries. With `halve`, this implements `CommitCache`. */
   get cachedBytes(): number {
     return this.state.log.heldBytes
   }

@@ -1,24 +1,38 @@
 /**
- * Linearizable reads without a log entry (thesis, 6.4).
+ * Linearizable reads without a log entry: ReadIndex (thesis, 6.4).
  *
- * A leader may answer "read at the commit index" once it knows that it was still the leader *after*
- * the question arrived. One round of heartbeats tells it. A *round* takes every question that has
- * arrived so far. It is confirmed when a majority has answered a heartbeat of this round or a later
- * one. Rounds are numbered 1, 2, … over the life of the object, so that an answer never confirms a
- * round that began after it. Questions wait until the leader has committed an entry of its own
- * term, because before that it does not know what its predecessors committed.
+ * The problem: a read must see every write that was confirmed before it began. A leader cannot
+ * simply read its own state, because it may have been replaced without knowing it.
  *
- * A follower forwards its questions to the leader, each under the follower's own number. A question
- * lives until it is answered, or the leader changes. If it may have been lost, it is repeated under
- * the same number. The answer to any copy counts, because all of them left after the read began.
+ * The idea: the leader records its commit index, and sends a *round* of heartbeats. If a majority
+ * answers in the leader's term, no later leader had been elected when the read began: it would have
+ * needed the vote of one of them. So the recorded index covers every confirmed write, and the read
+ * may run on any peer that has applied that much.
  *
- * All that a round shows is that each peer of a majority was still in the leader's term at some
- * moment after the read began. A later leader needs the vote of one of them, so it had committed
- * nothing before the read. A forwarded question shows the same of its sender, because it carries
- * the term in which it was sent. So if the sender and the leader are a majority, as among three
- * voters, the leader answers at once. That majority is counted like a round's: in each half of the
- * newest configuration, and only among voters. It holds for this question alone, and gives no
- * lease, because a peer that asks promises nothing. `docs/internals/raft.md` has the cases.
+ *   leader A, commit index 7                 B                  C
+ *   reads r1 and r2 arrive
+ *   round 4 begins, at index 7 --heartbeat(4)-->                (cut off)
+ *   A and B are a majority     <---reply(4)-----
+ *   r1 and r2 run once entry 7 is applied
+ *
+ * Had B voted in a later term, its answer would have deposed A, and both reads would be refused.
+ *
+ * A request for a read index is a *question*. A round serves all questions that arrived before it
+ * began. Rounds are numbered 1, 2, … across terms, and an answer confirms its own round and earlier
+ * ones, but never one that began after it. Questions wait until the leader has committed an entry
+ * of its own term, because before that it does not know what its predecessors committed.
+ *
+ * A follower forwards its questions to the leader, each under a number of its own (`context`). It
+ * repeats one that may have been lost, until it is answered or the leader changes. The answer to
+ * any copy counts, because all of them left after the read began.
+ *
+ * A forwarded question carries its sender's term, so it proves as much as the answer to a
+ * heartbeat. If the sender and the leader are a majority, as among three voters, the leader answers
+ * without a round. That majority is counted like a round's: in each half of the newest
+ * configuration, and only among voters. It confirms this question alone, and gives no lease,
+ * because a peer that asks promises nothing. docs/internals/raft.md has the cases.
+ *
+ * This file keeps the questions and rounds. `leader.ts` sends the heartbeats and counts answers.
  */
 import type { Index, PeerId } from '../../base/ids.ts'
 
@@ -95,7 +109,7 @@ export class ReadRounds {
   }
 
   /**
-   * Answers the questions that wait for a round without one.
+   * Answers the waiting questions without a round, for a leader that holds a lease.
    * @param commit the current commit index.
    */
   takeWaiting(commit: Index): readonly Answer[] {

@@ -20,7 +20,7 @@ import { ForwardedReads, type Question, ReadRounds } from './read-index.ts'
 import type { LinkMeasures, Message, RaftLimits, RaftLinks, RaftOptions, ReadState, Role } from './types.ts'
 
 const fastLinks: LinkMeasures = { marginTicks: () => 0, largeBytesFrom: () => 0 }
-/** WAIT2 */
+/** WAIT2: terms without a leader double the election timeout at most this often. */
 const doublingsMax = 2
 
 export class State {
@@ -53,8 +53,8 @@ export class State {
   /** `LinkMeasures.largeBytesFrom` the leader, at the last tick. */
   leaderLargeBytes = 0
   /**
-   * Ticks since this peer heard any leader. Starts at 0 after a restart, because it may have heard
-   * one just before.
+   * Ticks since this peer heard any leader. It starts at 0 after a restart, because the peer may
+   * have heard one just before, and must keep its promise (`keepsVoteBack`).
    */
   promiseElapsed: number
   readonly votes = new Map<PeerId, boolean>()
@@ -66,12 +66,13 @@ export class State {
   /** The first entry of this leader's term. */
   termStart = index(0)
   heartbeatElapsed = 0
-  /** These five: see `quiescence.ts`. */
+  /** No heartbeats are sent or expected. This field and the next four serve `quiescence.ts`. */
   quiesced = false
   idleElapsed = 0
   restElapsed = 0
   /** Members that the caller can reach. Undefined: it does not say. */
   linked: RaftLinks | undefined = undefined
+  /** The members without which the group has quiesced (QUIET4). */
   absent: readonly PeerId[] = []
   uncommittedBytes = 0
   transferee: PeerId | undefined = undefined
@@ -146,8 +147,8 @@ export function resetElectionTimer(state: State): void {
 }
 
 /**
- * True if this peer leads, or heard a leader so recently that no other one can have been elected
- * for a good reason (thesis, 4.2.3). The leader's reads depend on this promise, so neither a later
+ * The *promise*: true if this peer leads, or has heard a leader within `electionTicks`, and so
+ * ignores vote requests (thesis, 4.2.3). The leader's lease reads depend on it, so neither a later
  * term nor a restart ends it.
  */
 export const keepsVoteBack = (state: State): boolean =>
@@ -186,7 +187,7 @@ export function becomeFollower(state: State, term: Term, leader: PeerId | undefi
   resetElectionTimer(state)
 }
 
-/** Tells the peer that sent the question to ask again. */
+/** Refuses a request for a read index. Its sender has to ask again. */
 export function refuseRead(state: State, { from, context }: Question): void {
   if (from === undefined) state.reads.push({ context, index: undefined })
   else {
@@ -195,7 +196,7 @@ export function refuseRead(state: State, { from, context }: Question): void {
   }
 }
 
-/** Sends a question to the leader. False if there is none, or too many questions wait. */
+/** Asks the leader for a read index. False if there is no leader, or too many requests wait. */
 export function forwardRead(state: State, context: number): boolean {
   const { id, term, leader } = state
   if (leader === undefined || !state.forwarded.ask(context, state.now)) return false

@@ -1,11 +1,14 @@
 /**
  * How long a peer waits for the others. These times decide only when something is tried, so no
- * value of them can break safety. The promise to a leader (`keepsVoteBack` in `state.ts`), on which
- * leases rest, does not depend on them.
+ * value of them can break safety. Leases rely on a voter's promise not to vote for `electionTicks`
+ * after it has heard a leader, and that promise does not depend on these times.
+ *
+ * The *margin* of a connection is the time within which a live member answers, as the caller
+ * measures it.
  *
  * WAIT1  A member may be silent for `electionTicks`, or for the margin of its connection if that is
  *       longer. After that a leader no longer counts it, and a follower campaigns. A peer without a
- *       leader takes the slowest connection to a voter.
+ *       leader uses the largest margin of any voter.
  * WAIT2  From the second term without a leader on, each term doubles the time that its candidates
  *       and voters wait, up to four times. A pre-vote is not slowed down: its late answers count in
  *       the next one, and a peer that was cut off should be back soon.
@@ -15,21 +18,28 @@
  * WAIT4  Bytes of large messages are a sign of life, because heartbeats and their answers share the
  *       connection with them. A follower tells its leader that they arrive. They may belong to
  *       another group, so they keep a follower from campaigning only for a limited time.
- * WAIT5  In a hidden tab, a leader's heartbeats can be further apart than a member waits. A member
- *       that cannot replace it sends `wake`: a learner at once, a voter when its pre-vote has found
- *       no majority in half a timeout. The leader answers with a heartbeat, and waits for no tick.
+ * WAIT5  Browsers slow down the timers of a hidden tab, so a leader there may send heartbeats less
+ *       often than a member expects. A member that cannot replace the leader sends it `wake`: a
+ *       learner at once, a voter when its pre-vote has found no majority in half a timeout. The
+ *       leader answers with a heartbeat at once.
  */
 import type { PeerId } from '../../base/ids.ts'
 import type { State } from './state.ts'
 
-/** WAIT4, in units of `electionTicks`: longer than a full bulk lane takes on a narrow line. */
+/**
+ * WAIT4: for how many `electionTicks` arriving bytes may stand in for heartbeats. It is longer than
+ * a full bulk lane takes to drain on a slow connection.
+ */
 const bytesAloneMax = 150
 
 /** For what may take two round trips: a forwarded read, or a leadership transfer. */
 export const exchangeTicks = ({ limits, links }: State, id: PeerId): number =>
   Math.max(limits.electionTicks, 2 * links.marginTicks(id))
 
-/** WAIT4, on each tick of a follower. */
+/**
+ * WAIT4, on each tick of a follower: while heartbeats are overdue but large messages from the
+ * leader arrive, it does not campaign, and tells the leader that it is alive.
+ */
 export function hearLeaderBytes(state: State): void {
   const { id, term, leader, limits, promiseElapsed } = state
   if (leader === undefined) return
@@ -42,7 +52,7 @@ export function hearLeaderBytes(state: State): void {
   if (state.acknowledged > 0) state.messages.push({ type: 'heartbeatReply', from: id, to: leader, term, context: 0 })
 }
 
-/** WAIT4, on each tick of a leader. */
+/** WAIT4, on each tick of a leader: a follower whose large messages arrive counts as heard. */
 export function hearFollowerBytes({ peers, links, now }: State): void {
   for (const peer of peers.followers) {
     const before = peer.largeBytes

@@ -25,8 +25,8 @@ import type { HarmonyError } from '../../base/errors.ts'
 import type { ClusterId, Index, PeerId, Term } from '../../base/ids.ts'
 
 /**
- * Result of the total decoders in this folder. Same shape as `Result` of the ports, which this
- * layer cannot import.
+ * Result of the decoders in this folder, which never throw. Same shape as `Result` of the ports,
+ * which this layer cannot import.
  */
 export type Decoded<T> = { readonly ok: true; readonly value: T } | { readonly ok: false; readonly error: HarmonyError }
 
@@ -74,7 +74,10 @@ export interface Configuration {
   readonly witness?: WitnessConfiguration
 }
 
-/** The member that only stores the log, or is to become it (`witnessed.ts`). Raft uses its id. */
+/**
+ * The room's witness: the member that only stores the log and votes. It may not be a member yet.
+ * Raft itself uses only its id.
+ */
 export interface WitnessConfiguration {
   /** Random, for each log. */
   readonly id: PeerId
@@ -253,7 +256,7 @@ export interface RaftStatus {
   readonly cachedEntryBytes: number
 }
 
-/** All limits of the core. The unit is the last part of the name. */
+/** What the caller knows about its links to the other members. */
 export interface RaftLinks {
   /** The member can be reached. A group may quiesce without the others (QUIET4). */
   has(id: PeerId): boolean
@@ -261,12 +264,16 @@ export interface RaftLinks {
   isWatched(id: PeerId): boolean
 }
 
+/** All limits of the core. The unit is the last part of the name. */
 export interface RaftLimits {
   readonly electionTicks: number
   readonly heartbeatTicks: number
   /** A leader that has been idle for this long quiesces the group (`quiescence.ts`); 0: never. */
   readonly idleTicks: number
-  /** No member of the group uses leases, and links are watched (HASTE rules in `election.ts`). */
+  /**
+   * Voters campaign as soon as the link to their leader closes (HASTE rules in `election.ts`). Only
+   * for a group in which no member uses leases, and links are watched.
+   */
   readonly hasFastElections?: boolean
   /** Interval at which the leader of a quiesced group shows that it is alive. */
   readonly restTicks: number
@@ -328,7 +335,7 @@ export interface LinkMeasures {
 export interface RaftOptions {
   readonly id: PeerId
   readonly limits: RaftLimits
-  /** Uniform in 0…2^32-1. For election timeouts and drawn terms. */
+  /** Uniform in 0…2^32-1. For election timeouts and random terms. */
   readonly random: () => number
   /**
    * Every heartbeat of a leader begins a read round, from which the caller can derive a lease
@@ -388,8 +395,8 @@ export interface RaftCore {
    */
   readonly leaseRound: number
   /**
-   * The caller knows from its lease that no other leader can have been elected. Answers the reads
-   * that wait for a round without one.
+   * Answers the waiting reads without a round. The caller must know from its lease that no other
+   * leader can have been elected.
    */
   confirmReads(): void
   /**

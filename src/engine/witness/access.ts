@@ -1,6 +1,7 @@
 /**
- * A device proves its right to a log by signing the challenge of its connection. The name of the
- * log is the hash of that key. So the witness stores no credential, and no stranger can take a
+ * How a device proves its right to a log on a witness. It signs the challenge of its connection
+ * with the *access key*, which all members derive from the room's secret. The name of the log is
+ * the hash of the public half. So the witness stores no credential, and no stranger can take a
  * name.
  */
 import { concatBytes } from '../../base/bytes.ts'

@@ -1,5 +1,6 @@
 /**
- * Carries messages of any size over a pipe. Chunks take the bulk lane, so no commit waits for them.
+ * Carries messages of any size between a device and a witness, by cutting them into fragments.
+ * Chunks of snapshots take the bulk lane, so that no commit waits behind them.
  *
  *   fragment = bool more fragments follow | `fragmentBytes` of the message, or its rest
  */
@@ -17,7 +18,7 @@ export interface ChannelEvents<In> {
   onMessage(message: In, bytes: number): void
   /** A part of a large message has arrived. */
   onFragment(): void
-  /** The memory that the channel holds has changed by so much. */
+  /** The memory that the channel holds has changed by this many bytes. */
   onHeld?(bytes: number): void
   /** Called once, also from within `close`. */
   onClose(reason: string): void

@@ -1,6 +1,7 @@
 /**
- * Describes a format once, for its encoder and its total decoder. The primitives are those of
- * `base/byte-codec.ts`. An optional field has a bool in front, and a list has its length.
+ * Describes a binary format once, and yields both its encoder and a decoder that never throws. The
+ * primitives are those of `base/byte-codec.ts`. An optional field has a bool in front, and a list
+ * has its length.
  */
 import type { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
 

@@ -1,8 +1,9 @@
 /**
- * The messages between a device and a witness. Decoding never throws.
+ * The messages between a device and a witness, the server that stores a room's encrypted log and is
+ * its only voter (`cluster/witness/client.ts` explains it). Decoding never throws.
  *
- *   message = u8 its place in `requests` or `answers`, from 1 | its fields, in the order given
- *   there
+ *   message = u8 its position in `requests` or `answers`, from 1
+ *             | its fields, in the order given there
  *
  * A device begins with `hello`. The witness sends `state` first, whenever the room changes for all
  * devices, and before each `pulled` and each batch of `raft`.
@@ -16,9 +17,9 @@ import { bool, bytes, type Field, id, list, oneOf, optional, struct, text, type 
 export const protocolVersion = 1
 /** An encrypted chunk of a snapshot. The last one is shorter. */
 export const chunkBytes = 64 * 1024
-/** So many chunks of a transfer may be on their way. */
+/** How many chunks of a transfer may be in flight. */
 export const chunksAhead = 8
-/** A transfer of less is cheaper to repeat than to wait for. */
+/** A smaller transfer is cheaper to repeat than to make others wait for its resumption. */
 export const retainedBytesMin = 1024 * 1024
 /** What an entry takes on the witness beside its data. */
 export const entryOverheadBytes = 64
@@ -26,7 +27,8 @@ export const entryOverheadBytes = 64
 const appendEntriesMax = 16_384
 
 /**
- * What a full room has for deletes. Small entries, such as those of elections, have as much again.
+ * The *reserve*: the space beyond its limit that a full room has for deletes. Small entries, such
+ * as those of elections, may use as much again.
  */
 export const reserveOf = (roomBytes: number): number => Math.floor(Math.max(64 * 1024, roomBytes / 4))
 
@@ -44,7 +46,7 @@ const point = struct({ index: varint<Index>(), term: varint<Term>() })
 const manifest = bytes(32 * 1024)
 const chunk = struct({ snapshot: id(), number: varint(), data: bytes(chunkBytes) })
 
-/** It reaches to the end. */
+/** A Raft message. It extends to the end of the bytes, so it must be the last field. */
 const message: Field<Message> = {
   write: writeMessage,
   read(reader) {
@@ -56,7 +58,7 @@ const message: Field<Message> = {
 const requests = {
   /** The signature is over the challenge of the connection. */
   hello: struct({ version: varint(), publicKey: bytes(32), signature: bytes(64), device: id<PeerId>() }),
-  /** Asks for the entries behind `after`, or else behind `commit`. */
+  /** Asks for the entries after `after`, or after `commit` if the log does not have `after`. */
   pull: struct({ serial: varint(), commit: point, after: point, wantsEntries: bool }),
   /** `votes`: a committed configuration makes the witness the only voter. */
   raft: struct({ votes: bool, message }),
@@ -75,8 +77,11 @@ const requests = {
   remove: struct({ log: id<PeerId>() }),
   /** The leader refuses writes, or takes them again. */
   full: struct({ isFull: bool }),
-  /** Ends the log for good. Whether or not it is the first, the sender may read the rest. */
+  /**
+   * Closes the log for good. The sender may still read it, even if another device sealed it first.
+   */
   seal: struct({}),
+  /** Revokes a device's access, or restores it. */
   dismiss: struct({ device: id<PeerId>(), isRemoved: bool }),
 }
 
@@ -114,14 +119,14 @@ const answers = {
   ping: struct({}),
   /** A large message of the device is arriving. */
   alive: struct({}),
-  /** So many chunks are durable. */
+  /** How many chunks of the upload are durable. */
   stored: struct({ snapshot: id(), chunks: varint() }),
   declined: struct({ snapshot: id(), why: oneOf('later', 'outdated', 'quota', 'limit'), message: text }),
   chunk,
   /** The witness takes nothing more on this pipe. */
   refused: struct({ code: oneOf('FORBIDDEN', 'UNAUTHORIZED', 'VERSION_MISMATCH', 'QUOTA'), message: text }),
   /** Answers `seal` and `dismiss`. */
-  lockout: struct({ sealedBy: optional(id<PeerId>()), removed: list(id<PeerId>(), removedDevicesMax) }),
+  revocation: struct({ sealedBy: optional(id<PeerId>()), removed: list(id<PeerId>(), removedDevicesMax) }),
 }
 
 type MessageOf<Table> = { [T in keyof Table]: { readonly type: T } & ValueOf<Table[T]> }[keyof Table]

@@ -1,4 +1,10 @@
-/** One connection of a witness: its admission, and its requests that wait for their room. */
+/**
+ * One device's connection, on the witness's side. It authenticates the device, and queues its
+ * requests until its room can serve them.
+ *
+ *   new ──hello──> checking ──signature is right, and the server allows it──> in its room
+ *   any ──refused, or the pipe closes──> over
+ */
 import { type PeerId, peerId } from '../../base/ids.ts'
 import { provenName } from '../../engine/witness/access.ts'
 import { Channel, objectBytes } from '../../engine/witness/channel.ts'
@@ -25,7 +31,7 @@ export interface DeviceDeps {
   onClosed(device: Device): void
 }
 
-/** Far more than a leader has on their way. */
+/** Far more requests than a leader has in flight. */
 const waitingMax = 8192
 const turnBytesMax = 4 * 1024 * 1024
 const strangerBytesMax = 4096
@@ -70,7 +76,10 @@ export class Device {
     })
   }
 
-  /** A device stores only whole answers, so a slow line gets short ones. */
+  /**
+   * The size of the next answer to a pull. A device stores only whole answers, so a slow connection
+   * gets short ones.
+   */
   nextPullBytes(nowMs: number): number {
     const { pulledMs } = this
     this.pulledMs = nowMs
@@ -97,7 +106,8 @@ export class Device {
   }
 
   /**
-   * The oldest request. Raft messages that wait behind each other share one turn, and one write.
+   * The requests to serve next: the oldest, and if that is a Raft message, those that directly
+   * follow it. They then share one write.
    */
   nextTurn(): { readonly first: Request | undefined; readonly count: number; readonly bytes: number } {
     const turn = { first: this.waiting[0]?.request, count: 0, bytes: 0 }

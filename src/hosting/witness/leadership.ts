@@ -1,12 +1,16 @@
 /**
- * The witness's promise to one device: while that one leads or campaigns, no other gets a pre-vote.
- * It only keeps devices from deposing each other. Safety does not depend on it.
+ * Which device the witness regards as the leader, or as the one candidate. While there is such a
+ * *holder*, no other device gets a pre-vote. This only keeps devices from deposing each other.
+ * Safety does not depend on it.
  *
- *   vacant --a complete pull, a vote, a leader's message--> held --another device asks--> tested
- *   tested --the holder says that it leads--> held
- *   tested --it says that it does not, or is silent--> vacant
+ *   vacant  There is no holder.
+ *   held    A device has pulled the whole log, got a vote or pre-vote, or sent a leader's message.
+ *   tested  Another device wants to lead, so the holder was pinged.
  *
- * So an idle leader needs no heartbeats, and a room needs no timer.
+ *   vacant --> held --> tested --the holder says that it leads--> held
+ *                       tested --it says that it does not, or is silent--> vacant
+ *
+ * The holder is tested only on demand. So an idle leader needs no heartbeats, and a room no timer.
  */
 import type { Cancel, Clock } from '../../platform.ts'
 import type { Device } from './device.ts'
@@ -32,7 +36,7 @@ export class Leadership {
     this.onChange()
   }
 
-  /** If not, the holder is asked whether it is still there. */
+  /** Whether this device may campaign. If not, the holder is asked whether it still leads. */
   isOpenTo(device: Device): boolean {
     const { holder } = this
     // A device that has restarted need not wait for its former connection.

@@ -1,4 +1,6 @@
 /**
+ * The limits of a witness, and their defaults.
+ *
  * WIT8  Everything on the witness is bounded. A full room refuses writes, and can still shrink.
  *
  * A room's snapshot and entries count against its limit, and against that of all rooms. Beyond
@@ -14,7 +16,7 @@ export interface WitnessLimits {
   readonly totalBytesMax: number
   /** New rooms from one address, or one /64 network in IPv6. Default 100. */
   readonly newRoomsPerHourMax: number
-  /** A room that no device has opened for so long is erased. Default: never. */
+  /** A room that no device has opened for this long is erased. Default: never. */
   readonly expireAfterDays: number
 }
 
@@ -25,7 +27,7 @@ export const witnessLimitDefaults: WitnessLimits = {
   expireAfterDays: Number.POSITIVE_INFINITY,
 }
 
-/** Each election of a room adds one, until the next snapshot. */
+/** The most terms in a room's log. Each election adds one, until the next snapshot. */
 export const termsMax = 8192
 export const dayMs = 86_400_000
 
@@ -44,12 +46,13 @@ export function witnessLimitsOf(given: Partial<WitnessLimits> = {}): WitnessLimi
   return limits
 }
 
-/** Manifests and the least reserve count against no limit, so the number of rooms has one. */
+/** Manifests and the minimum reserve count against no limit, so the number of rooms is limited. */
 export const roomsMaxOf = ({ totalBytesMax }: WitnessLimits): number => Math.max(16, totalBytesMax / 2 ** 17)
 
 /**
- * Rooms that race for the last space fill their reserves with data. While all rooms exceed their
- * limit by less than this, a snapshot restores the reserve. Otherwise they could not even delete.
+ * By how much all rooms together may exceed their limit. Rooms that race for the last space fill
+ * their reserves with data. Within this grace, a snapshot restores a room's reserve. Without it,
+ * they could not even delete.
  */
 export const graceOf = ({ totalBytesMax }: WitnessLimits): number => 2 ** 20 + totalBytesMax / 4
 

@@ -1,5 +1,6 @@
 /**
- * The log of one room as a value, and its changes as pure functions.
+ * The log of one room on a witness, as a value, and its changes as pure functions. To vote and to
+ * append, it runs the ordinary Raft core as a follower, created anew for each batch of messages.
  *
  * WIT1  The witness never leads: its Raft core gets no tick and no configuration. The caller makes
  *       the new log and its entries durable before it sends the replies.
@@ -72,7 +73,7 @@ function forCore(message: Message, now: Term): Message | undefined {
     case 'heartbeat':
       return { ...message, commit: index(0) }
     case 'vote':
-      // Two candidates of one election have drawn different terms.
+      // Two candidates of one election have different random terms. Only the first may get a vote.
       return message.term > now && electionOf(message.term) <= electionOf(now) ? undefined : message
     case 'preVote':
     case 'snapshot':
@@ -96,7 +97,7 @@ export function truncated(log: Log, first: Index): Log {
   return { ...log, lastIndex: index(first - 1), termRuns: log.termRuns.filter(({ from }) => from < first) }
 }
 
-/** The log after a complete snapshot. One with another id begins anew. */
+/** The log after a complete snapshot. A snapshot with another log id starts a new log. */
 export function behindSnapshot(former: Log | undefined, id: PeerId, base: LogPoint): Log {
   const log = former?.id === id ? former : undefined
   assert(log === undefined || base.index > log.base.index, 'snapshots only advance')

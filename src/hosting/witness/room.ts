@@ -1,6 +1,10 @@
 /**
- * One room of a witness while it has devices or work. It does one thing at a time, and changes its
- * head in memory only when that is durable. So no answer tells what a crash could take back (WIT1).
+ * One room on a witness. It is in memory while it has devices or work, and serves their requests:
+ * Raft messages, pulls of entries, and uploads and downloads of snapshots.
+ *
+ * Its *head* is the record that describes its log and transfers. The room runs one task at a time,
+ * and changes the head in memory only once that is durable. So no answer reveals what a crash could
+ * take back (WIT1).
  */
 import type { Database, Op } from '../../api/types.ts'
 import type { Entry, Message } from '../../engine/raft/types.ts'
@@ -38,7 +42,7 @@ export interface RoomDeps {
   readonly expireAfterMs: number
   /** How large the room with this head may be now. */
   allowedBytes(head: Head | undefined): number
-  /** The same with the grace of all rooms: see `graceOf`. */
+  /** The same, if all rooms together may exceed their limit by the grace (`graceOf`). */
   toleratedBytes(head: Head | undefined): number
   /** Why this address may create no room now. */
   newRoomRefusal(address: string | undefined): string | undefined
@@ -71,7 +75,7 @@ export class Room implements DeviceRoom {
   private stored: { readonly head: Head | undefined; readonly manifest: Uint8Array | undefined } | undefined
   /** The leader says that it refuses writes. */
   private isFull = false
-  /** The least that a device may take for the limit of the room. */
+  /** The lowest limit that a device was told, and may still go by. */
   private toldBytes = Number.POSITIVE_INFINITY
   /** Devices whose next request is among the tasks. */
   private readonly queued = new Set<Device>()
@@ -115,7 +119,10 @@ export class Room implements DeviceRoom {
     })
   }
 
-  /** Another room has shrunk. A leader refuses writes by the limit that it was told last. */
+  /**
+   * Another room has shrunk. Tells the devices if this room's limit has risen enough, because a
+   * leader refuses writes by the limit that it was told last.
+   */
   offerSpace(): void {
     const slack = this.isFull ? 0 : (this.toldBytes - usedBytesOf(this.head.log)) / 8
     if (this.deps.allowedBytes(this.stored?.head) <= this.toldBytes + Math.max(0, slack)) return
@@ -154,7 +161,7 @@ export class Room implements DeviceRoom {
     return this.stored?.head ?? { usedMs: 0 }
   }
 
-  /** With the most that its answer can take. */
+  /** The device's next requests, and the most memory that they or their answer can take. */
   private turnOf(device: Device): { readonly count: number; readonly bytes: number } {
     const { first, count, bytes } = device.nextTurn()
     const { log } = this.head
@@ -215,7 +222,7 @@ export class Room implements DeviceRoom {
   private async touch(): Promise<void> {
     const usedMs = this.deps.clock.wall()
     const isDue = Math.abs(usedMs - this.head.usedMs) > Math.min(hourMs, this.deps.expireAfterMs / 100)
-    // Devices that still knock must not keep a sealed log from expiring.
+    // Devices that still connect must not keep a sealed log from expiring.
     if (isDue && this.head.log !== undefined && this.head.sealedBy === undefined) await this.save({ usedMs })
   }
 
@@ -239,12 +246,15 @@ export class Room implements DeviceRoom {
     return sealedBy === undefined || isMoving ? undefined : movedMessage
   }
 
-  /** SEAL3, SEAL4. A name under which no log ever was takes no space, so it keeps nothing. */
-  private async lockOut(device: Device, change: Pick<Head, 'sealedBy' | 'removed'>): Promise<void> {
+  /**
+   * Seals the room, or changes which devices are removed (SEAL3, SEAL4). Nothing is stored for a
+   * name that never had a log, so that such requests take no space.
+   */
+  private async revoke(device: Device, change: Pick<Head, 'sealedBy' | 'removed'>): Promise<void> {
     if (this.head.log ?? this.head.tombstone) await this.save(change)
     const { sealedBy, removed = [] } = this.head
     const { holder } = this.leadership
-    device.send({ type: 'lockout', sealedBy, removed })
+    device.send({ type: 'revocation', sealedBy, removed })
     if (holder && (sealedBy !== undefined || removed.includes(holder.id))) this.leadership.giveTo(undefined)
     this.tellAll()
   }
@@ -283,11 +293,11 @@ export class Room implements DeviceRoom {
     const { sealedBy, removed = [] } = this.head
     if (request?.type === 'seal' && !removed.includes(device.id)) {
       device.isMoving = true
-      return this.lockOut(device, { sealedBy: sealedBy ?? device.id })
+      return this.revoke(device, { sealedBy: sealedBy ?? device.id })
     }
     if (request?.type === 'dismiss' && sealedBy === undefined) {
       const others = removed.filter(id => id !== request.device)
-      return this.lockOut(device, {
+      return this.revoke(device, {
         removed: request.isRemoved ? [...others, request.device].slice(-removedDevicesMax) : others,
       })
     }
@@ -405,7 +415,7 @@ export class Room implements DeviceRoom {
     if (await this.declines(device, upload)) return
     const message = (log ?? former) ? undefined : this.deps.newRoomRefusal(device.address)
     if (message !== undefined) return device.send({ type: 'declined', snapshot, why: 'limit', message })
-    // Each upload leaves garbage, so that of the last one goes first.
+    // A replaced upload leaves garbage. Delete that first, so that it cannot pile up.
     while (this.head.hasGarbage && (await this.store.collectGarbage(this.head)));
     device.hasUploaded = true
     const rows = isResumed ? [] : [this.store.chunkRow(snapshot, manifestNumber, manifest)]

@@ -1,4 +1,11 @@
-/** A witness: its connections, the rooms that they use, and the budgets that all rooms share. */
+/**
+ * The witness server. For each room it stores an encrypted Raft log and a snapshot, and is the only
+ * voter, so that any one device can commit. It cannot read the data, and never leads.
+ * `engine/cluster/witness/client.ts` explains the idea and its cost.
+ *
+ * This class accepts connections (`device.ts`), loads their rooms on demand (`room.ts`), and keeps
+ * the budgets that all rooms share: disk space, memory, and the rate of new rooms.
+ */
 import type { Database } from '../../api/types.ts'
 import { Budget } from '../../base/budget.ts'
 import { chunkBytes, type Tombstone } from '../../engine/witness/wire.ts'
@@ -47,7 +54,10 @@ const addressesMax = 65_536
 const makingSpace = 'the witness is making space on its disk'
 const tidyEveryMs = 3_600_000
 
-/** An upload counts as far as it has outgrown the log that it replaces. */
+/**
+ * What a room counts against the total. An upload counts only as far as it has outgrown the log
+ * that it replaces.
+ */
 const chargeOf = (head: Head | undefined): number =>
   head === undefined ? 0 : headBytes + Math.max(usedBytesOf(head.log), (head.upload?.chunks ?? 0) * chunkBytes)
 
@@ -145,7 +155,9 @@ export class WitnessService {
     return this.room(name).delete()
   }
 
-  /** Runs `work` while no device can take space. Its argument waits for all deletions. */
+  /**
+   * Runs `work` with all devices disconnected. The function passed to it waits for all deletions.
+   */
   async withoutDevices<T>(work: (settled: () => Promise<void>) => Promise<T>): Promise<T> {
     this.isAdmitting = false
     for (const device of this.devices) device.close(makingSpace)

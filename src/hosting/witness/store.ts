@@ -1,12 +1,13 @@
 /**
- * The rows of all rooms, in one database.
+ * How a witness stores its rooms: as rows of one HarmonyDB database.
  *
  *   ['head', name]                     `Head`, without the terms of its entries
  *   ['terms', name]                    those terms, which change seldom
  *   ['entry', name, index, part]       part 0 begins with: varint end offset | varint parts
  *   ['chunk', name, snapshot, number]  number -1 is the manifest
  *
- * The head is written last, and says which other rows count. So a crash leaves only garbage.
+ * The head is written last, and says which other rows count. So a crash leaves only garbage, which
+ * is deleted later.
  */
 import type { Database, Key, Op } from '../../api/types.ts'
 import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
@@ -21,7 +22,7 @@ export interface StoredLog extends Log {
   readonly votes: boolean
   readonly snapshot: string
   readonly snapshotBytes: number
-  /** The sizes of all entries, added up to the base and to the end. */
+  /** Running totals of the entries' sizes, at the base and at the end of the log. */
   readonly baseOffset: number
   readonly endOffset: number
   /** What the room has taken from the reserve. */
@@ -61,11 +62,14 @@ export const sizeOf = ({ data }: Pick<Entry, 'data'>): number => data.length + e
 export const usedBytesOf = (log: StoredLog | undefined): number =>
   log === undefined ? 0 : log.snapshotBytes + log.endOffset - log.baseOffset
 
-/** How large a room may be without its reserve. It keeps what it had when its limit fell. */
+/** How large a room may be without its reserve. If its limit has fallen, it keeps what it had. */
 export const grantedBytesOf = (log: StoredLog | undefined, allowedBytes: number): number =>
   Math.max(allowedBytes, usedBytesOf(log) - (log?.overdraft ?? 0))
 
-/** A store that meets a full disk closes its files and snapshots, and opens them again. */
+/**
+ * The error may be temporary: a store that meets a full disk closes its files and snapshots, and
+ * opens them again.
+ */
 export const mayBePause = (error: unknown): error is HarmonyError =>
   isHarmonyError(error) && ['QUOTA', 'CLOSED', 'SNAPSHOT_TOO_OLD'].includes(error.code)
 
@@ -75,7 +79,10 @@ const evenIfFull = <T>(read: (options: { readonly consistency: 'linearizable' | 
     mayBePause(error) ? read({ consistency: 'local' }) : Promise.reject(error),
   )
 
-/** Its key is the last one, so an unfinished import lacks it. Undefined: no witness. */
+/**
+ * The format of the witness's rows; undefined if this is no witness's database. Its key sorts last,
+ * so an unfinished import lacks it.
+ */
 export const formatIn = (db: Database): Promise<unknown> => evenIfFull(read => db.get('witness', read))
 
 /** @throws HarmonyError VERSION_MISMATCH, VALIDATION */

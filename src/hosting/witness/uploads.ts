@@ -1,7 +1,7 @@
 /**
  * Whether a room takes a snapshot now: a pure function, asked at the start and before each chunk.
  *
- * WIT4  The witness drops entries only behind a complete, durable snapshot.
+ * WIT4  The witness drops only entries that a complete, durable snapshot covers.
  */
 import { type Answer, chunkBytes, reserveOf, retainedBytesMin } from '../../engine/witness/wire.ts'
 import { dayMs } from './limits.ts'
@@ -12,7 +12,7 @@ export type Objection = Pick<Answer<'declined'>, 'why' | 'message'>
 
 export interface UploadFacts {
   readonly allowedBytes: number
-  /** See `graceOf`. */
+  /** The room's limit if all rooms together may exceed theirs by the grace (`graceOf`). */
   readonly toleratedBytes: number
   isConnected(device: Transfer['device']): boolean
 }
@@ -34,7 +34,8 @@ export function objectionTo(next: Upload, head: Head, facts: UploadFacts): Objec
 }
 
 /**
- * A device may be on only for moments. Its transfer is retained for a day, while there is space.
+ * Whether this upload must wait for another device's transfer. A device may be online only for
+ * moments, so its large transfer is protected for a day, while there is space.
  */
 function waitsForOther(next: Upload, { log, upload, download }: Head, facts: UploadFacts): boolean {
   const isWithin = (ms: number, other: Transfer | undefined): other is Transfer =>

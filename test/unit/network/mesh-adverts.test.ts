@@ -4,7 +4,7 @@ import { advert, type Node, Room } from './mesh-kit.ts'
 
 const grown = { ...advert, status: 'member', hasData: true } as const
 
-/** Restarts `a` while `b` still has the link to its former life, and challenges that. */
+/** Restarts `a` while `b` still has the link to its former instance, and challenges it. */
 function restarted(seed: number): { room: Room; a: Node; b: Node } {
   const room = new Room(seed)
   const [, b] = room.pair()

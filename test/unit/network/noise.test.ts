@@ -63,7 +63,7 @@ it('X25519 is the same without OpenSSL, as in browsers, and refuses a point of l
 describe('the messages of a path', () => {
   const messages: readonly PathMessage[] = [
     { kind: 'data', bytes: Uint8Array.of(marker, 1) },
-    { kind: 'note', bytes: patterned(2) },
+    { kind: 'negotiation', bytes: patterned(2) },
     { kind: 'from', number: 2 ** 40 },
     ...(['ack', 'ask', 'answer', 'left', 'close'] as const).map(kind => ({
       kind,

@@ -1,4 +1,8 @@
-/** Finds the values that a write may be a delta of: former versions, and its own parts. */
+/**
+ * Finds the *bases* of a write: values that its receiver probably has, so that it can travel as a
+ * delta over them. These are the former values of its keys, and the parts that were uploaded ahead
+ * of it (`uploads.ts`).
+ */
 import { ByteWriter } from '../../../base/byte-codec.ts'
 import { partsOf } from '../../../base/compression/parts.ts'
 import { keyText } from '../../../base/key-map.ts'
@@ -34,14 +38,17 @@ export function partKeysOf({ ops }: Changes): Uint8Array[] {
   return ops.length === 0 || isPartKey(ops[0]!.key) ? [] : ops.filter(op => isPartKey(op.key)).map(op => op.key)
 }
 
-/** What is cut into parts. The entry of the write has the same bytes. */
+/** The bytes of a write that are cut into parts. Its log entry contains the same bytes. */
 export function contentOf(ops: readonly WriteOp[]): Uint8Array {
   const writer = new ByteWriter()
   encodeOps(writer, ops)
   return writer.finish()
 }
 
-/** Cuts a write again. So a leader can refer to parts that it has deleted, and a follower has. */
+/**
+ * Recomputes the parts of a write. So a leader can use them as bases after it has deleted them, for
+ * a follower that still has them.
+ */
 export function partsIn(write: Changes): Base[] {
   const keys = partKeysOf(write)
   if (keys.length === 0) return []

@@ -1,4 +1,7 @@
-/** How far a follower is with what its leader sends: the parts of a large write, or all data. */
+/**
+ * Estimates a follower's download progress, for the status: of the parts of a large write, or of
+ * its catch-up with the leader.
+ */
 
 import { stagedBytesMin } from '../../../base/compression/parts.ts'
 import type { Clock } from '../../../platform.ts'
@@ -7,7 +10,7 @@ import type { Replica } from '../../raft-group/replica.ts'
 import type { StateFingerprint } from '../../raft-group/replica-deps.ts'
 import type { AppliedWrite } from '../../raft-group/state-machine/apply.ts'
 
-/** Then the uploader has gone. */
+/** After this long without a new part, the uploader is taken to be gone. */
 const silenceMsMax = 20_000
 
 export class Download {
@@ -15,7 +18,7 @@ export class Download {
   /** The state that the replica is catching up with, and how much it had at the start. */
   private goal: (Pick<StateFingerprint, 'index' | 'bytes'> & { readonly from: number }) | undefined
 
-  /** For the writes of other devices. */
+  /** Call it with the applied writes of other devices. */
   applied(writes: readonly AppliedWrite[], clock: Pick<Clock, 'now'>): void {
     const op = writes.at(-1)?.ops.at(-1)
     if (op === undefined || !isPartKey(op.key)) return

@@ -1,13 +1,18 @@
 /**
- * Packs the writes and snapshots that cross one link between peers. The sender guesses which values
- * the receiver has. A wrong guess counts as a lost message, which Raft and the clients send again.
+ * Compresses the writes and snapshots that cross one link between peers. A write travels as a delta
+ * over *bases*: older values that the sender guesses the receiver has. A wrong guess counts as a
+ * lost message, which Raft and the clients send again.
  *
- * The receiver:
+ * The receiver is in one of these states, until the link is `closed`:
  *
- *   open --a base is on disk--> reading --> open
- *   reading --a base is missing: it says `missed`--> dropping --`resumed`--> open
+ *   open      Messages are unpacked and delivered as they arrive.
+ *   reading   A base is being read from the store. Later writes wait behind that message.
+ *   dropping  A base was missing, and the sender was told so (`missed`). Writes are dropped until
+ *             the sender confirms (`resumed`).
  *
- * PACK1  Writes keep their order. Messages wait while one is read. After a miss, all writes are
+ *   open --> reading --> open        reading --> dropping --> open
+ *
+ * PACK1  Writes keep their order. They wait while a base is read. After a miss, all writes are
  *       dropped until the sender has begun again.
  */
 
@@ -78,13 +83,17 @@ export class PackedLink {
     const isThere = (key: string): boolean => !inMessage.has(key) && !this.other.lacks.has(key)
     const parts = writes.flatMap(partsIn).filter(({ key }) => isThere(keyText(key)))
     const data = pack(bytes, [...parts, ...this.formerValues(message, puts)], zlib)
-    // A smaller delta of these would overtake them, and miss its base, at each attempt.
+    // A large message takes the bulk lane. A later, smaller delta over its values would overtake
+    // it, and miss its base at each attempt. So they are not remembered as bases for this link.
     const isOvertaken = message.type === 'forward' && bytes.length > consensusBytesMax
     this.remember(puts, isOvertaken ? '' : this.deps.peer)
     return { type: 'packed', group: message.group, data }
   }
 
-  /** It does not wait for the disk: a value that is being edited was read a moment ago. */
+  /**
+   * The likely bases of these puts. Only values in memory are used: one that is being edited was
+   * read a moment ago.
+   */
   private formerValues(message: Carrier, puts: readonly Base[]): Base[] {
     const { recent, peer, engineOf } = this.deps
     const engine = engineOf(message.group)
@@ -103,7 +112,7 @@ export class PackedLink {
     if (receiver.type === 'closed') return
     const isOrdered = message.type === 'packed' || carriesWrites(message)
     if (receiver.type === 'reading' && (isOrdered || message.type !== 'raft')) return void receiver.behind.push(message)
-    // A partition may have dropped the first one.
+    // Repeats `missed`, because a partition may have dropped the first one.
     if (receiver.type === 'dropping' && isOrdered) return deps.send(receiver.missed)
     switch (message.type) {
       case 'packed':
@@ -191,7 +200,10 @@ export class PackedLink {
   }
 }
 
-/** A follower stores only whole messages, so each part gets its own. Undefined: it has. */
+/**
+ * Splits an append after each part of an upload, because a follower stores only whole messages.
+ * Undefined if there is nothing to split.
+ */
 export function splitAtParts(sent: PeerMessage): PeerMessage[] | undefined {
   if (sent.type !== 'raft' || sent.message.type !== 'append') return undefined
   const { message } = sent

@@ -1,5 +1,5 @@
 /**
- * A piece of a snapshot as it travels.
+ * Compresses a piece of a snapshot for its way to another peer or to a witness.
  *
  *   compressed( the piece, with its rows in the form of `base/compression/rows.ts` )
  */

@@ -1,6 +1,6 @@
 /**
- * An entry or a message as it travels: a compressed delta over values that the receiver has. It
- * stands for exactly the same bytes, so logs and epochs know nothing of it.
+ * The format of a *packed* entry or message: a compressed delta over *bases*, older values that the
+ * receiver has. It unpacks to exactly the original bytes, so Raft and the log are not affected.
  *
  *   packed = compressed( varint count | count × base | delta over these bases in a row )
  *   base   = bytes key | varint length | u32 CRC-32C

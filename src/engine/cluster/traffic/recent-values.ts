@@ -1,6 +1,6 @@
 /**
- * The long values that have travelled lately. The next delta often refers to one of them before the
- * tree has it, or after the tree has a newer one.
+ * A bounded cache of the long values that were recently sent or received. The next delta often
+ * refers to one of them before the store has it, or after the store has a newer one.
  */
 import { keyText } from '../../../base/key-map.ts'
 import { type Base, type BaseName, nameOf } from './packed.ts'

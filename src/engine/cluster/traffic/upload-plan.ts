@@ -1,4 +1,7 @@
-/** Which parts of a write go ahead of it, and which stored parts may go: pure functions. */
+/**
+ * Pure functions for resumable uploads: which parts of a large write to send ahead of it, and which
+ * stored parts are abandoned.
+ */
 
 import { totalLength } from '../../../base/bytes.ts'
 import { compress } from '../../../base/compression/deflate.ts'
@@ -11,12 +14,12 @@ import { contentOf } from './bases.ts'
 import { type Base, dictionaryOf } from './packed.ts'
 
 const keptMs = 7 * 24 * 3_600_000
-/** In a full room, an upload that pauses for so long gives up its space. */
+/** In a full room, an upload that pauses for this long loses its parts. */
 const pauseMsMax = 60_000
 const storedBytesMax = 64 * 1024 * 1024
 const samples = 4
 
-/** The parts with new content. None if the write is small on the line. */
+/** The parts that are mostly new content. None if the write is small once it is packed. */
 export function newParts(ops: readonly WriteOp[], former: readonly Uint8Array[]): Part[] {
   const content = contentOf(ops)
   const matches = matchesOf(dictionaryOf(former), content, true)
@@ -39,7 +42,7 @@ export function newParts(ops: readonly WriteOp[], former: readonly Uint8Array[])
 
 export interface UploadPlan {
   readonly missing: readonly Base[]
-  /** Of all its rows, which the write deletes. */
+  /** The keys of all its part rows, which the write deletes when it commits. */
   readonly keys: readonly Uint8Array[]
   readonly storedBytes: number
   readonly total: number
@@ -60,7 +63,7 @@ export function planUpload(parts: readonly Part[], stored: readonly PartRow[], w
   return { missing, keys: [...found, ...missing].map(({ key }) => key), storedBytes, total }
 }
 
-/** Those of uploads that were given up. */
+/** The parts to delete: old ones, those beyond the limit, and in a full room paused ones. */
 export function abandonedParts(stored: readonly PartRow[], wallMs: number, isFull: boolean): readonly PartRow[] {
   const ageMs = (row: PartRow): number => Math.abs(wallMs - row.wallMs)
   if (isFull && stored.every(row => ageMs(row) > pauseMsMax)) return stored

@@ -1,10 +1,15 @@
 /**
- * Makes a large write resumable. Its parts are committed first, as ordinary rows. The write then
- * travels as a delta over them, and deletes them. A repetition finds the parts that have arrived,
- * also after a restart, and under another leader. Other devices get them as small entries.
+ * Makes a large write resumable. Its *parts* are committed first, as ordinary rows. The write then
+ * travels as a delta over them, and deletes them. A retry finds the parts that have arrived, even
+ * after a restart or under another leader. Other devices get them as small entries.
  *
  *   waiting --> planning --> sending --> committing
- *                  └── it is small on the line: it goes on as any other write
+ *
+ *   waiting     An earlier upload runs.
+ *   planning    The write is compared with the stored values and parts. If it is small once packed,
+ *               or cannot fit into the room, it leaves here, and is submitted like any other.
+ *   sending     The missing parts are committed, a window at a time.
+ *   committing  The write itself has been submitted.
  *
  * PACK2  Parts only save traffic. The write is whole in the log, and needs none of them.
  * PACK3  One upload runs at a time, and later writes of its session wait behind it.
@@ -102,7 +107,7 @@ export class Uploads {
 
   write(request: WriteRequest, timeoutMs: number, done: (result: WriteResult) => void): void {
     const bytes = bytesOf(request)
-    // Other spaces wait for a phase, with their keys locked.
+    // A step of two-phase commit is never held: other spaces wait for it with their keys locked.
     if (request.phase !== undefined || !(this.isLarge(bytes) || this.holds(request)))
       return this.deps.submit(request, timeoutMs, done)
     if (this.heldBytes + bytes > queuedBytesMax) return done({ error: backlogError(this.held.size, this.heldBytes) })
@@ -129,7 +134,7 @@ export class Uploads {
     this.advance()
   }
 
-  /** See `Uploading.stopUpload`. */
+  /** Fails the held writes of this key with a timeout, unless they are already committing. */
   stop(key: Uint8Array, discardsParts: boolean): void {
     const chosen = [...this.held].filter(({ request }) => request.ops.some(op => equalBytes(op.key, key)))
     for (const { stage } of chosen) if (discardsParts && typeof stage === 'object') this.discard(stage.plan.keys)
@@ -227,7 +232,7 @@ export class Uploads {
     const { code, message, retryable } = cause
     // Half an upload would keep the room full.
     if (code === 'QUOTA' && typeof held.stage === 'object') this.discard(held.stage.plan.keys)
-    // Only the fate of a part is unknown.
+    // Only the outcome of a part is unknown. The write itself has not been submitted.
     const why = (maybeCommitted: boolean): HarmonyError =>
       code === 'COMMIT_UNKNOWN' || code === 'TIMEOUT'
         ? timeoutError(maybeCommitted)

@@ -5,10 +5,11 @@
  *   data = packedMark | packed      in rooms of level 4 or higher
  *
  * WIT9  A base of an entry is the stored value of its key in every state from the commit index that
- *       the entry names to the entry itself. So a device finds it, whichever snapshot it began with.
+ *       the entry carries up to the entry itself. So a device finds it, whichever snapshot it began
+ *       with.
  *
- * An earlier write of the same key may still fail its checks. Until it is applied, the key has no
- * certain value. A long value waits for that, and a short one is sent without a base.
+ * An earlier write of the same key may still fail validation, so the key has no certain value until
+ * that write is applied. A long value waits for that, and a short one is sent without a base.
  */
 import { concatBytes } from '../../../base/bytes.ts'
 import { compressedBytesMin } from '../../../base/compression/deflate.ts'
@@ -22,8 +23,8 @@ import { basesOf, longPuts, partKeysOf, readValues, type Values, writesIn } from
 import { type Base, pack } from '../traffic/packed.ts'
 
 /**
- * No command begins with this byte. The entry keeps its kind, so that release 0.4 reads on to the
- * configuration that tells it of the level.
+ * No command begins with this byte. A packed entry keeps the kind `command`, so that release 0.4
+ * can read past it, up to the configuration that tells it that the room's level is too high.
  */
 export const packedMark = 0xff
 /** A shorter value is sent whole, instead of waiting a round trip for its delta base. */
@@ -36,7 +37,7 @@ export interface AppendsDeps {
   readonly engine: Pick<GroupEngine, 'read'>
   mayPack(entry: Entry): boolean
   send(append: Append): void
-  /** Every device that gets this entry copies so many bytes from older values. */
+  /** Every device that unpacks this entry has to copy this many bytes from older values. */
   onCopied(entry: Entry, bytes: number): void
   /** Runs the work that follows a wait, and handles its exceptions. */
   guarded(run: () => void): void
@@ -157,7 +158,8 @@ export class Appends {
       ...puts.filter(({ value }) => value.length >= awaitedBytesMin).map(({ key }) => key),
     ]
     const awaitedIndex = index(awaitedKeys.reduce((last, key) => Math.max(last, this.lastChange(key, entry)), 0))
-    // Entries of earlier terms are committed only together with a later one.
+    // Waiting could deadlock: entries of earlier terms commit only together with one of this term,
+    // which may be the entry that waits here.
     const willCommit = awaitedIndex <= replica.status().commit || this.sent.at(-1)?.entry.term === this.term
     if (awaitedIndex > replica.applied && willCommit) {
       flush()
@@ -167,14 +169,18 @@ export class Appends {
       key => this.lastChange(key, entry) <= replica.applied,
     )
     const bases = basesOf(keys, yield* storedValues(engine, keys))
-    // Devices that vote commit without the witness. The entry may then have overwritten its bases.
+    // While devices still vote, they commit without the witness. The entry may then have
+    // overwritten its own bases.
     if (replica.status().commit >= entry.index) return []
     const copiedBytes = bases.reduce((sum, { key, value }) => sum + (isPartKey(key) ? 0 : value.length), 0)
     onCopied(entry, copiedBytes)
     return bases
   }
 
-  /** The last entry before this one that may change the key. Any applied or unknown one may. */
+  /**
+   * The last entry before this one that may change the key. Entries that are applied, or were not
+   * sent from here, are assumed to change it.
+   */
   private lastChange(key: Uint8Array, before: Entry): Index {
     const text = keyText(key)
     for (let at = this.sent.length - 1; at >= 0; at--) {

@@ -1,7 +1,31 @@
 /**
- * All that a peer has to do with a witness: it connects to those of its signalling servers, keeps a
- * session with the log of its cluster, and starts transfers of snapshots. `advance` derives each
- * next step from the replica and the witness's last report, so no event needs a rule of its own.
+ * The witness, as a device sees it.
+ *
+ * The problem: Raft commits only while a majority is online. A user's phone and laptop are rarely
+ * on together, so neither could commit, or learn what the other has written.
+ *
+ * The idea: a *witness* is a server that is the room's only voter. It stores the log and a
+ * snapshot, both encrypted, but applies nothing and never leads. Every device is a learner that may
+ * be elected. So any one device and the witness can commit, and every commit is on the witness:
+ *
+ *   phone                        witness                  laptop
+ *   is elected, appends x -----> stores x                 (off)
+ *   commits x, goes off
+ *                                x ---------------------> pulls what it lacks
+ *                                votes -----------------> leads, and appends y after x
+ *
+ * The cost: nothing commits while the witness is unreachable, even if all devices are linked to
+ * each other. Each commit and linearizable read takes a round trip to it. The witness can neither
+ * read nor forge data, but the room trusts it to keep the log.
+ *
+ * This class is a peer's whole dealing with a witness. It keeps a connection to each signalling
+ * server that may have one (`connection.ts`), judges the log there (`finding.ts`), exchanges
+ * entries with it (`session.ts`), and starts uploads and downloads of snapshots. `advance` derives
+ * each next step from the replica and the witness's last report, so no event needs a rule of its
+ * own.
+ *
+ * The server is in `hosting/witness/`, and the protocol in `engine/witness/`.
+ * docs/internals/witness.md lists the WIT rules, and the hard cases.
  */
 
 import { Backoff } from '../../../base/backoff.ts'
@@ -70,9 +94,9 @@ export class WitnessClient {
   deliveredFragments = 0
   private readonly deps: WitnessClientDeps
   /** Undefined outside a room, and in one that cannot have a witness. */
-  private stay: { readonly connections: readonly WitnessConnection[]; keys(): WitnessKeys } | undefined
+  private roomSession: { readonly connections: readonly WitnessConnection[]; keys(): WitnessKeys } | undefined
   private session: WitnessSession | undefined
-  /** The session for which the spool was last looked at. */
+  /** The session in which a leftover upload was last resumed, or found not to exist. */
   private resumed: WitnessSession | undefined
   private transfer: Transfer | undefined
   /** When a transfer may follow one that has failed. */
@@ -108,7 +132,7 @@ export class WitnessClient {
       derived ??= new WitnessKeys(room, secret, platform.random)
       return derived
     }
-    this.stay = { connections, keys }
+    this.roomSession = { connections, keys }
     return rendezvous.map(way => {
       if (way.isPublic || way.isLocal) return way
       const connection: WitnessConnection = new WitnessConnection({
@@ -131,31 +155,33 @@ export class WitnessClient {
   }
 
   close(): void {
-    const { stay } = this
-    this.stay = undefined
-    for (const connection of stay?.connections ?? []) connection.close()
+    const { roomSession } = this
+    this.roomSession = undefined
+    for (const connection of roomSession?.connections ?? []) connection.close()
     this.advance()
   }
 
   partition(cut: boolean): void {
     if (cut === this.isCut) return
     this.isCut = cut
-    for (const connection of this.stay?.connections ?? []) connection.reconsider()
+    for (const connection of this.roomSession?.connections ?? []) connection.reconsider()
   }
 
   // What the peer asks
 
-  /** A witness is possible: the room has a generated secret, and links of its own. */
+  /**
+   * The peer is in a room that can have a witness: one with a generated secret and its own mesh.
+   */
   get isPossible(): boolean {
-    return this.stay !== undefined
+    return this.roomSession !== undefined
   }
 
   get server(): WitnessConnection | undefined {
-    return chooseServer(this.stay?.connections ?? [], this.deps.replica())
+    return chooseServer(this.roomSession?.connections ?? [], this.deps.replica())
   }
 
   get finding(): Finding {
-    if (this.stay === undefined)
+    if (this.roomSession === undefined)
       return {
         type: this.deps.isArriving() ? 'pending' : 'unreachable',
         cause: 'this peer has not joined the room of its witness',
@@ -163,7 +189,7 @@ export class WitnessClient {
     const { server, deps } = this
     const state = server?.state ?? { type: 'none' }
     const found = findingOf(state, deps.cluster(), deps.replica())
-    // A copy that was made of this room has no claim to its log.
+    // This peer's data are a copy from another room, so they must not replace this room's log.
     if (found.type === 'vacant' && manifestIn(server!.report) && deps.isStranger())
       return findingOf(state, deps.cluster(), undefined)
     return found.type === 'vacant' && server!.precedesVoter ? pending : found
@@ -197,7 +223,9 @@ export class WitnessClient {
     return this.session?.isChecked === true
   }
 
-  /** The witness and its log, which the life machine treats like a linked member of a cluster. */
+  /**
+   * The witness and its log, which the peer's lifecycle treats like a linked member of a cluster.
+   */
   get view(): WitnessView | undefined {
     const report = this.server?.report
     if (report === undefined) return undefined
@@ -245,7 +273,7 @@ export class WitnessClient {
     return this.transfer === undefined && this.retryMs === undefined && this.deletions.isIdle
   }
 
-  /** Adds to the error of a join that has found no room what the witness says. */
+  /** If a join has timed out because of the witness, adds that cause to its error. */
   explain(error: HarmonyError | undefined): HarmonyError | undefined {
     if (error?.code !== 'TIMEOUT') return error
     const { code, cause } = this.finding
@@ -255,7 +283,7 @@ export class WitnessClient {
 
   /** A server has a witness, whose first answer is due. */
   get isProbing(): boolean {
-    return this.stay?.connections.some(({ state }) => state.type === 'opening') === true
+    return this.roomSession?.connections.some(({ state }) => state.type === 'opening') === true
   }
 
   /** Changes while the replica catches up from the witness. */
@@ -273,11 +301,12 @@ export class WitnessClient {
     this.session?.send(message)
   }
 
-  /** False: the replica must not get this message of another device. */
+  /** Whether the replica may get this Raft message from another device. */
   admits(message: Message): boolean {
     const { session, transfer } = this
     if (transfer?.kind === 'download' && session?.log.votes) return false
-    // The leader repeats its offer of a snapshot.
+    // While a witness may still answer, a leader's offer of a snapshot is dropped, because the
+    // witness may be the better source. The leader repeats its offer.
     return session?.admits(message) ?? (message.type !== 'snapshot' || !this.isProbing)
   }
 
@@ -326,12 +355,14 @@ export class WitnessClient {
     )
       return
     const { type } = this.finding
-    // Only a new pipe can show that the log is lost.
+    // This connection is older than the log that votes, so its report may be outdated. Only a new
+    // one can show that the log is lost.
     if (type === 'pending' && server?.report !== undefined) return server.open()
     this.keepSession(type === 'own' ? server : undefined, replica)
     this.session?.advance()
     const status = replica?.status()
-    // The witness may have forgotten its vote, so no leadership outlasts its session.
+    // The witness may come back from a backup without its vote, so a leader steps down when its
+    // session ends.
     if (status?.role === 'leader' && hasWitnessVote(status.configuration) && !this.session?.isChecked)
       replica?.dropLeader()
     if (this.session?.isRemoved) server?.send({ type: 'remove', log: this.session.id })
@@ -344,7 +375,10 @@ export class WitnessClient {
     if (error !== undefined || status?.leader !== undefined) this.reported = error?.message
   }
 
-  /** A newcomer has no configuration yet, and would not hear why it finds no room. */
+  /**
+   * Why the manifest cannot be read. A newcomer has no configuration, and so no `report` that would
+   * tell it why it finds no room.
+   */
   private get unreadable(): HarmonyError | undefined {
     const manifest = this.server?.report?.manifest
     return manifest instanceof HarmonyError && this.deps.replica()?.witness === undefined ? manifest : undefined
@@ -417,7 +451,7 @@ export class WitnessClient {
       connection,
       report,
       replica,
-      keys: this.stay!.keys(),
+      keys: this.roomSession!.keys(),
       random: () => randomUint32(random) / 2 ** 32,
       onChange: () => this.changed(),
       onCopied: ({ index }, bytes) => {
@@ -434,7 +468,8 @@ export class WitnessClient {
     const { witness } = configuration
     if (session?.needsSnapshot) return 'download'
     if (witness === undefined || !membersOf(configuration).includes(witness.id)) return undefined
-    // WIT6, WIT7: only a log that has never voted is created, and not by a newcomer to the room.
+    // WIT6, WIT7: a log is created only for a witness that does not vote yet, and only by a member
+    // that leads. So no device refills a witness that has lost commits.
     if (finding === 'vacant' && !hasWitnessVote(configuration))
       return role === 'leader' && !changePending && this.deps.isWorking() ? 'upload' : 'none'
     if (usage === undefined || session?.id !== witness.id) return undefined
@@ -442,7 +477,7 @@ export class WitnessClient {
     const isDue = isSnapshotDue(usage, role !== 'leader' || applied >= log.last.index)
     const { dataBytes } = session.deps.replica
     const waits = this.deletions.delays(isDue, dataBytes, deps.platform.clock.now()) && maySnapshotWait(usage)
-    // Without a reserve no leader can commit, so any device frees space.
+    // Once the witness's reserve is used up no leader can commit, so then any device uploads.
     const isWanted =
       role === 'leader'
         ? (isDue && !waits) ||
@@ -454,7 +489,11 @@ export class WitnessClient {
     return this.resumed === session ? 'none' : 'resume'
   }
 
-  /** @param due `none`: an upload may go on. Undefined: no transfer may. */
+  /**
+   * Starts or cancels the transfer of a snapshot.
+   * @param due The transfer to start. `none`: start none, but let an upload go on. Undefined:
+   * cancel any.
+   */
   private keepTransfer(
     connection: WitnessConnection | undefined,
     replica: Replica | undefined,
@@ -489,7 +528,7 @@ export class WitnessClient {
       } else if (!isInterrupted && error.code !== 'LOCKED' && !replica.isStopped) deps.report(error)
       deps.guarded(() => this.changed())
     }
-    const parts = { connection, report, replica, random, directory: deps.directory, keys: this.stay!.keys() }
+    const parts = { connection, report, replica, random, directory: deps.directory, keys: this.roomSession!.keys() }
     this.transfer = deps.startTransfer!(due, { ...parts, packs: this.packs }, end)
   }
 }

@@ -1,10 +1,17 @@
 /**
- * A device's connection to the witness of one signalling server. Connecting creates nothing there.
+ * A device's connection to the witness of one signalling server: a *pipe* that shares the mesh's
+ * socket to that server. Connecting creates nothing on the witness.
  *
- *   unknown → opening → open      after the server's offer, and then the witness's first `state`
- *   any → sealed → open           the room has moved; a device that sends `seal` may still read
- *   any → none                    the server has no witness
- *   any → down → opening          while the offer stands, with backoff
+ *   unknown  The server has not said yet whether it has a witness.
+ *   none     It has none, or this connection is closed.
+ *   opening  The server has offered a witness, and this device has sent its hello.
+ *   open     The witness has sent its first `state`, which is kept up to date as the *report*.
+ *   sealed   The room has moved to a new link, and its log is closed for good. A device that
+ *            sends `seal` itself may still read it, and returns to `open`.
+ *   down     The pipe has failed or was refused. While the offer stands, it is reopened with
+ *            backoff.
+ *
+ *   unknown → opening → open        any → down → opening        any → none, sealed
  */
 import { Backoff } from '../../../base/backoff.ts'
 import { HarmonyError } from '../../../base/errors.ts'
@@ -23,7 +30,7 @@ import {
 import type { WitnessKeys } from './keys.ts'
 import { decryptManifest, type Manifest, notAuthentic } from './manifest.ts'
 
-/** A witness that owes an answer, and sends nothing for so long, is unreachable. */
+/** A witness that owes an answer, and sends nothing for this long, is unreachable. */
 export const silenceMsMax = 5000
 const retryPolicy = { minMs: 100, maxMs: 10_000 }
 const unanswered: readonly Request['type'][] = ['pong', 'remove']
@@ -64,7 +71,7 @@ export class WitnessConnection {
   state: ConnectionState = { type: 'unknown' }
   url: string | undefined
   /** The answer to the last `seal` or `dismiss` on this pipe. */
-  revocation: Answer<'lockout'> | undefined
+  revocation: Answer<'revocation'> | undefined
   /** Counts messages and their fragments. */
   arrivals = 0
   /** By the wall clock. */
@@ -91,13 +98,16 @@ export class WitnessConnection {
     return this.state.type === 'sealed' || this.revocation?.sealedBy !== undefined
   }
 
-  /** The pipe is older than the news that a log votes, so its report may be older than that log. */
+  /**
+   * This pipe was opened before the device learned which log votes. So its report may predate that
+   * log, and does not prove that the log is missing.
+   */
   get precedesVoter(): boolean {
     const voter = this.deps.voter()
     return voter !== undefined && voter !== this.voterAtOpening
   }
 
-  /** The same rendezvous for the mesh, whose socket this connection then shares. */
+  /** Wraps a rendezvous of the mesh, so that this connection shares its socket. */
   beside(way: Rendezvous): Rendezvous {
     const connect: Rendezvous['connect'] = (room, self, events) => {
       this.signaling = way.connect(room, self, {
@@ -208,9 +218,9 @@ export class WitnessConnection {
     this.hear()
     if (answer.type === 'ping') return this.send({ type: 'pong', isLeading: this.deps.isLeading() })
     if (answer.type === 'refused') this.onRefused(answer)
-    if (answer.type === 'lockout') this.revocation = answer
-    if (answer.type === 'lockout' && this.isSealed) this.deps.onSealed()
-    if (answer.type === 'state') this.note(answer)
+    if (answer.type === 'revocation') this.revocation = answer
+    if (answer.type === 'revocation' && this.isSealed) this.deps.onSealed()
+    if (answer.type === 'state') this.updateReport(answer)
     this.deps.onAnswer(this, answer)
   }
 
@@ -228,7 +238,7 @@ export class WitnessConnection {
     this.lose(message, code)
   }
 
-  private note(state: Answer<'state'>): void {
+  private updateReport(state: Answer<'state'>): void {
     const { report = { state, manifest: undefined, encryptedManifest: undefined } } = this
     const { log } = state
     const manifest = state.manifest ? decryptManifest(this.deps.keys(), state.manifest) : report.manifest

@@ -1,6 +1,6 @@
 /**
- * Lets a snapshot that would only free garbage wait while deletions go on. It would upload data
- * that are deleted a moment later.
+ * Delays a snapshot that would only free garbage while the user keeps deleting. It would upload
+ * data that are deleted a moment later.
  */
 
 /** A smaller decrease, as from editing a text, does not count as a deletion. */

@@ -1,5 +1,6 @@
 /**
- * What a device makes of the log that a server has under the name of its room: pure functions.
+ * Pure functions that judge the log that a server has under this room's name: whether it belongs to
+ * the device's cluster, and whether the device may replace it. The verdict is a *finding*.
  *
  * WIT6  A witness that lacks what a device knows as committed is lost. No device refills it or
  *       adopts its older state by itself.
@@ -17,10 +18,17 @@ import type { Manifest } from './manifest.ts'
 export type WitnessStatus = 'joining' | 'ok' | 'unreachable' | 'full' | 'refused' | 'lost'
 
 /**
- *   own      the log of this cluster, or a later one of it
- *   vacant   none, or one that this cluster's may replace
- *   removed  the room has given the votes back to its devices
- *   other    that of another cluster
+ * What the server has, or why that is unknown:
+ *
+ *   own          the log of this cluster, or a later one of it
+ *   vacant       no log, or one that this cluster's may replace
+ *   removed      no log, because the room has given the votes back to its devices
+ *   other        the log of another cluster
+ *   damaged      a log whose manifest is not authentic
+ *   pending      it has not answered yet
+ *   unreachable  the connection is down
+ *   refused      it has no witness, or does not serve this device
+ *   full         it has refused this device for lack of space
  */
 export interface Finding {
   readonly type: 'pending' | 'unreachable' | 'refused' | 'full' | 'own' | 'vacant' | 'removed' | 'other' | 'damaged'
@@ -89,15 +97,16 @@ function findingIn(report: Report, cluster: ClusterId, own: Own | undefined): Fi
 }
 
 /**
- * The votes have moved to this log of the replica's cluster, and the replica does not know it. It
- * has slept, is a newcomer, or is a copy from before the move.
+ * The votes have moved to this log of the replica's cluster, and the replica does not know it. The
+ * device was off, is a newcomer, or runs on a copy from before the move.
  */
 export function hasMissedMove(report: Report, own: Own): boolean {
   const { id, votes, last } = report.state.log!
   const { configuration, lastTerm } = own.status()
   if (!votes || hasWitnessVote(configuration)) return false
   if (configuration.witness?.id === id && !configuration.witness.isLeaving) return true
-  // After a removal the replica would have the whole history of the log, and its drawn terms.
+  // Had this witness been removed since, the replica would have its whole history, with its random
+  // terms.
   if (last.term > lastTerm || electionOf(lastTerm) === lastTerm) return true
   const position = own.position()
   return position !== undefined && !shareHistory(position, manifestIn(report)!.position)

@@ -51,7 +51,7 @@ const cannotUnpack = (at: Index): HarmonyError =>
     `entry ${at} on the witness is too large, or does not fit the data of this device. Check its store with harmonydb verify`,
   )
 
-/** The witness tells only the size of its whole log. The size of a part of it is estimated. */
+/** Estimates the progress of a catch-up. The witness reports only the size of its whole log. */
 export function pullProgress(
   before: Progress | undefined,
   log: LogSummary,
@@ -136,7 +136,7 @@ export class Intake {
         if (term !== before.term || lastIndex !== before.lastIndex || replica.leader !== undefined) done(false)
         else then(values)
       })
-    // The timer lets the connection answer its pings.
+    // The timer yields to the event loop, so that the connection can answer pings.
     replica.whenApplied(before.commit, () => clock.after(0, () => resume(() => readValues(engine, keys, onRead))))
   }
 

@@ -8,8 +8,8 @@
  *   encrypted                    24 random bytes | XChaCha20-Poly1305
  *   entry                        u8 kind | varint its leader's commit index | data (`appends.ts`)
  *
- * An entry is bound to the term of its predecessor, too. No two leaderships share a term
- * (`raft/random-terms.ts`), so the entries are a chain.
+ * An entry is also bound to the term of its predecessor. No two leaders share a term
+ * (`raft/random-terms.ts`), so the entries form a chain that the witness cannot splice.
  */
 import { xchacha20poly1305 } from '@noble/ciphers/chacha.js'
 import { ByteReader, ByteWriter } from '../../../base/byte-codec.ts'
@@ -26,7 +26,7 @@ import { entryKinds } from '../../raft/message-codec.ts'
 import type { Entry, LogPoint } from '../../raft/types.ts'
 import type { Answer } from '../../witness/wire.ts'
 
-/** `commit`: what its leader has named as committed, up to the entry itself. */
+/** `commit`: the commit index that its leader sent with it, at most the entry's own index. */
 export type StoredEntry = Entry & { readonly commit: Index }
 
 interface OfLog {
@@ -50,7 +50,7 @@ export class WitnessKeys {
     this.random = random
   }
 
-  /** @param place The result can be decrypted only for the same one. */
+  /** @param place Associated data: the result can be decrypted only with the same text. */
   encrypt(content: Uint8Array, place: string): Uint8Array {
     const nonce = randomBytes(this.random, nonceBytes)
     return concatBytes(nonce, xchacha20poly1305(this.key, nonce, encodeText(place)).encrypt(content))

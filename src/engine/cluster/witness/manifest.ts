@@ -1,5 +1,6 @@
 /**
- * Describes the snapshot on a witness, and the log that it begins. It is encrypted.
+ * The manifest describes the snapshot on a witness, and the log that follows it. It is encrypted,
+ * so only devices can read it.
  *
  *   manifest = u16 the room's level | the fields below
  */
@@ -26,7 +27,7 @@ const fields = struct({
     at: varint<Timestamp>(),
     epochs: { write: writeEpochs, read: readEpochs },
   }),
-  /** See `Replica.dataBytes`. */
+  /** The size of the data without compression, as `Replica.dataBytes` counts it. */
   dataBytes: varint(),
 })
 

@@ -1,9 +1,11 @@
 /**
- * What a leader does about the space on its witness (WIT8): pure functions. It refuses a write
- * before it appends it, because an entry that the witness refuses would stop the whole room.
+ * Pure functions with which a leader stays within its room's space on the witness (WIT8): whether
+ * to admit a write, and when to upload a snapshot. A write is refused before it is appended,
+ * because an entry that the witness refuses would block all later ones.
  *
- * The limit is on the data. Entries that a snapshot will drop may take half of the reserve, so a
- * room at its limit needs no snapshot for each write. The other half is for plain deletes alone.
+ * The limit applies to the data. Beyond it, the witness grants a *reserve*. Entries that the next
+ * snapshot will drop may take half of it, so a room at its limit needs no snapshot for each write.
+ * The other half is kept for plain deletes.
  */
 
 import { roughOps } from '../../raft-group/additions/addition.ts'
@@ -30,7 +32,7 @@ const termsDue = 1024
 /** A delete of a document also writes totals, and the watermark of its draft. */
 const bytesBesideDeletes = 512
 
-/** The rows that no merge can leave out (STAGE9). A device has few of them. */
+/** The rows that a merge must write even in a full room (STAGE9). A device has few of them. */
 const watermarkRows = [systemRows.draftWatermarks, systemRows.mergeWatermarks, systemRows.blockedGuests]
 
 const usedBy = ({ log }: Usage): number => log.snapshotBytes + log.entryBytes
@@ -47,16 +49,16 @@ function gainOf(usage: Usage): number {
 export const freeBytes = (usage: Usage): number => usage.allowedBytes - plainBytes(usage) - usage.growth
 
 /**
- * A delta is short in the log, but every device that reads it copies its base. No device knows the
- * sum of those copies. So every nth entry asks for a snapshot, where n such entries would reach the
- * limit.
+ * Whether this entry should trigger a snapshot, to keep the log quick to replay. A delta is short
+ * in the log, but every device that reads it copies its base. No device knows the sum of those
+ * copies. So every nth entry triggers one, where n such entries would reach the limit.
  */
 export function isReplayLong({ log, dataBytes, growth }: Usage, at: number, copiedBytes: number): boolean {
   const limit = Math.max(replayBytesMin, 16 * (dataBytes + growth))
   return copiedBytes > 0 && (at - log.base.index) % 2 ** Math.ceil(Math.log2(limit / copiedBytes)) === 0
 }
 
-/** Other rooms may need the space. */
+/** The room uses more than three quarters of its space, which other rooms may need. */
 const isScarce = (usage: Usage): boolean => usedBy(usage) > usage.allowedBytes - usage.allowedBytes / 4
 
 /** Whether a snapshot that is due may wait, because neither space nor terms are short. */
@@ -103,7 +105,8 @@ export function costOf({ writes }: WritesCommand): Cost {
 }
 
 /**
- * `snapshot`: the write may fit after a snapshot. `wait`: the entries in flight decide.
+ * Decides on a write: `take` it, `refuse` it, try again after a `snapshot`, or `wait` until the
+ * entries in flight are applied.
  * @param isSettled All entries are applied, so `usage.growth` is exact.
  */
 export function admission(usage: Usage, { bytes, kind }: Cost, unconfirmedBytes: number, isSettled: boolean) {

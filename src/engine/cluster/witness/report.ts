@@ -1,4 +1,4 @@
-/** What a device tells its application about the witness: a pure function. */
+/** Derives the witness's status for the application, with its cause and remedy: a pure function. */
 import * as advice from '../../../base/advice.ts'
 import { HarmonyError } from '../../../base/errors.ts'
 import { hasWitnessVote, isWitnessed } from '../../raft/configuration.ts'
@@ -57,7 +57,7 @@ export function reportOf({ replica, finding, stage, votes, declined, ...facts }:
     return problem('lost', stage.code, `${stage.message}. ${stage.code === 'CORRUPT' ? refill : choose}`)
   }
   if (type === 'refused') return problem('refused', code, explanation)
-  // The life machine follows that recovery, or reports the conflict.
+  // No error here: the peer's lifecycle follows that recovery, or reports the conflict.
   if (type === 'other') return { ...problem(lost, code, `${explanation}: ${follow}`), code: undefined }
   if (type === 'damaged' || (type === 'vacant' && isVoter)) return problem(lost, code, `${explanation}. ${refill}`)
   if (type === 'unreachable') return { status: type, explanation, outlook: isVoter ? 'unknown' : undefined }

@@ -1,12 +1,20 @@
 /**
- * The exchange between one replica and one log of its cluster, on one pipe.
+ * The exchange between one replica and its cluster's log on a witness, for as long as one
+ * connection lasts. A leader sends its Raft messages through it. A device without a leader *pulls*
+ * the entries that it lacks, and then campaigns, unless the witness names another leader.
  *
- *   unchecked --the log has what the replica knows as committed--> current ⇄ behind
- *   any --it lacks that, or sends what is not authentic--> failed
- *   failed for a lack --a later check succeeds--> current, behind
+ * The witness may have been restored from a backup since the last connection. So a session first
+ * checks that the log has the replica's last committed entry, and no Raft message passes before
+ * that (WIT6). Its `stage` is one of:
  *
- * `behind`: the replica needs the snapshot. No Raft message passes before the check, because the
- * witness may run on other files than on the last pipe (WIT6).
+ *   unchecked  The check has not ended.
+ *   current    The check has passed, and entries can bring the replica up to date.
+ *   behind     The check has passed, but the replica needs the witness's snapshot first.
+ *   an error   The log lacks commits of the replica, or the witness has sent something that is not
+ *              authentic or cannot be read. Only the first case is checked again, once a second.
+ *
+ *   unchecked --> current, behind        current <--> behind
+ *   any --> an error                     lacks commits --a later check passes--> current, behind
  */
 
 import { HarmonyError } from '../../../base/errors.ts'
@@ -27,14 +35,15 @@ import { Intake, pullProgress } from './intake.ts'
 import type { WitnessKeys } from './keys.ts'
 import { notAuthentic } from './manifest.ts'
 
-/** While a device has no leader, and nothing to catch up with. */
+/** How often a device without a leader polls the witness, once it has caught up. */
 const pullEveryMs = 1000
-/** The witness needs none. They only show the leader that its pipe works. */
+/** The witness needs no heartbeats. They only show the leader that its pipe works. */
 const heartbeatEveryMs = 1000
-/** How long a device tries to link to the leader, at least. Then it takes over. */
+/** The least time that a device tries to link to the leader, before it takes over. */
 const patienceMs = 8000
 /**
- * No authentic entry vouches for a term. Without a bound, one bad answer could use up all terms.
+ * How far the witness's term may be ahead of the last authentic entry. Its term is not
+ * authenticated, and without a bound one bad answer could use up all terms.
  */
 const electionsAheadMax = 2 ** 16
 /** An honest witness elects a device at its first attempt, or names another one. */
@@ -82,15 +91,20 @@ export class WitnessSession {
   /** The pull that is under way: first its request, then its entries. */
   private asked: Pull | Intake | undefined
   private readonly appends: Appends
-  /** The entries behind the snapshot are pulled beside it, and wait for its installation. */
+  /**
+   * The pull of the entries after the snapshot, and then its answer. It runs during the download,
+   * and waits until the snapshot is installed.
+   */
   private tail: Request<'pull'> | Answer<'pulled'> | undefined
-  /** When the replica last had all of the log, and whom the witness named as leader then. */
-  private level: { readonly atMs: number; readonly leader: PeerId | undefined } | undefined
-  /** Since when the witness names a leader that this replica does not hear. */
+  /** When a pull last ended, and which leader the witness named then. */
+  private lastPull: { readonly atMs: number; readonly leader: PeerId | undefined } | undefined
+  /** Since when the witness has named a leader that this replica does not hear. */
   private apart: { readonly sinceMs: number; readonly takeOverMs: number } | undefined
-  /** `witness`: the replica hears no leader until it has all of the log. */
+  /**
+   * Where the replica catches up from. `witness`: it ignores leaders until it has the whole log.
+   */
   private source: 'any' | 'witness' = 'any'
-  /** Since the replica's commit index last grew. */
+  /** Counts the campaigns since the replica's commit index last grew. */
   private campaigns = { commit: 0, count: 0 }
   /** The term that deposed this leader, although the witness went on naming its id. */
   private deposedBy: number | undefined
@@ -138,7 +152,10 @@ export class WitnessSession {
     return this.campaigns.count > campaignsMax && this.campaigns.commit === this.deps.replica.status().commit
   }
 
-  /** A leader would send its own snapshot, so that one gets a moment to appear. */
+  /**
+   * Whether to download the witness's snapshot. If the witness names a leader, that one first gets
+   * a moment to link up and send its own.
+   */
   get needsSnapshot(): boolean {
     const { replica, clock } = this.deps
     if (this.stage !== 'behind' || replica.leader !== undefined) return false
@@ -156,7 +173,8 @@ export class WitnessSession {
     const isDeposed = named !== replica.leader && this.log.term >= term && configuration.witness?.id === this.id
     if (isSoleVoter && isDeposed && replica.leader !== undefined) replica.dropLeader()
     if (replica.leader !== undefined && this.isBeforeMove(term)) {
-      // No move can have happened without the only voter.
+      // This device is the only voter, so it cannot have missed the move. It must be an old copy of
+      // the device that made it.
       if (votesAlone(configuration, self)) return this.fork(replica.status().lastIndex)
       replica.dropLeader()
     }
@@ -166,19 +184,20 @@ export class WitnessSession {
     else this.apart ??= { sinceMs: nowMs, takeOverMs: nowMs + patienceMs * (1 + this.deps.random()) }
     if (this.stage === 'behind' && commit >= this.log.base.index && replica.position() !== undefined) {
       this.stage = 'current'
-      this.level = undefined
+      this.lastPull = undefined
       this.downloaded = { done: this.log.snapshotBytes, total: this.log.snapshotBytes + this.log.entryBytes }
       this.takeTail()
       return this.advance()
     }
-    if (isLed) this.level = undefined
+    if (isLed) this.lastPull = undefined
     if (isLed) this.downloaded = undefined
     if (this.asked instanceof Intake) return
     if (this.asked !== undefined) return connection.awaitAnswer()
-    const { level } = this
-    // A device that has not used its own turn leaves the next one to the others.
-    const isVacated = named === undefined && (level?.leader ?? self) !== self
-    const isDue = level === undefined || nowMs - level.atMs >= pullEveryMs || isVacated
+    const { lastPull } = this
+    // Pull at once when another device has stopped leading. If the witness last named this device,
+    // it waits, so that the others get their turn.
+    const isVacated = named === undefined && (lastPull?.leader ?? self) !== self
+    const isDue = lastPull === undefined || nowMs - lastPull.atMs >= pullEveryMs || isVacated
     if (this.stage !== 'unchecked' && (isLed || !isDue)) return
     if (replica.position() === undefined) return
     // The first report has the end of the log, so a device that is up to date saves a round trip.
@@ -188,16 +207,16 @@ export class WitnessSession {
     } else this.pull()
   }
 
-  /** For a message of another device. */
+  /** Whether the replica may get this Raft message from another device. */
   admits(message: Message): boolean {
     const { type, term, from } = message
     const { replica, report } = this.deps
     const { votes, snapshotBytes, entryBytes, base } = this.log
-    // The leader of that log has another history, and its heartbeats would pass for health.
+    // The leader of that log has another history. Its heartbeats would make the room look healthy.
     if (this.stage instanceof LacksCommitsError) return from !== report.state.leader
     if (this.stage instanceof HarmonyError) return true
-    // The snapshot of a leader would begin anew after each restart of this device. It also has all
-    // data, where the witness may have just the entries that are missing.
+    // Prefer the witness to a leader's snapshot. That one would start over after each restart of
+    // this device, and has all data, where the witness may have just the missing entries.
     const isBetter = (): boolean =>
       snapshotBytes + entryBytes >= retainedBytesMin || replica.status().commit >= base.index
     if (
@@ -213,7 +232,7 @@ export class WitnessSession {
     return this.source === 'any' && !this.isBeforeMove(term)
   }
 
-  /** Raft tolerates the loss of what is not sent. */
+  /** Sends a Raft message to the witness, or drops it, which Raft tolerates as a loss. */
   send(message: Message): void {
     const { replica, connection } = this.deps
     const { configuration } = replica.status()
@@ -224,8 +243,9 @@ export class WitnessSession {
   }
 
   /**
-   * Copies of one store have one id, so the witness lets each of them depose the other. A refused
-   * vote raises the term too, but only a won election leads to an entry of that term.
+   * Detects a copy of this device's store. Copies have one id, so the witness lets each depose the
+   * other. A higher term alone proves nothing, because a refused vote raises it too. But only a won
+   * election leads to an entry of that term.
    */
   onState(): void {
     const { replica, report, self, onSameId } = this.deps
@@ -247,7 +267,7 @@ export class WitnessSession {
     const { replica, report } = this.deps
     if (serial === this.tail?.serial) this.tail = answer
     if (asked instanceof Intake || serial !== asked?.serial) return
-    // Nothing else vouches for the term of `prev`.
+    // `prev` is not authenticated, so it must be one of the two entries that the pull named.
     if (prev && ![asked.after, asked.commit].some(({ index, term }) => index === prev.index && term === prev.term)) {
       this.stage = notAuthentic('a position')
       return
@@ -257,7 +277,7 @@ export class WitnessSession {
       return replica.whenApplied(asked.commit.index, () => {
         const own = replica.position()
         this.asked = undefined
-        this.level = { atMs: this.deps.clock.now(), leader: undefined }
+        this.lastPull = { atMs: this.deps.clock.now(), leader: undefined }
         if (own === undefined || manifestIn(report)?.log !== this.id) return
         if (shareHistory(own, position)) this.enter('behind')
         else this.lacks(asked)
@@ -269,20 +289,29 @@ export class WitnessSession {
     if (asked.wantsEntries) this.take(prev, entries)
   }
 
-  /** A device that had the lost entries, but not as committed, may append them again. */
+  /**
+   * Repeats a failed check. Another device may have the lost entries without knowing them as
+   * committed, and appends them again once it leads.
+   */
   private checkAgain(): void {
     const { replica, report, clock } = this.deps
     if (replica.leader !== undefined && replica.leader === report.state.leader) replica.dropLeader()
-    const isDue = this.asked === undefined && clock.now() - this.level!.atMs >= pullEveryMs
+    const isDue = this.asked === undefined && clock.now() - this.lastPull!.atMs >= pullEveryMs
     if (isDue && replica.position() !== undefined) this.pull()
   }
 
-  /** Old copies of the former voters could elect a leader in such a term. */
+  /**
+   * The term is from before the votes moved to the witness. Its leader may have been elected by old
+   * copies of the former voters, and must not be followed.
+   */
   private isBeforeMove(term: number): boolean {
     return term < this.log.last.term && this.hasMissedMove
   }
 
-  /** @param through Once this entry is applied, it is known whether the log has all commands. */
+  /**
+   * Reports that this replica has another history than the log.
+   * @param through Once this entry is applied, it is known whether the log has all its commands.
+   */
   private fork(through: Index): void {
     const { replica, report } = this.deps
     const { position } = manifestIn(report)!
@@ -308,7 +337,10 @@ export class WitnessSession {
     this.deps.connection.send(this.tail)
   }
 
-  /** The answer may be old, so it may only extend the log. */
+  /**
+   * Uses the entries that were pulled during the download. They may be old, so they may only extend
+   * the log.
+   */
   private takeTail(): void {
     const { tail } = this
     const { replica } = this.deps
@@ -339,11 +371,13 @@ export class WitnessSession {
       wantsEntries: replica.leader === undefined && !(this.stage instanceof LacksCommitsError),
       isBinding: isWitnessed(configuration) || replica.isWitnessed,
     }
-    // A leader would send the same entries beside this pull, and has no deltas of them.
+    // Catch up from the witness alone. A leader would send the same entries again, without deltas.
     const isFarBehind = commit >= this.log.base.index && this.log.last.index - lastIndex > fewEntries
     if (this.stage === 'unchecked' && this.asked.wantsEntries && isFarBehind && this.mayPack(this.log.last))
       this.source = 'witness'
-    // The first report shows that a replica is behind the snapshot, but only a pull tests a leader.
+    // The first report already shows that the replica is behind the snapshot, which saves the pull.
+    // If the witness names another leader, pull anyway: that makes it test whether the leader is
+    // there.
     if (
       this.stage === 'unchecked' &&
       this.apart === undefined &&
@@ -356,7 +390,7 @@ export class WitnessSession {
 
   private lacks({ isBinding }: Pull): void {
     this.source = 'any'
-    this.level = { atMs: this.deps.clock.now(), leader: undefined }
+    this.lastPull = { atMs: this.deps.clock.now(), leader: undefined }
     if (isBinding) {
       this.stage = new LacksCommitsError()
       return
@@ -366,7 +400,7 @@ export class WitnessSession {
     else this.enter('current')
   }
 
-  /** WIT2 */
+  /** Decrypts pulled entries, and hands them to the replica (WIT2). */
   private take(prev: LogPoint, stored: Answer<'pulled'>['entries']): void {
     const { replica, keys, guarded, onChange } = this.deps
     const { last, term } = this.log
@@ -410,8 +444,8 @@ export class WitnessSession {
     this.source = 'any'
     const { leader } = report.state
     const { role, configuration, term: ownTerm } = replica.status()
-    const isFirst = this.level === undefined
-    this.level = { atMs: clock.now(), leader }
+    const isFirst = this.lastPull === undefined
+    this.lastPull = { atMs: clock.now(), leader }
     // The witness names a candidate from its pre-vote on, and its vote may still be on the way.
     const isFree = leader === undefined || this.takesOver || (leader === self && (isFirst || role !== 'candidate'))
     if (!isFree || replica.leader !== undefined || !hasWitnessVote(configuration)) return
@@ -431,7 +465,10 @@ export class WitnessSession {
     return electionOf(term) <= electionOf(known) + electionsAheadMax
   }
 
-  /** A device of 0.4 must meet the level before it meets such an entry. */
+  /**
+   * Whether the room's level allows packed entries here. A device of release 0.4 must learn of that
+   * level before it meets one.
+   */
   private mayPack({ index }: LogPoint): boolean {
     const { replica, report, compresses } = this.deps
     const { level, commit } = replica.status()

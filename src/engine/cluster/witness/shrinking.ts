@@ -1,6 +1,7 @@
 /**
- * Finds out whether a command makes a full room smaller, although it writes: an update may take a
- * photo out of its document. Only the stored values tell, so they are read before a refusal.
+ * Finds out whether a command makes a full room smaller although it writes, as an update does that
+ * takes a photo out of its document. Only the stored values tell, so they are read before a write
+ * is refused.
  */
 import { totalLength } from '../../../base/bytes.ts'
 import { matchesOf } from '../../../base/compression/matches.ts'

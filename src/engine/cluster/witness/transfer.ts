@@ -6,10 +6,10 @@ import type { Answer } from '../../witness/wire.ts'
 import type { Report, WitnessConnection } from './connection.ts'
 import type { WitnessKeys } from './keys.ts'
 
-/** The witness has ended the transfer, and not the storage of this device. */
+/** The witness has caused the transfer to fail, and not the storage of this device. */
 export class WitnessError extends HarmonyError {}
 
-/** `resume`: uploads what the spool has, or removes it. */
+/** `resume`: continues an upload that is left in the device's spool file, or removes that. */
 export type TransferKind = 'upload' | 'download' | 'resume'
 
 export interface TransferDeps {
@@ -33,5 +33,8 @@ export interface Transfer {
   cancel(): void
 }
 
-/** It completes after it has returned. Errors: WitnessError, ABORTED, and those of the storage. */
+/**
+ * Never calls `done` before it has returned. Errors: WitnessError, ABORTED, and those of the
+ * storage.
+ */
 export type StartTransfer = (kind: TransferKind, deps: TransferDeps, done: Done) => Transfer

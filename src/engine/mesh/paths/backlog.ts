@@ -6,11 +6,11 @@
  *                ^ first        ^ next
  */
 
-/** A message counts as this much more, so that small ones are acknowledged now and then, too. */
+/** Added to the size of each message, so that a stream of small ones is acknowledged, too. */
 export const messageWeight = 1024
 /** The receiver acknowledges whenever it has received this weight. */
 export const ackWeight = 256 * 1024
-/** More is not sent before an acknowledgement. It fills 300 Mbit/s at a round trip of 200 ms. */
+/** The most that may be unacknowledged. It fills 300 Mbit/s at a round trip of 200 ms. */
 const windowWeight = 8 * 1024 * 1024
 
 export class Backlog {

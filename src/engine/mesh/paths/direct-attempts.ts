@@ -1,15 +1,16 @@
 /**
- * Tries to open a direct path beside the pipe of a link, with the host's transport. The side that
- * dialled begins each attempt. The introductions travel as notes over the link itself, after the
- * room's handshake. So they are authentic, and with them the DTLS fingerprints: a direct path needs
- * no handshake of its own.
+ * Tries to open a direct path (WebRTC) for a link that runs through a signalling server. The side
+ * that dialled begins each attempt. The two sides exchange *negotiation* messages over the link
+ * itself, after the room's handshake. So these are authentic, and with them the DTLS fingerprints:
+ * a direct path needs no handshake of its own.
  *
- *   { a, m }   introduction `m` of attempt `a` (1, 2…)
+ *   { a, m }   introduction `m` (an offer, an answer or a candidate) of attempt `a` (1, 2…)
  *   { a, f }   attempt `a` has failed, or its connection has ended, for the reason `f`
- *   { a, r }   true: close the connection of attempt `a`, and begin no other. false: begin again
+ *   { a, r }   true: suspend, that is, close the connection of attempt `a` and begin no other.
+ *              false: begin again
  *
- * The pause before the next attempt starts at a second, and grows fourfold up to half an hour. A
- * connection that lasts resets it.
+ * After a failure, the pause before the next attempt starts at a second, and grows fourfold up to
+ * half an hour. A connection that lasts for 30 seconds resets it.
  */
 
 import { backoffMs } from '../../../base/backoff.ts'
@@ -21,7 +22,10 @@ import { linkMessageBytesMax, pathMessageBytesMax } from './wire.ts'
 
 const retryPolicy = { minMs: 1000, maxMs: 30 * 60_000, factor: 4 }
 const lastingMs = 30_000
-/** Keeps two ends that disagree about resting from connecting all the time. */
+/**
+ * A younger connection is not suspended. Otherwise two ends that disagree on whether the link is
+ * idle would reconnect all the time.
+ */
 const suspendAfterMs = 20_000
 const reasonCharsMax = 200
 
@@ -31,7 +35,7 @@ export interface DirectOptions {
   readonly clock: Clock
   readonly transport: Transport
   readonly record: TrialRecord
-  sendNote(bytes: Uint8Array): void
+  sendNegotiation(bytes: Uint8Array): void
   onOpen(endpoint: Endpoint): void
   /** The attempt has failed, or its connection has ended. */
   onEnded(reason: string): void
@@ -56,7 +60,7 @@ export class DirectAttempts {
     this.options = options
   }
 
-  /** Both sides have introduced themselves, so the attempt may succeed without further notes. */
+  /** Both sides have introduced themselves, so the attempt may succeed without more messages. */
   get isPromising(): boolean {
     return this.attempt?.isAnswered === true
   }
@@ -65,41 +69,44 @@ export class DirectAttempts {
     if (this.options.initiator) this.begin(this.lastNumber + 1)
   }
 
-  /** The other side closes the connection, because it must have the note before it sees the end. */
+  /**
+   * Asks the other side to close the direct connection. If this side closed it, the other might see
+   * the end before the request, and take it for a failure.
+   */
   suspend(): void {
     const { attempt, options } = this
     if (this.isSuspended || attempt?.openedMs === undefined) return
     if (options.clock.now() - attempt.openedMs < suspendAfterMs) return
     this.isSuspended = true
-    this.note({ a: attempt.number, r: true })
+    this.send({ a: attempt.number, r: true })
   }
 
   resume(): void {
     if (!this.isSuspended) return
-    this.note({ a: this.lastNumber, r: false })
+    this.send({ a: this.lastNumber, r: false })
     this.onResumed()
   }
 
-  /** Returns false for a note that makes no sense. */
-  onNote(bytes: Uint8Array): boolean {
-    const note = decodeNote(bytes)
-    if (note === undefined) return false
-    if (note.number > this.lastNumber) {
+  /** Returns false for a malformed or impossible message. */
+  onNegotiation(bytes: Uint8Array): boolean {
+    const message = decodeNegotiation(bytes)
+    if (message === undefined) return false
+    if (message.number > this.lastNumber) {
       if (this.options.initiator) return false
       this.end('the other side has begun another attempt')
-      this.begin(note.number)
+      this.begin(message.number)
     }
-    if ('isResting' in note && !note.isResting && note.number === this.lastNumber) this.onResumed()
+    if ('isResting' in message && !message.isResting && message.number === this.lastNumber) this.onResumed()
     const { attempt } = this
-    if (attempt?.number !== note.number) return true
-    if ('isResting' in note) {
-      this.isSuspended = note.isResting
+    if (attempt?.number !== message.number) return true
+    if ('isResting' in message) {
+      this.isSuspended = message.isResting
       this.end('the link rests')
-    } else if ('failure' in note) this.end(`at the other peer: ${note.failure}`)
+    } else if ('failure' in message) this.end(`at the other peer: ${message.failure}`)
     else {
       attempt.isAnswered = true
-      this.options.record.see('other', note.introduction)
-      attempt.connection?.introduce(note.introduction)
+      this.options.record.see('other', message.introduction)
+      attempt.connection?.introduce(message.introduction)
     }
     return true
   }
@@ -107,7 +114,7 @@ export class DirectAttempts {
   /** Ends the attempt or its connection, at both sides. */
   fail(reason: string): void {
     if (this.attempt === undefined) return
-    this.note({ a: this.attempt.number, f: reason.slice(0, reasonCharsMax) })
+    this.send({ a: this.attempt.number, f: reason.slice(0, reasonCharsMax) })
     this.end(reason)
   }
 
@@ -137,7 +144,7 @@ export class DirectAttempts {
       onIntroduction: introduction => {
         if (this.attempt !== attempt) return
         record.see('own', introduction)
-        this.note({ a: number, m: introduction })
+        this.send({ a: number, m: introduction })
       },
       onOpen: endpoint => {
         if (this.attempt !== attempt) return endpoint.close('given up')
@@ -167,19 +174,19 @@ export class DirectAttempts {
     attempt.connection?.close()
   }
 
-  private note(note: object): void {
-    const bytes = encodeText(JSON.stringify(note))
-    if (bytes.length <= linkMessageBytesMax) this.options.sendNote(bytes)
+  private send(message: object): void {
+    const bytes = encodeText(JSON.stringify(message))
+    if (bytes.length <= linkMessageBytesMax) this.options.sendNegotiation(bytes)
   }
 }
 
-type Note = { readonly number: number } & (
+type Negotiation = { readonly number: number } & (
   | { readonly failure: string }
   | { readonly isResting: boolean }
   | { readonly introduction: Introduction }
 )
 
-function decodeNote(bytes: Uint8Array): Note | undefined {
+function decodeNegotiation(bytes: Uint8Array): Negotiation | undefined {
   try {
     const { a: number, m, f, r } = JSON.parse(decodeText(bytes) ?? '') as Record<string, unknown>
     if (typeof number !== 'number' || !Number.isSafeInteger(number)) return undefined

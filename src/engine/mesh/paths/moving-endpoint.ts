@@ -1,21 +1,29 @@
 /**
- * The endpoint of a link that has started over a pipe. It has several paths to the same peer, and
- * sends each lane over the best one that works:
+ * A connection that survives a change of its transport. A link starts through a signalling server,
+ * which works at once, and moves to WebRTC or TCP when those open. Each such connection is a
+ * *path*. To the link they are one endpoint, which sends each lane over the best path that works:
  *
- *   consensus   shortcut (TCP), direct (WebRTC), pipe
+ *   consensus   shortcut (TCP), direct (WebRTC), pipe (through the server)
  *   bulk        pipe if the server is one of the two ends, direct, any other pipe
  *
- * MOVE1  A lane that changes its path says with which number it goes on there, and sends again all
- *       that is not acknowledged. The receiver drops what it has. So a change needs no agreement,
- *       and loses, repeats and reorders nothing, whether the former path works or not.
+ * The messages of a lane are numbered, and kept until the receiver acknowledges them. If 0 to 4
+ * were sent over the pipe and 0 to 2 are acknowledged, a move sends "from 3" and then 3, 4, 5… on
+ * the new path. A receiver that already has 3 drops the copy.
+ *
+ * The endpoint is `proving` until the link's handshake has succeeded (`trust`), then `trusted`, and
+ * at last `closed`.
+ *
+ * MOVE1  A lane that changes its path announces the number with which it continues there, and
+ *       resends all that is not acknowledged. The receiver drops duplicates. So a change needs no
+ *       agreement, and loses, repeats and reorders nothing, whether the former path works or not.
  * MOVE2  A new path is used once it has answered. A silent one is left once another has answered,
  *       and the other side is told to leave it, too.
  * MOVE3  Before `trust` the first pipe is the only path. Later paths are authenticated by secrets
  *       that have travelled over it.
  * MOVE4  A lost pipe is opened again at once, and whenever the peer announces itself. The endpoint
  *       closes when it has no path and none is about to open.
- * MOVE5  Acknowledgements are cumulative and rare (`backlog.ts`). At rest nothing is sent.
- * MOVE6  A resting link to a server closes its direct path, and opens one when there is work. The
+ * MOVE5  Acknowledgements are cumulative and rare (`backlog.ts`). An idle endpoint sends nothing.
+ * MOVE6  An idle link to a server closes its direct path, and opens one when there is work. The
  *       WebSocket stays open anyway, and WebRTC's own checks would keep a phone's radio awake.
  */
 import { assert } from '../../../base/assert.ts'
@@ -47,12 +55,15 @@ const bufferedBytesMax = 16 * 1024 * 1024
  */
 const keepAliveMs = 150
 const keepAliveBytes = 4096
-/** A path is left after this much silence at least, */
+/** The least silence after which a path is left. */
 const silenceMsMin = 1000
-/** and this long after another has answered: a peer that was busy answers on both, in any order. */
+/**
+ * How long a silent path is kept after another has answered. A peer that was only busy answers on
+ * both, in any order.
+ */
 const graceMs = 100
-const earlyNotesMax = 64
-/** Replayed greetings make pipes that never answer. */
+const earlyNegotiationsMax = 64
+/** Bounded, because a replayed handshake message opens a pipe that never answers. */
 const pipesMax = 4
 const reopeningsBurstMax = 16
 const reopeningsPerSecondMax = 2
@@ -106,8 +117,10 @@ export class MovingEndpoint implements Endpoint, PathDeps {
   private state: 'proving' | 'trusted' | 'closed' = 'proving'
   private closeReason = ''
   private events: EndpointEvents | undefined
-  /** The other side may trust this one first. */
-  private earlyNotes: Uint8Array[] = []
+  /**
+   * Held until `trust`, because the other side may finish the handshake first, and send at once.
+   */
+  private earlyNegotiations: Uint8Array[] = []
   private reopening: Cancel | undefined
   private leaving: Cancel | undefined
   /** Received since the last acknowledgement. */
@@ -128,7 +141,7 @@ export class MovingEndpoint implements Endpoint, PathDeps {
       clock,
       transport,
       record: trials.direct,
-      sendNote: bytes => this.queue('consensus', encodePathMessage({ kind: 'note', bytes })),
+      sendNegotiation: bytes => this.queue('consensus', encodePathMessage({ kind: 'negotiation', bytes })),
       onOpen: endpoint => {
         this.add('direct', mediumOf(endpoint), endpoint)
         endpoint.trust?.(shortcut => this.add('shortcut', mediumOf(shortcut), shortcut))
@@ -158,7 +171,7 @@ export class MovingEndpoint implements Endpoint, PathDeps {
     if (this.state !== 'proving') return
     this.state = 'trusted'
     this.direct.start()
-    for (const note of this.earlyNotes.splice(0)) this.onNote(note)
+    for (const message of this.earlyNegotiations.splice(0)) this.onNegotiation(message)
   }
 
   rest(isResting: boolean): void {
@@ -306,7 +319,7 @@ export class MovingEndpoint implements Endpoint, PathDeps {
       path.cursor[lane] = message.number
     } else if (this.isNext(path, lane, bytes, now)) {
       if (message.kind === 'data') this.events!.onMessage(lane, message.bytes)
-      else this.onNote(message.bytes)
+      else this.onNegotiation(message.bytes)
     }
   }
 
@@ -330,9 +343,12 @@ export class MovingEndpoint implements Endpoint, PathDeps {
     return isNew && this.state !== 'closed'
   }
 
-  private onNote(bytes: Uint8Array): void {
+  private onNegotiation(bytes: Uint8Array): void {
     if (this.state === 'closed') return
-    const isFine = this.state === 'proving' ? this.earlyNotes.push(bytes) <= earlyNotesMax : this.direct.onNote(bytes)
+    const isFine =
+      this.state === 'proving'
+        ? this.earlyNegotiations.push(bytes) <= earlyNegotiationsMax
+        : this.direct.onNegotiation(bytes)
     if (!isFine) this.close('malformed: note about a direct path')
   }
 
@@ -370,7 +386,7 @@ export class MovingEndpoint implements Endpoint, PathDeps {
     path.onAnswer()
     if (isNewPipe) {
       this.options.trials.pipe.succeed()
-      // Both sides may have opened one. Only one side chooses, or both pipes could be closed.
+      // Both sides may have opened a pipe. Only one side chooses, or each could close the other's.
       if (this.options.initiator) this.remove(other => isPipe(other) && other !== path, 'another pipe replaces it')
     }
     const silent = this.paths.find(({ state }) => state === 'silent')
@@ -396,7 +412,8 @@ export class MovingEndpoint implements Endpoint, PathDeps {
 
   private lose(path: Path, reason: string): void {
     if (path.state === 'closed') return
-    // A process that is killed closes its TCP connections at once, but WebRTC looks open for long.
+    // A killed process closes its TCP connections at once, while WebRTC looks open for long. So the
+    // end of a working shortcut also ends the direct path.
     if (path.kind === 'direct' || (path.kind === 'shortcut' && path.isUsable)) return this.direct.fail(reason)
     this.remove(other => other === path, reason)
     if (isPipe(path) && !this.paths.some(isPipe)) this.options.trials.pipe.fail(reason)

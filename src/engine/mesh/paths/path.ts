@@ -1,6 +1,6 @@
 /**
- * One connection of a link, and whether it works. A path sends nothing by itself while nothing is
- * sent over it. It notices its death by traffic that stays unanswered:
+ * One of the connections that a link can use, with a failure detector. An idle path sends nothing.
+ * It is tested only when traffic on it stays unanswered:
  *
  *   unproven ─ answer ─> calm ─ sent ─> waiting ─ time ─> asked ─ time ─> silent
  *      │ ^                ^                │                │               │
@@ -8,19 +8,28 @@
  *      │ └───────────────────────── demoted: another path works ────────────┘
  *      └─ time ─> closed
  *
+ *   unproven  New or demoted. It is not used until it answers an `ask` message.
+ *   calm      It works, and no answer is due.
+ *   waiting   This side has sent something, and nothing has arrived since.
+ *   asked     That took too long, so this side has sent `ask`.
+ *   silent    The answer is overdue, too. The endpoint looks for another path.
+ *
  * A silent path stays in use until another one answers, because a peer that is busy or frozen is
  * silent on all of them.
  */
 import type { Cancel, Clock, Endpoint, Lane, LinkMedium } from '../../../platform.ts'
 import { type Counts, encodePathMessage, type StatusKind } from './wire.ts'
 
-/** `direct`: what the host's transport connects. `shortcut`: what that offers on top (END5). */
+/**
+ * `pipe`: through a signalling server. `direct`: what the platform's transport connects.
+ * `shortcut`: a faster connection that a direct one may offer in addition (END5).
+ */
 export type PathKind = 'pipe' | 'direct' | 'shortcut'
 export type Carrier = Pick<Endpoint, 'listen' | 'send' | 'bufferedBytes' | 'close'>
 
-/** An answer is overdue after this time and two round trips, */
+/** An answer is overdue after this time plus two round trips. */
 const patienceMs = 200
-/** and the first time also after the time that one message needs on a connection of 512 kbit/s. */
+/** The wait before `ask` also allows for sending one message at 512 kbit/s. */
 const slowBytesPerMs = 64
 const slowBytesMax = 65_536
 const unprovenMsMax = 5000
@@ -66,7 +75,10 @@ export class Path {
     return this.state !== 'unproven' && this.state !== 'closed'
   }
 
-  /** Sends a numbered message. The timer is not moved for each one: it looks when it fires. */
+  /**
+   * Sends a numbered message. The timer is not reset for each one: it checks the state when it
+   * fires.
+   */
   send(lane: Lane, bytes: Uint8Array): void {
     const now = this.deps.clock.now()
     this.sentMs = now

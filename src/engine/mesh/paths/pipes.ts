@@ -1,6 +1,7 @@
 /**
- * Opens and accepts the pipes of a mesh, and secures each with a Noise handshake (`noise.ts`). A
- * pipe either starts a link or resumes one:
+ * Opens and accepts the *pipes* of a mesh: connections to another peer through a signalling server.
+ * A Noise handshake (`noise.ts`) encrypts each against that server. A pipe either starts a link, or
+ * resumes one that has lost its pipe:
  *
  *   opener     u8 purpose (1 start, 2 resume) | first Noise message
  *   acceptor   second Noise message
@@ -11,9 +12,10 @@
  *   opener's payload   its `hello`, which saves a round trip   none
  *   acceptor's payload the link's key: 32 random bytes         none
  *
- * The hash of the first handshake is the link's binding (END3). So the room's handshake fails if
- * the server has made a Noise session with each side, also where the pre-shared key is no secret.
- * It is none with a pass phrase, because the server could test guesses on the first message.
+ * The hash of the first handshake is the link's binding (END3), which the proofs of the room's
+ * handshake cover. So that handshake fails if the server has made a Noise session with each side,
+ * even where the pre-shared key is all zeros. It is zeros with a pass phrase, because the server
+ * could otherwise test guesses on the first message.
  */
 import { concatBytes } from '../../../base/bytes.ts'
 import type { PeerId } from '../../../base/ids.ts'
