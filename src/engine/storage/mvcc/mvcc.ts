@@ -259,7 +259,7 @@ export class VersionHistory {
   meta(): readonly SupersededChain[] | undefined {
     assert(
       this.inMemory().every(rows => rows.isEmpty),
-      'a checkpoint finds displaced versions that are in no run',
+      'a checkpoint finds superseded versions that are in no run',
     )
     return this.runs.length === 0 ? undefined : this.runs.map(({ description }) => description)
   }
