@@ -83,7 +83,9 @@ describe('the tarball', () => {
 
   it('has the pages that its README names', () => {
     const readme = readFileSync(join(installed, 'README.md'), 'utf8')
-    const pages = [...readme.matchAll(/\]\(([\w./-]+)[)#]/g)].map(match => match[1] ?? '')
+    const links = [...readme.matchAll(/\]\(([\w./-]+)[)#]/g)].map(match => match[1] ?? '')
+    // The source is in the repository only. The tidy rules check the links to it.
+    const pages = links.filter(link => !link.startsWith('src/'))
     expect(pages.length).toBeGreaterThan(10)
     expect(pages.filter(page => !existsSync(join(installed, page)))).toEqual([])
   })

@@ -1,4 +1,4 @@
-/** The README's sample for separate browsers sells its seat once, whoever is away. */
+/** The manual's sample for separate browsers sells its seat once, whoever is away. */
 import { test as base, expect, type Page } from '@playwright/test'
 import { type Line, qualityOf } from '../../apps/app.ts'
 import { asJavaScript, readExamples, root } from '../../examples/markdown.ts'
