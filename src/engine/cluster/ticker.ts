@@ -1,6 +1,8 @@
 /**
  * The timer that gives a peer its ticks. Raft needs them for heartbeats and elections, but an idle
  * peer should not wake its device twenty times a second. So the timer sleeps when there is no work.
+ * An idle Raft group agrees to do without heartbeats (`raft/quiescence.ts`), so the silence starts
+ * no election.
  *
  * - `ticking`: a tick every `tickMs`. It falls asleep when a tick reports `done`, or when all ticks
  *   for `settleMs` have reported `quiet`.
@@ -15,6 +17,7 @@ const lookEveryMs = 20_000
 
 export interface TickerDeps {
   readonly clock: Clock
+  /** Measures the timeouts of calls. It is told of a sleep, or would take that for a suspension. */
   readonly clientClock: Pick<AwakeClock, 'restFor'>
   readonly tickMs: number
   /**

@@ -1,5 +1,12 @@
 /**
- * The bytes of presence. States, data and `who` are encoded values, which only tabs decode.
+ * The wire format of presence, which tells each browser tab which others are online, and what
+ * *state* (a cursor, say) each has published. Each peer has a *hub* that relays this (`hub.ts`). A
+ * tab publishes with `say`, and long-polls with `listen`. It gets *news*: changed states, tabs that
+ * are gone, and messages. *Whole* news replace all that the receiver had. A hub's *interest* says
+ * whose news it wants.
+ *
+ * States, the data of messages, and `who` (the identity behind a tab) are encoded values, which
+ * only tabs decode.
  *
  *   news     = bool whole | varint count | entry… | varint count | { id128 tab | u8 absence }…
  *              | varint count | message…

@@ -18,8 +18,8 @@
  * picks the *base*, the last entry that is dropped.
  *
  * A checkpoint is due after 32 MiB of log. It is made sooner if it is cheap, if writes pause, or
- * when the store closes. All groups of a peer share one tree and one log file, so one checkpoint
- * covers them all:
+ * when the store closes. A peer runs one Raft group for each shard of the database; group 0 always
+ * exists. All groups of a peer share one tree and one log file, so one checkpoint covers them all:
  *
  * 1. Wait until no group is in the middle of an entry (`mayApply`, `step`).
  * 2. Ask the groups for their metadata, and write the checkpoint (`write`). Applying goes on while
@@ -81,13 +81,14 @@ const inTabs = { bytesMin: 16 * 1024, waitMsMin: 300, pauses: 6, ages: 25 } as c
 const atOnceMsMax = 400
 /**
  * A tab that is the only member keeps this share of the usual tail: 256 KiB. When another tab takes
- * over the store, the watches of all tabs continue from that log.
+ * over the store, the watches (change feeds) of all tabs continue from that log.
  */
 const loneTabShare = 1 / 128
 /**
- * A host that is the only member keeps a tail for the replicas of its users, which catch up from it
- * when they return. But every start reads the tail, and a small room is cheaper to download again.
- * So its size is a multiple of the data, from 1 MiB up to the usual tail.
+ * A host is a server whose users keep offline copies of its database, without being Raft members.
+ * So even as the only member it keeps a tail, from which those copies catch up. But every start
+ * reads the tail, and a small database is cheaper to download again. So its size is a multiple of
+ * the data, from 1 MiB up to the usual tail.
  */
 const memberTail = { shareMin: 1 / 32, timesData: 4 } as const
 /**
@@ -233,7 +234,7 @@ export class Checkpoints {
 
   /**
    * Each replica adds itself when it starts. That of group 0 is the first. If it starts again, the
-   * peer has begun another history, and the earlier replicas are forgotten.
+   * peer has given up its data to join a cluster, and the earlier replicas are forgotten.
    */
   add(member: CheckpointMember): void {
     if (member.group === 0) this.members.clear()
@@ -562,7 +563,8 @@ export function chooseBase(view: LogView): Index {
   const alone = membersOf(configuration).length <= 1
   const behind = (bytes: number): Index => before(lsn(Math.max(0, endLsn - bytes)))
   const tail = behind(tailBytes)
-  // A witness that is not the only voter yet may lack commits, and only the leader knows which.
+  // A witness (a server that stores the log) may lack commits until it is the only voter. Only the
+  // leader knows which, so the tail stays until then.
   const mayShrink = view.isShrinking && (configuration.witness === undefined || isWitnessed(configuration))
   let base: number = alone || mayShrink ? applied : Math.min(applied, tail)
   if (loneTailBytes > 0) base = Math.min(base, behind(loneTailBytes))

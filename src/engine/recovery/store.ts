@@ -33,6 +33,11 @@
  * other peers have the data and can lead without it, this one keeps the damaged files, and rejoins
  * under a new id with an empty store (`replaceDamagedStore`). Otherwise opening fails with CORRUPT.
  *
+ * A *torn page*, one that was half written at the crash, needs no repair. Pages are written only to
+ * free space, which the last checkpoint does not refer to (`storage/page-file/page-store.ts`). If a
+ * superblock is torn, its other copy counts. The start does not read the whole tree, so a page that
+ * was damaged later fails its checksum only when it is read.
+ *
  * An empty directory becomes a new peer in a cluster of one. See docs/internals/recovery.md.
  */
 

@@ -114,7 +114,8 @@ export interface BTreeOptions {
 
 export class BTree implements TreeReader {
   /**
-   * For the history (`storage/mvcc/`), whose runs share this tree's pool and its code for reading.
+   * For MVCC (`storage/mvcc/`), whose trees of old versions share this tree's pool and its code for
+   * reading.
    */
   readonly core: TreeCore
   private readonly change: TreeChange

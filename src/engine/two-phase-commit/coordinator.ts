@@ -27,9 +27,10 @@
  * In the textbook protocol, prepared participants block while the coordinator is down, because only
  * its log has the decision. Here the decision is replicated. If the coordinator dies, the leader of
  * a participant sends `abort` to the home (`resolver.ts`). Whichever of `decide` and `abort` is
- * first in the home's log wins, and the participant follows it. The home's leader also resends each
- * commit until all participants have applied it. So a participant blocks only while it cannot reach
- * a majority of the home.
+ * first in the home's log wins, and the participant follows it. The home records an abort, too, so
+ * that it refuses a late `decide` (SET1 and SET3 in `decision-records.ts`). The home's leader also
+ * resends each commit until all participants have applied it. So a participant blocks only while it
+ * cannot reach a majority of the home.
  *
  * This class is a pure state machine: each reply returns the commands to send next, and
  * `cluster/spaces/coordinator-driver.ts` sends them. See docs/internals/two-phase-commit.md.

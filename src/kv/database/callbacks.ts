@@ -1,7 +1,7 @@
 /**
- * Calls an app's listener in a microtask of its own, never from within the core's code. A listener
- * may then call the database, and one that throws interrupts nothing: the platform reports the
- * error like any uncaught one (`window.onerror`, `uncaughtException`).
+ * Calls an app's listener in a microtask of its own, never from within the database's own code. A
+ * listener may then call the database, and one that throws interrupts nothing: the platform reports
+ * the error like any uncaught one (`window.onerror`, `uncaughtException`).
  */
 import { bindContext } from '../../base/async-context.ts'
 import type { Clock } from '../../platform.ts'

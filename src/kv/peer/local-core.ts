@@ -7,6 +7,12 @@
  * and sharing rooms, named spaces, commits across spaces, the status, and closing. Reads and writes
  * of one space are in its base class (`local-space.ts`). A `LocalCore` outlives its peer, which is
  * replaced after a full disk, damage or a recovery.
+ *
+ * A *room* is a database that several devices share, and a *link* is the invitation to it. A
+ * *space* is a shard, with a Raft group of its own. A device that joins a room with data of its own
+ * first copies them to a file, and then *merges* them into the room (`merge/staging.ts`). A
+ * *timeline* names one history of the data. It changes when the peer gives up its data to join a
+ * cluster, and a write that began before is then refused.
  */
 
 import type { DatabaseEvent } from '../../api/types.ts'
@@ -133,7 +139,8 @@ export function openLocalCore(given: LocalCoreOptions): Promise<LocalCore> {
         const ready = () => core.abandonedImport.endIfAlone()?.then(() => core) ?? core
         const opened = (): void =>
           resolve(permanentFiles.length === 0 ? ready() : core.loaded(permanentFiles).then(ready))
-        // Past versions can be recovered from the log until a checkpoint has dropped it.
+        // The caller has switched past versions off. The log still has the old values, so compact
+        // now, which drops the log.
         if (store.value.history.isDropped) core.compact().then(opened, opened)
         else opened()
       } catch (error) {
@@ -283,7 +290,9 @@ export class LocalCore extends LocalSpace implements Core {
     for (const message of store.repairs) this.eventFeed.emit({ type: 'repaired', message })
   }
 
-  /** Reads the link, and the data that wait for a merge. If that fails, the core is closed. */
+  /**
+   * Reads the stored link, and the files of an unfinished merge. If that fails, the core is closed.
+   */
   async loaded(files: readonly string[]): Promise<this> {
     try {
       if (files.includes(linkFile)) await this.room.load()
@@ -380,8 +389,8 @@ export class LocalCore extends LocalSpace implements Core {
   async dropSpace(name: Uint8Array, timeoutMs: number, timeline = this.timeline(), id?: number): Promise<void> {
     if (this.gate.isShut) return this.gate.later(timeoutMs, () => this.dropSpace(name, timeoutMs, timeline, id))
     if (clusterIn(timeline) !== this.peer.cluster) throw discarded()
-    // Only an import passes `id`. Any other drop waits like a write while the space's data are held
-    // back.
+    // Only an import passes `id`. Any other drop waits, as a write does, while an import has
+    // replaced only a part of the data.
     const { readable } = this.spaceOf(name)
     if (id === undefined && readable.holdsBackData)
       return readable.writeLater(timeoutMs, leftMs => this.dropSpace(name, leftMs, timeline))
@@ -390,8 +399,8 @@ export class LocalCore extends LocalSpace implements Core {
   }
 
   /**
-   * Whether a copy of the peer's data answers until those of its room arrive. Every request reads
-   * this, even before the constructor has ended.
+   * Whether the peer's former data, copied to a file, answer reads until the room's data arrive.
+   * Every request reads this, even before the constructor has ended.
    */
   private get awaitsRoom(): boolean {
     return this.staging?.copy !== undefined && this.room.policy === 'wait'
@@ -502,7 +511,9 @@ export class LocalCore extends LocalSpace implements Core {
     return this.room.noteJoin(options).then(() => this.statusFeed.pushNow())
   }
 
-  /** For the hosts of a cell, which have links of their own. */
+  /**
+   * For a cell: servers that replicate hosted rooms, over connections that they make themselves.
+   */
   joinAsPeer(join: PeerJoin): Promise<void> {
     return this.settle(done => this.adoption.join(join, done))
   }
@@ -518,7 +529,7 @@ export class LocalCore extends LocalSpace implements Core {
    */
   private readonly prepareEntry = (): Promise<void> | undefined => {
     const { mayHaveReplica, loadTransport } = this.options
-    // Only a peer that is alone gets a replica.
+    // Only a peer without other members can hold such a copy, which is called a replica here.
     const check = (): Promise<void> | undefined =>
       mayHaveReplica === true && !membershipOf(this.peer.id, this.peer.summary().raft).hasOtherMembers
         ? refuseReplica(this)
@@ -781,7 +792,10 @@ export class LocalCore extends LocalSpace implements Core {
     else this.statusFeed.onChange()
   }
 
-  /** The summary as the application sees it, given a pending join and declared servers. */
+  /**
+   * The summary as the application sees it, given a pending join, and a fixed number of servers
+   * (`engine/cluster/voters/declared-servers.ts`).
+   */
   private shown<S extends PeerSummary>(summary: S): S {
     const { room, peer } = this
     if (room.currentJoin === undefined && room.declaration === undefined) return summary

@@ -1,6 +1,7 @@
 /**
- * The warning for a peer that leaves its room, or is deleted, while it is the only voter. The
- * remaining members can then elect no leader.
+ * The warning for a peer that leaves its room (the database that it shares with others), or is
+ * deleted, while it is the only Raft voter. It normally makes another member the voter first. If
+ * none is connected, it cannot, and the remaining members can then elect no leader.
  */
 
 import type { Member } from '../../api/types.ts'

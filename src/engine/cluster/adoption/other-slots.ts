@@ -13,7 +13,9 @@
  * - `running`: the replica runs here.
  * - `closing`: the replica departs and closes its files.
  *
- * With *shared tabs*, one tab (the *holder*) runs a single peer for all tabs of the browser.
+ * With *shared tabs*, one tab (the *holder*) runs a single peer for all tabs of the browser. A
+ * slot's *entry* is what the list says about it (`slot-list.ts`), not a log entry. A *room* is the
+ * name under which the peers of a shared database meet. To *found* it is to start its cluster.
  *
  * ADOPT1  The adopter holds the slot's lock before it reads a byte of the store, and releases it
  *       after it has closed the files. A frozen tab keeps its lock, so it is not adopted.

@@ -1,5 +1,7 @@
 /**
- * Compresses a piece of a snapshot for its way to another peer or to a witness.
+ * Compresses a piece of a Raft snapshot: consecutive rows that travel in one message. It goes to a
+ * peer that is far behind, or to a witness (a server that stores the log and a snapshot encrypted).
+ * The caller passes the row encoder, because that remembers values from one piece to the next.
  *
  *   compressed( the piece, with its rows in the form of `base/compression/rows.ts` )
  */
@@ -10,7 +12,7 @@ import type { Zlib } from '../../../base/compression/zlib.ts'
 import { decodePiece, encodePiece, type SnapshotPiece, unpackRows } from '../../raft-group/snapshot/wire.ts'
 import { unpackedBytesMax } from './packed.ts'
 
-/** More than a piece of the shortest rows has. */
+/** Limits what a malformed piece can make us decode. A real piece has fewer rows. */
 const rowsMax = 2 ** 17
 
 export function packPiece(piece: SnapshotPiece, encoder: RowEncoder, zlib?: Zlib): Uint8Array {

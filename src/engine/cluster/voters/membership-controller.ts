@@ -1,12 +1,17 @@
 /**
  * The leader's control loop for membership. On each tick it collects what it knows about the
- * members (which are alive, caught up, or departing), asks the autopilot for the next
- * configuration, and proposes that to Raft. It does the same for a change of the witness or of the
- * format level. On a follower it only records what it hears, so that a new leader knows at once
- * which members are active.
+ * members (which are alive, caught up, or departing), asks the policy in `autopilot.ts` for the
+ * next configuration, and proposes that to Raft. On a follower it proposes nothing. A new leader
+ * counts the silence of each member from its own election.
+ *
+ * The configuration has three more settings, which change in the same way:
+ * - the *witness*, a server that stores the log encrypted, and votes in place of the devices;
+ * - the *level*, which says what formats the log may contain (`raise.ts`);
+ * - the rule `everyone`, which lets all peers vote, and not only servers.
  *
  * No request is stored or replicated. A peer repeats its request until it sees the result, and the
  * controller ignores one that is older than `requestValidMs`. So a change of leader loses none.
+ * Only the role that a peer has asked for is remembered for longer.
  */
 import type { PeerId } from '../../../base/ids.ts'
 import { anyLevel } from '../../../base/levels.ts'
@@ -32,7 +37,7 @@ const askersMax = 1024
 export interface ControllerDeps extends VotersDeps {
   /** A peer of release 0.1 is linked, and cannot read what the room has. */
   hasOutgrownLink(): boolean
-  /** The declared servers, or 0. */
+  /** The number of servers that the operator has fixed (`declared-servers.ts`), or 0. */
   votersMin(): number
   witnessFacts(): Omit<WitnessFacts, 'isWanted'>
   /** Tells the peer that has asked for this level why it cannot be had. */
@@ -64,7 +69,8 @@ export class MembershipController {
   /** When each member was first seen linked and active, without a break since. */
   private readonly steadySinceMs = new Map<PeerId, number>()
   /**
-   * The peers that were linked when the group was last seen quiesced. Their silence means nothing.
+   * The peers that were linked when the group was last seen quiesced (idle, without heartbeats).
+   * Their silence means nothing.
    */
   private resting: readonly PeerId[] = []
 
@@ -196,7 +202,10 @@ export class MembershipController {
     return change !== undefined && replica.proposeConfiguration(change).ok
   }
 
-  /** Outside a room the members stay as they are, unless a call needs a higher level. */
+  /**
+   * While this peer has not joined its room (the network of peers that share the database), the
+   * members stay as they are, unless a call needs a higher level.
+   */
   tickOutside(replica: Replica, haveFollowed: boolean): void {
     if (this.raises.size === 0 || !haveFollowed) return
     const status = replica.status()
@@ -225,7 +234,10 @@ export class MembershipController {
     return planMembership({ ...view, members, votersMin, everyone: view.everyone && !isRuleHeld }, this.policy)
   }
 
-  /** The lowest level that is asked for. Level 1 asks for a room without release 0.1. */
+  /**
+   * The lowest level that is asked for. Every room has level 1 at least, but release 0.1 counts as
+   * below it. So asking for level 1 removes the peers of that release.
+   */
   private wantedLevel(committed: number): number | undefined {
     for (const [id, { level, atMs }] of this.raises) if (level <= committed || !this.fresh(atMs)) this.raises.delete(id)
     if (this.isEveryoneAsked()) return 1
@@ -331,9 +343,10 @@ export class MembershipController {
   }
 
   /**
-   * Each link tells the role of its peer. Peers of 0.8 tell it only when they ask for admission.
-   * An administrator's `promote` overrides the role, and only one leader hears of that. So a
-   * learner among three or five voters counts as promoted, until it asks to be a learner again.
+   * Each link tells the role of its peer. Peers of 0.8 tell it only when they ask for admission. An
+   * administrator's `promote` overrides the role, and only one leader hears of that. A later leader
+   * infers it: a peer that has told the role `learner`, but is one of three or five voters, counts
+   * as promoted until it asks to be a learner again.
    */
   private requestedRoleOf(id: PeerId, { voters }: Configuration): RequestedRole {
     const { links } = this.deps

@@ -1,6 +1,10 @@
 /**
- * Unpacks the entries that a device has pulled from its witness, and delivers them to the replica.
- * A packed entry is a delta over older values, its *bases* (`appends.ts`).
+ * A *witness* is a server that votes and stores the Raft log encrypted, but never leads. So a peer
+ * without a leader catches up by *pulling* entries from it. This file unpacks those entries, and
+ * delivers them to the peer's replica.
+ *
+ * A packed entry is a delta over the earlier values of its keys, its *bases* (`appends.ts`). Each
+ * entry carries the commit index that its leader had, and the state at that index has the bases.
  *
  *   an entry that                      is
  *   is not packed                      delivered as it is
@@ -9,7 +13,8 @@
  *   has other bases                    unpacked from the store, once the replica has applied the
  *                                      commit index that the entry names (WIT9)
  *
- * Hundreds of short deltas may each stand for a photo. So the work goes in steps of bounded size.
+ * A short delta may unpack to megabytes, as after a small edit of a photo, and one pull may have
+ * hundreds. So the work goes in steps of bounded size.
  */
 
 import { HarmonyError } from '../../../base/errors.ts'

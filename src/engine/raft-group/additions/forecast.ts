@@ -1,19 +1,27 @@
 /**
- * Predicts the values of counters as they will be once the leader has applied its whole log. The
- * leader turns each addition into a put of the sum (`plain.ts`), so it must know the number that
+ * Predicts the values of counters as they will be once the leader has applied its whole log. An
+ * *addition*, such as "add 5 to x", never enters the log, because older releases could not apply
+ * it. The leader turns it into a put of the sum (`plain.ts`), so it must know the number that
  * earlier, uncommitted writes will leave. With this forecast, additions to one key follow each
  * other without waiting for a commit.
  *
- * A wrong forecast is harmless, because each sum is checked when it is applied (ADD4). The forecast
- * ignores ranges, conditions on keys that are not in memory, and the locks of entries that are not
- * applied yet. A write that must not be repeated waits until there is no such doubt (SEQ3).
+ * A wrong forecast is harmless, because each sum is checked when it is applied (ADD4). The client
+ * then sends the write again. A write has conditions: *checks* that keys still have the versions
+ * that it read, and *ranges* that must be unchanged. The forecast ignores ranges, checks of keys
+ * that are not in memory, and the locks of entries that are not applied yet. A write that must keep
+ * its place among its client's writes would lose it by being sent again, so it waits until there is
+ * no such doubt (SEQ3).
+ *
+ * A write can be in the log twice. Its session, its *serial* number and the session's *floor* tell
+ * whether it is such a repetition (`state-machine/sessions.ts`).
  *
  * ADD6  The forecast includes every unapplied write of this leader, except those that will fail: by
  *       their checks, by a lock, or as a repetition.
  * ADD7  If a write ends otherwise than expected, the forecast is made again. Otherwise each further
  *       addition would build on one that fails.
  *
- * Entries are decoded only when an addition follows them, so other writes pay for a queue alone.
+ * Entries are decoded only when an addition follows them, so without additions, the only cost is
+ * the queue of unapplied entries.
  */
 import { unwrap } from '../../../base/errors.ts'
 import { type Index, type Term, type Timestamp, timestamp } from '../../../base/ids.ts'

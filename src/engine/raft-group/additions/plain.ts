@@ -1,8 +1,13 @@
 /**
- * Turns a write with additions (`addition.ts`) into a plain one, which every build can apply. The
- * leader guesses what each key will hold when the write is applied (`forecast.ts`). If it expects
- * 10 at version 7, then "add 5 to x" becomes "if x is at version 7, put 15". The client translates
- * the outcome back with `meaningOf`.
+ * Turns a write with additions to counters (`addition.ts`) into a plain one, which peers of older
+ * releases can apply, too. The leader guesses what each key will hold when the write is applied
+ * (`forecast.ts`). If it expects 10 at version 7, then "add 5 to x" becomes "if x is at version 7,
+ * put 15". The client translates the outcome back with `meaningOf`.
+ *
+ * Below, a *number* is a key that the write adds to. An addition is *refused* if the sum would pass
+ * a bound, or is no safe integer. *Checks* and *ranges* are a write's conditions on single keys and
+ * on ranges of keys. Its *serial* identifies it, so that it is executed once
+ * (`state-machine/sessions.ts`).
  *
  * ADD4  Each number becomes a put of its sum, and a check of the version that was added to. So a
  *       wrong guess changes nothing, and the client repeats the write under a new serial.

@@ -2,7 +2,7 @@
  * Insertion into the B+ tree. `descend` walks from the root to the key's leaf, and keeps the path.
  * `put` then takes the cheapest way that works:
  * 1. overwrite a value of the same length in place;
- * 2. add the cell to the leaf's free space;
+ * 2. add the cell (the key and its value, as a page stores them) to the leaf's free space;
  * 3. rebuild the leaf, which reclaims dead cells and recomputes the prefix of its keys;
  * 4. split the leaf, and insert a separator into its parent, which may have to split, too.
  *
@@ -146,8 +146,9 @@ export class TreeInsertion {
   }
 
   /**
-   * Passes the value in this cell to the history, before it is replaced or removed. For a long
-   * value it only returns the chain, for `supersedeChain` after the change. Otherwise returns 0.
+   * Passes the value in this cell to MVCC's history of old versions, before it is replaced or
+   * removed. For a long value it only returns the chain, for `supersedeChain` after the change.
+   * Otherwise returns 0.
    */
   protected supersede(cell: number): PageId {
     const { pages, superseded } = this.core

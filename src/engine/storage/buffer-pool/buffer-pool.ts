@@ -62,7 +62,7 @@ export interface BufferPoolOptions {
   readonly frames: number
   /** Memory that other threads can map; the caller knows whether the platform allows it. */
   readonly shared?: boolean
-  /** Ignored for shared memory, which cannot move. */
+  /** A limit that several pools share. Ignored for shared memory, which cannot move. */
   readonly budget?: CacheBudget | undefined
 }
 
@@ -189,7 +189,7 @@ export class BufferPool implements BudgetedCache {
   }
 
   /**
-   * @param along As in `PageSource.read`.
+   * @param along How many neighbouring pages to read ahead, as in `PageSource.read`.
    * @throws PageMiss (this pool's `miss`) if the operation has to wait for the page.
    * @throws HarmonyError of the source if reading it failed at once.
    */
@@ -487,7 +487,10 @@ export class BufferPool implements BudgetedCache {
     this.replacement.touched(frame)
   }
 
-  /** Advances the frame's version, by which other threads notice changes (`pool-memory.ts`). */
+  /**
+   * Advances the frame's version, by which other threads notice changes (`pool-memory.ts`). It is a
+   * sequence lock: odd while the content must not be trusted.
+   */
   private nextVersion(frame: number): void {
     if (this.shared !== undefined) Atomics.add(this.header, frame * words + versionWord, 1)
   }

@@ -1,8 +1,9 @@
 /**
- * Merges neighbouring runs of the history (`mvcc.ts`) into one, so that a read has fewer runs to
- * search. It is a k-way merge of their sorted rows, done in short steps between other work. It
- * reads each leaf once and then discards it from the cache, so as not to evict pages that clients
- * use.
+ * MVCC keeps old versions in *runs*: immutable B+ trees, each with the versions that were replaced
+ * in one interval of time (`mvcc.ts`). This file merges neighbouring runs into one, so that a read
+ * of the past has fewer runs to search. It drops no version. It is a k-way merge of their sorted
+ * rows, done in short steps between other work. It reads each leaf once and then discards it from
+ * the cache, so as not to evict pages that clients use.
  */
 import { compareParts, copyInto } from '../../../base/bytes.ts'
 import { kindLeaf, Pages } from '../btree/page.ts'

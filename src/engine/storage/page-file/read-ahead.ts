@@ -1,7 +1,9 @@
 /**
- * Reads the extents of pages, and reads ahead for long values. Their pages have consecutive ids and
- * are written one after the other, so their extents mostly adjoin. One call to the file then reads
- * them all, and they are buffered here until the pool asks for them.
+ * Reads pages from the file, and reads ahead for values that span many pages. A page has no fixed
+ * place in the file: the page table maps its id to an *extent*, the run of sectors that stores it
+ * (`page-store.ts`). The pages of one value have consecutive ids and are written one after the
+ * other, so their extents mostly adjoin. One call to the file then reads them all, and they are
+ * buffered here until the pool asks for them.
  *
  * The buffer holds the bytes as they are stored, and they are verified like any other read. They
  * are used only while the page table has the same extent for the page, so writes need not
@@ -37,7 +39,7 @@ export class ReadAhead {
 
   /**
    * The bytes are valid until `done` returns.
-   * @param along As in `PageSource.read`.
+   * @param along How many of the following pages to read ahead; if negative, of the preceding ones.
    */
   read(table: ExtentTable, page: number, extent: Extent, along: number, done: Completion<Uint8Array>): void {
     const { file, span, into } = this

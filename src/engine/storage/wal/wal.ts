@@ -27,9 +27,10 @@
  * WAL1  `flush` completes without an error once everything appended before the call is durable.
  *       Flushes complete in the order of their calls, possibly before `flush` returns.
  * WAL2  Group commit: one sync runs at a time. Records appended meanwhile stay in memory and go to
- *       the log file in one piece, with the next sync or `write`. A record on disk whose durable
- *       LSN is x proves that all bytes before x were synced. Where a sync blocks the thread, it
- *       starts only after the events that are ready have been handled.
+ *       the log file in one piece, with the next sync or `write`. Each record then notes how far
+ *       the log was synced, its durable LSN. So a record on disk whose durable LSN is x proves that
+ *       all bytes before x were synced. Where a sync blocks the thread, it starts only after the
+ *       events that are ready have been handled.
  * WAL3  A failed sync is final: every flush and read completes with that error, and appends are
  *       dropped. The owner treats it as its own crash. Nothing is retried, because a second sync
  *       can report success for bytes that the system has already discarded.
@@ -42,7 +43,8 @@
  * WAL7  `write` completes without an error once everything appended before the call survives the
  *       end of the process. It syncs only if the log file needs that (LOG12 in `platform.ts`).
  *
- * The owner limits what is buffered here: it checks `bufferedBytes` before it accepts more work.
+ * Nothing here limits how much is buffered. Raft's flow control holds writes back instead
+ * (`uncommittedBytesMax` and `inflightBytesMax` in `raft/types.ts`).
  */
 import { assert } from '../../../base/assert.ts'
 import { ByteWriter } from '../../../base/byte-codec.ts'
@@ -70,8 +72,8 @@ export interface WalOptions {
    */
   readonly from?: Lsn
   /**
-   * The log is known to have been durable up to here (from the superblock), so an end before it is
-   * damage. Default 0.
+   * The log is known to have been durable up to here (from the superblock, the page file's header),
+   * so an end before it is damage. Default 0.
    */
   readonly durableMark?: Lsn
   /** Set in an encrypted store. */
@@ -203,7 +205,8 @@ export class Wal {
 
   /**
    * For an owner that is about to close the log: forgets the buffered records if all are optional,
-   * and no flush waits.
+   * and no flush waits. A record is optional if the next start would make it again, like the vote
+   * of a lone peer for itself (LONE1).
    */
   dropOptional(): void {
     if (this.needed <= this.handed && this.waiters.length === 0) this.pending.reset()
@@ -359,7 +362,10 @@ export class Wal {
     this.log.sync(error => this.synced(through, error))
   }
 
-  /** Seals the buffered records and appends them to the log file, without a sync. */
+  /**
+   * Seals the buffered records (adds the durable LSN and the checksum, and encrypts them if there
+   * is a key), and appends them to the log file, without a sync.
+   */
   private handOver(): void {
     if (this.pending.length === 0) return
     const batch = this.log.copies ? this.pending.peek() : this.pending.finish()

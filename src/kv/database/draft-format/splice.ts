@@ -1,6 +1,8 @@
 /**
- * An `editText` has the text before and after an edit, `from` and `to`. They mostly differ by one
- * keystroke, so a draft stores only `to`, and the splice that turns it into `from`.
+ * Stores an edit of a text compactly in a *draft*: a write that waits on the device until it can be
+ * committed. The update operator `editText` has the text before and after the edit, `from` and
+ * `to`. They mostly differ by one keystroke, so a draft stores only `to`, and the splice that turns
+ * it into `from`. For an edit from "cart" to "cat", that is "cat" and [2, 1, "r"].
  */
 import type { TextOperand } from '../../encoding/operator.ts'
 

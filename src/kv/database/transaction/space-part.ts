@@ -1,7 +1,8 @@
 /**
- * The `tx` object for one space: its `put`, `delete`, `add`, reads and collections. Each space that
- * a transaction touches has such a part, with its own snapshot, read set and write buffer.
- * `across-spaces.ts` commits several parts together.
+ * The `tx` object for one *space* (a shard of the database): its `put`, `delete`, `add`, reads and
+ * collections of documents. Each space that a transaction touches has such a part, with its own
+ * snapshot, read set and write buffer. `across-spaces.ts` commits several parts together. The space
+ * on which the transaction was called is its *home*.
  */
 
 import type { NoNames, TransactionCollections } from '../../../api/collection-types.ts'
@@ -60,8 +61,9 @@ export abstract class TransactionPart extends ReadableSource {
   /** Undefined until its collections are used. */
   protected documents: TransactionDocuments<unknown> | undefined
   /**
-   * The timeline in which a format level was required. The commit fails in any other, which may
-   * lack that level.
+   * The history of the data (`Core.timeline`) in which `requireLevel` was first called. If the peer
+   * has since given up its data for those of another cluster, the commit fails, because that
+   * cluster may lack the level.
    */
   protected leveledIn: string | undefined
   private lockedReads: LockedReads | undefined
@@ -111,7 +113,10 @@ export abstract class TransactionPart extends ReadableSource {
     }
   }
 
-  /** Raises the room's format level before a write that needs it. */
+  /**
+   * Raises the cluster's level, which says what formats all peers must understand
+   * (`base/levels.ts`), before a write that needs a newer format.
+   */
   requireLevel(level: number): Promise<void> {
     this.leveledIn ??= this.ref.core.timeline?.()
     return requireLevelIn(this.ref.database, level, this.whole.leftMs())
@@ -151,7 +156,7 @@ export abstract class TransactionPart extends ReadableSource {
     this.writes.add(addition)
   }
 
-  /** @throws VALIDATION, FORBIDDEN (for guests), and as `put`. */
+  /** @throws VALIDATION, FORBIDDEN (for guests, the thin clients of a server), and as `put`. */
   schedule(name: string, args?: unknown, options?: ScheduleOptions): string {
     return this.scheduler().schedule(op => this.change(op), this.whole, name, args, options)
   }
@@ -167,7 +172,7 @@ export abstract class TransactionPart extends ReadableSource {
     throw invalid('timers belong to the database itself, not to a space; call schedule or unschedule on tx.in(db)')
   }
 
-  /** For layers that store data of their own. @throws As `put`. */
+  /** For features that store rows of their own, such as timers. @throws As `put`. */
   change(op: CoreOp): void {
     this.whole.assertWritable()
     this.writes.set(op)

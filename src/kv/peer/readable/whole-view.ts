@@ -1,6 +1,9 @@
 /**
- * Tells whether a state is "whole", or an import has replaced only a part of it, by looking for the
- * import's mark (IMPORT3). It needs only a view of the engine, so it works in any thread.
+ * An import that restores a backup replaces the data in many commits, and the app must not read the
+ * mix of old and new rows between them. So the import keeps a marker row, its *mark*, until it is
+ * done (IMPORT3). A state without the mark is *whole*.
+ *
+ * This file looks for the mark. It needs only a view of the engine, so it works in any thread.
  */
 
 import { headBytes } from '../../../engine/raft-group/versioned.ts'

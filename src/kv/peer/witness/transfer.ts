@@ -1,10 +1,13 @@
 /**
- * One attempt to upload a snapshot to a witness, or to download one. A witness stores only
+ * One attempt to upload a snapshot to a witness, or to download one. A *witness* is a server that
+ * votes and keeps the Raft log for the *devices*, the peers that have the data. It stores only
  * ciphertext, so it cannot compact its log itself: it drops entries only once a device has given it
  * a complete snapshot (WIT4). A device that is behind those entries downloads that snapshot.
  *
- * The snapshot passes through a file (`spool.ts`). An attempt ends with its connection, and the
- * next one continues with the chunks that the file and the witness already have.
+ * The snapshot passes through a file (`spool.ts`). A *manifest* describes it. Its rows are read in
+ * *pieces*, whose bytes are cut into encrypted *chunks* of one size for the wire. An attempt ends
+ * with its connection, and the next one continues with the chunks that the file and the witness
+ * already have.
  */
 
 import { type ErrorCode, HarmonyError, unwrap } from '../../../base/errors.ts'
