@@ -53,7 +53,7 @@ export const excuses = {
       'move-forced',
     ],
     sentence:
-      'A restore, a replacing import, `recover`, a move with `force` or a lost witness can undo the commits that the remaining copy lacks.',
+      'A restore, an import with `replace`, `recover`, a move to a new room with `force` or a lost witness can undo the commits that the remaining copy lacks.',
   },
   'lost drafts': {
     codes: [],
@@ -71,7 +71,8 @@ export const excuses = {
       'room-replaced',
       'move-forced',
     ],
-    sentence: 'A device notices on connecting that an old copy was put back, and keeps its data until the app decides.',
+    sentence:
+      'A device notices on connecting that an old copy was put back, and keeps its data until the app decides which side to keep.',
   },
   'restored draft': {
     codes: ['COMMIT_UNKNOWN'],
@@ -147,7 +148,8 @@ export const excuses = {
   'outdated page': {
     codes: ['VERSION_MISMATCH'],
     events: ['release'],
-    sentence: 'An outdated page cannot read a collection that newer code has migrated, also offline.',
+    sentence:
+      'A page that still runs your old code cannot read a collection that newer code has migrated, even offline.',
   },
   'older schema': {
     codes: ['VALIDATION', 'FORBIDDEN'],
@@ -186,7 +188,7 @@ export const excuses = {
     codes: ['FORBIDDEN'],
     events: ['removal'],
     sentence:
-      'A removed user gets `FORBIDDEN`, even for a draft that may have committed, and may not see their last commits.',
+      'A user whom you remove from a room gets `FORBIDDEN`, even for a draft that may have committed, and may not see their last commits.',
   },
   'guest without data': {
     codes: ['TIMEOUT', 'UNAUTHORIZED'],
@@ -196,7 +198,7 @@ export const excuses = {
   'full room': {
     codes: ['QUOTA'],
     events: ['room-limit', 'witness-room-full', 'witness-full'],
-    sentence: 'A full room refuses writes with `QUOTA`.',
+    sentence: 'A room that has reached its size limit refuses writes with `QUOTA`.',
   },
   'failing storage': {
     codes: ['QUOTA', 'STORAGE_LOST'],
@@ -206,7 +208,7 @@ export const excuses = {
   'frozen page': {
     codes: [],
     events: ['freeze'],
-    sentence: 'A page that was frozen needs a moment to catch up.',
+    sentence: 'A page that the browser had frozen needs a moment to catch up.',
   },
   'power failure': {
     codes: [],
@@ -222,7 +224,7 @@ export const excuses = {
   'first download': {
     codes: [],
     events: [],
-    sentence: 'drafts that appear only when a first download ends',
+    sentence: "Drafts that you make during a peer's first download appear only when it ends.",
   },
   'import without quorum': {
     codes: [],
