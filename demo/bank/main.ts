@@ -105,7 +105,7 @@ function noteOf({ state, problem, isOnline, adopted }: PagePeer, done: number): 
   if (state === 'opening') return 'opening'
   const notes = [countOf(done, 'transfer')]
   if (!isOnline) notes.push('waits for a leader')
-  if (adopted.length > 0) notes.push(`also votes for ${countOf(adopted.length, 'closed teller')}`)
+  if (adopted.length > 0) notes.push(`stands in for ${countOf(adopted.length, 'closed teller')}`)
   return notes.join('; ')
 }
 
@@ -128,7 +128,7 @@ async function crash(): Promise<void> {
     setData(result, 'lost', String(lost.length))
     setText(
       result,
-      `${name} crashed with ${many} under way: ${completed} took place, ${lost.length - completed} did not, and none by half.`,
+      `${name} crashed with ${many} under way: ${completed} took place, ${lost.length - completed} did not, and none was left half done.`,
     )
     refresh()
     await pause(backAfterMs)

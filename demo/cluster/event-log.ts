@@ -26,7 +26,7 @@ export function createEventLog(log: LogStrip): EventLog {
         case 'repaired':
           return log.add('note', event.message)
         case 'adopted':
-          return log.add('member', `${who} is closed; this tab runs its replica and keeps its vote`)
+          return log.add('member', `${who} is closed; this tab runs its replica, so that it still votes`)
         case 'returned':
           return log.add('member', `${who} no longer runs in this tab: ${event.message}`)
         case 'role':

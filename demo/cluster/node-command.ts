@@ -17,7 +17,7 @@ export function nodeCommand({ room, secret, storeName }: Settings, signalUrl: st
     `node dist/node/cli.js serve --dir .demo/${storeName}.harmony`,
     `--room ${quote(room)} --secret ${quote(secret)}`,
     signalUrl === undefined ? `--port ${ownPort}` : `--signaling ${quote(signalUrl)} --port 0`,
-    // With the default role, it would take the votes of all tabs.
+    // With the default role, it would become the only voter.
     '--role voter --no-bootstrap',
   ].join(' ')
   return /\p{Cc}/u.test(command) ? undefined : command

@@ -39,7 +39,7 @@ function* ofPeer(old: PeerView | undefined, { name, role, term, duty }: PeerView
   else if (old?.role === 'leader') yield `${name} steps down.`
   else if (role === 'pre-candidate') yield `${name} asks whether it could win an election, and stays in term ${term}.`
   else if (role === 'candidate') yield `${name} begins term ${term}, and asks for votes.`
-  else if (role === 'learner') yield `${name} is a learner: it gets the log, but has no vote.`
+  else if (role === 'learner') yield `${name} is a learner: it gets the log, but does not vote.`
   else yield `${name} is ${role === 'follower' ? 'a follower' : role}.`
 }
 

@@ -13,7 +13,7 @@ export const openHall = (device: OpenOptions) =>
     ...device,
     collections,
     mutators: {
-      /** Runs as soon as most devices can be reached. The buyer reads what it throws. */
+      /** Runs as soon as a majority of the voters is reachable. The buyer reads what it throws. */
       async buy({ collections: { sales } }, { seat, buyer }: Sale) {
         const other = await sales.get(seat)
         if (other !== undefined) throw new Error(`taken by ${other.buyer}`)

@@ -143,18 +143,18 @@ export type DatabaseEvent =
    */
   | { type: 'snapshotRefused'; message: string }
   /**
-   * Browsers: this tab now runs the peer of a closed tab, so that its vote is not lost
+   * Browsers: this tab now runs the peer of a closed tab, so that the room keeps its majority
    * (`OpenOptions.adopt`).
    */
   | { type: 'adopted'; id: string }
   /**
-   * This tab has stopped running an adopted peer, and why: its tab is back, or its vote is no
-   * longer needed.
+   * This tab has stopped running an adopted peer, and why: its tab is back, or it is no longer
+   * needed as a voter.
    */
   | { type: 'returned'; id: string; message: string }
   /**
-   * Shared tabs: this storage slot has other data, from a time when each tab had a database of its
-   * own. It stays as it is, and `tabs: 'separate'` opens it.
+   * Shared tabs: this slot (the storage of one separate tab) has other data, from a time when each
+   * tab had a database of its own. It stays as it is, and `tabs: 'separate'` opens it.
    */
   | { type: 'otherData'; slot: number; message: string }
   /** This peer's role has changed. */
@@ -167,15 +167,15 @@ export type DatabaseEvent =
    */
   | { type: 'quorumMissing'; waitingFor: NonNullable<ClusterStatus['waitingFor']>; message: string }
   /**
-   * This peer has left, or was deleted, as the only voter, and no member could take its vote.
-   * The others take no writes until it joins again, or one of them calls `Cluster.recover`.
+   * This peer has left, or was deleted, as the only voter, and no member could replace it. The
+   * others take no writes until it joins again, or one of them calls `Cluster.recover`.
    */
   | { type: 'quorumLost'; message: string }
   /** Another device has called `Cluster.move`. Drafts wait: ask the user for the new link. */
   | { type: 'roomMoved'; message: string }
-  /** The rule `access` says something else of this user now. With `false`, drafts are refused. */
+  /** The rule `access` has changed its answer for this user. With `false`, drafts are refused. */
   | { type: 'access'; access: Access }
-  /** A member, its vote or its connection has changed. */
+  /** A member has joined or left, or its role or its connection has changed. */
   | { type: 'member'; id: string; change: 'joined' | 'left' | 'promoted' | 'demoted' | 'connected' | 'disconnected' }
   /** A connection to another peer has failed. */
   | { type: 'link'; id: string; message: string }

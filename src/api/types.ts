@@ -228,7 +228,8 @@ export interface SpaceBatch<V = unknown> extends WatchBatch<V> {
 export interface KeySpace<C = NoNames> extends Reader {
   /**
    * Stores a value under a key, replacing any value that is there. It resolves once the write is on
-   * disk: in a shared database, on the disks of a majority of the voters.
+   * disk: in a shared database, on the disks of a majority of the voters. If the room has a
+   * witness, that is its only voter.
    * @example
    * ```ts
    * await db.put(['user', 1], { name: 'Ada', joined: new Date() })
@@ -563,9 +564,9 @@ export interface OpenOptions<
    */
   storage?: 'auto' | 'opfs' | 'indexeddb' | 'memory' | { dir: string } | undefined
   /**
-   * Browsers. `shared`: all tabs of this origin use one database, stored once and with one vote.
-   * `separate`: each tab is a peer with data of its own. Default: `shared` for `openDatabase`,
-   * `separate` for `open`. Node.js ignores it.
+   * Browsers. `shared`: all tabs of this origin use one database, stored once, and count as one
+   * peer. `separate`: each tab is a peer with data of its own. Default: `shared` for
+   * `openDatabase`, `separate` for `open`. Node.js ignores it.
    */
   tabs?: 'shared' | 'separate' | undefined
   /**
@@ -645,7 +646,7 @@ export interface OpenOptions<
    */
   mutators?: Mutators<M, C> | undefined
   /**
-   * Keeps your app working while it cannot reach a majority of the voters. `db.draft` takes its
+   * Keeps your app working while it cannot commit, as without a network. `db.draft` takes its
    * writes, and reads that name no `consistency` use the data of this device meanwhile. A new peer
    * waits for its room, as with `mutators`. Default: false.
    */
@@ -669,9 +670,9 @@ export interface OpenOptionsOf<R extends TypeOfRules> extends Omit<OpenOptions, 
 }
 
 /**
- * The arguments of `openDatabase<R>`. Without a type argument no call has so many, so the compiler
- * reports the errors of the ordinary signature alone. `Parameters<typeof open>` gets the ordinary
- * argument, too.
+ * The arguments of `openDatabase<R>`. Without a type argument no call has this many, so the
+ * compiler reports the errors of the ordinary signature alone. `Parameters<typeof open>` gets the
+ * ordinary argument, too.
  */
 export type OpenedWith<R extends TypeOfRules> = [R] extends [never]
   ? [never, never]

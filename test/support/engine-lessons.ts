@@ -11,7 +11,7 @@ export const lessons: Record<SceneId, readonly RegExp[]> = {
     /linearizable read gives x=4/,
   ],
   compaction: [/C is cut off/, /which is gone/, /C installed a snapshot/],
-  membership: [/5 voters now. Entry \d+ was the joint/, /A handed over.* [B-E] leads in term 2/],
+  membership: [/5 voters now. Entry \d+ was the joint/, /A transferred leadership.* [B-E] leads in term 2/],
   wal: [/doc 2 confirmed/, /doc 3 is not confirmed/, /2 of 2 confirmed writes survived/],
   btree: [/root has split.*2 levels/, /but no level/, /root has split.*3 levels/],
   'buffer-pool': [/loaded 4 pages. The hand evicted/, /pinned meanwhile, and the hand took none/],

@@ -30,12 +30,12 @@ const roomLimits = {
 export function addHost(program: Command, output: Output, untilStopped: (endMsMax?: number) => Promise<string>): void {
   const command = program
     .command('host')
-    .description('keep many rooms on one port until it is stopped: made on demand, asleep when idle')
+    .description('keep many rooms on one port until it is stopped: each is created on demand, and closed while idle')
     .option(...hostDir)
     .requiredOption('--rules <file>', 'the rules of all rooms: a JavaScript or TypeScript module')
     .option(
       '--host-key-file <file>',
-      'a file from `harmonydb host-key`, or use HARMONYDB_HOST_KEY. Of several keys, on lines or with commas between, the first seals and all open',
+      'a file from `harmonydb host-key`, or use HARMONYDB_HOST_KEY. Separate several keys by line breaks or commas: the first encrypts, and all decrypt',
     )
   listening(command, 'PORT')
     .option('--path <path>', 'answer below this path, such as /db', mountPath, '/')

@@ -269,12 +269,14 @@ export function createProgram(
     })
 
   onData(program.command('status'))
-    .description('print the state of the peer, its cluster and its storage; for a host without --room, its sums')
+    .description(
+      'print the state of the peer, its cluster and its storage; for a host without --room, the sums over its rooms',
+    )
     .action(options => status(options, output))
 
   onData(program.command('members'))
     .description(
-      'list the members of the cluster, or change one: give it a vote, or remove it, also if it is gone for good. Needs a running peer (`serve`)',
+      'list the members of the cluster, or change one: make it a voter, or remove it, also if it is gone for good. Needs a running peer (`serve`)',
     )
     .addArgument(new Argument('[change]', 'what to do').choices(['promote', 'remove']))
     .argument('[id]', 'the id of the member')
@@ -297,7 +299,7 @@ export function createProgram(
   program
     .command('recover')
     .description(
-      'after a permanent loss of most voters: start a new cluster with this peer as its only member. Data that only the others had is lost, ' +
+      'after a permanent loss of a majority of the voters: start a new cluster with this peer as its only member. Data that only the others had is lost, ' +
         'and the old cluster stays separate if it returns. No other process may have the directory open. Without --yes, only print the plan',
     )
     .argument('<directory>', 'the directory of a survivor; choose the one for which `verify` reports the highest entry')
@@ -407,7 +409,7 @@ function addSimulate(program: Command, output: Output, script: string | undefine
     .addOption(
       new Option(
         '--workload <name>',
-        'run transactions instead of gets and puts, and check what their clients saw (see the command check); or lifetime: a whole app with releases, restores and bad days',
+        'run transactions instead of gets and puts, and check what their clients saw (see the command check); or lifetime: a whole app with releases, restores and outages',
       ).choices([...workloadNames, 'all', 'lifetime']),
     )
     .addOption(

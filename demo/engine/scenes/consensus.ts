@@ -173,7 +173,7 @@ export async function membership(stage: Stage): Promise<Scene> {
     const answer = await stage.finish(answerOf(leader.db.cluster.transferLeadership()))
     const tookMs = Math.round(stage.cluster.nowMs - beganMs)
     await room.settle()
-    return `${leader.name} ${answer.ok ? `handed over in ${tookMs} simulated ms` : `could not hand over (${answer.code})`}. ${leadership(room)}`
+    return `${leader.name} ${answer.ok ? `transferred leadership in ${tookMs} simulated ms` : `could not transfer leadership (${answer.code})`}. ${leadership(room)}`
   }
   return {
     opening:
