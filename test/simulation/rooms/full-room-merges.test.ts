@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { z } from 'zod'
 import { randomBytes, seededRandom } from '../../../src/base/random.ts'
 import { collection } from '../../../src/index.ts'
-import { witnessWorld } from '../witnesses/witness-world.ts'
+import { via, witnessWorld } from '../witnesses/witness-world.ts'
 
 const schema = z.object({ id: z.string(), text: z.string().optional(), photo: z.instanceof(Uint8Array).optional() })
 const collections = { notes: collection({ schema, key: 'id' }) }
@@ -85,6 +85,29 @@ test('watermarks come along into a room that is above its limit', async () => {
   expect(conflicts).toHaveLength(ids.length)
   expect(conflicts).toEqual(expect.arrayContaining(w.asConflicts(0)))
   expect(rest).toEqual({ stored: [], merge: undefined })
+})
+
+// Each deletion that is drafted during such a merge is for the copy. If none ended the wait, the
+// user could not make space with a draft.
+test.each([0, 35_000])('the merge of a copy gives way after %i ms to a deletion that it refuses', async afterMs => {
+  const w = await witnessWorld('full room of a copy')
+  const phone = w.cluster.peer('phone', { collections, offline: true })
+  await phone.open()
+  await w.run(phone.db.cluster.join(w.link))
+  const { notes } = phone.db.draft
+  await w.run(notes.insert({ id: 'shared' }).committed)
+  await w.run(phone.db.cluster.leave())
+  await w.run(phone.db.cluster.share({ via }))
+  const own = { id: 'own', photo: new Uint8Array(randomBytes(seededRandom(0), 12_000)) }
+  await w.run(notes.insert(own).committed)
+  await w.run(phone.db.cluster.leave())
+  await w.restart(undefined, { roomBytesMax: 1 })
+  await expect(w.run(phone.db.cluster.join(w.link, { onConflict: 'merge' }))).rejects.toMatchObject({ code: 'QUOTA' })
+  await w.cluster.advance(afterMs)
+  await expect(w.run(notes.delete('shared').committed)).rejects.toMatchObject({ cause: { code: 'ABSENT' } })
+  expect((await w.run(phone.db.cluster.conflicts().next())).value).toMatchObject({ code: 'QUOTA', value: own })
+  await w.run(notes.delete('shared').committed)
+  expect(await w.run(phone.db.transaction(tx => tx.collections.notes.find()))).toEqual([])
 })
 
 /** The witness has lost the phone's last commits, and has no space for all of them any more. */
