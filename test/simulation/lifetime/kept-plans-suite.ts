@@ -14,7 +14,6 @@ const told: Readonly<Record<string, string>> = {
   'forgotten-vote.json': 'recovers, because',
   'merge-cancelled-twice.json': 'the merge of cy is cancelled',
   'merge-from-a-room-of-its-own.json': 'deletes b in its own room',
-  'merge-gives-way-to-a-deletion.json': 'is a conflict of a merge: the witness has no space',
   'new-link-with-data-back.json': 'the switch of bob is cancelled',
   'newcomer-misses-an-election.json': 'eve is killed during the join',
   'offline-over-migrate-and-steps.json': 'is refused with VALIDATION',

@@ -213,12 +213,6 @@ export class Page {
   look(): void {
     const { screen } = this
     if (screen !== undefined) this.context.history.screens.push(screen)
-    this.noteDeletions()
-  }
-
-  private noteDeletions(): void {
-    if (this.waiting.some(({ mutator }) => mutator.endsWith('.delete')) && this.db!.cluster.status().merge)
-      this.context.history.deletingInMerge.add(this.viewer.device)
   }
 
   private readonly requestFrame = (): void => {
@@ -299,7 +293,6 @@ export class Page {
     view.subscribe(this.requestFrame)
     db.drafts.subscribe(drafts => {
       for (const draft of drafts ?? []) this.follow(draft)
-      this.noteDeletions()
     })
   }
 

@@ -334,19 +334,14 @@ class Life {
     await tryOldLinks(context)
   }
 
-  /**
-   * A note that a merge lists as invalid counts as refused, and so needs a cause. So does one that
-   * did not fit, but only if a deletion has waited for the merge. Otherwise the merge has to wait.
-   */
+  /** A note that a merge lists as invalid counts as refused, and so needs a cause. */
   private async recordConflicts({ name, db }: Device): Promise<void> {
     const { context } = this
     const merged = context.history.edits.filter(({ device, isApart }) => device === name && isApart)
     if (db === undefined || merged.length === 0) return
     for await (const { id, value, code, message: reason } of db.cluster.conflicts()) {
       const edit = merged.find(({ text }) => text === `insert ${id}`)
-      const gaveWay = code === 'QUOTA' && context.history.deletingInMerge.has(name)
-      if (edit === undefined || (code !== 'VALIDATION' && !gaveWay)) continue
-      if (gaveWay) edit.excuses.add('full room')
+      if (edit === undefined || code !== 'VALIDATION') continue
       const listed = valuesOf(columnsOf(edit.release as Release), `${id}`, value as Fields)
       const migrated = valuesOf(columnsOf(context.newest), `${id}`, value as Fields)
       const hasArguments = Object.entries(edit.writes).every(([at, one]) => (listed[at] ?? migrated[at]) === one)

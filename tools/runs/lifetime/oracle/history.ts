@@ -285,8 +285,6 @@ export class History {
   readonly lostTimers = new Set<string>()
   /** The devices whose app has opened or joined with `onConflict: 'merge'`. */
   readonly merging = new Set<string>()
-  /** The devices on which the draft of a deletion has waited for a merge. */
-  readonly deletingInMerge = new Set<string>()
   /** A call of the storage of this device has failed. */
   readonly storageErrors: { readonly device: string; readonly atMs: number }[] = []
   /** Of peers in a room. They sync that an entry is committed up to a second after they show it. */
