@@ -82,17 +82,18 @@ export abstract class PeerParts {
   protected readonly quorumWait: QuorumWait
   protected readonly ticker: Ticker
 
-  // What the parts ask the peer, and what they report to it. `Peer` implements these.
+  // What the parts ask the peer, and what they report to it. `Peer` implements these. They are
+  // getters, because Babel compiles an abstract field to an assignment, which a getter refuses.
 
-  abstract readonly replica: Replica | undefined
-  abstract readonly isForked: boolean
-  abstract readonly holdsRequests: boolean
-  protected abstract readonly groups: readonly Group[]
-  protected abstract readonly end: Failure | undefined
-  protected abstract readonly paused: HarmonyError | undefined
-  protected abstract readonly isRestored: boolean
-  protected abstract readonly isDone: boolean
-  protected abstract readonly awaitsVoters: boolean
+  abstract get replica(): Replica | undefined
+  abstract get isForked(): boolean
+  abstract get holdsRequests(): boolean
+  protected abstract get groups(): readonly Group[]
+  protected abstract get end(): Failure | undefined
+  protected abstract get paused(): HarmonyError | undefined
+  protected abstract get isRestored(): boolean
+  protected abstract get isDone(): boolean
+  protected abstract get awaitsVoters(): boolean
   protected abstract dissolvedInto: ClusterId | undefined
 
   abstract health(): PeerHealth

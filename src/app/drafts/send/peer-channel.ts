@@ -117,7 +117,7 @@ export class PeerChannel implements DraftChannel {
         draft.serial === serial + i && (isRepeated || !(isPassed || hasPassed(known, draft.serial))),
     )
     if (!isPassed) await note()
-    // An earlier attempt may still be on a slow line. A read at the leader waits behind it.
+    // An earlier attempt may still be in transit. A read at the leader waits behind it.
     const startsLocally = !deliveries[0]!.isRepeated && this.options.core.statusSnapshot().cluster.health !== 'solo'
     return this.execute(run, startsLocally && !this.isProbing())
   }

@@ -2,7 +2,7 @@
  * Adoption: a live browser tab runs the replicas of closed tabs, to restore the majority.
  *
  * Each tab can be a peer with a store of its own. A browser may kill a tab without warning, and the
- * tab then cannot hand over its vote. If that happens to most voters, Raft must stop. Yet nothing
+ * tab then cannot hand over its vote. If that happens to a majority, Raft must stop. Yet nothing
  * is lost: the stores of those tabs are intact, on the same disk that the surviving tab uses.
  *
  * To Raft, a node is its durable state, and not the process that runs it. So the survivor opens the

@@ -1,6 +1,6 @@
 /**
  * Decides when this process runs the replica of a closed tab (`adoption.ts` has an example). Each
- * tab keeps its store in a *slot*, which has an exclusive lock. If most voters were tabs that have
+ * tab keeps its store in a *slot*, which has an exclusive lock. If a majority were tabs that have
  * been killed, the cluster has lost its majority but no data, so a live tab *adopts* their slots.
  * This class reads the list of slots, and keeps a state for each slot but its own:
  *

@@ -370,7 +370,7 @@ function onChecked(next: Next, host: Host, isForked: boolean): void {
   // The database was opened for the replica's user, whose drafts it has.
   if (next.connections === 0 && former !== undefined && former.id !== host.id) {
     next.effects.push({ type: 'report', error: otherUser() })
-    // On a slow line, each further opening would show that replica again before the token comes.
+    // On a slow connection, each further opening would show that replica before the token comes.
     if (host.about?.access === 'member') next.effects.push({ type: 'revoke' })
   }
   next.connections++
