@@ -61,6 +61,7 @@ export {
   leaseDriftMaxOf,
   listOptions,
   openOptions,
+  warnOfSecondArgument,
 } from './kv/database/options/open-options.ts'
 export { loadPresence } from './kv/database/presence/facade.ts'
 export { hasInexactNumber, parseJson } from './kv/database/text/exact-json.ts'

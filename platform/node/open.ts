@@ -66,6 +66,7 @@ import {
   shareDecodedBlobs,
   spaceMethods,
   type TypeOfRules,
+  warnOfSecondArgument,
 } from '../../src/index.ts'
 import type { Connection, ConnectionEvents, Directory, Platform, Rendezvous, Transport } from '../../src/platform.ts'
 import { createMemoryDirectory } from '../memory/directory.ts'
@@ -104,7 +105,8 @@ export function open<const C extends CollectionDefinitions = NoNames, M = NoName
 ): Promise<Database<C, M>>
 /** Opens a room on your server, with the types of its rules: `openDatabase<typeof rules>(…)`. */
 export function open<R extends TypeOfRules = never>(...given: OpenedWith<R>): Promise<DatabaseOf<R>>
-export async function open(given: unknown, _?: unknown): Promise<unknown> {
+export async function open(given: unknown, second?: unknown): Promise<unknown> {
+  warnOfSecondArgument(second, warn)
   const options = openOptions(given as OpenOptions)
   const use = new DirectoryUse(isGuest(options.cluster) ? guestDirectoryOf(options) : directoryOf(options))
   try {

@@ -43,8 +43,8 @@ export function openDatabase<const C extends CollectionDefinitions = NoNames, M 
 ): Promise<Database<C, M>>
 /** Opens a room on your server, with the types of its rules: `openDatabase<typeof rules>(…)`. */
 export function openDatabase<R extends TypeOfRules = never>(...given: OpenedWith<R>): Promise<DatabaseOf<R>>
-export function openDatabase(given: unknown, _?: unknown): Promise<unknown> {
-  return openWith(given as OpenOptions, 'shared')
+export function openDatabase(given: unknown, second?: unknown): Promise<unknown> {
+  return openWith(given as OpenOptions, second, 'shared')
 }
 
 /**
@@ -57,8 +57,8 @@ export function open<const C extends CollectionDefinitions = NoNames, M = NoName
 ): Promise<Database<C, M>>
 /** Opens a room on your server, with the types of its rules: `open<typeof rules>(…)`. */
 export function open<R extends TypeOfRules = never>(...given: OpenedWith<R>): Promise<DatabaseOf<R>>
-export function open(given: unknown, _?: unknown): Promise<unknown> {
-  return openWith(given as OpenOptions, 'separate')
+export function open(given: unknown, second?: unknown): Promise<unknown> {
+  return openWith(given as OpenOptions, second, 'separate')
 }
 
 /**
@@ -96,6 +96,7 @@ const locksWaitMs = 50
 
 async function openWith<C extends CollectionDefinitions, M>(
   nameOrOptions: string | OpenOptions<C, M>,
+  second: unknown,
   tabs: 'shared' | 'separate',
 ): Promise<Database<C, M>> {
   const options = optionsIn(nameOrOptions)
@@ -114,7 +115,7 @@ async function openWith<C extends CollectionDefinitions, M>(
       requestParts(options)
       return loading
     })
-    const db = await page.openInPage(nameOrOptions, tabs, early, letPass)
+    const db = await page.openInPage(nameOrOptions, second, tabs, early, letPass)
     // A log-out must also work when the network is gone.
     if (tabs === 'shared') loadStored().catch(() => {})
     return db

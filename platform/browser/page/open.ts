@@ -37,6 +37,7 @@ import {
   isGuest,
   leaseDriftMaxOf,
   openOptions,
+  warnOfSecondArgument,
 } from '../../../src/kv/database/options/open-options.ts'
 import { shareDecodedBlobs } from '../../../src/kv/encoding/blobs.ts'
 import type { GivenJoin } from '../../../src/kv/ports/join-options.ts'
@@ -76,11 +77,13 @@ interface OpenCall {
  */
 export async function openInPage<C extends CollectionDefinitions, M>(
   nameOrOptions: string | OpenOptions<C, M>,
+  second: unknown,
   tabsDefault: 'shared' | 'separate',
   early: EarlyWorker,
   onDeletable: () => void,
 ): Promise<Database<C, M>> {
   assertNoServer()
+  warnOfSecondArgument(second, warn)
   const options = openOptions(nameOrOptions) as OpenOptions
   assertWorker(options.worker)
   const storage = assertStorage(options.storage)

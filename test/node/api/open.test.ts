@@ -4,7 +4,7 @@
  */
 import { readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { inspect } from 'node:util'
-import { afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest'
+import { afterEach, beforeAll, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import {
   type Database,
   type DatabaseEvent,
@@ -52,6 +52,16 @@ afterEach(async () => {
 test('a database is a short line in a log', async () => {
   const db = await openIn('db')
   expect(inspect({ db })).toBe("{ db: Database 'test' }")
+})
+
+test('options in a second argument are warned of, but not the index that map passes', async () => {
+  const warn = vi.spyOn(console, 'warn').mockImplementation(() => {})
+  onTestFinished(() => warn.mockRestore())
+  const inMemory: OpenOptions = { name: 'test', storage: 'memory' }
+  opened.push(await Reflect.apply(open, undefined, [inMemory, 0, [inMemory]]))
+  expect(warn).not.toHaveBeenCalled()
+  opened.push(await Reflect.apply(open, undefined, [inMemory, { offline: true }]))
+  expect(warn.mock.calls).toEqual([[expect.stringContaining('ignores its second argument')]])
 })
 
 test('the status repeats the option durability', async () => {

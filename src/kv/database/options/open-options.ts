@@ -91,6 +91,16 @@ export function openOptions<C extends CollectionDefinitions, M>(
   return options
 }
 
+/**
+ * Other stores take `(name, options)`, so an `encryptionKey` may be passed there, and the data be
+ * stored unencrypted. It is not refused, because a working program may pass options that it does
+ * not need. The number that `names.map(openDatabase)` passes is no mistake.
+ */
+export function warnOfSecondArgument(second: unknown, warn: (message: string) => void): void {
+  if (typeof second === 'object' && second !== null)
+    warn('openDatabase ignores its second argument; pass one object, as in openDatabase({ name, encryptionKey })')
+}
+
 interface GivenCode {
   readonly jobs?: object | undefined
   readonly actions?: object | undefined
