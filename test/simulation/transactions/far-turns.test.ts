@@ -55,3 +55,23 @@ test('aborted calls pass their turns on at once', async () => {
   const later = Array.from({ length: 3 }, () => visit({ timeoutMs: 200 }))
   expect(await cluster.run(Promise.all(later))).toEqual(['done', 'done', 'done'])
 })
+
+test.each([
+  ['returns', () => 'sold out'],
+  ['throws', () => Promise.reject(new Error('sold out'))],
+])('late buyers do not learn one by one that the seat is sold, if the function %s', async (_, refuse) => {
+  const cluster = simulate('one seat')
+  const peers = await cluster.peers(3)
+  for (const { name } of peers) cluster.shape(name, { roundTripMs: 50 })
+  await cluster.advance(4000)
+  const { db } = peers.find(({ db }) => db.cluster.status().role === 'follower')!
+  await cluster.run(db.put('open', true))
+  const buy = () =>
+    db
+      .transaction(async tx => ((await tx.get('seat')) ? refuse() : tx.put('seat', true)), { timeoutMs: 60_000 })
+      .catch(({ message }) => message)
+  const beganMs = cluster.nowMs
+  const answers = await cluster.run(Promise.all(Array.from({ length: 60 }, buy)))
+  expect(answers.filter(answer => answer === 'sold out')).toHaveLength(59)
+  expect(cluster.nowMs - beganMs).toBeLessThan(2000)
+})

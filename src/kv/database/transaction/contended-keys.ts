@@ -28,6 +28,9 @@ const turnMsMax = 50
 /**
  * A waiter gives up if its queue has not moved for this long. In a queue that moves it waits
  * longer, because if most waiters gave up, they would conflict again.
+ *
+ * A queue moves only by commits. Once a seat is sold, the waiting buyers only read, and so cannot
+ * conflict. In the queue, each would wait for the read round of every buyer before it.
  */
 const stillMsMax = 1000
 /**
@@ -53,7 +56,7 @@ export interface Turn extends Expiring {
 interface Waiting extends Expiring {
   readonly keys: readonly Touched[]
   readonly sinceMs: number
-  /** When a transaction before it last got a turn for one of its keys. */
+  /** When a commit last passed a turn for one of its keys to a transaction before it. */
   movedMs: number
   deadlineMs: number
   readonly go: (turn: Turn | undefined) => void
@@ -92,6 +95,8 @@ export class ContendedKeys {
   private readonly clock: Pick<Clock, 'now' | 'after'>
   private readonly deadlines: Deadlines
   private readonly taken = new Uses()
+  /** The keys of the commits that have left their turns since the last pass over the queue. */
+  private committed = new Uses()
   private waiting: Waiting[] = []
   private isGrantDue = false
 
@@ -162,6 +167,7 @@ export class ContendedKeys {
 
   leave(turn: Turn): void {
     if (turn.phase === 'over') return
+    if (turn.phase === 'committing' && this.waiting.length > 0) this.committed.add(turn.keys)
     turn.phase = 'over'
     this.deadlines.delete(turn)
     this.taken.remove(turn.keys)
@@ -204,7 +210,8 @@ export class ContendedKeys {
   private grant(): void {
     if (this.waiting.length === 0) return
     const nowMs = this.clock.now()
-    const [reserved, moved] = [new Uses(), new Uses()]
+    const [reserved, moved, committed] = [new Uses(), new Uses(), this.committed]
+    this.committed = new Uses()
     this.waiting = this.waiting.filter(one => {
       if (this.taken.allow(one.keys) && reserved.allow(one.keys)) {
         const turn = this.given(one.keys, 'running')
@@ -214,7 +221,7 @@ export class ContendedKeys {
         one.go(turn)
         return false
       }
-      if (!moved.allow(one.keys)) one.movedMs = nowMs
+      if (!moved.allow(one.keys) && !committed.allow(one.keys)) one.movedMs = nowMs
       if (one.sinceMs < nowMs - overtakenMsMax) reserved.add(one.keys)
       return true
     })
