@@ -32,17 +32,13 @@ import type { ManyEdits } from './many-edits.ts'
 import { type ManyCall, ManyWrite } from './many-write.ts'
 import { applyEdits, type Batch, type Outcome, type WriteTarget } from './write.ts'
 
-export type PlacedWrite = Pick<DirectWrite, 'timeoutMs' | 'isInner' | 'isByQuery' | 'fail'>
+export type PlacedWrite = Omit<DirectWrite, 'documents' | 'probe'>
 
 /** The handle of a space on which a call was made. */
 interface Handle {
   readonly name: string
   readonly core: Pick<Data, 'clock'>
-  placeOf(
-    definition: Definition,
-    write: PlacedWrite,
-    edits: () => readonly Edit[] | undefined,
-  ): DirectWritePlace | undefined
+  placeOf(write: PlacedWrite, edits: () => readonly Edit[] | undefined): DirectWritePlace | undefined
   writing(limits: Omit<Limits, 'signal'>, inner: readonly (InnerCall | undefined)[]): WriteTarget
 }
 
@@ -222,8 +218,7 @@ class Lanes {
     if (!(edit instanceof Promise)) call.edit = edit
     const { timeoutMs, inner } = call.limits
     call.place = call.handle.placeOf(
-      this.definition,
-      { timeoutMs, isInner: inner !== undefined, isByQuery: edit === undefined, fail: error => call.fail(error) },
+      { collection: this.definition.name, timeoutMs, isInner: inner !== undefined, isByQuery: edit === undefined },
       () => call.edit && ('edits' in call.edit ? call.edit.edits : [call.edit]),
     )
     if (call.onAsync !== undefined)
