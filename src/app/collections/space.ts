@@ -7,21 +7,21 @@ import type { RangeCheck } from '../../engine/raft-group/state-machine/command.t
 import { hasFound } from '../../engine/raft-group/versioned.ts'
 import { pause } from '../../kv/clocks/pause.ts'
 import { timeoutClock } from '../../kv/clocks/timeout-clock.ts'
-import type { DirectWritePlace, SpaceAccess } from '../../kv/database/layers/collection-layer.ts'
+import type { DirectWrite, DirectWritePlace, SpaceAccess } from '../../kv/database/layers/collection-layer.ts'
 import { untilShown, writeVisibly } from '../../kv/database/live/live-query-registry.ts'
 import { type InnerCall, innerCall } from '../../kv/database/transaction/inner-writes.ts'
 import { failsBySize } from '../../kv/database/transaction/large-writes.ts'
 import { overLowerLimit } from '../../kv/database/transaction/own-writes.ts'
 import { batchOpsMax } from '../../kv/options/limits.ts'
-import { readOptions, storeReads, timeoutMsDefault, transferMs } from '../../kv/options/options.ts'
+import { readOptions, timeoutMsDefault, transferMs } from '../../kv/options/options.ts'
 import { LostConflicts } from '../../kv/ports/conflicts.ts'
 import { keysOf, newestIn } from '../../kv/ports/entries.ts'
 import type { Backend, HostCalls, Intended } from '../../kv/ports/ports.ts'
 import { intendedEdit, queryIntentOf } from './drafted/intended.ts'
 import { documentNames } from './drafted/recent-documents.ts'
+import { isReplaced } from './drafted/replaced-write.ts'
 import { collectionIn, emptyCatalog } from './format/catalog.ts'
 import { CatalogMemory, type KnownCatalog, outdatedIn } from './format/known-catalog.ts'
-import { catalogKey } from './format/layout.ts'
 import { encoded } from './format/values.ts'
 import { ChangedDocuments } from './live/changes.ts'
 import { LiveCollection } from './live/collection.ts'
@@ -199,16 +199,22 @@ export class CollectionSpace {
 
   /** As `SpaceAccess.placeAmongDrafts`. @param edits Returns undefined while they are unknown. */
   placeOf(
-    { collection, timeoutMs, isInner, isByQuery }: PlacedWrite,
+    definition: Definition,
+    { timeoutMs, isInner, isByQuery, fail }: PlacedWrite,
     edits: () => readonly Edit[] | undefined,
   ): DirectWritePlace | undefined {
+    const collection = definition.name
     const documents = () => {
       const ids = edits()?.map(({ id }) => id)
       return ids && documentNames(collection, ids)
     }
-    // Every guest may read the catalog. A refusal is an answer, too.
-    const probe = () => Promise.allSettled([this.core.getMany([catalogKey], { ...storeReads, timeoutMs })])
-    return this.placeAmongDrafts({ collection, timeoutMs, isInner, isByQuery, documents, probe })
+    const isReplacedBy: DirectWrite['isReplacedBy'] = drafts =>
+      (edits() ?? []).some(edit =>
+        [...documentNames(collection, [edit.id])].some(
+          name => drafts.has(name) && isReplaced(definition, edit, drafts.get(name)!),
+        ),
+      )
+    return this.placeAmongDrafts({ collection, timeoutMs, isInner, isByQuery, documents, isReplacedBy, fail })
   }
 
   /** Undefined if this database has to select the documents itself. */

@@ -1,8 +1,8 @@
-/** Direct writes behind slow drafts of their documents. Each overtakes them, as in 0.8. */
+/** Direct writes behind slow drafts of their documents. In 0.8, each overtook them. */
 import { expect } from 'vitest'
 import { z } from 'zod'
 import type { Database } from '../../../src/api/types.ts'
-import { type Package, type Setting, testProgram } from './program.ts'
+import { type Package, type Setting, testCorrection, testProgram } from './program.ts'
 
 const schema = z.object({ id: z.number(), text: z.string().trim(), n: z.number().default(0) })
 const notesOf = ({ collection }: Package) => ({ notes: collection({ schema, key: 'id' }) })
@@ -23,11 +23,7 @@ async function withSlowDrafts({ harmony, site }: Setting, access: 'member' | 'gu
     members: { write: 'deny' },
     ...(access === 'guest' && { read: () => ({ notes: true }) }),
     write: {
-      notes: {
-        collection: 'notes',
-        allow: (_: unknown, { key, value }: { key: unknown[]; value?: { n: number } }) =>
-          key.includes(0) ? opened : value?.n !== -1,
-      },
+      notes: { collection: 'notes', allow: (_: unknown, { key }: { key: unknown[] }) => !key.includes(0) || opened },
     },
   }
   const host = await site.host(harmony, 'host', { rules } as never, listener)
@@ -41,7 +37,7 @@ async function withSlowDrafts({ harmony, site }: Setting, access: 'member' | 'gu
     await Promise.all(drafts.map(({ committed }) => committed))
     return (await db.collections.notes.find()).slice(1)
   }
-  return { notes: db.collections.notes, draft: db.draft.notes, drafts, send }
+  return { notes: db.collections.notes, send }
 }
 
 for (const access of ['member', 'guest'] as const) {
@@ -56,19 +52,24 @@ for (const access of ['member', 'guest'] as const) {
     expect(await send()).toEqual([1, 2, 3, 4].map(id => ({ id, text: 'draft', n: 1 })))
   })
 
-  testProgram('0.8', `a ${access} writes a field of a slow draft, and withdraws that draft`, async setting => {
-    const { notes, drafts, send } = await withSlowDrafts(setting, access)
-    await notes.update(1, { text: 'later' }, brief)
-    await drafts.shift()!.withdraw()
-    expect((await send())[0]!.text).toBe('later')
-  })
-
-  testProgram('0.8', `a ${access} writes a field of a slow draft that the host refuses`, async setting => {
-    const { notes, draft, send } = await withSlowDrafts(setting, access)
-    const refused = draft.update(1, { n: -1 }).committed.catch(({ code }) => code)
-    await notes.update(1, { n: 1 }, brief)
-    expect([(await send())[0]!.n, await refused]).toEqual([1, 'REFUSED'])
-  })
+  testCorrection(
+    '0.8',
+    `a ${access} is not told that a put has succeeded which its earlier draft replaces`,
+    {
+      page: 'docs/reference/collections.md',
+      promise: 'A database applies its writes to one document in the order of the calls',
+      wrong: ['written', 'draft'],
+      right: ['TIMEOUT', 'draft'],
+    },
+    async setting => {
+      const { notes, send } = await withSlowDrafts(setting, access)
+      const outcome = await notes.put({ id: 1, text: 'later' }, brief).then(
+        () => 'written',
+        ({ code, maybeCommitted }) => (maybeCommitted ? 'unknown' : code),
+      )
+      return [outcome, (await send())[0]!.text]
+    },
+  )
 }
 
 testProgram('0.8', 'a direct write behind a draft is answered when its database closes', async ({ harmony, site }) => {

@@ -6,6 +6,7 @@ import type { Database } from '../../../src/api/types.ts'
 import { createDatabase } from '../../../src/app/assembly/create-database.ts'
 import { collection } from '../../../src/app/collections/define.ts'
 import { collectionLayer } from '../../../src/app/collections/layer.ts'
+import { arrayRemove, arrayUnion, editText, increment, patch } from '../../../src/app/collections/operators.ts'
 import { openDrafts } from '../../../src/app/drafts/open-drafts.ts'
 import { createLivePage } from '../../../src/app/live/live-page.ts'
 import { outsideScope } from '../../../src/base/async-context.ts'
@@ -19,11 +20,19 @@ import { GuestWorld } from '../guests/guest-world.ts'
 
 const note = z.object({ id: z.number(), text: z.string() })
 type Note = z.infer<typeof note>
+const card = note.extend({
+  text: z.string().trim(),
+  n: z.number().optional(),
+  tags: z.array(z.string()).optional(),
+  look: z.object({ color: z.string().default(''), size: z.number().default(0) }).optional(),
+  file: z.instanceof(Blob).optional(),
+})
 const collections = { notes: collection({ key: 'id', schema: note }) }
 type App = Database<typeof collections, { wait: number; foreign: number }>
 type Kind = 'peer' | 'guest'
 
-async function scene(kind: Kind) {
+async function scene(kind: Kind, ofHost: object) {
+  const collections = { notes: collection({ key: 'id', schema: ofHost as typeof note }) }
   const cluster = simulate('direct order')
   const [host] = (await cluster.peers(1, { collections })) as unknown as [SimulatedPeer]
   const world = new GuestWorld(cluster, 'direct order')
@@ -45,7 +54,7 @@ async function scene(kind: Kind) {
   await cluster.run(stored.putMany([1, 2, 3].map(id => ({ id, text: '' }))))
 
   /** @param sendMs How long each batch of drafts takes to leave. */
-  async function open({ mutators = {}, schema = note as object, sendMs = 0 } = {}) {
+  async function open({ mutators = {}, schema = ofHost, sendMs = 0 } = {}) {
     const openSocket = (_: string, events: Parameters<GuestWorld['connect']>[1]) => world.connect('page', events)
     const client =
       kind === 'guest'
@@ -73,24 +82,22 @@ async function scene(kind: Kind) {
     world.cut()
     await sleep(1000)
   }
-  /** What is sent in the next moment arrives only after `ms`, and holds up all that follows. */
-  function stall(ms: number): void {
-    world.latencyMs = ms
-    void sleep(100).then(() => (world.latencyMs = 50))
-  }
   const texts = async () => (await stored.find()).map(({ text }) => text)
-  return { cluster, open, sleep, msOf, texts, disconnect, connect: serve, stall, world }
+  return { cluster, open, sleep, msOf, texts, disconnect, connect: serve }
 }
 
-function story(kind: Kind, title: string, run: (given: Awaited<ReturnType<typeof scene>>) => Promise<void>) {
+type Run = (given: Awaited<ReturnType<typeof scene>>) => Promise<void>
+
+function story(kind: Kind, title: string, run: Run, schema: object = note) {
   it(title, async () => {
-    const made = await scene(kind)
+    const made = await scene(kind, schema)
     await made.cluster.run(() => run(made), 600_000)
   })
 }
 
 const append = (letter: string) => (one: Note) => ({ ...one, text: one.text + letter })
 const errorOf = (writing: Promise<unknown>) => writing.catch(({ code, maybeCommitted }) => [code, maybeCommitted])
+const unsent = ['TIMEOUT', false]
 
 describe.each(['peer', 'guest'] as const)('%s', kind => {
   story(kind, 'the last call stays behind a long backlog of drafts and writes in turn', async ({ open, texts }) => {
@@ -155,9 +162,9 @@ describe.each(['peer', 'guest'] as const)('%s', kind => {
 
   story(kind, 'a write goes on after half of its time, with those ahead of it', async ({ open, msOf, texts }) => {
     const { draft, notes } = await open({ sendMs: 60_000 })
-    draft.update(1, { text: 'a' })
+    draft.update(1, { text: 'b' })
     draft.update(3, { text: 'a' })
-    const other = msOf(notes.update(3, { text: 'd' }))
+    const other = msOf(notes.update(3, append('d')))
     const many = notes.putMany([1, 2].map(id => ({ id, text: 'b' })))
     const ms = await msOf(notes.update(2, append('c'), { timeoutMs: 3000 }))
     expect([ms >= 1500, ms < 3000, (await other) >= 5000]).toEqual([true, true, true])
@@ -187,8 +194,9 @@ describe.each(['peer', 'guest'] as const)('%s', kind => {
     const [frozen, { draft, notes }] = [await open(), await open()]
     void frozen.outbox.exclusively(() => new Promise(() => {}))
     draft.update(1, { text: 'a' })
-    expect(await msOf(notes.update(1, { text: 'b' }))).toBeLessThan(2000)
-    expect(await msOf(notes.update(1, { text: 'c' }))).toBeLessThan(900)
+    expect(await msOf(notes.update(1, append('b')))).toBeLessThan(2000)
+    expect(await msOf(notes.update(1, append('c')))).toBeLessThan(900)
+    expect(await errorOf(notes.update(1, { text: 'd' }))).toEqual(unsent)
   })
 
   story(kind, 'a later draft waits for a slow write, whichever tab sends', async ({ open, sleep, texts }) => {
@@ -225,34 +233,136 @@ describe.each(['peer', 'guest'] as const)('%s', kind => {
   })
 })
 
-describe('a stalled connection', () => {
-  story('guest', 'does not make a write overtake its drafts', async ({ open, stall, texts }) => {
-    // The draft leaves a moment after the stall has ended, like one that waited for another.
-    const { draft, notes } = await open({ sendMs: 5000 })
-    await notes.get(1)
-    stall(4500)
-    void notes.get(2)
-    const { committed } = draft.update(1, { text: 'a' })
-    await Promise.all([notes.put({ id: 1, text: 'c' }, { timeoutMs: 8000 }), committed])
-    expect((await texts())[0]).toBe('c')
+/** A call without its id. */
+type Step = readonly [method: string, fields?: object]
+const update = (fields: object): Step => ['update', fields]
+const put = (fields: object = {}): Step => ['put', { text: '', ...fields }]
+const remove: Step = ['delete']
+/** The last step is the direct write, and the others are its earlier drafts. */
+type Cases = Record<string, readonly Step[]>
+
+const replaced: Cases = {
+  'another value': [update({ text: 'a' }), update({ text: 'b' })],
+  'the value of an earlier draft': [update({ text: 'a' }), update({ text: 'b' }), update({ text: 'a' })],
+  'a put': [update({ text: 'a' }), put({ text: 'b' })],
+  'a put that removes the field': [update({ look: {} }), put()],
+  'an upsert': [
+    ['upsert', { text: 'a' }],
+    ['upsert', { text: 'b' }],
+  ],
+  'a field that a drafted put removes': [put(), update({ look: {} })],
+  'an increment of a drafted value': [update({ n: 1 }), update({ n: increment(1) })],
+  'a value after an increment': [update({ n: increment(1) }), update({ n: 5 })],
+  'a text after an edit': [update({ text: editText('', 'a') }), update({ text: 'b' })],
+  'one key of two patches': [update({ look: patch({ size: 1 }) }), update({ look: patch({ size: 2 }) })],
+  'a larger Blob': [update({ file: new Blob(['a']) }), update({ file: new Blob(['ab']) })],
+  'a put after a deletion': [remove, put()],
+  'an insert after a deletion': [remove, ['insert', { text: '' }]],
+  'a field of a document that is made again': [remove, ['upsert', { text: '' }], update({ n: 1 })],
+  'a deletion after a put': [put(), remove],
+  'a deletion after an upsert': [['upsert', { text: 'a' }], remove],
+}
+
+const kept: Cases = {
+  'another field': [update({ text: 'a' }), update({ n: 1 })],
+  'the value of the last draft': [update({ text: 'a' }), update({ text: 'b' }), put({ text: 'b' })],
+  'a value that the schema makes equal': [update({ text: 'a ', look: { size: 0 } }), update({ text: ' a', look: {} })],
+  'a field that the schema strips': [update({ other: 1 }), update({ other: 2 })],
+  'an upsert of another field': [update({ n: 1 }), ['upsert', { text: 'b' }]],
+  'a function': [update({ text: 'a' }), update((one: object) => ({ ...one, n: 1 }))],
+  'two increments': [update({ n: increment(1) }), update({ n: increment(2) })],
+  'two operators of a list': [update({ tags: arrayUnion('a') }), update({ tags: arrayRemove('b') })],
+  'an element that the draft has': [update({ tags: ['a'] }), update({ tags: arrayUnion('a') })],
+  'the text of an edit': [update({ text: editText('', 'a') }), update({ text: 'a' })],
+  'two keys of two patches': [update({ look: patch({ size: 1 }) }), update({ look: patch({ color: 'red' }) })],
+  'an equal Blob': [update({ file: new Blob(['a']) }), update({ file: new Blob(['a']) })],
+  'a deletion after an update': [update({ text: 'a' }), remove],
+  'a deletion after a put and a deletion': [put(), remove, remove],
+  'a put after an edit of such an insert': [['insert', { text: 'a' }], update({ text: 'b' }), put()],
+  'a put after an insert that is refused': [['insert', { text: 'a' }], put()],
+}
+
+describe.each(['peer', 'guest'] as const)('a %s with slow drafts', kind => {
+  const cardStory = (title: string, run: Run) => story(kind, title, run, card)
+
+  for (const [title, cases, outcome] of [
+    ['fails a write unsent that they would replace', replaced, unsent],
+    ['sends a write that they are not known to replace', kept, 'written'],
+  ] as const)
+    cardStory(title, async ({ open }) => {
+      const { draft, notes } = await open({ sendMs: 60_000 })
+      const call = (on: object, id: number, [method, fields]: Step) =>
+        Reflect.get(on, method).apply(on, method === 'put' || method === 'insert' ? [{ id, ...fields }] : [id, fields])
+      const all = Object.entries(cases)
+      await notes.putMany(all.map((_, id) => ({ id, text: '' })))
+      const outcomes = all.map(async ([name, steps], id) => {
+        for (const step of steps.slice(0, -1)) call(draft, id, step)
+        return [name, await errorOf(call(notes, id, steps.at(-1)!).then(() => 'written'))]
+      })
+      expect(await Promise.all(outcomes)).toEqual(all.map(([name]) => [name, outcome]))
+    })
+
+  cardStory('lets a write that they would replace wait beyond its half', async ({ open, texts }) => {
+    const { draft, notes } = await open({ sendMs: 7000 })
+    await Promise.all([draft.update(1, { text: 'a' }).committed, notes.put({ id: 1, text: 'b' })])
+    expect((await texts())[0]).toBe('b')
   })
 
-  story('guest', 'does not keep a write behind drafts that stay slow', async ({ open, msOf, stall }) => {
-    const { draft, notes } = await open({ sendMs: 60_000 })
-    await notes.get(1)
-    stall(3500)
-    void notes.get(2)
-    draft.update(1, { text: 'a' })
-    expect(await msOf(notes.put({ id: 1, text: 'b' }, { timeoutMs: 6000 }))).toBeLessThan(5000)
+  cardStory('lets it wait for another tab that has the lock', async ({ open, sleep, texts }) => {
+    const [other, { draft, notes }] = [await open(), await open()]
+    void other.outbox.exclusively(() => sleep(7000))
+    await Promise.all([draft.update(1, { text: 'a' }).committed, notes.put({ id: 1, text: 'b' })])
+    expect((await texts())[0]).toBe('b')
   })
 
-  story('guest', 'is told from one that is only slow', async ({ open, msOf, world }) => {
+  cardStory('writes none of many documents if they would replace one', async ({ open, texts }) => {
     const { draft, notes } = await open({ sendMs: 60_000 })
-    await notes.get(1)
-    world.latencyMs = 600
+    const last = draft.update(2, { text: 'a' })
+    expect(await errorOf(notes.putMany([1, 2].map(id => ({ id, text: 'b' }))))).toEqual(unsent)
+    await last.committed
+    expect(await texts()).toEqual(['', 'a', ''])
+  })
+
+  cardStory('fails a write early rather than a harmless one behind it', async ({ open }) => {
+    const { draft, notes } = await open({ sendMs: 60_000 })
+    const last = draft.update(1, { text: 'a' })
+    const first = errorOf(notes.update(1, { text: 'b' }, { timeoutMs: 600_000 }))
+    await notes.update(1, { n: 1 } as never)
+    expect(await first).toEqual(unsent)
+    await last.committed
+    expect(await notes.get(1)).toMatchObject({ text: 'a', n: 1 })
+  })
+
+  cardStory('lets a write go on when only harmless ones are left', async ({ open, sleep }) => {
+    const { draft, notes } = await open({ sendMs: 60_000 })
+    const first = draft.update(1, { text: 'a' })
+    await sleep(1000)
+    const last = draft.update(1, { n: 1 } as never)
+    await notes.update(1, { text: 'b' }, { timeoutMs: 100_000 })
+    expect([first.state, last.state === 'committed']).toEqual(['committed', false])
+  })
+
+  cardStory('does not send a write that they would replace when it closes', async ({ open, texts }) => {
+    const { db, draft, notes } = await open({ sendMs: 60_000 })
     draft.update(1, { text: 'a' })
-    // The second half of its time is just enough for its two round trips.
-    expect(await msOf(notes.put({ id: 1, text: 'b' }, { timeoutMs: 5200 }))).toBeLessThan(5200)
+    const [first] = [{ text: 'b' }, { n: 1 }].map(change => errorOf(notes.update(1, change)))
+    await db.close()
+    expect([await first, (await texts())[0]]).toEqual([['CLOSED', false], ''])
+  })
+
+  cardStory('sends a write if a later draft overwrites the field in dispute', async ({ open }) => {
+    const { draft, notes } = await open({ sendMs: 60_000 })
+    draft.update(1, { text: 'T' })
+    const saving = notes.update(1, { text: 'Te', n: 1 } as never)
+    const last = draft.update(1, { text: 'Tea' })
+    await Promise.all([saving, last.committed])
+    expect(await notes.get(1)).toMatchObject({ text: 'Tea', n: 1 })
+  })
+
+  cardStory('still tells an insert that its document exists', async ({ open }) => {
+    const { draft, notes } = await open({ sendMs: 60_000 })
+    draft.update(1, { text: 'a' })
+    expect(await errorOf(notes.insert({ id: 1, text: 'b' }))).toEqual(['EXISTS', false])
   })
 })
 

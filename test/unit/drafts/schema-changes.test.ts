@@ -94,7 +94,7 @@ test.each([
   const releases = [rowsWith(schema), rowsWith(schema, { version: 2, migrate: (old: Old) => old })] as const
   const { db, rows, upgrade } = await deviceWith(releases)
   await rows.update('a', { size: undefined, note: undefined } as Row).kept
-  await db.collections.rows.put({ id: 'a', size: 5, note: 'x' } as never)
+  await db.transaction(tx => tx.collections.rows.put({ id: 'a', size: 5, note: 'x' } as never))
   const { row, refused } = await upgrade()
   expect({ row, refused }).toEqual({ row: { id: 'a', size: 5 }, refused: [] })
 })
@@ -247,7 +247,7 @@ test.each([{}, null])('D18 an update has its effect in a variant that its base l
   const releases = [rowsWith(schema), rowsWith(schema, { version: 2, migrate: (old: Old) => old })] as const
   const { db, rows, upgrade } = await deviceWith(releases, { kind: 'dot' })
   await rows.update('a', { count: 2 }).kept
-  await db.collections.rows.put({ id: 'a', kind: 'box', count: 1 } as never)
+  await db.transaction(tx => tx.collections.rows.put({ id: 'a', kind: 'box', count: 1 } as never))
   expect(await upgrade(other)).toMatchObject({ row: { kind: 'box', count: 2 }, refused: [] })
 })
 
@@ -317,7 +317,7 @@ describe('D18 a field that a merge hides', () => {
     db.mutate.set({ done: true })
     await rows.update('a', { done: false }).kept
     await first.withdraw()
-    await db.collections.rows.update('a', { done: true } as never)
+    await db.transaction(tx => tx.collections.rows.update('a', { done: true } as never))
     const { row, refused } = await upgrade()
     expect([row, refused.at(-1)?.reason]).toEqual([{ id: 'a', state: 'done' }, expect.stringContaining('"known"')])
   })

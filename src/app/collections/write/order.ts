@@ -32,13 +32,17 @@ import type { ManyEdits } from './many-edits.ts'
 import { type ManyCall, ManyWrite } from './many-write.ts'
 import { applyEdits, type Batch, type Outcome, type WriteTarget } from './write.ts'
 
-export type PlacedWrite = Omit<DirectWrite, 'documents' | 'probe'>
+export type PlacedWrite = Pick<DirectWrite, 'timeoutMs' | 'isInner' | 'isByQuery' | 'fail'>
 
 /** The handle of a space on which a call was made. */
 interface Handle {
   readonly name: string
   readonly core: Pick<Data, 'clock'>
-  placeOf(write: PlacedWrite, edits: () => readonly Edit[] | undefined): DirectWritePlace | undefined
+  placeOf(
+    definition: Definition,
+    write: PlacedWrite,
+    edits: () => readonly Edit[] | undefined,
+  ): DirectWritePlace | undefined
   writing(limits: Omit<Limits, 'signal'>, inner: readonly (InnerCall | undefined)[]): WriteTarget
 }
 
@@ -218,7 +222,8 @@ class Lanes {
     if (!(edit instanceof Promise)) call.edit = edit
     const { timeoutMs, inner } = call.limits
     call.place = call.handle.placeOf(
-      { collection: this.definition.name, timeoutMs, isInner: inner !== undefined, isByQuery: edit === undefined },
+      this.definition,
+      { timeoutMs, isInner: inner !== undefined, isByQuery: edit === undefined, fail: error => call.fail(error) },
       () => call.edit && ('edits' in call.edit ? call.edit.edits : [call.edit]),
     )
     if (call.onAsync !== undefined)

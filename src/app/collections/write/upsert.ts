@@ -54,6 +54,7 @@ export function upsertOf(definition: Definition, id: unknown, given: unknown, de
       id: update.id,
       kind: 'update',
       likely: checked,
+      changeIfStored: update.change,
       mayDiffer: defaults?.mayRepeat === true,
       decide: stored => (stored === undefined ? carriedOut(inserting()) : update.decide(stored)),
     }

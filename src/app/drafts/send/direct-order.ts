@@ -2,23 +2,31 @@
  * Gives a direct write its place among the built-in drafts of its documents.
  *
  * K33 A direct write waits for the earlier built-in drafts of its documents, and later ones wait
- *     for it. A connected write keeps at least half of its time for itself. A connection that has
- *     stalled counts as none. A mutator may write any document, so it waits for each earlier write
- *     that waits for drafts.
+ *     for it. A connected write keeps at least half of its time for itself, unless the drafts are
+ *     known to replace its effect. A mutator may write any document, so it waits for each earlier
+ *     write that waits for drafts.
  *
  *   wait                          ends early when
- *   of a write for drafts         a draft is stuck, or the database closes
- *                                 half of the time is over that it had left when it was connected
- *                                 a write that is queued behind it is inner, or has used up that half
+ *   of any write for drafts       a draft is stuck, or a write that is queued behind it is inner
  *                                 its time is over during an outage: it then fails as any write does
+ *   of one that is not replaced   no tab sends the drafts, or the database closes
+ *                                 half of the time is over that it had left when it was connected
+ *                                 a write that is queued behind it goes on after that half
+ *   of one that is replaced       it fails unsent: its time is over, or a write behind it goes on
  *   of a draft for a write        the function or the schema of that write stalls, or that of a write
  *                                 ahead of it: either may be waiting for a draft
  *                                 a later write has waited for a quarter of its time
  */
 
 import type { ClusterStatus } from '../../../api/types.ts'
+import { databaseClosed, HarmonyError } from '../../../base/errors.ts'
 import { timeoutClock } from '../../../kv/clocks/timeout-clock.ts'
-import { type DirectWrite, type DirectWritePlace, stalledMs } from '../../../kv/database/layers/collection-layer.ts'
+import {
+  type DirectWrite,
+  type DirectWritePlace,
+  type DraftsAround,
+  stalledMs,
+} from '../../../kv/database/layers/collection-layer.ts'
 import type { Data } from '../../../kv/ports/ports.ts'
 import type { Cancel } from '../../../platform.ts'
 import type { Call } from '../lifecycle/call.ts'
@@ -36,6 +44,11 @@ export interface DirectOrderDeps {
 
 /** In the place of a document and its collection. Such a hold concerns no built-in draft. */
 const mutators = ''
+/** The clock of timeouts may stand still just before the end of a write's time. */
+const recheckMsMin = 50
+
+const behindDrafts =
+  'earlier drafts would replace this write, and were not committed in time; it was not sent. Retry, or write it with db.draft'
 
 class Write {
   readonly call: DirectWrite
@@ -43,6 +56,7 @@ class Write {
   /** The last drafts are decided last, so only those are looked at. */
   earlier: Call[] = []
   goOn: (() => void) | undefined
+  onLeft: (() => void) | undefined
   cancelTimer: Cancel | undefined
   /** How many of its waits for the app's code have lasted too long, and still last. */
   stalls = 0
@@ -76,9 +90,9 @@ export class DirectOrder {
   private isOutage = false
   /** The id of a draft that holds up all others, until it is decided or the connection changes. */
   private stuck: string | undefined
+  /** Likewise, of one that no tab is sending. It waits for no write, so a write may wait for it. */
+  private unsent: string | undefined
   private cancelWatch: Cancel | undefined
-  /** The probe of the connection that has no answer yet. All waiting writes share it. */
-  private probe: Promise<unknown> | undefined
 
   constructor(deps: DirectOrderDeps) {
     this.deps = deps
@@ -89,7 +103,7 @@ export class DirectOrder {
     const { lifecycle, clock } = this.deps
     const write = new Write(call, timeoutClock(clock).now() + call.timeoutMs)
     this.writes.add(write)
-    if (call.isInner) this.hurry(write)
+    if (call.isInner) for (const one of this.chainTo(write)) this.release(one)
     else if (!call.isByQuery && lifecycle.state.documents.size > 0) {
       write.earlier = lifecycle.state.undecided.all.filter(({ target }) => write.mayWrite(target))
       if (write.earlier.length > 0) this.waiting.set(write, new Promise(resolve => (write.goOn = resolve)))
@@ -129,7 +143,7 @@ export class DirectOrder {
     const isOutage = health === 'no-quorum' || health === 'electing'
     if (isOutage !== this.isOutage) {
       this.isOutage = isOutage
-      this.stuck = undefined
+      this.stuck = this.unsent = undefined
       for (const write of this.writes) if (write.cancelTimer !== undefined) this.limit(write)
     }
     this.review()
@@ -138,22 +152,46 @@ export class DirectOrder {
   /** Call it when a draft is decided, or may be held for another reason. */
   review(): void {
     if (this.waiting.size === 0) return
-    const [pending, blocked] = [this.deps.lifecycle.state.undecided.added, this.blocked()]
+    const { undecided, database } = this.deps.lifecycle.state
+    const [pending, blocked] = [undecided.added, this.blocked()]
     for (const write of this.waiting.keys()) {
       const { earlier } = write
       while (earlier.length > 0 && !pending.has(earlier.at(-1)!)) earlier.pop()
       const last = earlier.at(-1)
       if (last === undefined || blocked.has(last)) this.release(write)
+      else if (database !== 'open' && !this.isReplaced(write)) this.hurry(write)
+      else if (this.isPending(this.unsent) && !this.isReplaced(write)) this.release(write)
     }
     this.watch()
+  }
+
+  /** Whether its pending drafts are known to replace its effect, if it overtakes them. */
+  private isReplaced(write: Write): boolean {
+    const [earlier, drafts] = [new Set(write.earlier), new Map<string, DraftsAround>()]
+    if (earlier.size === 0) return false
+    for (const draft of this.deps.lifecycle.state.undecided.all) {
+      if (!write.mayWrite(draft.target) || draft.wouldBeRefused !== undefined) continue
+      const around = drafts.get(draft.target!.name) ?? { earlier: [], later: [] }
+      drafts.set(draft.target!.name, around)
+      around[earlier.has(draft) ? 'earlier' : 'later'].push(draft.decoded!)
+    }
+    return write.call.isReplacedBy(drafts)
+  }
+
+  /** Resolves when the writes that now wait for drafts have ended. */
+  async waitingEnded(): Promise<void> {
+    await Promise.all([...this.waiting.keys()].map(write => new Promise<void>(resolve => (write.onLeft = resolve))))
+  }
+
+  private isPending(id: string | undefined): boolean {
+    return id !== undefined && this.deps.lifecycle.state.drafts.get(id)?.isDecided === false
   }
 
   /** The drafts that will not be sent soon, even with a connection. */
   private blocked(): ReadonlySet<Call> {
     const { state } = this.deps.lifecycle
     const { all, added } = state.undecided
-    const stuck = this.stuck === undefined ? undefined : state.drafts.get(this.stuck)
-    if (state.database !== 'open' || stuck?.isDecided === false) return added
+    if (this.isPending(this.stuck)) return added
     const at = all.findIndex(draft => {
       const hold = holdOf(state, draft)
       return hold === 'away' || hold === 'unknown' || (hold === 'offline' && !this.isOutage)
@@ -177,7 +215,8 @@ export class DirectOrder {
         const isSentElsewhere = isStill() && !suspect!.isRunning && (await outbox.isHolderAlive?.(stalledMs))
         if (this.cancelWatch !== cancel) return
         this.cancelWatch = undefined
-        if (isStill() && !isSentElsewhere) this.stuck = suspect!.id
+        if (isStill() && suspect!.isRunning) this.stuck = suspect!.id
+        else if (isStill() && !isSentElsewhere) this.unsent = suspect!.id
         this.review()
       })
       this.cancelWatch = cancel
@@ -199,41 +238,21 @@ export class DirectOrder {
     const leftMs = Math.max(0, write.untilMs - timeoutClock(clock).now())
     write.cancelTimer?.()
     const release = (): void => this.release(write)
-    let probe: Promise<unknown> | undefined
-    const overtake = (): void =>
-      probe !== undefined && probe === this.probe ? this.waitForAnswer(write, probe) : this.hurry(write)
+    const overtake = (): void => {
+      const restMs = write.untilMs - timeoutClock(clock).now()
+      if (!this.isReplaced(write)) this.hurry(write)
+      else if (restMs <= 0) this.fail(write)
+      // The drafts that replace it may be decided long before the others.
+      else write.cancelTimer = clock.after(Math.min(Math.max(restMs, recheckMsMin), stalledMs), overtake, release)
+    }
     const admit = (): void => {
       this.admitAhead(write)
       write.cancelTimer = clock.after(leftMs / 4, overtake, release)
     }
-    // Early, so that a connection which is only slow answers before the half. Not at once, because
-    // most drafts are decided sooner.
-    const probeAfterMs = leftMs / 16
-    const sendProbe = (): void => {
-      if (this.waiting.has(write)) probe = this.probe ??= write.call.probe().finally(() => (this.probe = undefined))
-      write.cancelTimer = clock.after(leftMs / 4 - probeAfterMs, admit, release)
-    }
     // The clock of timeouts stands still during an upload, which may be that of a draft.
     write.cancelTimer = this.isOutage
       ? timeoutClock(clock).after(leftMs, release, release)
-      : clock.after(probeAfterMs, sendProbe, release)
-  }
-
-  /**
-   * On a connection that has stalled, the write would arrive no sooner by overtaking, and its
-   * drafts would land on top of it. So they get a moment once the connection answers again.
-   */
-  private waitForAnswer(write: Write, probe: Promise<unknown>): void {
-    const { clock } = this.deps
-    const leftMs = (): number => Math.max(0, write.untilMs - timeoutClock(clock).now())
-    const release = (): void => this.release(write)
-    const cancel = timeoutClock(clock).after(leftMs(), () => this.hurry(write), release)
-    write.cancelTimer = cancel
-    void probe.then(() => {
-      if (write.cancelTimer !== cancel || !this.writes.has(write)) return
-      cancel()
-      write.cancelTimer = clock.after(Math.min(stalledMs, leftMs() / 2), () => this.hurry(write), release)
-    })
+      : clock.after(leftMs / 4, admit, release)
   }
 
   /**
@@ -244,12 +263,22 @@ export class DirectOrder {
     if (this.waiting.has(write)) for (const one of this.chainTo(write)) if (one !== write) this.admitAll(one)
   }
 
-  /** Ends the wait of this write, and of those that it is queued behind. */
+  /** Ends the wait of this write, and of those that it is queued behind. Replaced ones fail. */
   private hurry(write: Write): void {
-    if (this.waiting.size > 0) for (const one of this.chainTo(write)) this.release(one)
+    for (const one of this.chainTo(write))
+      if (this.isReplaced(one)) this.fail(one)
+      else this.release(one)
   }
 
-  private chainTo(write: Write): ReadonlySet<Write> {
+  private fail({ call }: Write): void {
+    call.fail(
+      this.deps.lifecycle.state.database === 'open' ? new HarmonyError('TIMEOUT', behindDrafts) : databaseClosed(),
+    )
+  }
+
+  /** This write and those that it is queued behind. Empty if no write waits for drafts. */
+  private chainTo(write: Write): Iterable<Write> {
+    if (this.waiting.size === 0) return []
     const all = [...this.writes]
     return chained(all.slice(0, all.indexOf(write) + 1).reverse(), one => one === write)
   }
@@ -297,6 +326,7 @@ export class DirectOrder {
     write.cancelTimer?.()
     this.release(write)
     this.admitAll(write)
+    write.onLeft?.()
   }
 }
 

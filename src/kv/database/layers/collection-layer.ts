@@ -124,13 +124,18 @@ export interface DirectWrite {
   readonly isByQuery: boolean
   /** As `DraftDocuments.nameOf`. Undefined for a write by query, and while a schema runs. */
   documents(): ReadonlySet<string> | undefined
-  /** Makes one round trip to the host or the leader. Never rejects. */
-  probe(): Promise<unknown>
+  /** Whether its earlier drafts, by document, are known to replace its effect if it goes first. */
+  isReplacedBy(drafts: ReadonlyMap<string, DraftsAround>): boolean
+  /** Only for a write that has not been sent. */
+  fail(error: HarmonyError): void
 }
+
+/** The pending drafts of one document that were made before and after a direct write. */
+export type DraftsAround = Readonly<Record<'earlier' | 'later', DecodedDraft[]>>
 
 /** The place of such a write among the built-in drafts of its documents. */
 export interface DirectWritePlace {
-  /** Resolves when the write may go on, at the latest when its time is over. Undefined: it may. */
+  /** Resolves when the write may go on, or has failed. Undefined: it may go on. */
   earlier(): Promise<void> | undefined
   /** Called when an asynchronous schema has finished, so that the write's documents are known. */
   onNamed(): void
