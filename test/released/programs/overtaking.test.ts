@@ -4,7 +4,12 @@ import { z } from 'zod'
 import type { Database } from '../../../src/api/types.ts'
 import { type Package, type Setting, testCorrection, testProgram } from './program.ts'
 
-const schema = z.object({ id: z.number(), text: z.string().trim(), n: z.number().default(0) })
+const schema = z.object({
+  id: z.number(),
+  text: z.string().trim(),
+  n: z.number().default(0),
+  updatedAt: z.number().optional(),
+})
 const notesOf = ({ collection }: Package) => ({ notes: collection({ schema, key: 'id' }) })
 type App = Database<ReturnType<typeof notesOf>>
 
@@ -37,7 +42,7 @@ async function withSlowDrafts({ harmony, site }: Setting, access: 'member' | 'gu
     await Promise.all(drafts.map(({ committed }) => committed))
     return (await db.collections.notes.find()).slice(1)
   }
-  return { notes: db.collections.notes, send }
+  return { notes: db.collections.notes, draft: db.draft.notes, send }
 }
 
 for (const access of ['member', 'guest'] as const) {
@@ -50,6 +55,15 @@ for (const access of ['member', 'guest'] as const) {
       notes.put({ id: 4, text: 'draft', n: 1 }, brief),
     ])
     expect(await send()).toEqual([1, 2, 3, 4].map(id => ({ id, text: 'draft', n: 1 })))
+  })
+
+  testProgram('0.8', `a ${access} overtakes a slow draft that shares only its time of edit`, async setting => {
+    const { notes, draft, send } = await withSlowDrafts(setting, access)
+    const updatedAt = Date.now()
+    const { committed } = draft.update(1, { text: 'draft', updatedAt })
+    await notes.update(1, { n: 1, updatedAt: updatedAt + 1 }, brief)
+    await Promise.all([send(), committed])
+    expect(await notes.get(1)).toMatchObject({ text: 'draft', n: 1 })
   })
 
   testCorrection(

@@ -11,7 +11,7 @@ import { decodeKey } from '../../../kv/encoding/key.ts'
 import { isOperator } from '../../../kv/encoding/operator.ts'
 import { encodeWithGaps } from '../../../kv/encoding/value-encode.ts'
 import type { Fields } from '../format/layout.ts'
-import { encoded, fieldOf, isSame } from '../format/values.ts'
+import { areTimesInOrder, encoded, fieldOf, isSame } from '../format/values.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { applied, isPatch } from '../schema/operators.ts'
 import type { Edit } from '../write/edits.ts'
@@ -93,6 +93,9 @@ const dependsOnOrder = (
       )
     // Without a plain value among them, the result depends on the stored one.
     if (isOperator(later) && earlier.every(isOperator)) return false
+    // Many apps stamp each write with a time, such as `updatedAt`. That alone must not make writes
+    // of different fields fail.
+    if (names.length > 1 && areTimesInOrder(...earlier, later)) return false
     const resultOf = (values: readonly unknown[]) =>
       values.reduce<Fields>((found, value) => applied(definition, found, { value }), {})
     return !mayBeSame(resultOf([later, ...earlier]), resultOf([...earlier, later]))
