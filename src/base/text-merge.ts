@@ -95,9 +95,11 @@ function mergeLines(from: string, to: string, stored: string, meter: MergeMeter 
   const regions = regionsOf(hunksIn(stored), hunksIn(to))
   const merged = regions.map(({ start, end, hunks }): Hunk => {
     if (hunks.length === 1) return hunks[0]!
-    const isOnEmptyLines = (hunk: Hunk) => hunk.start < hunk.end && !base.slice(hunk.start, hunk.end).some(Boolean)
-    if (hunks.length === 2 && hunks.every(isOnEmptyLines))
-      return { start, end, items: bothTexts(hunks[0]!.items, hunks[1]!.items) }
+    const [upper, lower] = [hunks[0]!, hunks[1]!]
+    // The upper hunk may also edit the lines above the empty ones.
+    const edited = base.slice(start, end).findLastIndex(Boolean) + 1
+    if (hunks.length === 2 && lower.start < lower.end && lower.start >= start + edited)
+      return { start, end, items: bothTexts(upper.items, lower.items, edited) }
     const side = (isMine: boolean): Lines => {
       const own = hunks.filter(hunk => hunk.isMine === isMine)
       return withHunks(base, own, start, end)
@@ -127,9 +129,11 @@ function joinedAtEnd(base: Lines, hunks: readonly Hunk[]): readonly Hunk[] {
 /**
  * What was typed on an empty line is no version of the other text, so a line that both have is
  * meant twice. Only an equal start counts once, such as the same title.
+ *
+ * @param edited How many lines of `upper` replace lines of the base that were not empty.
  */
-function bothTexts(upper: Lines, lower: Lines): Lines {
-  const own = lower.findIndex((line, at) => line !== upper[at])
+function bothTexts(upper: Lines, lower: Lines, edited: number): Lines {
+  const own = lower.findIndex((line, at) => line !== upper[edited + at])
   return own < 0 ? upper : upper.concat(lower.slice(own))
 }
 

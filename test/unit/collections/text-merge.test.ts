@@ -17,6 +17,13 @@ it.each([
   ['an empty text, with one title', '', 'Monday\nread', 'Monday\nran', 'Monday\nran\nread'],
   ['an empty last line, with paragraphs', 'a\n', 'a\nBen\n\nb', 'a\nAnn\n\nc', 'a\nAnn\n\nc\nBen\n\nb'],
   ['the last line, above new ones', 'a b c\n\n', 'a b c d\n\n\n\ne', 'z a b c', 'z a b c d\n\ne'],
+  [
+    'new lines below an edited one',
+    'Title\n',
+    'Title\nBob\n1 pizza',
+    'Title!\nAda\n1 pizza',
+    'Title!\nAda\n1 pizza\nBob\n1 pizza',
+  ],
   ['an empty line that both fill alike', 'a\n\nb', 'A\nx\nb', 'a\nx\nb', 'A\nx\nb'],
   ['a text whose \\r a textarea has dropped', 'a\r\nb', 'A\nb', 'a\r\nB', 'A\nB'],
   ['such a text, above their new line', 'a\r\nb', 'A\nb', 'a\r\nnew\r\nb', 'A\nnew\nb'],
