@@ -59,9 +59,8 @@ for (const access of ['member', 'guest'] as const) {
 
   testProgram('0.8', `a ${access} overtakes a slow draft that shares only its time of edit`, async setting => {
     const { notes, draft, send } = await withSlowDrafts(setting, access)
-    const updatedAt = Date.now()
-    const { committed } = draft.update(1, { text: 'draft', updatedAt })
-    await notes.update(1, { n: 1, updatedAt: updatedAt + 1 }, brief)
+    const { committed } = draft.update(1, { text: 'draft', updatedAt: Date.now() - 1 })
+    await notes.update(1, { n: 1, updatedAt: Date.now() }, brief)
     await Promise.all([send(), committed])
     expect(await notes.get(1)).toMatchObject({ text: 'draft', n: 1 })
   })

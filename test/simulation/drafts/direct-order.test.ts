@@ -245,6 +245,7 @@ const replaced: Cases = {
   'another value': [update({ text: 'a' }), update({ text: 'b' })],
   'the value of an earlier draft': [update({ text: 'a' }), update({ text: 'b' }), update({ text: 'a' })],
   'a put': [update({ text: 'a' }), put({ text: 'b' })],
+  'a due date': [update({ text: '2100-01-01' }), update({ text: '2100-02-01', n: 1 })],
   'a put that removes the field': [update({ look: {} }), put()],
   'an upsert': [
     ['upsert', { text: 'a' }],

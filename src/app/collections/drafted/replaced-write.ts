@@ -11,7 +11,8 @@ import { decodeKey } from '../../../kv/encoding/key.ts'
 import { isOperator } from '../../../kv/encoding/operator.ts'
 import { encodeWithGaps } from '../../../kv/encoding/value-encode.ts'
 import type { Fields } from '../format/layout.ts'
-import { areTimesInOrder, encoded, fieldOf, isSame } from '../format/values.ts'
+import { encoded, fieldOf, isSame } from '../format/values.ts'
+import { isPresentTime } from '../revision/present-time.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { applied, isPatch } from '../schema/operators.ts'
 import type { Edit } from '../write/edits.ts'
@@ -93,13 +94,23 @@ const dependsOnOrder = (
       )
     // Without a plain value among them, the result depends on the stored one.
     if (isOperator(later) && earlier.every(isOperator)) return false
-    // Many apps stamp each write with a time, such as `updatedAt`. That alone must not make writes
-    // of different fields fail.
-    if (names.length > 1 && areTimesInOrder(...earlier, later)) return false
+    if (isStamp(definition, later)) return false
     const resultOf = (values: readonly unknown[]) =>
       values.reduce<Fields>((found, value) => applied(definition, found, { value }), {})
     return !mayBeSame(resultOf([later, ...earlier]), resultOf([...earlier, later]))
   })
+
+/** A write may have waited this long since the app read its clock. */
+const stampAgeMsMax = 3_600_000
+
+/**
+ * Many apps stamp each write with the present time, as in `updatedAt`. That alone must not make
+ * writes of different fields fail. Other times, such as a due date, are values like any other.
+ */
+function isStamp({ now }: Definition, value: unknown): boolean {
+  const nowMs = now?.()
+  return nowMs !== undefined && isPresentTime(value, nowMs - stampAgeMsMax, nowMs)
+}
 
 /** Of a Blob that was not read, only the size is known. */
 function mayBeSame(...results: [Fields, Fields]): boolean {
