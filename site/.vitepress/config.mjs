@@ -7,7 +7,8 @@ import { repository } from '../pages.mjs'
 
 const sidebar = {
   '/api/': JSON.parse(readFileSync(join(repository, 'site/.pages/api/sidebar.json'), 'utf8')),
-  '/': contents().map((group, at) => ({ ...group, collapsed: at > 1 })),
+  // The first three groups are the three main uses.
+  '/': contents().map((group, at) => ({ ...group, collapsed: at > 2 })),
 }
 
 /** Users search the manual. The pages for contributors and lists of links would crowd it out. */
