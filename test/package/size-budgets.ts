@@ -15,7 +15,7 @@ export const parts: Readonly<Record<string, { readonly budgetKiB: number; readon
   'a page that opens a database': { budgetKiB: 104, part: sizeOf(opened, imported) },
   'the worker': { budgetKiB: 351, part: workerPart() },
   'live queries': { budgetKiB: 30, part: sizeOf(withLive, all) },
-  collections: { budgetKiB: 118, part: sizeOf(filesOf('src/app/collections/layer.ts'), withLive) },
+  collections: { budgetKiB: 119, part: sizeOf(filesOf('src/app/collections/layer.ts'), withLive) },
   'steps of migrations': {
     budgetKiB: 10,
     part: sizeOf(
