@@ -16,8 +16,8 @@ const mutations: readonly Mutation[] = [
     file: 'src/app/live/live-page.ts',
     edits: [
       [
-        'LivePage => new Page(host)',
-        `LivePage => ${without('L1')} ? { use: result => new Page(host).use(result), shows() {}, untilCurrent() {} } : new Page(host)`,
+        'LivePage => new Page(deps)',
+        `LivePage => ${without('L1')} ? { use: result => new Page(deps).use(result), shows() {}, untilCurrent() {} } : new Page(deps)`,
       ],
     ],
   },

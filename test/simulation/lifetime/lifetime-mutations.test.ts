@@ -99,7 +99,7 @@ const breaches: readonly Breach[] = [
     file: 'src/app/collections/drafted/edit.ts',
     edits: [
       [
-        '    // The call may have drawn a default',
+        '    // The call may have generated a default',
         'if (draft.kind === "update" && fields.likes) current = editOf(fields, {}).decide(current) //',
       ],
     ],
@@ -222,7 +222,7 @@ const breaches: readonly Breach[] = [
     likely: 'entries-in-an-empty-essay.json',
     needs: ['typists'],
     file: 'src/base/text-merge.ts',
-    edits: [['if (hunks.length === 2 && hunks.every(isOnEmptyLines))', 'if (false)']],
+    edits: [['if (hunks.length === 2 && lower.start < lower.end && lower.start >= start + edited)', 'if (false)']],
   },
 ]
 

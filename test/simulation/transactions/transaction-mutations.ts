@@ -163,7 +163,7 @@ export const transactionMutations: readonly TransactionMutation[] = [
     file: 'src/engine/raft-group/state-machine/prepared.ts',
     edits: [
       ['if (!written.has(keyText(key))) locks.push({ span: keySpan(key), ...owner, isExclusive: false })', ''],
-      ['for (const span of joined(ranges)) locks.push({ span, ...owner, isExclusive: false })', ''],
+      ['for (const span of mergedSpans(ranges)) locks.push({ span, ...owner, isExclusive: false })', ''],
     ],
     workload: 'prepared-list-append',
     isolation: 'serializable',
