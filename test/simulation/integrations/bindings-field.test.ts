@@ -70,6 +70,8 @@ test('1,000 offline keys at ten a second leave one draft, which outlasts a crash
   let most = 0
   await type(notes, text, () => (most = Math.max(most, db.drafts.current!.length)))
   expect(most).toBeLessThanOrEqual(20)
+  // The last key's fold waits for the disk, which may take longer than the pause between two keys.
+  await cluster.advance(1000)
   expect([db.drafts.current!.length, notes.input.value]).toEqual([1, text])
   ada.crash()
   await ada.open()

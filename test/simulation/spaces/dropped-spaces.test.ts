@@ -9,12 +9,14 @@ import { isDeep } from '../../support/seeds.ts'
 test('a transaction whose spaces are dropped in the middle runs again', async () => {
   const cluster = simulate('dropped in the middle')
   const [one, two] = (await cluster.peers(3)) as [SimulatedPeer, SimulatedPeer, SimulatedPeer]
-  let isOver = false
+  const calls = isDeep ? 40 : 12
+  let [isOver, runs] = [false, 0]
   const move = async () => {
     const room = one.db.space('room')
-    for (let n = 0; n < (isDeep ? 40 : 12); n++) {
+    for (let n = 0; n < calls; n++) {
       const home = n % 2 === 0 ? one.db : one.db.space('home')
       const count = async (tx: Transaction) => {
+        runs++
         tx.in(room).put('n', ((await tx.in(room).get<number>('n')) ?? 0) + 1)
         tx.put('n', n)
       }
@@ -24,10 +26,16 @@ test('a transaction whose spaces are dropped in the middle runs again', async ()
   }
   let dropped = 0
   const drop = async () => {
-    for (; !isOver; dropped++) for (const name of ['room', 'home']) await two.db.space(name).drop()
+    for (; !isOver; dropped++) {
+      for (const name of ['room', 'home']) await two.db.space(name).drop()
+      // A drop is quicker than a transaction that creates its spaces, so drops without any pause
+      // could starve it. Writes of varying number make pauses of varying length.
+      for (let i = 0; i < dropped % 16; i++) await two.db.put('pause', i)
+    }
   }
   await cluster.run(Promise.all([move(), drop()]), 600_000)
   expect(dropped).toBeGreaterThan(10)
+  expect(runs).toBeGreaterThan(calls)
 })
 
 test('a write whose space was dropped within a snapshot is not repeated in a new space', async () => {
