@@ -309,9 +309,11 @@ procedure('A full disk: delete a room, and the host is ready again', async opera
 })
 
 test('each section of the pages has a procedure here, or has no steps', () => {
-  // `deploy.test.ts` runs the files of the first.
+  // `deploy.test.ts` runs the files of the first, and `servers-alerts.test.ts` the second.
   const others = [
     'Deploy',
+    'Alerts for `serve`',
+    'Alerts for a host',
     'Retention',
     'Settings that differ',
     'Costs',
