@@ -32,7 +32,8 @@ interface Side {
   readonly received: Record<Lane, Uint8Array[]>
   /** In the order of arrival. */
   readonly log: string[]
-  readonly drained: Lane[]
+  /** With the bytes that were still waiting when the lane said so. */
+  readonly drained: { readonly lane: Lane; readonly bytes: number }[]
   readonly closed: string[]
   readonly failed: string[]
   readonly introductions: Introduction[]
@@ -65,7 +66,7 @@ function listenTo(side: Side): void {
       side.received[lane].push(bytes)
       side.log.push(side.closed.length === 0 ? lane : 'message after close')
     },
-    onDrain: lane => side.drained.push(lane),
+    onDrain: lane => side.drained.push({ lane, bytes: side.endpoint!.bufferedBytes(lane) }),
     onClose: reason => side.closed.push(reason),
   })
 }
@@ -325,10 +326,11 @@ export const endpointRules: readonly Rule<EndpointHarness>[] = [
         }
         check(a.endpoint!.bufferedBytes('bulk') >= 262_144, 'what waits is counted')
         await harness.until(() => a.drained.length > drains, `drain ${round}`)
-        check(a.endpoint!.bufferedBytes('bulk') <= 131_072, 'it is drained')
+        // It may have risen since: a lane that changes its path queues unacknowledged bytes again.
+        check(a.drained.at(-1)!.bytes <= 131_072, 'it is drained')
       }
       check(
-        a.drained.every(lane => lane === 'bulk'),
+        a.drained.every(({ lane }) => lane === 'bulk'),
         'only the lane that was full drained',
       )
       await harness.until(() => b.received.bulk.length === sent, 'all have arrived')
