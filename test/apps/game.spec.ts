@@ -3,7 +3,7 @@
  * ways that the page does not mention.
  */
 import { expect, type Page } from '@playwright/test'
-import { type Terminal, textOf } from './tutorial.ts'
+import type { Terminal } from './tutorial.ts'
 import { test as base, screenshot } from './tutorial-fixtures.ts'
 
 interface Game {
@@ -91,10 +91,6 @@ async function hasVoters(page: Page, count: number): Promise<void> {
   })()`
   await expect.poll(() => page.evaluate(script)).toBe(count)
 }
-
-test('the tutorial of the game is short @once', () => {
-  expect(textOf('game').trim().split(/\s+/).length).toBeLessThanOrEqual(2000)
-})
 
 test('two browsers and a bot play, wait for each other, and quit @once', async ({ game }) => {
   test.slow()

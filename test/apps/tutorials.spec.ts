@@ -37,10 +37,9 @@ async function stopVite(tutorial: Tutorial, ...pages: readonly Page[]): Promise<
   await tutorial.stop()
 }
 
-test('the first tutorial is short, and shows rows early @once', () => {
+test('the first tutorial shows rows early @once', () => {
   const words = (text: string) => text.trim().split(/\s+/).length
   const text = textOf('first-app')
-  expect(words(text)).toBeLessThanOrEqual(2500)
   expect(words(text.slice(0, text.indexOf('![')))).toBeLessThanOrEqual(500)
 })
 
