@@ -10,7 +10,6 @@
  * Drafts and timers lie above this layer and are loaded on demand, so the platform passes them in.
  */
 import type { DatabaseEvent } from '../../api/types.ts'
-import { isHarmonyError } from '../../base/errors.ts'
 import { joinOnOpen } from '../../kv/database/cluster/joins.ts'
 import { CoreDatabase } from '../../kv/database/core-database.ts'
 import type { LayersAbove } from '../../kv/database/layers/layers-above.ts'
@@ -51,7 +50,7 @@ export async function assemble(backend: Backend, assembly: Assembly): Promise<Co
   } catch (error) {
     assembly.onFailed?.(error)
     // A deletion leaves the room, which aborts the join. The caller is told of the deletion.
-    const deleted = isHarmonyError(error) && error.code === 'ABORTED' ? db.ended() : undefined
+    const deleted = (error as { code?: unknown } | undefined)?.code === 'ABORTED' ? db.ended() : undefined
     await db.close().catch(() => {})
     throw deleted ?? error
   }
