@@ -17,7 +17,10 @@ const faults: readonly Fault[] = [
   {
     title: 'a commit leaves out the ranges that were read',
     mutations: [
-      { file: 'src/kv/ports/methods.ts', edits: [['[packWrite(write)]', '[packWrite({ ...write, ranges: [] })]']] },
+      {
+        file: 'src/kv/ports/methods.ts',
+        edits: [['[packWrite(write), write.isOrdered]', '[packWrite({ ...write, ranges: [] }), write.isOrdered]']],
+      },
     ],
     way: 'control channel',
     foundBy: ['WAY2 a range', 'WAY2 a query that', 'WAY2 a query with', 'WAY9'],
