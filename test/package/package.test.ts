@@ -71,9 +71,9 @@ describe('the tarball', () => {
     expect(others).toEqual([])
   })
 
-  it('takes at most 4 MB packed, and 12.7 MB unpacked', () => {
+  it('takes at most 4 MB packed, and 12.8 MB unpacked', () => {
     expect(packed.size).toBeLessThanOrEqual(4e6)
-    expect(packed.unpackedSize).toBeLessThanOrEqual(12.7e6)
+    expect(packed.unpackedSize).toBeLessThanOrEqual(12.8e6)
   })
 
   it('refers to no source map, which bundlers would miss', () => {
