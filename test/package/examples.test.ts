@@ -17,7 +17,9 @@ function unknownIn(text: string): string[] {
   }
   const all = (pattern: RegExp): string[] => [...text.matchAll(pattern)].map(match => match[1] ?? '')
   return [
-    ...all(/\bnpm (?:run )?(?!(?:ci|init|install|pack|pkg|version)\b)([\w-]+)/g).filter(name => known[name] === undefined),
+    ...all(/\bnpm (?:run )?(?!(?:ci|init|install|pack|pkg|version)\b)([\w-]+)/g).filter(
+      name => known[name] === undefined,
+    ),
     ...all(/\bnpx ([\w-]+)/g).filter(name => !existsSync(join(root, 'node_modules/.bin', name))),
     ...all(/\s(test\/[\w./-]+)/g).filter(path => !existsSync(join(root, path))),
   ]
