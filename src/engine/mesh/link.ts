@@ -58,7 +58,7 @@ const relaysPerSecondMax = 128
 const earlyBulkBytesMax = 1024 * 1024
 /** The handshake's frames are repeated at this interval until the link is up. */
 const repeatMs = 1000
-/** How long a rejection may take to leave before the connection closes. */
+/** How long a rejection or a last advert may take to leave before the connection closes. */
 const lingerMs = 300
 
 export interface LinkDeps {
@@ -317,13 +317,15 @@ export class Link {
    * @param farewell Tells the other side that this peer leaves the room.
    */
   close(reason: string, farewell = false): void {
-    if (farewell && this.isLinked && !this.deps.isCut()) {
-      // The other side remembers the last advert after the link has ended.
-      if (this.advertDue) this.queueDue()
-      this.outbox.control('bye', encodeBye(reason))
-      this.outbox.flush()
-    }
-    this.end(reason)
+    if (!farewell || !this.isLinked || this.deps.isCut()) return this.end(reason)
+    // The other side remembers the last advert after the link has ended, and none will correct it.
+    const hasLastAdvert = this.advertDue
+    if (hasLastAdvert) this.queueDue()
+    this.outbox.control('bye', encodeBye(reason))
+    this.outbox.flush()
+    if (!hasLastAdvert || this.isClosed) return this.end(reason)
+    this.linger(reason)
+    this.deps.onClosed(this, reason, 'lost')
   }
 
   private receive(lane: Lane, bytes: Uint8Array): void {
@@ -510,9 +512,7 @@ export class Link {
       this.outbox.control('reject', encodeReject(tell, error.message))
       this.outbox.flush()
     }
-    this.conclude()
-    const close = (): void => this.endpoint.close('refused')
-    this.deps.clock.after(lingerMs, close, close)
+    this.linger('refused')
     this.deps.onRefused(this, error)
     this.deps.onClosed(this, `refused: ${error.message}`, 'lost')
   }
@@ -522,6 +522,13 @@ export class Link {
     this.conclude()
     this.endpoint.close(reason)
     this.deps.onClosed(this, reason, cause)
+  }
+
+  /** Ends the link now and its connection later, because closing that drops what is on its way. */
+  private linger(reason: string): void {
+    this.conclude()
+    const close = (): void => this.endpoint.close(reason)
+    this.deps.clock.after(lingerMs, close, close)
   }
 
   private conclude(): void {

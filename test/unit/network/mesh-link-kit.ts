@@ -91,6 +91,7 @@ export class LinkUnderTest implements LinkDeps {
   readonly received: { readonly lane: Lane; readonly bytes: Uint8Array }[] = []
   readonly refused: HarmonyError[] = []
   readonly closed: { readonly reason: string; readonly cause: LinkEnd }[] = []
+  advert = advert
   advertOfOther: Advert | undefined
   linked = 0
   drains = 0
@@ -120,7 +121,7 @@ export class LinkUnderTest implements LinkDeps {
 
       endpoint,
       handshake,
-      advert: () => advert,
+      advert: () => this.advert,
       deps: this,
     })
   }

@@ -189,6 +189,23 @@ describe('liveness', () => {
     world.run(10)
     expect(b.closed).toEqual([{ reason: 'left: left the room', cause: 'left' }])
   })
+
+  it('keeps the connection open for an advert that goes with the farewell, but not for ever', () => {
+    const { world, a, b } = bench()
+    // As with WebRTC, a message that is still in the buffer is lost when the connection closes.
+    a.endpoint.other = undefined
+    b.endpoint.other = undefined
+    a.advert = { ...a.advert, hasData: true }
+    a.link.advertise()
+    a.link.close('left the room', true)
+    expect(a.closed).toHaveLength(1)
+    world.run(100)
+    if (a.endpoint.closedWith === undefined) b.endpoint.inject('consensus', sentOn(a, 'consensus').at(-1)!)
+    expect(b.advertOfOther?.hasData).toBe(true)
+    world.run(1000)
+    expect(a.endpoint.closedWith).toBe('left the room')
+    expect(a.closed).toHaveLength(1)
+  })
 })
 
 describe('handshake on a link', () => {
