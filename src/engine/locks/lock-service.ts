@@ -4,6 +4,10 @@
  * an empty one. That is safe, because a commit validates what its transaction read, with or without
  * locks.
  *
+ * A lock covers a *span*: a key or a range of keys. A transaction's *start order* is its age, which
+ * the leader assigns at its first request: the smaller, the older. When transactions deadlock, or
+ * could, the table aborts a younger one.
+ *
  * HOLD1  No lock outlives its transaction. `unlock` releases it. If that message is lost, the
  *       peer's next list of running transactions releases it, because the transaction is missing
  *       there.

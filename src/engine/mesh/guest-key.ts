@@ -1,6 +1,10 @@
 /**
  * The key pair with which members prove to guests that they belong to the room.
  *
+ * A *member* is a peer that knows the room's secret. A *guest* is a client without the secret,
+ * which reads and writes through a member. Every member derives the same pair from the secret, by
+ * way of the room key (`room-key.ts`). So a guest needs only the public half to check any of them.
+ *
  *   guest key   'hg1_' | base64url of an Ed25519 public key, 43 characters. Web pages embed it.
  *   its seed    HKDF-SHA256(room key, no salt, info = label)
  *

@@ -3,6 +3,16 @@
  * and has both sides prove the room's secret and their own keys. After that it carries messages of
  * any size. Received messages are authenticated, complete, and ordered per lane, but their content
  * is untrusted until it is decoded.
+ *
+ *   room        the peers that share one database, and find each other by its name
+ *   link        an authenticated connection between two of them
+ *   lane        one of a link's two streams: `consensus` for Raft and requests, and `bulk` for
+ *               large data, which must not delay those
+ *   rendezvous  a place where peers announce themselves and arrange connections, such as a
+ *               signalling server
+ *   pipe        a connection that runs through a signalling server, instead of directly
+ *   hello       the first message of the handshake (`handshake.ts`)
+ *   level       a number that says which data formats a room may use (`base/levels.ts`)
  */
 import type { HarmonyError } from '../../base/errors.ts'
 import type { ClusterId, PeerId } from '../../base/ids.ts'
@@ -241,7 +251,10 @@ export interface Mesh {
    * of an unfinished message count, so the number grows while a large one crosses a slow link.
    */
   bulkBytesFrom(peer: PeerId): number
-  /** Bytes of large messages that wait for this peer. Absent between the platforms of a cell. */
+  /**
+   * Bytes of large messages that wait for this peer. Absent in the mesh between hosts that
+   * replicate each other's rooms (`hosting/host/cell/channels.ts`).
+   */
   unsentBulkBytes?(peer: PeerId): number
   /**
    * Number of announced or connecting peers without a link or a failure so far. The founding of a

@@ -1,6 +1,10 @@
 /**
  * Carries messages of any size between a device and a witness, by cutting them into fragments.
- * Chunks of snapshots take the bulk lane, so that no commit waits behind them.
+ * A *witness* is a server that stores a room's encrypted log (`cluster/witness/client.ts`). Both
+ * ends use this class.
+ *
+ * The connection, a `Pipe`, limits the size of a message, and has two independent streams, its
+ * *lanes*. Chunks of snapshots take the bulk lane, so that no commit waits behind them.
  *
  *   fragment = bool more fragments follow | `fragmentBytes` of the message, or its rest
  */

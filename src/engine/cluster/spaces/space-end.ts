@@ -1,6 +1,7 @@
 /**
- * Drops a space: appends a last entry to the space's own log, and then removes its row from the
- * directory (SPACE3 in `spaces.ts`).
+ * Drops a *space*, a named shard with a Raft group of its own. It appends a last entry, `dissolve`,
+ * to the space's own log, and then removes the space's row from the *directory*, the replicated
+ * list of all spaces (SPACE3 in `spaces.ts`).
  *
  * The state machine refuses that entry while a two-phase commit is unfinished in the space, and in
  * a busy space there is always one. So the space is first *frozen*: a transaction locks all its
@@ -20,7 +21,10 @@ import type { DirectoryChanges } from './space-list-changes.ts'
 
 /** How often the end of a space is proposed until its log has it. */
 const proposeEveryMs = 200
-/** How long the freeze lasts at most. After a second, the leader's resolver would abort it. */
+/**
+ * How long the freeze lasts at most. After a second, the leader would take it for a transaction
+ * whose coordinator has died, and abort it (`two-phase-commit/resolver.ts`).
+ */
 const lockMsMax = 500
 const lookEveryMs = 2
 
@@ -80,6 +84,9 @@ export function endSpace(deps: SpaceEndDeps, name: Uint8Array, group: Group, byM
   step()
 }
 
-/** The number of unfinished two-phase commits in the group, as a participant or as the home. */
+/**
+ * The number of unfinished two-phase commits in the group, as a participant or as the *home*, the
+ * space whose log records the decision.
+ */
 const undecidedIn = ({ replica }: Group): number =>
   replica === undefined ? 0 : replica.prepared.undecidedCount + replica.decisionRecords.open.size

@@ -1,13 +1,16 @@
 /**
- * Makes a large write resumable. Its *parts* are committed first, as ordinary rows. The write then
- * travels as a delta over them, and deletes them. A retry finds the parts that have arrived, even
- * after a restart or under another leader. Other devices get them as small entries.
+ * Makes a large write resumable, so that a photo on a slow connection need not start over whenever
+ * the connection drops. The write's bytes are cut into *parts* of at most 64 KiB, which are
+ * committed first, as ordinary rows. The write then travels *packed* (`packed.ts`): as a delta that
+ * refers to those rows instead of repeating their bytes. It also deletes them. A retry finds the
+ * parts that have arrived, even after a restart or under another leader. Other devices get them as
+ * small entries.
  *
  *   waiting --> planning --> sending --> committing
  *
  *   waiting     An earlier upload runs.
  *   planning    The write is compared with the stored values and parts. If it is small once packed,
- *               or cannot fit into the room, it leaves here, and is submitted like any other.
+ *               or exceeds `freeBytes`, it leaves here, and is submitted like any other.
  *   sending     The missing parts are committed, a window at a time.
  *   committing  The write itself has been submitted.
  *
@@ -43,10 +46,14 @@ const sweepEveryMs = 10_000
 export interface UploadPolicy {
   /** Whether some link is slow enough for parts, and none would carry the write twice. */
   isUseful(): boolean
-  /** Undefined without a limit. */
+  /**
+   * How much the data may still grow on the witness, the server that stores the room's log and
+   * limits its size. Undefined without a limit.
+   */
   freeBytes(): number | undefined
+  /** The witness has no space left for the room. */
   isFull(): boolean
-  /** This peer leads a room. */
+  /** Whether this peer deletes the parts of abandoned uploads. The leader of a room does. */
   sweeps(): boolean
   onProgress(): void
 }
@@ -54,6 +61,7 @@ export interface UploadPolicy {
 export interface UploadsDeps extends UploadPolicy {
   readonly clock: Pick<Clock, 'now' | 'wall'>
   readonly engine: Pick<GroupEngine, 'read'>
+  /** Waits until this replica has applied all earlier commits, as a linearizable read does. */
   barrier(timeoutMs: number, done: Done): void
   submit(request: WriteRequest, timeoutMs: number, done: (result: WriteResult) => void): void
 }
@@ -141,7 +149,10 @@ export class Uploads {
     this.failAll(timeoutError, held => chosen.includes(held))
   }
 
-  /** Before a new history, passes the held writes to `Writes`, which decides which ones go on. */
+  /**
+   * Called when the peer drops its log and data, for example to join another cluster. Passes the
+   * held writes to `Writes`, which decides which ones go on.
+   */
   releaseAll(): void {
     for (const held of this.held) if (held.stage !== 'committing') this.release(held)
   }

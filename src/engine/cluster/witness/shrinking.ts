@@ -1,7 +1,11 @@
 /**
- * Finds out whether a command makes a full room smaller although it writes, as an update does that
- * takes a photo out of its document. Only the stored values tell, so they are read before a write
- * is refused.
+ * Finds out whether a command makes the data smaller although it writes, as an update does that
+ * takes a photo out of its document.
+ *
+ * A witness, the server that stores a room's encrypted log, grants each room limited space. The
+ * leader refuses writes that do not fit (`quota.ts`), but one that frees space may use a reserve
+ * beyond the limit. Only the stored values tell whether it does, so the leader reads them before it
+ * refuses a write (`refusalOf` in `client.ts`).
  */
 import { totalLength } from '../../../base/bytes.ts'
 import { matchesOf } from '../../../base/compression/matches.ts'
@@ -15,7 +19,12 @@ import { contentOf, readValues, type Values } from '../traffic/bases.ts'
 import { dictionaryOf } from '../traffic/packed.ts'
 import { awaitedBytesMin } from './appends.ts'
 
-/** `copiedBytes`: what a packed entry takes from the former values, and so does not store. */
+/**
+ * - `copiedBytes`: every write of the command shrinks the data. If its entry is sent as a delta
+ *   (`traffic/packed.ts`), about this many bytes come from the former values, and take no space.
+ * - `grows`: at least one write does not shrink the data.
+ * - `reading`: the stored values are still being read, so ask again later.
+ */
 type Verdict = { readonly copiedBytes: number } | 'grows' | 'reading'
 
 /** The size of a copy instruction in a delta, with a margin. */

@@ -4,7 +4,8 @@
  * `db.live` must return a result synchronously, but the code that keeps results up to date
  * (`src/app/live/`, a `LivePage`) is loaded only with the first one. The registry holds the results
  * until that code arrives. This file also makes a write wait until the results show it, which gives
- * the UI read-your-writes. "The screen" means all live results of a handle.
+ * the UI read-your-writes. "The screen" means all live results of a handle, and "the page" means
+ * the `LivePage`. A *run* is one execution of a function of the app, such as that of `db.live`.
  */
 
 import { assert } from '../../../base/assert.ts'
@@ -51,7 +52,9 @@ export interface FramedPage {
 }
 
 /**
- * The layer that shows pending drafts in live results (`drafts/screen/`). Its feed of changes never
+ * The layer that shows pending drafts in live results (`app/drafts/screen/`). A *draft* is an
+ * optimistic write, which is shown before it commits. A *frame* is one committed state with the
+ * pending drafts on top. The layer's *feed*, the stream of changes that the page follows, never
  * waits for a peer or a host.
  */
 export interface Frames {
@@ -70,7 +73,7 @@ export interface Frames {
   readonly passed: number
   /** Counts the drafts that have come or gone: all, and those that the page's last frame has. */
   readonly draftChanges: { readonly made: number; readonly taken: number }
-  /** Only for a guest, whose results may lack rows. */
+  /** Only for a guest, a client without a copy of the database, whose results may lack rows. */
   readonly results:
     | {
         /** The queries to read again after each answer of the feed. */

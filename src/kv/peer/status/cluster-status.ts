@@ -1,4 +1,7 @@
-/** Translates a peer's view of its cluster to the public types. */
+/**
+ * Translates a peer's view of its cluster to the public types: the cluster's status, its list of
+ * members, and the events that report their changes.
+ */
 
 import type { ClusterStatus, DatabaseEvent, Member } from '../../../api/types.ts'
 import type { PeerId } from '../../../base/ids.ts'
@@ -16,12 +19,18 @@ function roleOf({ id, raft }: PeerSummary): ClusterStatus['role'] {
   return raft.role === 'follower' ? 'follower' : 'candidate'
 }
 
+/** How far a peer has got with joining its room, the database that it shares with other devices. */
 interface Seeking {
+  /**
+   * Whose data the store has. `nothing`: the room's data have not arrived yet. `former`: the peer
+   * has only a copy of the data that it had before the join.
+   */
   readonly holding: Holding
-  /** See `Room.isStranger`. */
+  /** The peer is still a cluster of its own, and looks for its room. */
   readonly isStranger: boolean
+  /** Requests wait, because the peer may yet give up its own log for the room's. */
   readonly holdsRequests: boolean
-  /** See `Peer.isDownloading`. */
+  /** The room has a leader, and requests wait only until its data have arrived. */
   readonly isDownloading: boolean
 }
 
@@ -70,7 +79,7 @@ export function clusterStatus(status: PeerSummary): ClusterStatus {
   }
 }
 
-/** Sorted by id. */
+/** Sorted by id. Omits the witness and the placeholders for missing voters: neither is a peer. */
 function memberRoles(configuration: Configuration): Map<PeerId, Member['role']> {
   const voters = new Set<PeerId>([...configuration.voters, ...configuration.outgoing])
   const ids = new Set<PeerId>([...voters, ...configuration.learners, ...configuration.learnersNext])
