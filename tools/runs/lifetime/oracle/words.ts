@@ -24,7 +24,9 @@ export function* faultsOfWords({ typings }: History, standing: Standing, essay =
   const isDeleted = (word: string): boolean => typings.some(({ deleted }) => deleted.has(word))
   for (const end of stored) {
     const word = /^(.*)-end$/.exec(end)?.[1]
-    if (word !== undefined && !isDeleted(word) && !essay.includes(entryOf(word))) yield `has torn the entry ${word}`
+    // An entry without its first word is judged below, where a restore may excuse the loss.
+    if (word === undefined || !stored.has(word) || isDeleted(word)) continue
+    if (!essay.includes(entryOf(word))) yield `has torn the entry ${word}`
   }
   for (const { typed, saves } of typings)
     for (const word of typed) {
