@@ -59,7 +59,7 @@ const earlyBulkBytesMax = 1024 * 1024
 /** The handshake's frames are repeated at this interval until the link is up. */
 const repeatMs = 1000
 /** How long a rejection or a last advert may take to leave before the connection closes. */
-const lingerMs = 300
+export const lingerMs = 300
 
 export interface LinkDeps {
   readonly clock: Clock

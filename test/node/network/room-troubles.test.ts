@@ -140,6 +140,15 @@ describe('roomConflict', () => {
     expect(kept.peers.map(({ db }) => db.cluster.status().roomConflict)).toEqual([undefined, undefined])
   })
 
+  it('ends although the peer that gave way has closed at once', async () => {
+    const { kept, given } = await rivals()
+    await given.peers[1].db.close()
+    await given.peers[0].db.cluster.leave()
+    await given.peers[0].db.close()
+    await Promise.all(kept.peers.map(({ shows }) => shows(undefined)))
+    expect(kept.peers.map(({ told }) => told)).toEqual(kept.peers.map(() => [undefined, true, undefined]))
+  })
+
   it('outlasts the links to the other database, but not a leave', async () => {
     const { kept, given } = await rivals()
     const [, { db, shows, linked }] = kept.peers

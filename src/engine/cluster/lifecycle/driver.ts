@@ -12,6 +12,7 @@
 import { unreachable } from '../../../base/assert.ts'
 import type { HarmonyError } from '../../../base/errors.ts'
 import type { Cancel, Completion, Done } from '../../../platform.ts'
+import { lingerMs } from '../../mesh/link.ts'
 import { probeSpace } from '../../recovery/disk-space-probe.ts'
 import { type Recovery, recoverStore } from '../../recovery/lost-majority.ts'
 import {
@@ -242,8 +243,6 @@ export class Lifecycle {
       case 'openLinks':
         return peer.openLinks(effect.options, statusIn(this.state.phase)!)
       case 'closeLinks':
-        // Otherwise the other cluster would go on counting a peer that has left as its rival.
-        if (peer.hasRival && this.state.callers.some(({ type }) => type === 'leave')) peer.advertise('newcomer')
         return peer.closeLinks()
       case 'lockFounding':
         return this.lockFounding(effect.room)
@@ -343,13 +342,26 @@ export class Lifecycle {
         return this.afterClosingFiles(job, () => replaceDamagedStore(storeOptions, former, into, damage, restart))
       }
       case 'departing':
-        return peer.depart(job.kind, () => done(undefined))
+        return peer.depart(job.kind, () => this.tellRival(() => done(undefined)))
       case 'closing':
         this.cancelWake()
         return this.running.hasFiles ? peer.close(done) : storeOptions.directory.close(done)
       default:
         unreachable(job)
     }
+  }
+
+  /**
+   * If this peer leaves, tells another cluster in the room, which would otherwise go on counting it
+   * as its rival. The leave waits for that advert to go out, because a `close` often follows, and
+   * drops all connections at once.
+   */
+  private tellRival(then: () => void): void {
+    const { peer } = this
+    if (!peer.hasRival || !this.state.callers.some(({ type }) => type === 'leave')) return then()
+    peer.advertise('newcomer')
+    peer.closeLinks()
+    this.options.platform.clock.after(lingerMs, then, then)
   }
 
   /** Closes the files of the stopped peer, after the code that has made it stop has returned. */
