@@ -5,6 +5,7 @@ import { generateSecret, open } from '../../../platform/node/entry.ts'
 import { createNodeRendezvous } from '../../../platform/node/signaling/client.ts'
 import type { DatabaseEvent, Signaling } from '../../../src/api/types.ts'
 import { createDatabase } from '../../../src/app/assembly/create-database.ts'
+import { lingerMs } from '../../../src/engine/mesh/link.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 import { serveControl } from '../../support/served-control.ts'
 import { until } from '../../support/waiting.ts'
@@ -159,4 +160,23 @@ describe('roomConflict', () => {
     await db.cluster.join(kept.join)
     await shows(undefined)
   })
+})
+
+it('a peer writes on alone after its join has timed out beside a member with data', async () => {
+  const join = { ...room, signaling: (await server()).url }
+  const [voter, learner, folder] = [await peer('roomConflict'), await peer('roomConflict'), temporaryFolder()]
+  // On disk, a put is under way nearly all the time.
+  const db = await open({ name: 'troubles', storage: { dir: folder.path }, onEvent() {} })
+  toClose.push(folder.remove, () => db.close())
+  await voter.db.cluster.join({ ...join, bootstrap: true })
+  await voter.db.put('owner', 'the room')
+  await learner.db.cluster.join({ ...join, role: 'learner' })
+  await voter.db.close()
+  await db.put('own', 0)
+  const joining = db.cluster.join({ ...join, onConflict: 'merge', timeoutMs: 2500 })
+  await expect(joining).rejects.toMatchObject({ code: 'TIMEOUT' })
+  // The peer leaves in the background. A leave that ended late would fail the put that is under way.
+  let count = 0
+  for (const endMs = performance.now() + 2 * lingerMs; performance.now() < endMs; ) await db.put('own', ++count)
+  expect(await db.get('own')).toBe(count)
 })

@@ -352,13 +352,14 @@ export class Lifecycle {
   }
 
   /**
-   * If this peer leaves, tells another cluster in the room, which would otherwise go on counting it
+   * If a member leaves, tells another cluster in the room, which would otherwise go on counting it
    * as its rival. The leave waits for that advert to go out, because a `close` often follows, and
-   * drops all connections at once.
+   * drops all connections at once. A newcomer has no advert to correct.
    */
   private tellRival(then: () => void): void {
-    const { peer } = this
-    if (!peer.hasRival || !this.state.callers.some(({ type }) => type === 'leave')) return then()
+    const { peer, state } = this
+    const isMemberLeaving = statusIn(state.phase) === 'member' && state.callers.some(({ type }) => type === 'leave')
+    if (!isMemberLeaving || !peer.hasRival) return then()
     peer.advertise('newcomer')
     peer.closeLinks()
     this.options.platform.clock.after(lingerMs, then, then)
