@@ -22,11 +22,13 @@ export function* faultsOfWords({ typings }: History, standing: Standing, essay =
     if (word !== commonWord && !typings.some(({ typed }) => typed.has(word)))
       yield `has the word ${word}, which no user has typed`
   const isDeleted = (word: string): boolean => typings.some(({ deleted }) => deleted.has(word))
+  const mayBeLost = (word: string): boolean =>
+    typings.some(({ saves }) => saves.some(({ words, edit }) => words.has(word) && standing.mayBeLost(edit)))
   for (const end of stored) {
     const word = /^(.*)-end$/.exec(end)?.[1]
-    // An entry without its first word is judged below, where a restore may excuse the loss.
-    if (word === undefined || !stored.has(word) || isDeleted(word)) continue
-    if (!essay.includes(entryOf(word))) yield `has torn the entry ${word}`
+    if (word === undefined || isDeleted(word) || essay.includes(entryOf(word))) continue
+    // A restore can undo the entry, and a later draft then brings back only the line that it edits.
+    if (stored.has(word) || !mayBeLost(word)) yield `has torn the entry ${word}`
   }
   for (const { typed, saves } of typings)
     for (const word of typed) {
