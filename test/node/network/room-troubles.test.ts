@@ -175,7 +175,7 @@ it('a peer writes on alone after its join has timed out beside a member with dat
   await db.put('own', 0)
   const joining = db.cluster.join({ ...join, onConflict: 'merge', timeoutMs: 2500 })
   await expect(joining).rejects.toMatchObject({ code: 'TIMEOUT' })
-  // The peer leaves in the background. A leave that ended late would fail the put that is under way.
+  // The peer leaves in the background. If that ended late, it would fail the put under way.
   let count = 0
   for (const endMs = performance.now() + 2 * lingerMs; performance.now() < endMs; ) await db.put('own', ++count)
   expect(await db.get('own')).toBe(count)
