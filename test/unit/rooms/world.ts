@@ -207,7 +207,8 @@ export function movesOf(scene: Scene, world: World): readonly Move<World>[] {
 }
 
 function call(world: World, name: string, request: Request): void {
-  const made = { ...request, id: world.left.calls } as Call
+  // As in the driver, a later call has a greater id.
+  const made = { ...request, id: -world.left.calls } as Call
   world.left = { ...world.left, calls: world.left.calls - 1 }
   world.asked = [...new Set([...world.asked, name])].sort()
   world.waiting = [...world.waiting, made]

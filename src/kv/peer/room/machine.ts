@@ -76,6 +76,7 @@ import type { Links, Remembered } from './link-file.ts'
 
 // State
 
+/** A later call has a greater id, by which a `leave` tells the calls before it (ENTER1). */
 export type CallId = number
 
 export interface State {
