@@ -39,6 +39,7 @@ import {
   fullDiskIn,
   initialState,
   isJob,
+  isWaiting,
   type Job,
   roomOf,
   type State,
@@ -358,7 +359,7 @@ export class Lifecycle {
    */
   private tellRival(then: () => void): void {
     const { peer, state } = this
-    const isMemberLeaving = statusIn(state.phase) === 'member' && state.callers.some(({ type }) => type === 'leave')
+    const isMemberLeaving = statusIn(state.phase) === 'member' && isWaiting(state, 'leave')
     if (!isMemberLeaving || !peer.hasRival) return then()
     peer.advertise('newcomer')
     peer.closeLinks()

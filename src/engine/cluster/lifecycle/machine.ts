@@ -1277,7 +1277,8 @@ function giveUpRoom(machine: Machine, error: HarmonyError): void {
 
 // Queries on the state
 
-const isWaiting = ({ callers }: State, type: Caller['type']): boolean => callers.some(caller => caller.type === type)
+export const isWaiting = ({ callers }: State, type: Caller['type']): boolean =>
+  callers.some(caller => caller.type === type)
 
 const waitingJoin = ({ callers }: State): CallId | undefined => callers.find(({ type }) => type === 'join')?.id
 
