@@ -2,11 +2,12 @@
  * Runs builds of HarmonyDB beside each other: unpacks the code of a release, and starts `serve`
  * with the application's rules in a project that has one of the builds installed.
  */
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type * as vue from '../../integrations/bindings/vue.ts'
 import type * as hosting from '../../platform/node/hosting/entry.ts'
+import type * as simulation from '../../platform/simulation/entry.ts'
 import { bundlesOf } from '../node/bundles.ts'
 import { eventOf, type Listening, startServe, type Watched } from '../node/cli-kit.ts'
 import { type Build, room } from './app.ts'
@@ -27,9 +28,10 @@ export function entriesOf(release: string): Entries {
     const bundles = bundlesOf(process.ppid)
     mkdirSync(bundles, { recursive: true })
     const folder = mkdtempSync(join(bundles, `${release}-`))
-    putFiles(folder, readFixture<Files>(release, 'package'))
+    // The simulator finds these files in `../node`, as it does in `dist/`.
+    putFiles(join(folder, 'node'), readFixture<Files>(release, 'package'))
     writeFileSync(join(folder, 'package.json'), '{ "type": "module" }')
-    unpacked.set(release, { index: join(folder, 'index.js'), cli: join(folder, 'cli.js') })
+    unpacked.set(release, { index: join(folder, 'node/index.js'), cli: join(folder, 'node/cli.js') })
   }
   return unpacked.get(release)!
 }
@@ -45,10 +47,18 @@ export const hostBuildOf = (release: string): Promise<HostBuild> =>
 export type VueBuild = typeof vue
 
 /** `harmonydb/vue`, from 0.7 on. */
-export function vueBuildOf(release: string): Promise<VueBuild> {
-  const folder = join(dirname(entriesOf(release).index), 'bindings')
-  putFiles(folder, readFixture<Files>(release, 'bindings'))
-  return import(pathToFileURL(join(folder, 'vue.js')).href)
+export const vueBuildOf = (release: string): Promise<VueBuild> => importFrom(release, 'bindings', 'vue.js')
+
+export type SimulationBuild = typeof simulation
+
+/** `harmonydb/simulation`, from 0.8 on. */
+export const simulationOf = (release: string): Promise<SimulationBuild> => importFrom(release, 'simulation', 'index.js')
+
+/** The fixture has the files of the folder of that name in `dist/`. */
+function importFrom<Module>(release: string, fixture: string, file: string): Promise<Module> {
+  const folder = join(dirname(entriesOf(release).index), '..', fixture)
+  if (!existsSync(folder)) putFiles(folder, readFixture<Files>(release, fixture))
+  return import(pathToFileURL(join(folder, file)).href)
 }
 
 export type Host = Watched & Listening & { readonly guest: string }
