@@ -1,6 +1,6 @@
 /**
- * The rules of the `Database` interface, for one peer: whatever core stands below it (in memory for
- * tests, a real peer in this realm, one behind a worker boundary) keeps every one of them.
+ * The rules of the `Database` interface, for one peer. They hold wherever that peer runs: in this
+ * realm, behind a worker boundary, or behind the control channel of `serve`.
  *
  *  DB1  What was put is read back, by get, getEntry, getMany and scan, until it is deleted.
  *  DB2  Versions grow with every commit, as strings, and are those that the write returned.

@@ -20,7 +20,6 @@ import { afterEach, describe, expect, test } from 'vitest'
 import type { Database, OpenTransaction, Transaction, TransactionOptions } from '../../src/api/types.ts'
 import { deadlockPolicies as policies } from '../../src/engine/locks/lock-kinds.ts'
 import { harmonyCodeOf } from '../support/errors.ts'
-import { sleep } from '../support/waiting.ts'
 import { freshDatabases, type Opening } from './fresh-databases.ts'
 import { levels, numberOf } from './transaction-anomalies.ts'
 
@@ -170,18 +169,17 @@ export function lockingSuite(name: string, open: Opening, rivals = 40): void {
 
     test('LTX4 locks are released when their transaction ends, however it ends', async () => {
       const db = await fresh({ a: 1 })
-      const ends: [string, (tx: OpenTransaction, options: TransactionOptions) => Promise<unknown>][] = [
+      const ends: [string, (tx: OpenTransaction) => Promise<unknown>][] = [
         ['commit', tx => tx.commit()],
         ['rollback', tx => tx.rollback()],
         ['abort', async tx => expect(() => tx.abort('enough')).toThrow()],
         ['dispose', tx => tx[Symbol.asyncDispose]() as Promise<void>],
         ['a bad write', async tx => expect(() => tx.put('b', undefined)).toThrow()],
-        ['its time', () => sleep(60)],
       ]
       for (const [how, end] of ends) {
-        const tx = await db.begin(how === 'its time' ? { timeoutMs: 40 } : {})
+        const tx = await db.begin()
         await tx.get('a', forUpdate)
-        await end(tx, {})
+        await end(tx)
         if (how === 'a bad write') await tx.rollback()
         await nothingLocked(db)
       }
@@ -196,6 +194,23 @@ export function lockingSuite(name: string, open: Opening, rivals = 40): void {
           throw new Error('mine')
         }),
       ).rejects.toThrow('mine')
+      await nothingLocked(db)
+    })
+
+    test('LTX4 the locks of a transaction are released when it expires', async () => {
+      const db = await fresh({ a: 1 })
+      // On a busy machine, a short transaction may expire before it has its lock.
+      const holding = async (timeoutMs: number): Promise<OpenTransaction> => {
+        const tx = await db.begin({ timeoutMs })
+        const code = await harmonyCodeOf(tx.get('a', forUpdate))
+        if (code === 'TIMEOUT') return holding(2 * timeoutMs)
+        expect(code).toBe('done')
+        return tx
+      }
+      const holder = await holding(40)
+      // Only the expiry of the holder ends this wait.
+      expect(await db.transaction(tx => tx.get('a', forUpdate), { timeoutMs: 60_000 })).toBe(1)
+      expect(await harmonyCodeOf(holder.commit())).toBe('TIMEOUT')
       await nothingLocked(db)
     })
 

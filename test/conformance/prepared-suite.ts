@@ -232,12 +232,19 @@ export function preparedSuite(name: string, open: Opening, decides?: 'this' | 'a
 
     test('PTX6 when its time is over it is rolled back', async () => {
       const db = await fresh({ a: 1 })
-      await prepared(db, tx => tx.put('a', 2), { id: 'short', holdMs: 150 })
-      await prepared(db, tx => tx.put('b', 2), { id: 'long', holdMs: 60_000 })
-      await expect(db.put('a', 3)).rejects.toMatchObject(heldUp)
+      await prepared(db, tx => tx.put('b', 2), { id: 'long', holdMs: 600_000 })
+      // On a busy machine, a short hold may be over before the write arrives.
+      const holding = async (holdMs: number): Promise<string> => {
+        const { id } = await prepared(db, tx => tx.put('a', 2), { holdMs })
+        const write = db.put('a', 3)
+        if (holdMs < 5000 && (await harmonyCodeOf(write)) === 'done') return holding(2 * holdMs)
+        await expect(write).rejects.toMatchObject(heldUp)
+        return id
+      }
+      const short = await holding(150)
       await db.transaction(tx => tx.put('a', 4), { retries: 1000, timeoutMs: 20_000 })
-      await expect(db.prepared.commit('short')).rejects.toMatchObject(tooLate)
-      await db.prepared.rollback('short')
+      await expect(db.prepared.commit(short)).rejects.toMatchObject(tooLate)
+      await db.prepared.rollback(short)
       expect((await db.prepared.list()).map(({ id }) => id)).toEqual(['long'])
       expect(await db.get('a')).toBe(4)
     })

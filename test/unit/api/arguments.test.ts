@@ -103,8 +103,7 @@ test.each<[string, (db: Database) => unknown]>([
   const { db, warnings } = await opened()
   // This core has neither spaces nor past versions.
   const lacks = /^(space|at) /.test(text)
-  for (const _ of [1, 2])
-    expect(await codeOf((async () => mistake(db))())).toEqual(lacks ? (expect.anything() as never) : 'done')
+  for (const _ of [1, 2]) expect(await codeOf((async () => mistake(db))())).toBe(lacks ? 'FORBIDDEN' : 'done')
   expect(warnings).toEqual([expect.stringContaining(text)])
 })
 
