@@ -1,11 +1,11 @@
 /** The excuses of the lifetime oracle agree with the manual, do not grow, and are enforced. */
 import { readFileSync } from 'node:fs'
-import { expect, it } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { errorCodes } from '../../../src/base/errors.ts'
 import { lose } from '../../../tools/runs/lifetime/events/grants.ts'
 import type { Scene } from '../../../tools/runs/lifetime/events/scene.ts'
 import { Allowance } from '../../../tools/runs/lifetime/oracle/allowance.ts'
-import { excuseNames, excuses } from '../../../tools/runs/lifetime/oracle/excuses.ts'
+import { excuseNames, excuses, type Terms } from '../../../tools/runs/lifetime/oracle/excuses.ts'
 import { History, type Outcome, type Values } from '../../../tools/runs/lifetime/oracle/history.ts'
 import { judge } from '../../../tools/runs/lifetime/oracle/verdict.ts'
 import { eventKinds } from '../../../tools/runs/lifetime/plan.ts'
@@ -15,9 +15,9 @@ const promises = readFileSync(new URL('../../../docs/concepts/promises.md', impo
   .replace(/\s+/g, ' ')
 
 it.each(excuseNames)('"%s" quotes the manual, and takes only the errors that it names', name => {
-  const { sentence, codes } = excuses[name]
+  const { sentence, sentenceOnMerges = sentence, codes }: Terms = excuses[name]
   expect(sentence).not.toBe('')
-  expect(promises).toContain(sentence)
+  for (const quoted of [sentence, sentenceOnMerges]) expect(promises).toContain(quoted)
   const allowance = new Allowance(Object.assign(new History(), { events: new Set(eventKinds) }))
   expect([...errorCodes, 'no code'].filter(code => allowance.allows(name, code)).sort()).toEqual(codes.toSorted())
 })
@@ -113,5 +113,41 @@ it.each([
       'runs with the excuse: lost commits': needed,
       'runs with the excuse: full room': 0,
     },
+  })
+})
+
+describe('a note that a merge has left out of a full room', () => {
+  const conflict = { type: 'refused', code: 'QUOTA', reason: '', hasArguments: true, atMs: 9 } as const
+  const deletion = { device: 'ada', atMs: 3 }
+
+  /** The edit has been granted `full room`, as is each that waits while the room is full. */
+  function faultsOf(outcome: Outcome, heldDeletions: History['heldDeletions'], events = ['witness-full']) {
+    const history = Object.assign(historyOf(outcome, {}, events), { heldDeletions, losses: [] })
+    Object.assign(history.edits[0]!, { isApart: true, isConflict: outcome.type === 'refused' })
+    return judge(history).violations
+  }
+
+  it('may be missing if a deletion waited, and the note is a conflict with QUOTA', () => {
+    expect(faultsOf(conflict, [deletion])).toEqual([])
+  })
+
+  it.each([
+    ['no deletion waited', []],
+    ['the deletion was of another device', [{ ...deletion, device: 'bob' }]],
+    ['the deletion waited for an earlier merge', [{ ...deletion, atMs: 0 }]],
+  ])('is not excused if %s', (_, deletions) => {
+    expect(faultsOf(conflict, deletions)).toEqual([expect.stringContaining('nothing explains edit 1')])
+  })
+
+  it('is not excused if no event filled the room', () => {
+    expect(faultsOf(conflict, [deletion], [])).toEqual([expect.stringContaining('nothing explains edit 1')])
+  })
+
+  it.each<[string, Outcome, string]>([
+    ['there is no conflict', { type: 'committed', atMs: 2 }, 'and so lacks edit 1'],
+    ['the conflict has another code', { ...conflict, code: 'VALIDATION' }, 'nothing explains edit 1'],
+    ['the conflict has another value', { ...conflict, hasArguments: false }, 'without its arguments'],
+  ])('is not excused if %s', (_, outcome, fault) => {
+    expect(faultsOf(outcome, [deletion])).toEqual([expect.stringContaining(fault)])
   })
 })

@@ -1,5 +1,5 @@
 /** What the lifetime oracle demands of a device that is joining. */
-import { expect, it } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { type Backup, type Entry, History, type Newcomer } from '../../../tools/runs/lifetime/oracle/history.ts'
 import { judge } from '../../../tools/runs/lifetime/oracle/verdict.ts'
 
@@ -14,7 +14,7 @@ const [day, theirs, own] = [entry('mon', 'room'), entry('theirs', 'room'), entry
 function violationsOf(given: Partial<Newcomer>, facts: Partial<History> = {}, diary?: Entry[]): readonly string[] {
   const newcomer: Newcomer = {
     ...{ device: 'eve', way: 'merge', days: ['mon'], albums: { room: ['theirs'], newcomer: ['own'] }, fromMs: 0 },
-    ...{ edits: [], tickets: [], written: [], ...given },
+    ...{ edits: [], tickets: [], written: [], conflicts: [], ...given },
   }
   const end = { room: {}, items: [], stocked: [], screens: [], jobRuns: {}, diary }
   return judge(Object.assign(new History(), { events: new Set(['newcomer']), newcomer, end }, facts)).violations
@@ -72,4 +72,38 @@ it.each(['update', 'delete'] as const)('the %s of an entry reaches the one that 
   expect(violationsOf(by('newcomer'), {}, changed)).toEqual([expect.stringContaining('has reached the entry mon')])
   expect(violationsOf(by('room'), {}, changed)).toEqual([])
   expect(violationsOf(by('room'), {}, kept)).toEqual([expect.stringContaining(`lacks its ${type}`)])
+})
+
+describe('an entry that a merge has left out of a full room', () => {
+  const conflicts = [{ entry: own, code: 'QUOTA' }]
+  const lacks = [expect.stringContaining('lacks diary/own'), expect.stringContaining('the room lacks the entry own')]
+  const faultsOf = (given: Partial<Newcomer>, facts: Partial<History> = {}) => {
+    const full = { events: new Set(['newcomer', 'witness-full']), heldDeletions: [{ device: 'eve', atMs: 1 }] }
+    return violationsOf(given, { ...exported(['theirs']), ...full, ...facts }, [day, theirs])
+  }
+
+  it('may be missing if a deletion waited, and the entry is a conflict with QUOTA', () => {
+    expect(faultsOf({ conflicts })).toEqual([])
+  })
+
+  it.each<[string, Partial<History>]>([
+    ['no deletion waited', { heldDeletions: [] }],
+    ['the deletion was of another device', { heldDeletions: [{ device: 'ada', atMs: 1 }] }],
+    ['no event filled the room', { events: new Set(['newcomer']) }],
+  ])('is owed if %s', (_, facts) => {
+    expect(faultsOf({ conflicts }, facts)).toEqual(lacks)
+  })
+
+  it.each<[string, Newcomer['conflicts']]>([
+    ['there is no conflict', []],
+    ['the conflict has another code', [{ entry: own, code: 'EXISTS' }]],
+    ['the conflict is of another entry', [{ entry: entry('mon', 'newcomer'), code: 'QUOTA' }]],
+    ['the conflict has another value', [{ entry: entry('own', 'room'), code: 'QUOTA' }]],
+  ])('is owed if %s', (_, listed) => {
+    expect(faultsOf({ conflicts: listed })).toEqual(lacks)
+  })
+
+  it('is owed to an export from before the deletion', () => {
+    expect(faultsOf({ conflicts }, { heldDeletions: [{ device: 'eve', atMs: 3 }] })).toEqual([lacks[0]])
+  })
 })

@@ -42,6 +42,8 @@ export class Context {
   largePhotosSinceMs = Number.POSITIVE_INFINITY
   /** The excuses that new edits get. */
   readonly grants = new Set<{ readonly excuse: Excuse; readonly covers: (edit: Edit) => boolean }>()
+  /** Called after each step of the world. A subscription would add steps of its own. */
+  readonly probes = new Set<() => void>()
   private readonly originMs: number
   private readonly defaults: SeededRandom
 
@@ -69,6 +71,11 @@ export class Context {
   /** No merge has put together documents of two histories. */
   get isSerial(): boolean {
     return this.history.merging.size === 0 || this.forks.length === 0
+  }
+
+  /** An event has put a size limit on the room. */
+  get isFull(): boolean {
+    return [...this.grants].some(({ excuse }) => excuse === 'full room')
   }
 
   /** The true date. */

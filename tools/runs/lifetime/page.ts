@@ -293,7 +293,21 @@ export class Page {
     view.subscribe(this.requestFrame)
     db.drafts.subscribe(drafts => {
       for (const draft of drafts ?? []) this.follow(draft)
+      if (hasDeletion(context, drafts ?? [])) context.probes.add(this.noteHeldDeletion)
+      else context.probes.delete(this.noteHeldDeletion)
     })
+  }
+
+  /** A pending deletion lets a merge give way in a full room (`oracle/full-room.ts`). */
+  private readonly noteHeldDeletion = (): void => {
+    const { context, viewer, db } = this
+    if (db !== undefined) {
+      // Reading the status delivers its changes early, so other runs do not read it.
+      const mayMerge = this.device.onConflict === 'merge' || context.history.merging.has(viewer.device)
+      if (!context.isFull || !mayMerge || db.cluster.status().merge !== 'adding') return
+      context.history.heldDeletions.push({ device: viewer.device, atMs: context.nowMs })
+    }
+    context.probes.delete(this.noteHeldDeletion)
   }
 
   private follow({ id, state, code = 'REFUSED', reason = '', args, committed }: Draft): void {
@@ -322,6 +336,19 @@ export class Page {
     const why = outcome.type === 'refused' ? ` with ${outcome.code}` : ''
     this.context.tell(`  edit ${edit.number} is ${outcome.type}${why}`)
   }
+}
+
+/** Whether one of the pending drafts deletes a document, and so would free space. */
+function hasDeletion(context: Context, drafts: readonly Draft[]): boolean {
+  const pending = drafts.filter(({ state }) => state === 'kept' || state === 'sending')
+  const edits = pending.map(({ id }) => context.drafts.get(id)?.edit)
+  // The room does not have a document whose insert waits, too. Its name has that edit's number.
+  const isNew = (name: string) => edits.some(one => one?.number === Number(/\d+/.exec(name)?.[0]))
+  return edits.some((edit, at) => {
+    if (edit === undefined) return pending[at]!.mutator.endsWith('.delete')
+    if (edit.aim !== undefined) return edit.aim.type === 'delete' && !isNew(edit.aim.name)
+    return /\bdelete/.test(edit.text) && !Object.keys(edit.writes).every(isNew)
+  })
 }
 
 const textOf = (args: unknown): string =>

@@ -139,7 +139,7 @@ class Life {
   }
 
   private async drive(): Promise<void> {
-    const { cluster, plan, crash } = this.context
+    const { cluster, plan, crash, probes } = this.context
     const endMs = overtimeMs + Math.max(0, ...plan.schedule.map(({ atMs }) => atMs))
     let isOver = false
     // From a callback, `nextTick` would run before the promises.
@@ -152,6 +152,7 @@ class Life {
     for (;;) {
       await new Promise<void>(nextTick)
       if (isOver) return
+      for (const probe of probes) probe()
       if (cluster.nowMs > endMs || !cluster.world.step()) throw new Error('an event does not end')
     }
   }
@@ -334,19 +335,25 @@ class Life {
     await tryOldLinks(context)
   }
 
-  /** A note that a merge lists as invalid counts as refused, and so needs a cause. */
+  /** A note that a merge lists with `VALIDATION` or `QUOTA` counts as refused, so needs a cause. */
   private async recordConflicts({ name, db }: Device): Promise<void> {
     const { context } = this
+    const { newcomer, heldDeletions } = context.history
     const merged = context.history.edits.filter(({ device, isApart }) => device === name && isApart)
-    if (db === undefined || merged.length === 0) return
-    for await (const { id, value, code, message: reason } of db.cluster.conflicts()) {
+    if (db === undefined || (merged.length === 0 && !heldDeletions.some(({ device }) => device === name))) return
+    for await (const { collection, id, value, code, message: reason } of db.cluster.conflicts()) {
+      if (collection === 'diary' && newcomer?.device === name && value !== undefined) {
+        context.tell(`  the entry ${id} is a conflict of a merge, with ${code}`)
+        newcomer.conflicts.push({ entry: entryOf(value as Fields), code })
+      }
       const edit = merged.find(({ text }) => text === `insert ${id}`)
-      if (edit === undefined || code !== 'VALIDATION') continue
+      if (edit === undefined || (code !== 'VALIDATION' && code !== 'QUOTA')) continue
       const listed = valuesOf(columnsOf(edit.release as Release), `${id}`, value as Fields)
       const migrated = valuesOf(columnsOf(context.newest), `${id}`, value as Fields)
       const hasArguments = Object.entries(edit.writes).every(([at, one]) => (listed[at] ?? migrated[at]) === one)
       context.tell(`  edit ${edit.number} is a conflict of a merge: ${reason}`)
       edit.outcome = { type: 'refused', code, reason, hasArguments, atMs: context.nowMs }
+      edit.isConflict = true
     }
   }
 

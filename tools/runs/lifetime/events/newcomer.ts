@@ -150,6 +150,7 @@ export const newcomerEvents = {
         edits: [],
         tickets: [],
         written: [],
+        conflicts: [],
       }
       context.history.newcomer = newcomer
       watch(context, device)

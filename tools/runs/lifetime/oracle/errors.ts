@@ -1,6 +1,7 @@
 /** Judges refusals and other errors. Each needs an excuse. */
 import type { Allowance } from './allowance.ts'
 import type { Excuse } from './excuses.ts'
+import { mayGiveWay } from './full-room.ts'
 import { described, type Edit, type Failure, type History, inputsOf, isMeant, lacksInput } from './history.ts'
 import type { Standing } from './items.ts'
 import { hasShownData } from './presence.ts'
@@ -51,6 +52,11 @@ export class ErrorJudge {
   }
 
   private *excusesOf(edit: Edit, code: string): Iterable<Excuse> {
+    // That the room was full excuses no conflict by itself, because a merge waits for space.
+    if (edit.isConflict && code === 'QUOTA') {
+      if (mayGiveWay(this.history, edit.device, edit.madeMs, never)) yield 'full room'
+      return
+    }
     yield* edit.excuses
     if (code === this.codeOfConflict(edit)) yield 'conflicting edit'
     if (this.isOvertakenByCopy(edit)) yield 'copied device'

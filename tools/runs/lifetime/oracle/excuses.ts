@@ -10,6 +10,8 @@ export interface Terms {
   readonly events: readonly string[]
   /** From `docs/concepts/promises.md`, without the marks of links. */
   readonly sentence: string
+  /** From the same page, if it says in another place what the excuse means for a merge. */
+  readonly sentenceOnMerges?: string
 }
 
 export const excuses = {
@@ -199,6 +201,8 @@ export const excuses = {
     codes: ['QUOTA'],
     events: ['room-limit', 'witness-room-full', 'witness-full'],
     sentence: 'A room that has reached its size limit refuses writes with `QUOTA`.',
+    sentenceOnMerges:
+      'If one of those frees space, the merge stops waiting, even if that draft is refused later. It adds what fits, and the rest become conflicts with the code `QUOTA`, which keep their values.',
   },
   'failing storage': {
     codes: ['QUOTA', 'STORAGE_LOST'],

@@ -49,6 +49,8 @@ export interface Edit {
   keptMs?: number
   /** The first that its user has heard. */
   outcome?: Outcome
+  /** Its refusal is a conflict of a merge, which its device lists in the end. */
+  isConflict?: boolean
   /** What the events so far have granted it. */
   readonly excuses: Set<Excuse>
 }
@@ -202,6 +204,8 @@ export interface Newcomer {
   readonly tickets: { readonly isFound: boolean; readonly atMs: number }[]
   /** The ids of the entries whose direct insert has succeeded. */
   readonly written: string[]
+  /** The entries that it lists in the end as conflicts of its merge. */
+  readonly conflicts: { readonly entry: Entry; readonly code: string }[]
 }
 
 /** What a user has done in one field of the essay. Each word is typed once in a run. */
@@ -285,6 +289,8 @@ export class History {
   readonly lostTimers = new Set<string>()
   /** The devices whose app has opened or joined with `onConflict: 'merge'`. */
   readonly merging = new Set<string>()
+  /** While its merge was adding to a full room, a page has listed a pending deletion. */
+  readonly heldDeletions: { readonly device: string; readonly atMs: number }[] = []
   /** A call of the storage of this device has failed. */
   readonly storageErrors: { readonly device: string; readonly atMs: number }[] = []
   /** Of peers in a room. They sync that an entry is committed up to a second after they show it. */

@@ -3,7 +3,8 @@
  * `ok` means that it has the room's data. An edit never changes another database's document.
  */
 import type { Allowance } from './allowance.ts'
-import type { Backup, Entry, History, Newcomer } from './history.ts'
+import { isLeftOut } from './full-room.ts'
+import type { Backup, Entry, History } from './history.ts'
 import type { Standing } from './items.ts'
 
 const at = (ms: number): string => `at ${(ms / 1000).toFixed(3)} s`
@@ -11,7 +12,7 @@ const at = (ms: number): string => `at ${(ms / 1000).toFixed(3)} s`
 export function* faultsOfJoins(history: History, standing: Standing, allowance: Allowance): Iterable<string> {
   const { backups, reports, newcomer, end } = history
   for (const backup of backups) {
-    const lack = lackOfNotes(history, standing, backup) ?? lackOfDiary(newcomer, backup)
+    const lack = lackOfNotes(history, standing, backup) ?? lackOfDiary(history, allowance, backup)
     if (lack === undefined) continue
     if (mayBeEmptied(history, backup) && allowance.allows('discarded data')) continue
     yield `Restore: ${at(backup.madeMs)}, ${backup.call} succeeds, but lacks ${lack}`
@@ -25,7 +26,8 @@ export function* faultsOfJoins(history: History, standing: Standing, allowance: 
   const ticket = tickets.find(({ isFound, atMs }) => !isFound && atMs < givenUpMs)
   if (ticket !== undefined)
     yield `Strict serializability: ${at(ticket.atMs)}, ${newcomer.device} gives out a ticket without the room's counter`
-  if (end?.diary !== undefined) for (const fault of faultsOfDiary(newcomer, end.diary)) yield `Intent: ${fault}`
+  if (end?.diary !== undefined)
+    for (const fault of faultsOfDiary(history, allowance, end.diary)) yield `Intent: ${fault}`
 }
 
 /**
@@ -55,23 +57,28 @@ function lackOfNotes({ edits, deletedElsewhere }: History, standing: Standing, b
 }
 
 /** A newcomer has the diary of either side whole. Only a merge has to keep its own. */
-function lackOfDiary(newcomer: Newcomer | undefined, backup: Backup): string | undefined {
+function lackOfDiary(history: History, allowance: Allowance, backup: Backup): string | undefined {
+  const { newcomer } = history
   const { viewer, has, madeMs, atMs, isOfRoom } = backup
   if (newcomer?.device !== viewer.device) return undefined
   const { way, albums, fromMs, givenUpMs = Number.POSITIVE_INFINITY } = newcomer
   const [own, theirs] = [albums.newcomer, albums.room].map(ids =>
-    ids.map(id => `diary/${id}`).find(name => !has.includes(name)),
+    ids
+      .filter(id => !has.includes(`diary/${id}`) && !isLeftOut(history, allowance, id, atMs))
+      .map(id => `diary/${id}`)
+      .at(0),
   )
   if (way === 'empty') return fromMs < madeMs && atMs < givenUpMs ? theirs : undefined
   return way === 'merge' && !isOfRoom ? own : own && theirs
 }
 
-function* faultsOfDiary(newcomer: Newcomer, diary: readonly Entry[]): Iterable<string> {
-  const { way, days, albums, edits, written, givenUpMs } = newcomer
+function* faultsOfDiary(history: History, allowance: Allowance, diary: readonly Entry[]): Iterable<string> {
+  const { way, days, albums, edits, written, givenUpMs } = history.newcomer!
   const own = way === 'merge' ? [...albums.newcomer, ...written] : []
   for (const id of new Set([...days, ...albums.room, ...own])) {
     const author = own.includes(id) ? 'newcomer' : 'room'
     const entry = diary.find(one => one.id === id)
+    if (entry === undefined && own.includes(id) && isLeftOut(history, allowance, id, Number.POSITIVE_INFINITY)) continue
     const edit = edits.find(({ seen }) => seen.id === id)
     const isDone = edit?.type === 'delete' ? entry === undefined : entry !== undefined && entry.mark === edit?.mark
     const name = `the entry ${id} by the ${author}`
