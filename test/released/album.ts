@@ -20,6 +20,9 @@ const collections = { notes: collection({ schema, key: 'id', indexes: { likes: [
 
 export const album = { collections, mutators: {} }
 
+/** The outbox stays closed, so a later opening decides its drafts. */
+export const withoutDrafts = { ...album, mutators: undefined, offline: false }
+
 export type Album = node.Database<typeof collections>
 
 export type Note = z.output<typeof schema>

@@ -35,6 +35,7 @@ export const storedPorts = {
   passages: 21_309,
   steps: 21_310,
   texts: 21_311,
+  merges: 21_312,
 }
 
 export interface Listener {

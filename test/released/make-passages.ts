@@ -13,7 +13,16 @@
  *   merged       has merged
  *   discarding   has joined with `discard-local`
  */
-import { album, type Captioned, captioned, firstNotes, leaveEditing, photoBytes, rulesOf, sunset } from './album.ts'
+import {
+  type Captioned,
+  captioned,
+  firstNotes,
+  leaveEditing,
+  photoBytes,
+  rulesOf,
+  sunset,
+  withoutDrafts,
+} from './album.ts'
 import type { AlbumSite } from './album-site.ts'
 import { until } from './board-content.ts'
 import { users } from './make-board.ts'
@@ -51,8 +60,6 @@ async function leaveDrafts(site: AlbumSite): Promise<void> {
 
 async function changeRooms(site: AlbumSite, link: string): Promise<void> {
   const line = await site.startWitness()
-  // Without these options the outbox stays closed, and a later build decides its drafts.
-  const withoutDrafts = { ...album, mutators: undefined, offline: false }
   const db = await site.openPeer('merged', withoutDrafts)
   await db.cluster.leave()
   line.holdAfter(photoBytes / 2)

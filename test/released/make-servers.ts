@@ -19,6 +19,8 @@ export interface StoredServers {
   readonly clusterId: string | undefined
 }
 
+const withoutApp = { collections: undefined, mutators: undefined, jobs: undefined, actions: undefined }
+
 /** Starts servers with one build. They store no signalling address, so any free port will do. */
 export class ServerSite extends Site {
   private readonly build: Build
@@ -29,11 +31,16 @@ export class ServerSite extends Site {
     this.build = build
   }
 
-  async start(name: string): Promise<Database> {
+  /** @param options Of the join. */
+  async start(name: string, options: object = { servers: 3 }): Promise<Database> {
     this.signaling ??= this.listen().then(listener => this.signal(listener))
-    const cluster = { ...room, signaling: await this.signaling, servers: 3 }
-    const withoutApp = { collections: undefined, mutators: undefined, jobs: undefined, actions: undefined }
+    const cluster = { ...room, signaling: await this.signaling, ...options }
     return this.peer<Database>(this.build, name, { ...withoutApp, cluster })
+  }
+
+  /** An embedded database. */
+  startAlone(name: string): Promise<Database> {
+    return this.peer<Database>(this.build, name, withoutApp)
   }
 
   async startReady(...names: string[]): Promise<Database[]> {

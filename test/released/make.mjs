@@ -25,6 +25,9 @@
  *   steps.br       upserts, declared steps and the strict host of `market.ts` (`make-steps.ts`)
  *   texts.br       waiting drafts of `album.ts` that use `editText` (`make-texts.ts`)
  *   servers.br     three declared servers, also with a vacant vote (`make-servers.ts`)
+ *   merges.br      a device of `album.ts` whose drafts wait over a merge and a move (`make-merges.ts`)
+ *   order.br       logs of bursts of writes, some of which have waited at a lock (`make-order.ts`)
+ *   votes.br       a log in which the only voter has taken a promotion back (`make-votes.ts`)
  *   manual.br      the pages of the manual, with their samples and promises
  *   package.br     the code for Node, without comments and indentation
  *   bindings.br    the same for React and Vue
@@ -87,7 +90,10 @@ async function makeAll() {
     passages: async folder => writeAlbum('passages', (await import('./make-passages.ts')).makePassages, folder),
     steps: async folder => writeAlbum('steps', (await import('./make-steps.ts')).makeSteps, folder),
     texts: async folder => writeAlbum('texts', (await import('./make-texts.ts')).makeTexts, folder),
-    servers: writeServers,
+    servers: async folder => writePeers('servers', (await import('./make-servers.ts')).makeServers, folder),
+    merges: async folder => writeAlbum('merges', (await import('./make-merges.ts')).makeMerges, folder),
+    order: async folder => writePeers('order', (await import('./make-order.ts')).makeOrder, folder),
+    votes: async folder => writePeers('votes', (await import('./make-votes.ts')).makeVotes, folder),
     manual: writeManual,
     'indexeddb-tabs': writeTabs,
     bindings: async () => writeFixture(join(target, 'bindings'), await codeIn('bindings')),
@@ -143,9 +149,8 @@ async function writeShop(folder) {
   writeFixture(join(target, 'shop'), await makeShop({ open, createHost }, folder))
 }
 
-async function writeServers(folder) {
-  const { makeServers } = await import('./make-servers.ts')
-  writeFixture(join(target, 'servers'), await makeServers(released, folder))
+async function writePeers(name, make, folder) {
+  writeFixture(join(target, name), await make(released, folder))
 }
 
 async function writeAlbum(name, make, folder) {
