@@ -17,7 +17,7 @@ import { collectionsOf, upgrades } from '../golden/drafts/play.ts'
 
 const samples = goldenArguments().map(one => ({ ...one, write: parseBuiltIn(one.mutator)!.write }))
 
-test.each(['0.7', '0.8'])('a stored argument of %s is decoded without a loss', by => {
+test.each(['0.7', '0.8', '0.9'])('a stored argument of %s is decoded without a loss', by => {
   const stored = samples.filter(({ release, title }) => release === by && title in cases)
   expect(stored.length).toBeGreaterThan(20)
   for (const { title, write, bytes } of stored) {

@@ -21,11 +21,11 @@ const golden = goldenDrafts()
 const draftsOf = (release: string, title: string) =>
   golden.filter(one => one.release === release && one.title === title)
 
-test.each(casesOf('0.8'))('this build writes the bytes of 0.8: %s', async (title, one) => {
-  expect(withNumberedIds(await writtenBy(thisBuild, one))).toEqual(withNumberedIds(draftsOf('0.8', title)))
+test.each(casesOf('0.9'))('this build writes the bytes of 0.9: %s', async (title, one) => {
+  expect(withNumberedIds(await writtenBy(thisBuild, one))).toEqual(withNumberedIds(draftsOf('0.9', title)))
 })
 
-const releases = ['0.3', '0.4', '0.5', '0.6', '0.7', '0.8']
+const releases = ['0.3', '0.4', '0.5', '0.6', '0.7', '0.8', '0.9']
 
 /** The cases whose bytes no earlier release has written. The others would only repeat a run. */
 function newTitlesOf(release: string): string[] {
@@ -41,7 +41,7 @@ const isRefused = (release: string, title: string): boolean =>
 
 describe.each(releases)('the arguments of %s', release => {
   // 0.7 cannot run `editText`.
-  const model = release === '0.8' ? release : '0.7'
+  const model = releases.indexOf(release) > releases.indexOf('0.7') ? '0.8' : '0.7'
 
   test('are recorded for each case', () => {
     for (const [title, { writes }] of casesOf(release))
