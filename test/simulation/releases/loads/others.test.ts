@@ -1,0 +1,4 @@
+/** The rest of the table of loads (`table.ts`). */
+import { otherLoads, testLoads } from './table.ts'
+
+testLoads(otherLoads)
