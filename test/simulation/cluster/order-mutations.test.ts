@@ -15,9 +15,9 @@ const mutations: Record<string, Mutation & { readonly seed: number; readonly rel
     file: sequencer,
     edits: [['return after <= (this.serials.get(session) ?? 0)', 'return true']],
   },
-  'SEQ2, locks': { seed: 1, file: sequencer, edits: [['replica.prepared.undecidedCount === 0 ? -1', 'true ? -1']] },
+  'SEQ2, locks': { seed: 1, file: sequencer, edits: [['lockOn(this.replica, write) !== undefined || ', '']] },
   'SEQ2, repeated commands': { seed: 8, file: forecast, edits: [['!session.serials.has(serial) && ', '']] },
-  'SEQ3, locks': { seed: 1, file: sequencer, edits: [['this.locksIndex > replica.applied || ', '']] },
+  'SEQ3, locks': { seed: 1, file: sequencer, edits: [[' || this.preparing.conflictWith(write)', '']] },
   'SEQ3, ranges': { seed: 1, file: forecast, edits: [['write.ranges.length > 0 || ', '']] },
   'WRITE6, one command at a time for a leader of 0.8': {
     seed: 1,

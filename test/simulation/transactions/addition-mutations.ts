@@ -36,8 +36,8 @@ export const additionMutations: readonly (NamedMutation & { readonly scene: stri
   },
   {
     name: 'commands overtake one whose numbers are being read',
-    file: 'src/engine/cluster/clients/forwarding.ts',
-    edits: [['if (this.waiting?.replica === replica)', 'if (this.waiting?.replica === replica && false)']],
+    file: 'src/engine/cluster/clients/leader-queue.ts',
+    edits: [["if (state.type !== 'appending') {", "if (state.type === 'stalled') {"]],
     scene: 'ADD8',
   },
   {

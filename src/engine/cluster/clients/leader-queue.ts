@@ -1,0 +1,313 @@
+/**
+ * The leader's way from a client's command to its log. Most commands are appended at once. One that
+ * cannot be yet waits here: if it were returned to its client, others could overtake it for ever.
+ *
+ * While the queue is in one of two states, *all* later commands wait behind the first:
+ *
+ *   appending   the usual state
+ *   reading     the numbers that the first one adds to are being read from the disk (ADD8)
+ *   stalled     the first one waits for storage on a witness, or for an entry to be applied (SEQ3)
+ *
+ * Neither depends on another space, so both end by themselves. The lock of a transaction across
+ * spaces does not: it ends with a decision, which is a command, too. So the commands that wait for
+ * such a lock stand aside, and all others pass them:
+ *
+ *   locked      an ordered command whose first write meets a lock (SEQ2)
+ *   following   a later ordered command of the same client (SEQ1)
+ *   yielding    a prepare that would lock a key of one of those (SEQ4)
+ *
+ * An *addition* (`db.add`) never reaches the log. The leader reads the stored number, and replaces
+ * the addition by a put of the sum.
+ *
+ * ADD8  While the numbers of a command are read from the disk, later commands wait behind it. So
+ *       writes keep their order.
+ * SEQ4  No new lock is taken on the keys of a write that waits aside. So a write waits only for the
+ *       locks that existed when it arrived, however many writes are before it. Otherwise a client's
+ *       writes would pass one lock at a time, each taken while they waited for the one before.
+ * SEQ5  No command waits aside for longer than a lock normally lasts. An ordered one is then
+ *       returned, so that its client can report the cause. A prepare is appended, because the
+ *       decision that the writes await may depend on it, by way of a third space.
+ */
+import { unwrap } from '../../../base/errors.ts'
+import type { PeerId } from '../../../base/ids.ts'
+import type { Clock } from '../../../platform.ts'
+import type { ProposeResult } from '../../raft/types.ts'
+import type { StoredNumbers } from '../../raft-group/additions/forecast.ts'
+import type { Replica } from '../../raft-group/replica.ts'
+import { createsSpace, withInitialConfiguration } from '../../raft-group/space-rows.ts'
+import {
+  type Command,
+  decodeBody,
+  encodeBody,
+  encodeOwnBody,
+  isAdding,
+  type SessionId,
+  stampsOf,
+  type Write,
+  type WritesCommand,
+} from '../../raft-group/state-machine/command.ts'
+import type { ReturnReason } from '../network/wire.ts'
+import { Footprints } from './footprints.ts'
+import { Sequencer } from './sequencer.ts'
+
+/**
+ * The longest stall. Then the commands are returned, so that those whose callers have given up do
+ * not pile up.
+ */
+const stallMsMax = 30_000
+
+/** A command on its way into the log. */
+export interface Passing<C extends Command = Command> {
+  readonly session: SessionId
+  readonly serial: number
+  readonly command: C
+  /** Only for an ordered command: the serial of the write that must be appended first (SEQ1). */
+  readonly after: number | undefined
+  /** Undefined for a command of this peer. */
+  readonly forwarded?: { readonly from: PeerId; readonly body: Uint8Array } | undefined
+  /** When it first had to wait. From then on, it owns its bytes; see `copied`. */
+  readonly sinceMs?: number
+}
+
+type Writing = Passing<WritesCommand>
+type Ordered = Writing & { readonly after: number }
+
+const isWriting = (passing: Passing): passing is Writing => passing.command.type === 'writes'
+const isOrdered = (passing: Passing): passing is Ordered => passing.after !== undefined && isWriting(passing)
+
+/** A freeze does not yield, because it blocks all writes of the other spaces while it waits. */
+const mayYield = ({ phase }: Write): boolean => phase?.type === 'prepareParticipant' && phase.freezes !== true
+
+/** `undefined`: the command is on its way. */
+export type Refusal = ReturnReason | undefined
+
+type State =
+  | { readonly type: 'appending' }
+  | { readonly type: 'reading'; readonly queue: Passing[] }
+  | { readonly type: 'stalled'; readonly queue: Passing[]; readonly untilMs: number }
+
+const appending: State = { type: 'appending' }
+
+/** The commands that wait because of locks, in the order of their arrival. */
+class Aside {
+  readonly commands: { readonly type: 'locked' | 'following' | 'yielding'; readonly passing: Writing }[] = []
+  /** The clients and the writes of the ordered ones. */
+  readonly sessions = new Set<SessionId>()
+  readonly writes = new Footprints()
+}
+
+export interface LeaderQueueDeps {
+  readonly clock: Pick<Clock, 'now' | 'soon'>
+  /** Whether the replica is still in use, and leads. */
+  leads(): boolean
+  /** The longest wait aside (SEQ5). */
+  asideMs(): number
+  /** Asked before each append. After `pending`, the command waits, and `resume` asks again. */
+  refusalOf(command: Command): Refusal
+  /** Returns a command to its client, if there is a reason to. */
+  giveBack(passing: Passing, reason: Refusal): void
+}
+
+export class LeaderQueue {
+  readonly replica: Replica
+  private readonly deps: LeaderQueueDeps
+  private state = appending
+  private aside = new Aside()
+  private latestSequencer: Sequencer
+
+  constructor(replica: Replica, deps: LeaderQueueDeps) {
+    this.replica = replica
+    this.deps = deps
+    this.latestSequencer = new Sequencer(replica, replica.term)
+  }
+
+  private get sequencer(): Sequencer {
+    const { replica } = this
+    if (this.latestSequencer.term !== replica.term) this.latestSequencer = new Sequencer(replica, replica.term)
+    return this.latestSequencer
+  }
+
+  /** Appends the command, makes it wait, or refuses it. */
+  take(passing: Passing): Refusal {
+    const { state } = this
+    if (state.type !== 'appending') {
+      const isResend = state.type === 'stalled' && state.queue.some(other => repeats(passing, other))
+      if (!isResend) state.queue.push(this.kept(passing))
+      return undefined
+    }
+    const { command } = passing
+    if (!isAdding(command)) return this.append(passing, undefined)
+    let atOnce: StoredNumbers | undefined
+    let onRead = (numbers: StoredNumbers): void => {
+      atOnce = numbers
+    }
+    this.replica.readNumbers(command, numbers => onRead(numbers))
+    if (atOnce !== undefined) return this.append(passing, atOnce)
+    const first = this.kept(passing)
+    const queue: Passing[] = []
+    this.state = { type: 'reading', queue }
+    onRead = numbers => {
+      this.state = appending
+      this.deps.giveBack(first, this.append(first, numbers))
+      this.takeAll(queue)
+      this.resume()
+    }
+    return undefined
+  }
+
+  /** Call it when `refusalOf` may have another answer, entries were applied, or time has passed. */
+  resume(): void {
+    const { state, deps } = this
+    if (state.type === 'appending' && this.mayLeaveAside()) this.takeAll(orderedFirst(this.clearAside()))
+    if (state.type !== 'stalled') return
+    const { queue, untilMs } = state
+    const isOver = !deps.leads() || deps.clock.now() > untilMs
+    if (!isOver && this.stalls(queue[0]!)) return
+    this.state = appending
+    const all = [...this.clearAside(), ...queue]
+    if (isOver) for (const next of all) deps.giveBack(next, 'pending')
+    else this.takeAll(isOrdered(queue[0]!) ? orderedFirst(all) : all)
+  }
+
+  private takeAll(commands: readonly Passing[]): void {
+    for (const next of commands) this.deps.giveBack(next, this.take(next))
+  }
+
+  private stalls(passing: Passing): boolean {
+    const refusal = this.deps.refusalOf(passing.command)
+    return refusal === undefined
+      ? isOrdered(passing) && this.sequencer.isInDoubt(passing.command)
+      : refusal === 'pending'
+  }
+
+  private mayLeaveAside(): boolean {
+    const { commands } = this.aside
+    if (commands.length === 0) return false
+    const dueMs = this.deps.clock.now() - this.deps.asideMs()
+    const mayLeave = ({ type, passing }: Aside['commands'][number]): boolean =>
+      passing.sinceMs! <= dueMs || (type === 'locked' && !this.sequencer.meetsLock(passing.command.writes[0]!))
+    return !this.deps.leads() || commands.some(mayLeave)
+  }
+
+  private clearAside(): Passing[] {
+    const { commands } = this.aside
+    this.aside = new Aside()
+    return commands.map(({ passing }) => passing)
+  }
+
+  private isLate({ sinceMs }: Passing): boolean {
+    return sinceMs !== undefined && sinceMs <= this.deps.clock.now() - this.deps.asideMs()
+  }
+
+  /** @param numbers The stored numbers, if the command has additions. */
+  private append(passing: Passing, numbers: StoredNumbers | undefined): Refusal {
+    const refusal = this.deps.leads() ? this.deps.refusalOf(passing.command) : 'not-leader'
+    if (refusal === 'pending') return this.stall(passing)
+    // Each write is judged by itself, so that a delete does not fail with the put beside it.
+    if (refusal === 'quota' && isWriting(passing) && passing.command.writes.length > 1)
+      return this.split(passing, passing.command.writes.length >> 1)
+    if (refusal !== undefined) return refusal
+    const { sequencer, aside } = this
+    if (isOrdered(passing)) {
+      const { session, command, after } = passing
+      if (!sequencer.isNext(command, after))
+        return aside.sessions.has(session) ? this.setAside('following', passing) : 'pending'
+      const at = command.writes.findIndex(write => sequencer.meetsLock(write))
+      if (at >= 0) return at > 0 ? this.split(passing, at) : this.setAside('locked', passing)
+      if (sequencer.isInDoubt(command)) return this.stall(passing)
+    } else if (aside.sessions.size > 0 && isWriting(passing) && !this.isLate(passing)) {
+      const { writes } = passing.command
+      const yielding = writes.filter(write => mayYield(write) && aside.writes.conflictWith(write))
+      if (yielding.length > 0) return this.yield(passing, yielding)
+    }
+    const result = propose(this.replica, passing, numbers)
+    if (!result.ok) return result.reason
+    sequencer.appended(passing.command, isOrdered(passing), result.index)
+    return undefined
+  }
+
+  private stall(passing: Passing): undefined {
+    this.state = { type: 'stalled', queue: [this.kept(passing)], untilMs: this.deps.clock.now() + stallMsMax }
+  }
+
+  private setAside(type: 'locked' | 'following', passing: Ordered): Refusal {
+    if (this.isLate(passing)) return 'pending'
+    const { aside } = this
+    aside.commands.push({ type, passing: this.kept(passing) })
+    aside.sessions.add(passing.session)
+    for (const write of passing.command.writes) aside.writes.add(write)
+    return undefined
+  }
+
+  /**
+   * Sets these prepares aside. The command's other writes go on: one may be an awaited decision.
+   */
+  private yield(passing: Writing, prepares: readonly Write[]): undefined {
+    const others = passing.command.writes.filter(write => !prepares.includes(write))
+    const waiting = others.length === 0 ? this.kept(passing) : this.partOf(passing, prepares)
+    this.aside.commands.push({ type: 'yielding', passing: waiting })
+    if (others.length > 0) this.takePart(this.partOf(passing, others))
+  }
+
+  /** Splits the command in two at this position, and takes both halves in order. */
+  private split(passing: Writing, at: number): undefined {
+    const { writes } = passing.command
+    const reason = this.takePart(this.partOf(passing, writes.slice(0, at)))
+    // The client treats the later writes as returned, too, so the second half is not taken.
+    if (reason !== undefined && reason !== 'quota') return
+    const after = passing.after === undefined ? undefined : writes[at - 1]!.serial
+    this.takePart({ ...this.partOf(passing, writes.slice(at)), after })
+  }
+
+  private takePart(part: Passing): Refusal {
+    const reason = this.take(part)
+    // A client on this peer may still be sending the whole command.
+    if (reason !== undefined) this.deps.clock.soon(() => this.deps.giveBack(part, reason))
+    return reason
+  }
+
+  private partOf(passing: Writing, writes: readonly Write[]): Writing {
+    const part = { ...passing, serial: writes[0]!.serial, command: { ...passing.command, writes } }
+    return copied(part, passing.sinceMs ?? this.deps.clock.now())
+  }
+
+  private kept<C extends Command>(passing: Passing<C>): Passing<C> {
+    return passing.sinceMs === undefined ? copied(passing, this.deps.clock.now()) : passing
+  }
+}
+
+/** The caller or the link may reuse the buffers of a command, so one that waits needs a copy. */
+export function copied<C extends Command>(passing: Passing<C>, sinceMs: number): Passing<C> {
+  const body = encodeBody(passing.command)
+  const { forwarded } = passing
+  const command = unwrap(decodeBody(body)) as C
+  return { ...passing, sinceMs, command, forwarded: forwarded && { from: forwarded.from, body } }
+}
+
+/** An unordered command may take locks or cause doubt, for which ordered ones would wait again. */
+const orderedFirst = (commands: readonly Passing[]): Passing[] => [
+  ...commands.filter(isOrdered),
+  ...commands.filter(next => !isOrdered(next)),
+]
+
+/**
+ * Whether `next` is a resend of a command that waits here. It is dropped, because both copies would
+ * take space.
+ */
+const repeats = (next: Passing, { session, serial, forwarded }: Passing): boolean =>
+  next.serial === serial && next.session === session && next.forwarded?.body.length === (forwarded?.body.length ?? -1)
+
+/** Proposes a command with the fields that only the leader can fill in. */
+function propose(replica: Replica, { command, forwarded }: Passing, numbers: StoredNumbers | undefined): ProposeResult {
+  let whole = replica.prepared.filled(command)
+  if (createsSpace(whole)) {
+    const { configuration } = replica.status()
+    // A joint configuration lasts only for a moment.
+    if (configuration.outgoing.length > 0) return { ok: false, reason: 'pending' }
+    whole = withInitialConfiguration(whole, configuration)
+  }
+  if (numbers !== undefined && isAdding(whole))
+    return replica.propose({ command: whole, numbers }, stampsOf(command), forwarded?.from)
+  const bytes = whole === command && forwarded !== undefined ? forwarded.body : encodeOwnBody(whole)
+  return replica.propose(bytes, stampsOf(command), forwarded?.from)
+}
