@@ -15,11 +15,12 @@
  *       usable or ends without a trace.
  *  TX8  A snapshot reads one state until it is closed.
  *  TX9  One idempotency key, one execution.
+ * TX10  A function may call `commit` itself. The call's answer then agrees with the data.
  */
 import fc from 'fast-check'
 import { afterEach, describe, expect, test } from 'vitest'
 import type { OpenTransaction, Transaction } from '../../src/api/types.ts'
-import type { ErrorCode } from '../../src/base/errors.ts'
+import { type ErrorCode, HarmonyError } from '../../src/base/errors.ts'
 import { harmonyCodeOf } from '../support/errors.ts'
 import { sleep } from '../support/waiting.ts'
 import { freshDatabases, type Opening } from './fresh-databases.ts'
@@ -334,6 +335,51 @@ export function transactionSuite(name: string, open: Opening, numRuns = 60, riva
         kept = tx
       })
       expect(await harmonyCodeOf(kept!.get('a'))).toBe('VALIDATION')
+      expect(await db.get('a')).toBe(1)
+    })
+
+    test.each(['awaits', 'does not await'])(
+      'TX10 a function that %s its commit succeeds, also after a conflict',
+      async how => {
+        const db = await fresh({ a: 1 })
+        const seen: number[] = []
+        const result = await db.transaction(async tx => {
+          seen.push(await numberOf(tx, 'a'))
+          if (seen.length === 1) await db.put('a', 2)
+          tx.put('a', seen.at(-1)! * 10)
+          const committed = (tx as OpenTransaction).commit()
+          if (how === 'awaits') await committed
+          return seen.at(-1)
+        })
+        expect([result, seen, await db.get('a')]).toEqual([2, [1, 2], 20])
+      },
+    )
+
+    test('TX10 a function that fails after its commit does not run again, and our error says that it is committed', async () => {
+      const db = await fresh({ a: 0 })
+      const failing = (fail: (tx: OpenTransaction) => unknown) =>
+        db.transaction(async tx => {
+          tx.put('a', (await numberOf(tx, 'a')) + 1)
+          void (tx as OpenTransaction).commit()
+          await fail(tx as OpenTransaction)
+        })
+      const own = new Error('of the app')
+      await expect(failing(() => Promise.reject(own))).rejects.toBe(own)
+      const committed = { maybeCommitted: true, retryable: false }
+      for (const fail of [(tx: OpenTransaction) => tx.put('b', 1), (tx: OpenTransaction) => tx.commit()])
+        await expect(failing(fail)).rejects.toMatchObject({ code: 'VALIDATION', ...committed })
+      const ofAnother = new HarmonyError('CONFLICT', 'of another call', { retryable: true })
+      await expect(failing(() => Promise.reject(ofAnother))).rejects.toMatchObject({ code: 'CONFLICT', ...committed })
+      expect(await db.getMany(['a', 'b'])).toEqual([4, undefined])
+    })
+
+    test('TX10 a refused commit fails the call, even if the function ignores that', async () => {
+      const db = await fresh({ a: 1 })
+      const taking = db.transaction(async tx => {
+        tx.add('a', -2, { min: 0 })
+        await (tx as OpenTransaction).commit().catch(() => {})
+      })
+      await expect(taking).rejects.toMatchObject({ code: 'BOUND', maybeCommitted: false })
       expect(await db.get('a')).toBe(1)
     })
 

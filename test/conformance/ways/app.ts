@@ -1,7 +1,7 @@
 /** The app that the suite opens over every way in. Each of its queries fits a guest's rights. */
 
 import { z } from 'zod'
-import type { Database, Document, Transaction } from '../../../src/api/types.ts'
+import type { Database, Document, OpenTransaction, Transaction } from '../../../src/api/types.ts'
 import { collection } from '../../../src/app/collections/define.ts'
 import { increment, patch } from '../../../src/app/collections/operators.ts'
 import type { ReadScope } from '../../../src/hosting/sync/rules/rules.ts'
@@ -69,6 +69,10 @@ export const mutators = {
   async prune(tx: AppTransaction, rank: number) {
     await tx.collections.tasks.deleteMany({ ...mine, lt: rank })
     await tx.collections.tasks.updateMany(mine, { title: 'kept' })
+  },
+  addAndCommit(tx: AppTransaction, n: number) {
+    tx.add(['k', 'a'], n)
+    void (tx as OpenTransaction<typeof collections>).commit()
   },
   remove: (tx: AppTransaction, id: string) => tx.collections.tasks.delete(id),
 }

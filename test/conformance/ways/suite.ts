@@ -16,10 +16,10 @@
  */
 
 import { expect } from 'vitest'
-import type { Key } from '../../../src/api/types.ts'
+import type { Key, OpenTransaction } from '../../../src/api/types.ts'
 import { type Ability, abilities } from './abilities.ts'
 import { additionRules } from './additions.ts'
-import { type App, type AppTransaction, mine, owner, type Task, taskOf } from './app.ts'
+import { type App, type AppTransaction, type collections, mine, owner, type Task, taskOf } from './app.ts'
 import { argumentRules } from './arguments.ts'
 import { blobsInDocuments, blobsInDrafts, blobsInKeys } from './blobs.ts'
 import { throughDevtools } from './devtools.ts'
@@ -129,6 +129,27 @@ const rules: readonly WayRule[] = [
       tx => tx.collections.tasks.count(mine),
       (tx, n) => tx.collections.tasks.insert(taskOf(`${n}`)),
     ),
+  },
+  {
+    title: 'WAY2 a function may commit by itself',
+    async run({ db, elsewhere }) {
+      const result = await db.transaction(async tx => {
+        await tx.collections.tasks.insert(taskOf('a'))
+        await (tx as OpenTransaction<typeof collections>).commit()
+        return 'stored'
+      })
+      expect([result, await elsewhere.collections.tasks.get('a')]).toEqual(['stored', taskOf('a')])
+    },
+  },
+  {
+    title: 'WAY7 a mutator that commits by itself is refused, and writes nothing',
+    needs: 'drafts',
+    async run({ db, elsewhere }) {
+      const drafts = [db.mutate.addAndCommit(1), db.mutate.take(-10)]
+      const outcomes = await Promise.allSettled(drafts.map(({ committed }) => committed))
+      expect(outcomes.map(({ status }) => status)).toEqual(['rejected', 'fulfilled'])
+      expect(await elsewhere.get(['k', 'a'])).toBe(10)
+    },
   },
   {
     title: 'WAY3 commits from here and from elsewhere',

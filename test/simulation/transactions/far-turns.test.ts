@@ -1,8 +1,9 @@
 /** Transactions that keep changing one key take turns, also if a round trip outlasts a turn. */
 import { expect, test } from 'vitest'
+import { z } from 'zod'
 import { newAborter } from '../../../platform/simulation/cluster.ts'
 import { simulate } from '../../../platform/simulation/entry.ts'
-import type { TransactionOptions } from '../../../src/index.ts'
+import { collection, type TransactionOptions } from '../../../src/index.ts'
 import { codeOf } from '../../support/outcomes.ts'
 
 const [callers, each] = [12, 5]
@@ -26,6 +27,53 @@ test.each([
   await cluster.run(Promise.all(Array.from({ length: callers }, caller)))
   expect(await cluster.run(db.get('visits'))).toBe(callers * each)
   expect(runs / (callers * each)).toBeLessThan(2.5)
+})
+
+async function farFollower() {
+  const cluster = simulate('first retries', { network: { delayMsMin: 50, delayMsMax: 50 } })
+  const totals = collection({ key: 'id', schema: z.object({ id: z.string(), sum: z.number() }) })
+  const peers = await cluster.peers(3, { collections: { totals } })
+  const [leader, db] = ['leader', 'follower'].map(role => peers.find(({ db }) => db.cluster.status().role === role)!.db)
+  await cluster.run(db!.collections.totals.put({ id: 'all', sum: 0 }))
+  const burst = <T>(length: number, call: (n: number) => Promise<T>) =>
+    cluster.run(Promise.all(Array.from({ length }, (_, n) => call(n))))
+  return { cluster, leader: leader!, db: db!, burst }
+}
+
+test.each([{}, { isolation: 'snapshot' }] as const)(
+  'RETRY1 a turn for a document at a follower takes two round trips, with %o',
+  async options => {
+    const { cluster, db, burst } = await farFollower()
+    const beganMs = cluster.nowMs
+    await burst(20, () =>
+      db.transaction(async ({ collections: { totals } }) => {
+        const { sum } = (await totals.get('all'))!
+        await totals.update('all', { sum: sum + 1 })
+      }, options),
+    )
+    expect((cluster.nowMs - beganMs) / 20 / 100).toBeLessThan(2.6)
+  },
+)
+
+test('RETRY1 a retry that waits before it reads sees what was committed meanwhile', async () => {
+  const { leader, db, burst } = await farFollower()
+  const missed: number[] = []
+  let retries = 0
+  await burst(16, (n: number, runs = 0) =>
+    db.transaction(
+      async tx => {
+        const run = ++runs
+        if (run > 1) retries++
+        // The follower hears of this commit half a round trip after the leader's caller.
+        await leader.put(['note', n], run)
+        if ((await tx.get(['note', n])) !== run) missed.push(n)
+        tx.put('visits', ((await tx.get<number>('visits')) ?? 0) + 1)
+      },
+      { timeoutMs: 60_000 },
+    ),
+  )
+  expect(retries).toBeGreaterThan(14)
+  expect(missed).toEqual([])
 })
 
 async function lonePeer() {

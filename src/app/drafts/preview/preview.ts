@@ -16,7 +16,7 @@ import { partitionPoint } from '../../../base/search.ts'
 import { endsWithin } from '../../../kv/clocks/pause.ts'
 import type { AwaitedRuns } from '../../../kv/database/live/awaited-runs.ts'
 import { calledBy } from '../../../kv/database/transaction/callers.ts'
-import type { CoreTransaction } from '../../../kv/database/transaction/transaction.ts'
+import { type CoreTransaction, withoutCommit } from '../../../kv/database/transaction/transaction.ts'
 import { RangeSet } from '../../../kv/encoding/range-set.ts'
 import { historyShownBy } from '../../../kv/ports/conflicts.ts'
 import type { CoreOp, CoreSnapshot, Data } from '../../../kv/ports/ports.ts'
@@ -304,7 +304,7 @@ export class Preview {
     try {
       await this.db.transaction(
         async tx => {
-          own = tx as CoreTransaction
+          own = withoutCommit(tx as CoreTransaction)
           own.writes.limitTo('large')
           record.begin(own.defaults)
           const run = () =>

@@ -7,7 +7,7 @@
  */
 import { keyText } from '../../../base/key-map.ts'
 import type { CollectionLayer } from '../../../kv/database/layers/collection-layer.ts'
-import type { CoreTransaction } from '../../../kv/database/transaction/transaction.ts'
+import { type CoreTransaction, withoutCommit } from '../../../kv/database/transaction/transaction.ts'
 import { inState, readOptions } from '../../../kv/options/options.ts'
 import { historyIn, historyShownBy } from '../../../kv/ports/conflicts.ts'
 import type { Backend, StatusSnapshot } from '../../../kv/ports/ports.ts'
@@ -156,7 +156,7 @@ export class SeenData {
       isOnStored = await changesStored(tx, this.dataIn)
       throw new Error('only a trial')
     }
-    const end = await db.transaction(tx => run(tx as CoreTransaction), trial).catch(refusalOf)
+    const end = await db.transaction(tx => run(withoutCommit(tx as CoreTransaction)), trial).catch(refusalOf)
     const isKnown = end !== undefined && historyIn(core.statusSnapshot().cluster.clusterId) === history
     return isKnown ? isOnStored === true : undefined
   }

@@ -16,7 +16,7 @@ import { HarmonyError, isHarmonyError } from '../../../base/errors.ts'
 import { timerKeys } from '../../../kv/database/timers/receipts.ts'
 import type { Insert } from '../../../kv/database/transaction/defaults.ts'
 import { isOwnConflict } from '../../../kv/database/transaction/inner-writes.ts'
-import type { CoreTransaction } from '../../../kv/database/transaction/transaction.ts'
+import { type CoreTransaction, withoutCommit } from '../../../kv/database/transaction/transaction.ts'
 import { lacksData, missingData } from '../../../kv/merge/missing-data.ts'
 import type { Backend, Uploading } from '../../../kv/ports/ports.ts'
 import { hasPassed } from '../../../kv/rows/serial-gaps.ts'
@@ -219,7 +219,7 @@ export class PeerChannel implements DraftChannel {
     // Decoded for each attempt, because a mutator may change what it gets.
     const argument = await lifecycle.argumentOf(draft, 'here')
     tx.assertOpen()
-    attempt.running = Promise.resolve(call.codeIn(mutators)!(tx, argument))
+    attempt.running = Promise.resolve(call.codeIn(mutators)!(withoutCommit(tx), argument))
     call.isRunning = true
     try {
       await attempt.running

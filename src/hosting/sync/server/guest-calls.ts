@@ -13,7 +13,7 @@ import { codeOf, ownMessageOf, refusalOf, refusedBy } from '../../../app/drafts/
 import { hangs } from '../../../app/drafts/send/hanging.ts'
 import { HarmonyError, isHarmonyError } from '../../../base/errors.ts'
 import { calledBy } from '../../../kv/database/transaction/callers.ts'
-import type { CoreTransaction } from '../../../kv/database/transaction/transaction.ts'
+import { type CoreTransaction, withoutCommit } from '../../../kv/database/transaction/transaction.ts'
 import { filled } from '../../../kv/encoding/blobs.ts'
 import { encodeWithGaps } from '../../../kv/encoding/value-encode.ts'
 import { batchOpsMax } from '../../../kv/options/limits.ts'
@@ -83,6 +83,7 @@ export class GuestCalls {
       dryRun,
       code: async (one, caller, start) => {
         const given = decodeArgument(request.args)
+        withoutCommit(one)
         if (typeof call === 'function') return start(() => call(calledBy(one, caller), given))
         const by = one === tx ? author : undefined
         const args = call.args === undefined ? given : await validated(call.args ?? noArgument, given, request, by)

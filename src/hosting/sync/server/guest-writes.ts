@@ -353,7 +353,7 @@ export class GuestWrites {
       contest.turn = turns.take(footprintOf(tx))
       if (contest.turn.due !== undefined) throw behindOthers()
     }
-    const committed = await tx.commit().catch(async error => {
+    const committed = await tx.commitAsOwner().catch(async error => {
       // The query may have lost against any write of its collection.
       if (ran.scanned !== undefined && isHarmonyError(error, 'CONFLICT')) {
         endTurn(contest)
