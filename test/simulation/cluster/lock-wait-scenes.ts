@@ -91,6 +91,8 @@ export const scenes: Record<string, () => Promise<void>> = {
 
   async 'SEQ4 a prepare yields only to writes of its own keys'() {
     const { cluster, db, tripsOf } = await roomOf('yielding')
+    await cluster.run(sell(db, 'earlier'))
+    await cluster.advance(1000)
     const first = sell(db, 'a')
     await cluster.advance(5)
     const writes = [db.put('a', 'free'), db.put('b', 'free')]
@@ -102,9 +104,19 @@ export const scenes: Record<string, () => Promise<void>> = {
     expect(yielding).toBeGreaterThan(2)
   },
 
+  async 'SEQ4 quick transactions do not yield to writes that wait for the lock of a far peer'() {
+    const arrivals = { count: 100, everyMs: 50 }
+    const work = 'across spaces beside other peers'
+    const load = { work, caller: 'leader', roundTripMs: 10, learnerMs: 400, arrivals } as const
+    const { failures, slowestMs } = await runLoad({ simulate }, load, 1)
+    expect(failures).toEqual([])
+    expect(slowestMs).toBeLessThan(8 * load.learnerMs)
+  },
+
   async 'SEQ5 a prepare does not yield for ever to a client whose writes keep waiting'() {
     const { cluster, db, follower } = await roomOf('endless queue')
     const calls: Promise<unknown>[] = []
+    await cluster.run(sell(db, 'earlier'))
     let isSold = false
     const markSold = (): void => {
       isSold = true

@@ -35,14 +35,20 @@ const mutations: readonly (NamedMutation & { readonly scene: string })[] = [
   {
     name: 'no prepare yields',
     file: `${folder}/leader-queue.ts`,
-    edits: [['if (yielding.length > 0) return', 'if (false) return']],
+    edits: [['if (prepares.length === 0) return false', 'return false']],
     scene: 'yields only',
   },
   {
     name: 'a prepare yields without a limit',
     file: `${folder}/leader-queue.ts`,
-    edits: [[' && !this.isLate(passing))', ')']],
+    edits: [['[this.deps.clock.now(), this.lateMs(passing)]', '[this.deps.clock.now(), Infinity]']],
     scene: 'for ever',
+  },
+  {
+    name: 'quick transactions yield behind a slow lock',
+    file: `${folder}/reservations.ts`,
+    edits: [['lockedMs + locksPerWait * lockMs', 'Infinity']],
+    scene: 'a far peer',
   },
   {
     name: 'the wait is as short on slow connections',

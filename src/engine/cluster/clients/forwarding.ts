@@ -67,7 +67,7 @@ const isExecutable = (command: Command): boolean =>
 export interface ForwardingDeps {
   readonly self: PeerId
   readonly group: GroupId
-  readonly clock: Pick<Clock, 'now' | 'soon'>
+  readonly clock: Pick<Clock, 'now' | 'wall' | 'soon'>
   readonly links: Pick<Links, 'send' | 'qualityOf' | 'bulkBytesFrom' | 'unsentBulkBytes' | 'adverts' | 'keepsOrder'>
   replica(): Replica | undefined
   /** See `LeaderQueueDeps.refusalOf`. */

@@ -14,16 +14,13 @@
  *
  *   locked      an ordered command whose first write meets a lock (SEQ2)
  *   following   a later ordered command of the same client (SEQ1)
- *   yielding    a prepare that would lock a key of one of those (SEQ4)
+ *   yielding    a prepare that would lock a key of one of those (SEQ4 in `reservations.ts`)
  *
  * An *addition* (`db.add`) never reaches the log. The leader reads the stored number, and replaces
  * the addition by a put of the sum.
  *
  * ADD8  While the numbers of a command are read from the disk, later commands wait behind it. So
  *       writes keep their order.
- * SEQ4  No new lock is taken on the keys of a write that waits aside. So a write waits only for the
- *       locks that existed when it arrived, however many writes are before it. Otherwise a client's
- *       writes would pass one lock at a time, each taken while they waited for the one before.
  * SEQ5  No command waits aside for longer than a lock normally lasts. An ordered one is then
  *       returned, so that its client can report the cause. A prepare is appended, because the
  *       decision that the writes await may depend on it, by way of a third space.
@@ -46,8 +43,9 @@ import {
   type Write,
   type WritesCommand,
 } from '../../raft-group/state-machine/command.ts'
+import { sessionsMax } from '../../raft-group/state-machine/sessions.ts'
 import type { ReturnReason } from '../network/wire.ts'
-import { Footprints } from './footprints.ts'
+import { Reservations } from './reservations.ts'
 import { Sequencer } from './sequencer.ts'
 
 /**
@@ -67,6 +65,8 @@ export interface Passing<C extends Command = Command> {
   readonly forwarded?: { readonly from: PeerId; readonly body: Uint8Array } | undefined
   /** When it first had to wait. From then on, it owns its bytes; see `copied`. */
   readonly sinceMs?: number
+  /** When its first write met a lock. */
+  readonly lockedMs?: number | undefined
 }
 
 type Writing = Passing<WritesCommand>
@@ -74,9 +74,6 @@ type Ordered = Writing & { readonly after: number }
 
 const isWriting = (passing: Passing): passing is Writing => passing.command.type === 'writes'
 const isOrdered = (passing: Passing): passing is Ordered => passing.after !== undefined && isWriting(passing)
-
-/** A freeze does not yield, because it blocks all writes of the other spaces while it waits. */
-const mayYield = ({ phase }: Write): boolean => phase?.type === 'prepareParticipant' && phase.freezes !== true
 
 /** `undefined`: the command is on its way. */
 export type Refusal = ReturnReason | undefined
@@ -88,16 +85,16 @@ type State =
 
 const appending: State = { type: 'appending' }
 
-/** The commands that wait because of locks, in the order of their arrival. */
-class Aside {
-  readonly commands: { readonly type: 'locked' | 'following' | 'yielding'; readonly passing: Writing }[] = []
-  /** The clients and the writes of the ordered ones. */
-  readonly sessions = new Set<SessionId>()
-  readonly writes = new Footprints()
+/** A command that waits because of a lock. */
+interface Aside {
+  readonly type: 'locked' | 'following' | 'yielding'
+  readonly passing: Writing
+  /** It is looked at again by then. */
+  readonly untilMs: number
 }
 
 export interface LeaderQueueDeps {
-  readonly clock: Pick<Clock, 'now' | 'soon'>
+  readonly clock: Pick<Clock, 'now' | 'wall' | 'soon'>
   /** Whether the replica is still in use, and leads. */
   leads(): boolean
   /** The longest wait aside (SEQ5). */
@@ -112,7 +109,11 @@ export class LeaderQueue {
   readonly replica: Replica
   private readonly deps: LeaderQueueDeps
   private state = appending
-  private aside = new Aside()
+  /** In the order of their arrival. */
+  private readonly aside: Aside[] = []
+  private reservations = new Reservations()
+  /** For each client: the time from the prepare to the decision of its latest transaction. */
+  private readonly lockMs = new Map<SessionId, number>()
   private latestSequencer: Sequencer
 
   constructor(replica: Replica, deps: LeaderQueueDeps) {
@@ -181,22 +182,21 @@ export class LeaderQueue {
   }
 
   private mayLeaveAside(): boolean {
-    const { commands } = this.aside
-    if (commands.length === 0) return false
-    const dueMs = this.deps.clock.now() - this.deps.asideMs()
-    const mayLeave = ({ type, passing }: Aside['commands'][number]): boolean =>
-      passing.sinceMs! <= dueMs || (type === 'locked' && !this.sequencer.meetsLock(passing.command.writes[0]!))
-    return !this.deps.leads() || commands.some(mayLeave)
+    if (this.aside.length === 0) return false
+    const nowMs = this.deps.clock.now()
+    const mayLeave = ({ type, passing, untilMs }: Aside): boolean =>
+      untilMs <= nowMs || (type === 'locked' && !this.sequencer.meetsLock(passing.command.writes[0]!))
+    return !this.deps.leads() || this.aside.some(mayLeave)
   }
 
   private clearAside(): Passing[] {
-    const { commands } = this.aside
-    this.aside = new Aside()
-    return commands.map(({ passing }) => passing)
+    this.reservations = new Reservations()
+    return this.aside.splice(0).map(({ passing }) => passing)
   }
 
-  private isLate({ sinceMs }: Passing): boolean {
-    return sinceMs !== undefined && sinceMs <= this.deps.clock.now() - this.deps.asideMs()
+  /** The end of its wait aside (SEQ5). */
+  private lateMs({ sinceMs = this.deps.clock.now() }: Passing): number {
+    return sinceMs + this.deps.asideMs()
   }
 
   /** @param numbers The stored numbers, if the command has additions. */
@@ -207,46 +207,69 @@ export class LeaderQueue {
     if (refusal === 'quota' && isWriting(passing) && passing.command.writes.length > 1)
       return this.split(passing, passing.command.writes.length >> 1)
     if (refusal !== undefined) return refusal
-    const { sequencer, aside } = this
+    const { sequencer, reservations } = this
     if (isOrdered(passing)) {
       const { session, command, after } = passing
       if (!sequencer.isNext(command, after))
-        return aside.sessions.has(session) ? this.setAside('following', passing) : 'pending'
+        return reservations.has(session) ? this.setAside('following', passing) : 'pending'
       const at = command.writes.findIndex(write => sequencer.meetsLock(write))
       if (at >= 0) return at > 0 ? this.split(passing, at) : this.setAside('locked', passing)
       if (sequencer.isInDoubt(command)) return this.stall(passing)
-    } else if (aside.sessions.size > 0 && isWriting(passing) && !this.isLate(passing)) {
-      const { writes } = passing.command
-      const yielding = writes.filter(write => mayYield(write) && aside.writes.conflictWith(write))
-      if (yielding.length > 0) return this.yield(passing, yielding)
-    }
+    } else if (!reservations.isEmpty && isWriting(passing) && this.yields(passing)) return undefined
     const result = propose(this.replica, passing, numbers)
     if (!result.ok) return result.reason
     sequencer.appended(passing.command, isOrdered(passing), result.index)
+    if (isWriting(passing)) this.measureLocks(passing.command)
     return undefined
+  }
+
+  /** A prepare has the time of day, which may jump. That only changes how long others yield. */
+  private measureLocks({ session, writes }: WritesCommand): void {
+    for (const { phase } of writes) {
+      const sinceMs = phase?.type === 'decide' ? this.replica.prepared.undecidedSinceMs(phase.id) : undefined
+      if (sinceMs === undefined) continue
+      if (this.lockMs.size > sessionsMax) this.lockMs.clear()
+      this.lockMs.set(session, this.deps.clock.wall() - sinceMs)
+    }
   }
 
   private stall(passing: Passing): undefined {
     this.state = { type: 'stalled', queue: [this.kept(passing)], untilMs: this.deps.clock.now() + stallMsMax }
   }
 
-  private setAside(type: 'locked' | 'following', passing: Ordered): Refusal {
-    if (this.isLate(passing)) return 'pending'
-    const { aside } = this
-    aside.commands.push({ type, passing: this.kept(passing) })
-    aside.sessions.add(passing.session)
-    for (const write of passing.command.writes) aside.writes.add(write)
+  private setAside(type: 'locked' | 'following', given: Ordered): Refusal {
+    const [nowMs, untilMs] = [this.deps.clock.now(), this.lateMs(given)]
+    if (untilMs <= nowMs) return 'pending'
+    const lockedMs = type === 'locked' ? (given.lockedMs ?? nowMs) : undefined
+    const passing = { ...this.kept(given), lockedMs }
+    this.aside.push({ type, passing, untilMs })
+    if (lockedMs === undefined) this.reservations.addFollowing(passing.session, passing.command.writes)
+    else this.reservations.addLocked(passing.session, passing.command.writes, lockedMs)
     return undefined
   }
 
   /**
-   * Sets these prepares aside. The command's other writes go on: one may be an awaited decision.
+   * Sets aside the command's prepares that have to yield, if it has any. Its other writes go on,
+   * because one of them may be an awaited decision.
    */
-  private yield(passing: Writing, prepares: readonly Write[]): undefined {
-    const others = passing.command.writes.filter(write => !prepares.includes(write))
+  private yields(passing: Writing): boolean {
+    const [nowMs, lateMs] = [this.deps.clock.now(), this.lateMs(passing)]
+    const lockMs = this.lockMs.get(passing.session) ?? 0
+    const [prepares, others]: [Write[], Write[]] = [[], []]
+    let untilMs = lateMs
+    for (const write of passing.command.writes) {
+      const ownMs = Math.min(lateMs, this.reservations.yieldsUntilMs(write, lockMs))
+      if (ownMs <= nowMs) others.push(write)
+      else {
+        prepares.push(write)
+        untilMs = Math.min(untilMs, ownMs)
+      }
+    }
+    if (prepares.length === 0) return false
     const waiting = others.length === 0 ? this.kept(passing) : this.partOf(passing, prepares)
-    this.aside.commands.push({ type: 'yielding', passing: waiting })
+    this.aside.push({ type: 'yielding', passing: waiting, untilMs })
     if (others.length > 0) this.takePart(this.partOf(passing, others))
+    return true
   }
 
   /** Splits the command in two at this position, and takes both halves in order. */
@@ -267,7 +290,7 @@ export class LeaderQueue {
   }
 
   private partOf(passing: Writing, writes: readonly Write[]): Writing {
-    const part = { ...passing, serial: writes[0]!.serial, command: { ...passing.command, writes } }
+    const part = { ...passing, serial: writes[0]!.serial, command: { ...passing.command, writes }, lockedMs: undefined }
     return copied(part, passing.sinceMs ?? this.deps.clock.now())
   }
 

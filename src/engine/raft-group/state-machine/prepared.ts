@@ -157,6 +157,12 @@ export class PreparedTransactions {
     return this.undecidedCount === 0 ? [] : [...this.byId.values()].filter(isUndecided)
   }
 
+  /** When this participant was prepared, as `Kept.sinceMs`. Undefined if it is not undecided. */
+  undecidedSinceMs(id: string): number | undefined {
+    const kept = this.byId.get(id)
+    return kept !== undefined && isUndecided(kept) ? kept.sinceMs : undefined
+  }
+
   /** Why a write is refused although its conditions hold; undefined if it is not. */
   refusal(write: Write): Outcome | undefined {
     const { phase } = write

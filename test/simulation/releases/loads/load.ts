@@ -24,6 +24,8 @@ export interface Load {
   readonly caller: 'leader' | 'follower' | 'learner' | 'everyone'
   /** Between any two peers. */
   readonly roundTripMs: number
+  /** Between the learner and the others, if that is longer. */
+  readonly learnerMs?: number
   readonly arrivals: Arrivals
 }
 
@@ -35,13 +37,13 @@ export interface Tally {
   readonly slowestMs: number
 }
 
-export function nameOf({ work, caller, roundTripMs, arrivals: { count, everyMs } }: Load): string {
+export function nameOf({ work, caller, roundTripMs, learnerMs, arrivals: { count, everyMs } }: Load): string {
   const pace = everyMs === 0 ? `a burst of ${count}` : `${count} at ${1000 / everyMs}/s`
-  return `${work}, ${pace}, ${caller}, ${roundTripMs} ms`
+  return `${work}, ${pace}, ${caller}, ${roundTripMs} ms${learnerMs ? `, the learner ${learnerMs} ms` : ''}`
 }
 
 /** Three voters and a learner, with the spaces that the works use. */
-async function roomOf({ simulate }: Simulation, seed: number, roundTripMs: number) {
+async function roomOf({ simulate }: Simulation, seed: number, { roundTripMs, learnerMs }: Load) {
   const cluster = simulate(seed)
   const voters = await cluster.peers(3)
   const learner = cluster.peer('learner')
@@ -53,20 +55,23 @@ async function roomOf({ simulate }: Simulation, seed: number, roundTripMs: numbe
     for (const space of [db, db.space('store'), db.space('bank')]) await cluster.run(space.put('open', true))
   // A message passes the lines of both its ends.
   for (const { name } of peers) cluster.shape(name, { roundTripMs: roundTripMs / 2 })
+  if (learnerMs !== undefined) cluster.shape(learner.name, { roundTripMs: learnerMs - roundTripMs / 2 })
   await cluster.advance(4000)
   return { cluster, dbs: peers.map(({ db }) => db) }
 }
 
 export async function runLoad(build: Simulation, load: Load, seed: number): Promise<Tally> {
-  const { cluster, dbs } = await roomOf(build, seed, load.roundTripMs)
-  const callers = load.caller === 'everyone' ? dbs : [dbs.find(db => db.cluster.status().role === load.caller)!]
+  const { cluster, dbs } = await roomOf(build, seed, load)
+  const withRole = (role: string) => dbs.find(db => db.cluster.status().role === role)!
+  const callers = load.caller === 'everyone' ? dbs : [withRole(load.caller)]
+  const others = { follower: withRole('follower'), learner: withRole('learner') }
   // Not the world's generator, whose draws differ between builds.
   const random = seededRandom(seed)
   const calls: Promise<number>[] = []
   const failures: string[] = []
   for (let n = 0; n < load.arrivals.count; n++) {
     const startMs = cluster.nowMs
-    const made = works[load.work](callers[n % callers.length]!, n, random.below)
+    const made = works[load.work](callers[n % callers.length]!, n, random.below, others)
     for (const [kind, call] of Object.entries(made)) {
       const ended = call.catch(({ code }: HarmonyError) => failures.push(`${kind} ${code}`))
       calls.push(ended.then(() => cluster.nowMs - startMs))

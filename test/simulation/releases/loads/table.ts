@@ -20,7 +20,8 @@ const steady: Arrivals = { count: 200, everyMs: 50 }
 /** A queue that grows slowly reaches the time limit of its calls only in a long run. */
 const lasting: Arrivals = { count: 1000, everyMs: 50 }
 
-const allWorks = Object.keys(works) as WorkName[]
+const besideOthers: WorkName = 'across spaces beside other peers'
+const allWorks = (Object.keys(works) as WorkName[]).filter(name => name !== besideOthers)
 
 const crossed = (
   names: readonly WorkName[],
@@ -41,6 +42,9 @@ const all: readonly Load[] = [
     [lasting],
     ['leader', 'follower'],
     [100],
+  ),
+  ...crossed([besideOthers], [steady], ['leader'], [2, 10]).flatMap(load =>
+    [100, 200, 400].map(learnerMs => ({ ...load, learnerMs })),
   ),
 ]
 

@@ -5,8 +5,14 @@ import type { Database, Transaction, TransactionOptions } from '../../../../src/
  * Returns its calls by their kinds.
  * @param n The number of the arrival.
  * @param pick Draws an integer below a limit.
+ * @param others For calls that other peers make meanwhile.
  */
-type Work = (db: Database, n: number, pick: (below: number) => number) => Record<string, Promise<unknown>>
+type Work = (
+  db: Database,
+  n: number,
+  pick: (below: number) => number,
+  others: Record<'follower' | 'learner', Database>,
+) => Record<string, Promise<unknown>>
 
 const items = 20
 
@@ -55,6 +61,15 @@ export const works = {
   'few counters across spaces, and writes': (db, n, pick) => ({
     ...(n % 8 === 0 && { order: order(db, n, pick(2)) }),
     add: db.space('store').add(['stock', pick(2)], 1),
+  }),
+  // The follower's writes of the caller's item wait behind the locks of the learner.
+  'across spaces beside other peers': (db, n, _, { follower, learner }) => ({
+    order: order(db, n, 0),
+    ...(n % 20 === 0 && { 'order of the learner': order(learner, -1 - n, 1) }),
+    ...(n % 4 === 0 && {
+      first: follower.space('store').add(['stock', 1], 1),
+      second: follower.space('store').add(['stock', 0], 1),
+    }),
   }),
   'across spaces with reads, and puts': (db, n, pick) => {
     const [store, item] = [db.space('store'), pick(2 * items)]
