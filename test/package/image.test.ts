@@ -29,7 +29,7 @@ function build(name: string): string {
 
 it('builds an app without its secrets and rooms, whose command serves behind a balancer', async () => {
   add('rules.ts', 'export default { version: 1 }')
-  for (const path of ['.npmrc', 'host.key', '.harmonydb/rooms/register/pages', 'rooms/register/pages']) add(path)
+  for (const path of ['.npmrc', 'host.key', '.harmonydb/rooms/register/pages.pages', 'rooms/register/pages.pages']) add(path)
   cpSync(join(root, 'deploy'), join(app, 'deploy'), { recursive: true })
   const { filename } = pack(dirname(app))
   install(app, `../${filename}`, '--package-lock-only')
@@ -40,7 +40,7 @@ it('builds an app without its secrets and rooms, whose command serves behind a b
   const cwd = build('image')
   const files = ['deploy', filename, 'node_modules', 'package-lock.json', 'package.json', 'rules.ts']
   expect(readdirSync(cwd).sort()).toEqual(files)
-  add('data/register/pages')
+  add('data/register/pages.pages')
   expect(() => build('with-rooms')).toThrow('is a database')
 
   const command = join(cwd, 'node_modules/.bin/harmonydb')
