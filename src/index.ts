@@ -87,6 +87,7 @@ export { LocalCore, openLocalCore } from './kv/peer/local-core.ts'
 export type { LocalCoreOptions } from './kv/peer/options.ts'
 export { type NamedRecoveryPlan, recoveryPlanOf } from './kv/peer/recovery-plan.ts'
 export { hasReplica } from './kv/peer/replica-guard.ts'
+export { hasUnfinishedImport } from './kv/peer/unfinished-imports.ts'
 export { coreJoin, isDirectOnly } from './kv/ports/join-options.ts'
 export {
   type CoreMethod,

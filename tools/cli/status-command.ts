@@ -7,6 +7,7 @@ import { askHost } from './host-target.ts'
 import type { Output } from './output.ts'
 import { reasonOf, shownServers } from './readiness.ts'
 import { isOfHost } from './target.ts'
+import { restoreWarningOf } from './unfinished-restore.ts'
 
 const startMsMax = 2_000
 const reasonMsMax = 1_000
@@ -40,10 +41,13 @@ export async function status(options: CommonOptions, output: Output): Promise<vo
     // Without a quorum, the reason begins with the code that calls get.
     const code = servers?.unready?.type === 'disk-full' ? 'QUOTA' : 'NO_QUORUM'
     const reason = cluster.health !== 'no-quorum' ? unready : unready ? `${code}: ${unready}` : await refusalOf(db)
+    const warning = await restoreWarningOf(core)
     if (options.json) {
       const own = servers?.declared ? { declared: servers.declared, ready: unready === undefined, reason: unready } : {}
       const shown = servers && { ...own, vacant: servers.vacant }
-      await output.line(JSON.stringify({ dir, through, cluster, reason, members, status: numbers, servers: shown }))
+      await output.line(
+        JSON.stringify({ dir, through, cluster, reason, warning, members, status: numbers, servers: shown }),
+      )
       return
     }
     const { storage, cache, log, prepared, spaces } = numbers
@@ -58,6 +62,7 @@ export async function status(options: CommonOptions, output: Output): Promise<vo
       ...(cluster.witness === undefined ? [] : [`witness    ${cluster.witness}: ${witnessMeanings[cluster.witness]}`]),
       `level      ${cluster.level}`,
       `health     ${cluster.health}, leader ${cluster.leader ?? 'none'}, term ${cluster.term}`,
+      ...(warning === undefined ? [] : [`warning    ${warning}`]),
       ...(cluster.merge === undefined ? [] : [`merge      ${cluster.merge}: ${mergeMeaning}`]),
       ...(cluster.signalingDown ? [`signaling  down: ${outageMeaning}`] : []),
       ...(cluster.roomConflict ? [`conflict   ${conflictMeaning}`] : []),

@@ -1,0 +1,63 @@
+/** `serve` and `status` warn of a restore that was cut off, until it is finished. */
+import { readFileSync, writeFileSync } from 'node:fs'
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
+import { open } from '../../../platform/node/entry.ts'
+import { secret } from '../../support/room-secret.ts'
+import { bundle, eventOf, run, runHere, startServe, temporaryFolder, type Watched } from '../cli-kit.ts'
+
+const folder = temporaryFolder()
+afterAll(() => folder.remove())
+const whole = folder.in('shop.backup')
+
+beforeAll(async () => {
+  await using db = await open({ name: 'shop', storage: { dir: folder.in('shop') } })
+  for (let at = 0; at < 4; at++)
+    await db.batch(Array.from({ length: 1000 }, (_, n) => ({ type: 'put', key: [at, n], value: 'x'.repeat(1000) })))
+  await db.put('sold', 4000)
+  writeFileSync(whole, Buffer.from(await new Response(db.export()).arrayBuffer()))
+})
+
+/** A file would be checked before anything is written, so the part comes from standard input. */
+async function restorePart(name: string, ...args: string[]): Promise<void> {
+  const bytes = readFileSync(whole)
+  const stdin = bytes.subarray(0, bytes.length * 0.7)
+  const { status } = await run((await bundle()).cli, ['restore', '-', '--dir', folder.in(name), ...args], { stdin })
+  expect(status).not.toBe(0)
+}
+
+const inDir = (name: string, ...args: string[]) => runHere([...args, '--dir', folder.in(name)])
+const warningIn = async (name: string): Promise<unknown> =>
+  JSON.parse((await inDir(name, 'status', '--json')).out).warning
+
+test.each([[[]], [['--space', 'hall']]])(
+  'status warns until the restore with %j is finished',
+  async (space: string[]) => {
+    const name = `alone-${space.length}`
+    await restorePart(name, ...space)
+    expect((await inDir(name, 'status')).out).toMatch(/^warning +a restore is unfinished.*"harmonydb restore" again/m)
+    expect((await inDir(name, 'restore', whole, ...space)).status).toBe(0)
+    expect(await warningIn(name)).toBeUndefined()
+  },
+)
+
+test('each server of the room warns once, and the restore resumes through one of them', async () => {
+  const { cli } = await bundle()
+  async function serve(name: string, ...args: string[]) {
+    const flags = ['--dir', folder.in(name), '--room', 'shop', ...args]
+    const server = await startServe(cli, flags, { env: { HARMONYDB_SECRET: secret } })
+    onTestFinished(async () => void (await server.stop()))
+    await server.line(line => eventOf(line, 'joined'), 'the join', 60_000)
+    await server.line(line => eventOf(line, 'restore'), 'the warning')
+    return server
+  }
+  await restorePart('first')
+  const first = await serve('first')
+  const second = await serve('second', '--signaling', first.signal, '--no-bootstrap')
+  expect(await warningIn('second')).toContain('a restore is unfinished')
+
+  expect((await inDir('first', 'restore', whole)).status).toBe(0)
+  expect((await inDir('second', 'get', 'sold')).out.trim()).toBe('4000')
+  expect([await warningIn('first'), await warningIn('second')]).toEqual([undefined, undefined])
+  const warningsOf = ({ lines }: Watched) => lines.filter(line => eventOf(line, 'restore')).length
+  expect([first, second].map(warningsOf)).toEqual([1, 1])
+})
