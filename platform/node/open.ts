@@ -106,7 +106,7 @@ export function open<const C extends CollectionDefinitions = NoNames, M = NoName
 /** Opens a room on your server, with the types of its rules: `openDatabase<typeof rules>(…)`. */
 export function open<R extends TypeOfRules = never>(...given: OpenedWith<R>): Promise<DatabaseOf<R>>
 export async function open(given: unknown, second?: unknown): Promise<unknown> {
-  warnOfSecondArgument(second, warn)
+  warnOfSecondArgument(given, second, warn)
   const options = openOptions(given as OpenOptions)
   const use = new DirectoryUse(isGuest(options.cluster) ? guestDirectoryOf(options) : directoryOf(options))
   try {

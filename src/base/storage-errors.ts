@@ -18,6 +18,9 @@ export function damagedStorage(problem: string): HarmonyError {
   return new HarmonyError('CORRUPT', `${problem}. ${remedy}`)
 }
 
+/** A log file in a message. The main one is called `log`. */
+export const shownLog = (name: string): string => (name === 'log' ? 'the log' : `the log "${name}"`)
+
 const kindNames = { log: 'a log file', pages: 'a page file' } as const
 
 /** `found` is the kind that the file has; the caller asked for the other one. */

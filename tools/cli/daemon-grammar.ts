@@ -18,9 +18,10 @@ export const trustProxy = [
   (list: string, before: string[] = []): string[] => [...before, ...list.split(',').map(one => one.trim())],
 ] as const
 
-export const withMetrics = (command: Command): Command =>
+/** @param also What else to know about `--metrics-port` in this command. */
+export const withMetrics = (command: Command, also = ''): Command =>
   command
-    .option('--metrics-port <number>', 'serve /metrics on this port, apart from the public one', port)
+    .option('--metrics-port <number>', `serve /metrics on a port of its own${also}`, port)
     .option('--metrics-host <address>', 'address of that port', '127.0.0.1')
     .option(
       '--metrics-token-file <file>',

@@ -9,6 +9,11 @@ import type { Tell } from './events.ts'
 /** A start passes through several states within this time. */
 const tellEveryMs = 1_000
 
+/**
+ * A server with a full disk closes its connections, so from here it looks like one that is down.
+ */
+const ofMissing = 'A missing server may be down, cut off, or paused by a full disk: see what its log or its /ready says'
+
 /** Undefined if the server is ready, or has declared no number. */
 export function reasonOf(servers: Servers | undefined): string | undefined {
   if (servers?.unready === undefined) return undefined
@@ -39,10 +44,10 @@ export function reasonOf(servers: Servers | undefined): string | undefined {
       const recover = unready.isLasting
         ? '. If they are gone for good, stop the server with the newest data, run "harmonydb recover" on its directory, and start the others empty'
         : ''
-      return `there is no majority: this server cannot reach ${named(unready.missing)}${unfilled}. Start the missing servers, or check the network${recover}`
+      return `there is no majority: this server cannot reach ${named(unready.missing)}${unfilled}. ${ofMissing}${recover}`
     }
     case 'few-voters':
-      return `this server reaches too few voters: it cannot reach ${named(unready.missing)}. Start the missing servers, or check the network`
+      return `this server reaches too few voters: it cannot reach ${named(unready.missing)}. ${ofMissing}`
     case 'spare':
       return `this server has no vote, and cannot reach ${named(unready.missing)}. It soon takes over the vote of a server that is down; otherwise check the network`
     case 'catching-up':

@@ -83,7 +83,7 @@ export async function openInPage<C extends CollectionDefinitions, M>(
   onDeletable: () => void,
 ): Promise<Database<C, M>> {
   assertNoServer()
-  warnOfSecondArgument(second, warn)
+  warnOfSecondArgument(nameOrOptions, second, warn)
   const options = openOptions(nameOrOptions) as OpenOptions
   assertWorker(options.worker)
   const storage = assertStorage(options.storage)

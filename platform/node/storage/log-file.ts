@@ -25,7 +25,7 @@
  */
 import { assert } from '../../../src/base/assert.ts'
 import { type HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
-import { readOutsideLog } from '../../../src/base/storage-errors.ts'
+import { readOutsideLog, shownLog } from '../../../src/base/storage-errors.ts'
 import { SyncQueue } from '../../../src/base/sync-queue.ts'
 import type { Completion, Done, LogFile } from '../../../src/platform.ts'
 import { storageError } from './files.ts'
@@ -75,7 +75,7 @@ export function openLogFile(place: LogPlace, numbers: readonly number[], onClose
     }
   } catch (error) {
     for (const { file } of segments) files.close(file)
-    throw isHarmonyError(error) ? error : storageError(error, `opening the log ${name} in ${directory}`)
+    throw isHarmonyError(error) ? error : storageError(error, `opening ${shownLog(name)} in ${directory}`)
   }
   return new NodeLogFile(place, segments, segmentEnd(segments.at(-1)!), onClosed)
 }
@@ -168,7 +168,7 @@ class NodeLogFile implements LogFile {
         if (read < partLength) throw damaged(segment.path, 'it became shorter while it was open')
       })
     } catch (cause) {
-      const error = isHarmonyError(cause) ? cause : storageError(cause, `reading the log ${this.place.name}`)
+      const error = isHarmonyError(cause) ? cause : storageError(cause, `reading ${shownLog(this.place.name)}`)
       return done({ ok: false, error })
     }
     done({ ok: true, value: bytes })
@@ -373,7 +373,7 @@ class NodeLogFile implements LogFile {
       }
       return undefined
     } catch (error) {
-      return storageError(error, `removing segments of the log ${this.place.name}`)
+      return storageError(error, `removing segments of ${shownLog(this.place.name)}`)
     }
   }
 
@@ -381,7 +381,7 @@ class NodeLogFile implements LogFile {
     try {
       run()
     } catch (error) {
-      this.syncs.fail(storageError(error, `${doing} the log ${this.place.name}`))
+      this.syncs.fail(storageError(error, `${doing} ${shownLog(this.place.name)}`))
     }
   }
 }

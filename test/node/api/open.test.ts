@@ -64,6 +64,16 @@ test('options in a second argument are warned of, but not the index that map pas
   expect(warn.mock.calls).toEqual([[expect.stringContaining('ignores its second argument')]])
 })
 
+test('the warning says if a key in the second argument leaves the data unencrypted', async () => {
+  const warn = vi.spyOn(console, 'warn').mockImplementation(() => {})
+  onTestFinished(() => warn.mockRestore())
+  const encryptionKey = await crypto.subtle.importKey('raw', new Uint8Array(32).fill(7), 'HKDF', false, ['deriveBits'])
+  const inMemory: OpenOptions = { name: 'test', storage: 'memory' }
+  for (const first of [inMemory, { ...inMemory, encryptionKey }])
+    opened.push(await Reflect.apply(open, undefined, [first, { encryptionKey }]))
+  expect(warn.mock.calls.map(([text]) => text.includes('the data are not encrypted'))).toEqual([true, false])
+})
+
 test('the status repeats the option durability', async () => {
   const db = await openIn('db', { durability: 'relaxed' })
   expect(db.status().storage.durability).toBe('relaxed')

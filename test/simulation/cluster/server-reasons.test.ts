@@ -102,6 +102,19 @@ it('the last server advises a recovery only after a while, and then keeps its da
   expect(told.join()).not.toContain('discard')
 })
 
+it('the third server does not advise starting two that run with full disks', async () => {
+  const { cluster, a, b, c, says, ready, three } = site()
+  await three()
+  for (const one of [b, c]) one.diskFull = true
+  a.db.put('seat', 'bob').catch(() => {})
+  for (const one of [b, c]) await says(one, 'the disk of this server is full')
+  await says(a, 'paused by a full disk')
+  await cluster.advance(20_000)
+  expect(reasonAt(a)).not.toMatch(/Start the/)
+  for (const one of [b, c]) one.diskFull = false
+  await ready(a, b, c)
+})
+
 it('servers that all have data are told that two must start empty', async () => {
   const { cluster, told, a, b, c, says } = site()
   const all = [a, b, c]

@@ -96,9 +96,13 @@ export function openOptions<C extends CollectionDefinitions, M>(
  * stored unencrypted. It is not refused, because a working program may pass options that it does
  * not need. The number that `names.map(openDatabase)` passes is no mistake.
  */
-export function warnOfSecondArgument(second: unknown, warn: (message: string) => void): void {
-  if (typeof second === 'object' && second !== null)
-    warn('openDatabase ignores its second argument; pass one object, as in openDatabase({ name, encryptionKey })')
+export function warnOfSecondArgument(first: unknown, second: unknown, warn: (message: string) => void): void {
+  if (typeof second !== 'object' || second === null) return
+  const hasKey = (given: unknown): boolean => (given as OpenOptions | undefined)?.encryptionKey !== undefined
+  const effect = hasKey(second) && !hasKey(first) ? ', so the data are not encrypted' : ''
+  warn(
+    `openDatabase ignores its second argument${effect}; pass one object, as in openDatabase({ name, encryptionKey })`,
+  )
 }
 
 interface GivenCode {

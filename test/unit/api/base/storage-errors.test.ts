@@ -4,6 +4,7 @@ import {
   damagedStorage,
   openWhenRemoved,
   readOutsideLog,
+  shownLog,
   wrongKind,
 } from '../../../../src/base/storage-errors.ts'
 
@@ -12,6 +13,10 @@ it('names the file, the requested kind and the actual one', () => {
   expect(wrongKind('log', 'pages').message).toBe('cannot open "log" as a log file: it is a page file')
   expect(alreadyOpen('log')).toMatchObject({ code: 'LOCKED', message: expect.stringContaining('"log"') })
   expect(openWhenRemoved('log')).toMatchObject({ code: 'LOCKED', message: expect.stringContaining('"log"') })
+})
+
+it('names a log, except the one that is called so', () => {
+  expect(['log', 'outbox'].map(shownLog)).toEqual(['the log', 'the log "outbox"'])
 })
 
 it('a read is within the log up to its last byte', () => {

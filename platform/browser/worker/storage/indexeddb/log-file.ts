@@ -18,7 +18,7 @@
  */
 import { assert } from '../../../../../src/base/assert.ts'
 import type { HarmonyError } from '../../../../../src/base/errors.ts'
-import { damagedStorage, readOutsideLog } from '../../../../../src/base/storage-errors.ts'
+import { damagedStorage, readOutsideLog, shownLog } from '../../../../../src/base/storage-errors.ts'
 import type { Completion, Done, LogFile } from '../../../../../src/platform.ts'
 import {
   type Connection,
@@ -279,5 +279,5 @@ function pieceOf(name: string, key: unknown, value: unknown): Piece {
 }
 
 function damaged(name: string, how: string): HarmonyError {
-  return damagedStorage(`the log ${name} in IndexedDB is damaged: ${how}`)
+  return damagedStorage(`${shownLog(name)} in IndexedDB is damaged: ${how}`)
 }

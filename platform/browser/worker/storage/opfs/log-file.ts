@@ -29,7 +29,7 @@ import { ByteReader, ByteWriter } from '../../../../../src/base/byte-codec.ts'
 import { equalBytes } from '../../../../../src/base/bytes.ts'
 import { crc32c } from '../../../../../src/base/checksum.ts'
 import { HarmonyError } from '../../../../../src/base/errors.ts'
-import { damagedStorage, readOutsideLog } from '../../../../../src/base/storage-errors.ts'
+import { damagedStorage, readOutsideLog, shownLog } from '../../../../../src/base/storage-errors.ts'
 import { SyncQueue } from '../../../../../src/base/sync-queue.ts'
 import type { Completion, Done, LogFile } from '../../../../../src/platform.ts'
 import { Changes } from './changes.ts'
@@ -115,7 +115,7 @@ export async function openOpfsLog(
     return new OpfsLogFile(directory, log, segments, spares, watch, onClosed)
   } catch (cause) {
     for (const { handle } of opened) handle.close()
-    throw opfsError(cause, `opening the log ${log}`)
+    throw opfsError(cause, `opening ${shownLog(log)}`)
   }
 }
 
@@ -147,7 +147,7 @@ class OpfsLogFile implements LogFile {
   ) {
     this.directory = directory
     this.name = name
-    this.changes = new Changes(`the log ${name}`)
+    this.changes = new Changes(shownLog(name))
     this.segments = segments
     this.spares = spares
     this.watch = watch
@@ -215,7 +215,7 @@ class OpfsLogFile implements LogFile {
         if (read < to - from) throw damaged(name, 'it became shorter while it was open')
       }
     } catch (cause) {
-      return done({ ok: false, error: opfsError(cause, `reading the log ${this.name}`) })
+      return done({ ok: false, error: opfsError(cause, `reading ${shownLog(this.name)}`) })
     }
     done({ ok: true, value: bytes })
   }
@@ -309,7 +309,7 @@ class OpfsLogFile implements LogFile {
       }
       return undefined
     } catch (cause) {
-      return opfsError(cause, `removing files of the log ${this.name}`)
+      return opfsError(cause, `removing files of ${shownLog(this.name)}`)
     }
   }
 
