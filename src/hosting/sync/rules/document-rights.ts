@@ -11,7 +11,6 @@ import {
   type StoredCollection,
   type StoredIndex,
 } from '../../../app/collections/format/catalog.ts'
-import { isRewritten } from '../../../app/collections/format/index-state.ts'
 import {
   behindAll,
   catalogKey,
@@ -165,11 +164,11 @@ export class DocumentRights {
 
   /**
    * The index of a range that is not refused, if its entries need a check of their documents: it is
-   * an alike one, or has entries from before a migration (U24).
+   * an alike one, or has entries from before a migration, as a document that fails it keeps (U24).
    */
   alikeOwnerOf({ from, to }: ByteRange): RowOwner | undefined {
     const owner = from !== undefined && isRow(from) ? this.documents.ownerOf(from) : undefined
-    if (owner?.index && !isRewritten(owner.collection) && !this.opensAll(owner.definition.name)) return owner
+    if (owner?.index && owner.collection.isMigrating && !this.opensAll(owner.definition.name)) return owner
     const isAlike = owner && this.indexesOf(owner).alike.some(({ index }) => index === owner.index)
     return isAlike && !this.opensEntries(owner, from!, to) ? owner : undefined
   }
@@ -179,10 +178,21 @@ export class DocumentRights {
     return this.scopes.get(collection) === 'all'
   }
 
-  /** U24: call it before `visible`, `visibleIn` and `followedIn`. May return the same object. */
-  migrated(entries: PackedEntries): PackedEntries | Promise<PackedEntries> {
+  /**
+   * U24: call it before `visible`, `visibleIn` and `followedIn`. May return the same object.
+   * @param allowed All rights that must allow a document. They judge a failed one here, while it
+   *   still has the fields that a step drops.
+   */
+  migrated(
+    entries: PackedEntries,
+    allowed: readonly DocumentRights[] = [this],
+  ): PackedEntries | Promise<PackedEntries> {
     if (this.documents.definitions.every(({ version }) => version === 1)) return entries
-    return this.documents.migrated.in(entries, entry => this.dueIn(entry.key(), entry))
+    return this.documents.migrated.in(
+      entries,
+      entry => allowed.map(rights => rights.dueIn(entry.key(), entry)).find(Boolean),
+      (key, row) => allowed.every(rights => rights.mayRead(key, row)),
+    )
   }
 
   /** The definition of a document that this guest must not get as it is stored. */
@@ -265,6 +275,7 @@ export class DocumentRights {
     if (owner === undefined || scopes === undefined) return false
     if (scopes === 'all') return true
     if (owner.index !== undefined) return this.opensEntries(owner, key)
+    if (stored.valueFrom === stored.valueTo) return false
     const fields = storedFields(stored, owner.definition.name)
     const { named, declared } = this.indexesOf(owner)
     // An outdated document may lack the columns of a new index, and would match a scope of `null`.
@@ -276,7 +287,7 @@ export class DocumentRights {
   async mayReadMigrated(key: Uint8Array, stored: StoredBytes): Promise<boolean> {
     const definition = this.outdatedOwnerOf(key, stored)?.definition
     if (definition === undefined || this.opensAll(definition.name)) return this.mayRead(key, stored)
-    return this.mayRead(key, await this.documents.migrated.of(stored, definition))
+    return this.mayRead(key, await this.documents.migrated.of(stored, definition, row => this.mayRead(key, row)))
   }
 
   /** False also for rows that are no sums. */

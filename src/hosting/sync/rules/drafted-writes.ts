@@ -5,7 +5,13 @@
 
 import { draftedEdit, needsBase } from '../../../app/collections/drafted/edit.ts'
 import type { Fields } from '../../../app/collections/format/layout.ts'
-import { encodeDocument, schemaVersionOf, wholeOf } from '../../../app/collections/format/stored-document.ts'
+import {
+  encodeDocument,
+  type StoredBytes,
+  schemaVersionOf,
+  storedFields,
+  wholeOf,
+} from '../../../app/collections/format/stored-document.ts'
 import { withoutFieldAt } from '../../../app/collections/format/values.ts'
 import { stepsStartAt } from '../../../app/collections/migrations/steps.ts'
 import { missingIn } from '../../../app/collections/revision/unknown-fields.ts'
@@ -23,13 +29,14 @@ import { decodeDraft } from '../../../kv/database/draft-format/decode.ts'
 import type { DecodedDraft, DraftedWrite, WriteDraft } from '../../../kv/database/draft-format/types.ts'
 import type { CoreTransaction } from '../../../kv/database/transaction/transaction.ts'
 import { isIdempotent } from '../../../kv/encoding/operator.ts'
-import { invalid, readDefaults } from '../../../kv/options/options.ts'
+import { invalid, readDefaults, shown } from '../../../kv/options/options.ts'
 import type { CoreOp } from '../../../kv/ports/ports.ts'
 import { onlyOf } from '../../../kv/rows/own-row.ts'
 import { ForGuest } from '../protocol/errors.ts'
 import type { CallRequest, WriteRequest } from '../protocol/requests.ts'
 import { restoring } from './document-rights.ts'
 import type { HostDocuments } from './host-documents.ts'
+import { mayLoseValues } from './migrated-rows.ts'
 import type { ReadRights } from './read-rights.ts'
 
 export interface Drafted {
@@ -132,7 +139,7 @@ export async function runDraft(
   // Another host of the room was updated first. This schema would misjudge what it has migrated.
   if (stored !== undefined && schemaVersionOf(stored) > definition.version) throw olderThan('the room')
   const current =
-    stored && draft.kind !== 'delete' ? await formerOf(stored, definition, draft.kind === 'put') : undefined
+    stored && draft.kind !== 'delete' ? await currentOf(stored, definition, draft.kind === 'put') : undefined
   const decided = await (async () => edit.decide(current, stored))().catch(error => {
     // The guest sends the draft again when it knows the outcomes that its base depends on.
     throw isHarmonyError(error, 'VERSION_MISMATCH') ? new ForGuest(error) : error
@@ -144,6 +151,23 @@ export async function runDraft(
       ? stored && { type: 'delete', key }
       : { type: 'put', key, value: encodeDocument(document, definition) }
   return { op, check: { key, at: found?.timestamp() ?? timestamp(0) }, current, document, change: edit.change }
+}
+
+/** U24: the error of a migration may quote a field that a step drops. */
+async function currentOf(
+  stored: StoredBytes,
+  definition: Definition,
+  isReplaced: boolean,
+): Promise<Fields | undefined> {
+  try {
+    return await formerOf(stored, definition, isReplaced)
+  } catch (error) {
+    if (!isHarmonyError(error, 'VALIDATION') || !mayLoseValues(stored, definition)) throw error
+    const { name, key } = definition
+    throw invalid(
+      `the document of "${name}" with the id ${shown(storedFields(stored, name)[key])} cannot be migrated from version ${schemaVersionOf(stored)}; the host has reported the cause to its operator`,
+    )
+  }
 }
 
 const crossesMigrateAndSteps = (definition: Definition, { version }: WriteDraft): boolean =>

@@ -2,7 +2,7 @@
  * U24  A guest's rights follow the migrated fields of a document, also before it is rewritten. The
  *      guest gets that form, so no value that a step has removed leaves the host.
  *
- * A document that cannot be migrated counts as it is stored, as it does in every query.
+ * `failed-rows.ts` says what holds for a document that cannot be migrated.
  */
 import {
   encodeDocument,
@@ -17,20 +17,26 @@ import type { Definition } from '../../../app/collections/schema/definitions.ts'
 import { MigrationMemories } from '../../../app/collections/schema/migration-memory.ts'
 import { filled } from '../../../kv/encoding/blobs.ts'
 import { EntryPacker, EntryReader, type PackedEntries } from '../../../kv/ports/entries.ts'
+import { failedRow, type MayRead } from './failed-rows.ts'
+
+/**
+ * Stands for a failed document that is closed to the guest. `DocumentRights.mayRead` refuses it.
+ */
+const closed = wholeOf(new Uint8Array(0))
 
 export class MigratedRows {
   /** So a generated value stays the same from one read to the next. */
   private memories = new MigrationMemories()
 
-  /** The row that a rewrite of this outdated document would store. */
-  async of(stored: StoredBytes, definition: Definition): Promise<StoredBytes> {
+  /** The row that a rewrite of this outdated document would store, if there is one. */
+  async of(stored: StoredBytes, definition: Definition, mayRead: MayRead): Promise<StoredBytes> {
     try {
       const migrated = this.memories.of('', definition.name)
       const bytes = encodeDocument(await documentOf(stored, { ...definition, migrated }), definition)
       await filled(bytes)
       return wholeOf(bytes)
     } catch (error) {
-      if (isOfDocument(error)) return stored
+      if (isOfDocument(error)) return (await failedRow(stored, definition, mayRead)) ?? closed
       throw error
     }
   }
@@ -40,12 +46,18 @@ export class MigratedRows {
    * the guest bases its writes.
    * @param dueIn The definition of an entry that has to be migrated.
    */
-  async in(entries: PackedEntries, dueIn: (entry: EntryReader) => Definition | undefined): Promise<PackedEntries> {
+  async in(
+    entries: PackedEntries,
+    dueIn: (entry: EntryReader) => Definition | undefined,
+    mayRead: (key: Uint8Array, row: StoredBytes) => boolean,
+  ): Promise<PackedEntries> {
     const rows = new Map<number, StoredBytes>()
     for (let at = 0, entry = new EntryReader(entries); entry.next(); at++) {
       const { present, bytes, valueFrom, valueTo } = entry
       const definition = present && valueFrom < valueTo ? dueIn(entry) : undefined
-      if (definition !== undefined) rows.set(at, await this.of({ bytes, valueFrom, valueTo }, definition))
+      if (definition === undefined) continue
+      const key = entry.key()
+      rows.set(at, await this.of({ bytes, valueFrom, valueTo }, definition, row => mayRead(key, row)))
     }
     if (rows.size === 0) return entries
     const packer = new EntryPacker()

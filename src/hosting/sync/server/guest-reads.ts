@@ -278,11 +278,8 @@ export class GuestReads {
 
 const newest: CoreReadOptions = { consistency: 'linearizable', maxStalenessMs: 0, timeoutMs: readMs, isWhole: true }
 
-async function migratedFor(allowed: readonly DocumentRights[], stored: PackedEntries): Promise<PackedEntries> {
-  let entries = stored
-  for (const rights of allowed) entries = await rights.migrated(entries)
-  return entries
-}
+const migratedFor = async (allowed: readonly DocumentRights[], stored: PackedEntries): Promise<PackedEntries> =>
+  allowed[0]?.migrated(stored, allowed) ?? stored
 
 /** An answer to a first request that makes the guest plan again. */
 function noCatalog(): PackedEntries {
