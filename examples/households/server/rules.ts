@@ -6,6 +6,7 @@ import { collections } from '../src/schema.ts'
 export default defineRules({
   version: 1,
   strict: true,
+  strictActions: true,
   outdatedCalls: 'refuse',
   collections,
 

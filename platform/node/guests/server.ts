@@ -7,6 +7,7 @@ import type http from 'node:http'
 import type { Duplex } from 'node:stream'
 import type { RequestCounts } from '../../../src/base/request-counts.ts'
 import {
+  actionsOf,
   type Destination,
   GuestHost,
   type GuestHostOptions,
@@ -125,4 +126,4 @@ export async function collectionsOf(
   return layer
 }
 
-export { hasMembers, jobsOf, memberWarnings, newerRules, policyOf, rulesOf }
+export { actionsOf, hasMembers, jobsOf, memberWarnings, newerRules, policyOf, rulesOf }

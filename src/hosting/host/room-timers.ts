@@ -15,6 +15,7 @@ import { EntryReader } from '../../kv/ports/entries.ts'
 import { nextStops, rowsOf, scanTimers } from '../../kv/rows/timer-rows.ts'
 import { jobsOf } from '../sync/rules/policy.ts'
 import type { Rules } from '../sync/rules/rules.ts'
+import { actionsOf } from '../sync/rules/strict/actions.ts'
 import { timerShareOf } from '../sync/server/fair/tenants.ts'
 import { newerRules } from '../sync/server/guest-rows.ts'
 import type { OwnTurns } from '../sync/server/own-turns.ts'
@@ -40,7 +41,7 @@ const creatorShareOf = ({ row: { creator } }: AwakeRoom): number | undefined =>
 
 /** One for each host. */
 export function roomTimers(deps: TimersDeps, newAborter: () => Aborter): MakeService {
-  const { actions } = deps.rules
+  const actions = actionsOf(deps.rules)
   const jobs = jobsOf(deps.rules)
   const names = new Set(Object.keys({ ...jobs, ...actions }))
   const reported = new Set<string>()

@@ -173,6 +173,8 @@ export interface Rules {
   readonly jobs?: TimerCode<NoNames>['jobs']
   /** As `jobs`, but for the outside world: they run outside of a transaction, at least once. */
   readonly actions?: TimerCode<NoNames>['actions']
+  /** The `db` of an action refuses `undefined` conditions. Set it in each new app. */
+  readonly strictActions?: boolean
   /** By name, which begins the ids of their users. */
   readonly logins?: Readonly<Record<string, Login>>
   /**
@@ -231,6 +233,7 @@ const ruleNames: { readonly [Name in keyof Required<Rules>]: 1 } = {
   outdatedCalls: 1,
   jobs: 1,
   actions: 1,
+  strictActions: 1,
   logins: 1,
   authenticate: 1,
   create: 1,

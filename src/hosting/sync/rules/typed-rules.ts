@@ -326,6 +326,8 @@ export type DefineRules = <
     readonly visitors?: V
     /** `refuse` applies `keepMutators` to the `db.call` of old pages. Default: `run`. */
     readonly outdatedCalls?: 'run' | 'refuse'
+    /** The `db` of an action refuses `undefined` conditions. Set it in each new app. */
+    readonly strictActions?: boolean
     readonly collections?: C & Referring<C>
     readonly create?: (who: User<Strict, Claims, V>, room: string) => unknown
     readonly access?:

@@ -17,19 +17,28 @@ import { gapIn } from './conditions.ts'
 /** Only the operator sees it. */
 export class LookupError extends TypeError {}
 
-const advice =
+const adviceForRules =
   "check the value first, and refuse a user who lacks it: if (id === undefined) throw tx.abort('not allowed') in a call, return [] in read, or return false in other rules. Only for an optional filter, leave the condition out, as in { ...(id === undefined ? {} : { id }) }"
 
-class Run {
+export class Run {
+  private readonly advice: string
+  private readonly outer: Run | undefined
   private failure: LookupError | undefined
+
+  /** @param outer Fails with this run, as an action does with its transaction. */
+  constructor(advice = adviceForRules, outer?: Run) {
+    this.advice = advice
+    this.outer = outer
+  }
 
   /** Returns the error if the lookup must not be made. @param collection Undefined for a scan. */
   refusalOf(lookup: Lookup, collection?: string, key?: string): LookupError | undefined {
     const gap = gapIn(lookup, key)
     if (gap === undefined) return undefined
     const what = collection === undefined ? 'a scan' : `a lookup of "${collection}"`
-    const error = new LookupError(`${gap} in ${what}; ${advice}`)
+    const error = new LookupError(`${gap} in ${what}; ${this.advice}`)
     this.failure ??= error
+    if (this.outer !== undefined) this.outer.failure ??= error
     return error
   }
 
@@ -37,6 +46,16 @@ class Run {
   check(lookup: Lookup, collection?: string, key?: string): void {
     const error = this.refusalOf(lookup, collection, key)
     if (error !== undefined) throw error
+  }
+
+  /** Checks the lookups of a transaction, in all its spaces. */
+  guard(tx: Transaction): void {
+    const { defaults } = tx as unknown as CoreTransaction
+    defaults.onLookup = ({ name, key }, lookup) => {
+      const error = this.refusalOf(lookup, name, key)
+      return error && Promise.reject(error)
+    }
+    defaults.onScan = range => this.check({ query: range })
   }
 
   /** @throws The first LookupError, in the place of whatever the code has made of it. */
@@ -77,16 +96,10 @@ export function runCall({ rules }: RulesDeps, who: Who, { tx, code, timed }: Cal
 }
 
 /**
- * Runs a call, a job or `setUp`. The guard also sees the other spaces of the transaction. It stays
- * after the run, because code that is not awaited may still write before the commit.
+ * Runs a call, a job or `setUp`. The guard stays after the run, because code that is not awaited
+ * may still write before the commit.
  */
-export function runIn(tx: Transaction, code: () => unknown): Promise<unknown> {
-  const { defaults } = tx as unknown as CoreTransaction
-  const run = new Run()
-  defaults.onLookup = ({ name, key }, lookup) => {
-    const error = run.refusalOf(lookup, name, key)
-    return error && Promise.reject(error)
-  }
-  defaults.onScan = range => run.check({ query: range })
+export function runIn(tx: Transaction, code: () => unknown, run = new Run()): Promise<unknown> {
+  run.guard(tx)
   return run.outcomeOf(code)
 }

@@ -5,6 +5,7 @@ import { flag, invalid, isArray, shown } from '../../../../kv/options/options.ts
 /** The parts of `Rules` that are checked here. */
 interface Options {
   readonly strict?: boolean
+  readonly strictActions?: boolean
   readonly claims?: StandardSchemaV1
   readonly visitors?: boolean | readonly string[]
   readonly access?: unknown
@@ -16,8 +17,9 @@ type Declared = { readonly args?: unknown }
 
 /** @param rules Their write rules and calls are well-formed. @throws VALIDATION */
 export function assertStrictOptions(rules: Options): void {
-  const { strict, claims, visitors } = rules
+  const { strict, strictActions, claims, visitors } = rules
   if (strict !== undefined) flag(strict, 'strict')
+  if (strictActions !== undefined) flag(strictActions, 'strictActions')
   if (claims !== undefined && typeof claims?.['~standard']?.validate !== 'function')
     throw invalid('claims must be a schema with the Standard Schema interface, such as one of zod or valibot')
   const isList = isArray(visitors) && visitors.every(name => typeof name === 'string')
