@@ -413,6 +413,10 @@ export interface RendezvousEvents {
   onPipe?: ((from: PeerId, pipe: Pipe) => void) | undefined
   /** The connection to the room is up or down. The adapter retries with back-off until closed. */
   onState(state: 'open' | 'down', reason: string, server?: RendezvousServer): void
+  /**
+   * A sparing rendezvous has accepted or refused a message. What wraps a Rendezvous passes it on.
+   */
+  onReceipt?: ((isAccepted: boolean) => void) | undefined
 }
 
 /**

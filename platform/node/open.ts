@@ -324,6 +324,7 @@ export async function openNodeCore(options: NodeOpenOptions, opened?: Directory)
       ...(startReaders === undefined ? {} : { readThreads: startReaders }),
       ...(writeHelpers === undefined ? {} : { writeHelpers }),
       checkServer,
+      warn,
       loadTransport: () => transport.load(),
       rendezvous: join => {
         transport.configure(join)

@@ -39,6 +39,8 @@ const matches = (event: NostrEvent, filter: Filter): boolean =>
     return name === 'limit' || event.tags.some(([tag, value]) => `#${tag}` === name && has(value))
   })
 
+const matchesAny = (event: NostrEvent, filters: readonly Filter[]): boolean => filters.some(one => matches(event, one))
+
 export class Relay {
   readonly accepted: NostrEvent[] = []
   readonly invalid: string[] = []
@@ -47,10 +49,14 @@ export class Relay {
   /** It gives all earlier events to a new subscription, as relays do that keep them for a while. */
   keeps = false
   confirms = true
+  /** Like nostr-rs-relay, it confirms no subscription whose filters all have `limit: 0`. */
+  needsLimit = false
+  /** It accepts events without an `OK`. */
+  isTerse = false
   /** It answers a subscription that it has already with a notice only. */
   ignoresRepeats = false
   isTimely = (_createdAt: number): boolean => true
-  private readonly subscriptions = new Map<RelayClient, Map<string, Filter>>()
+  private readonly subscriptions = new Map<RelayClient, Map<string, readonly Filter[]>>()
 
   get subscribers(): number {
     return this.subscriptions.size
@@ -61,14 +67,14 @@ export class Relay {
   }
 
   receive(client: RelayClient, text: string): void {
-    const [type, subject, filter] = JSON.parse(text) as [string, never, Filter]
+    const [type, subject, ...filters] = JSON.parse(text) as [string, never, ...Filter[]]
     const answer = (...message: unknown[]): void => client.send(JSON.stringify(message))
     if (type === 'CLOSE') return void this.subscriptions.get(client)?.delete(subject)
     if (type === 'REQ') {
       if (this.ignoresRepeats && this.subscriptions.get(client)?.has(subject)) return answer('NOTICE', 'duplicate')
-      this.subscriptions.set(client, (this.subscriptions.get(client) ?? new Map()).set(subject, filter))
-      if (this.keeps) for (const event of this.accepted) if (matches(event, filter)) answer('EVENT', subject, event)
-      if (this.confirms) answer('EOSE', subject)
+      this.subscriptions.set(client, (this.subscriptions.get(client) ?? new Map()).set(subject, filters))
+      if (this.keeps) for (const event of this.accepted) if (matchesAny(event, filters)) answer('EVENT', subject, event)
+      if (this.confirms && !(this.needsLimit && filters.every(({ limit }) => limit === 0))) answer('EOSE', subject)
       return
     }
     const event: NostrEvent = subject
@@ -76,17 +82,23 @@ export class Relay {
     if (problem !== undefined) this.invalid.push(problem)
     if (!this.isTimely(event.created_at)) return answer('OK', event.id, false, 'invalid: no')
     const refusal = problem === undefined ? this.refusal : `invalid: ${problem}`
-    answer('OK', event.id, refusal === undefined, refusal ?? '')
+    if (refusal !== undefined || !this.isTerse) answer('OK', event.id, refusal === undefined, refusal ?? '')
     if (refusal !== undefined) return
     this.accepted.push(event)
-    this.tell((name, wanted) => (matches(event, wanted) ? JSON.stringify(['EVENT', name, event]) : undefined))
+    this.tell((name, wanted) => (matchesAny(event, wanted) ? JSON.stringify(['EVENT', name, event]) : undefined))
+  }
+
+  /** The earlier events that the present subscriptions ask for, if `limit: 0` is obeyed. */
+  get requested(): readonly NostrEvent[] {
+    const filters = [...this.subscriptions.values()].flatMap(byName => [...byName.values()].flat())
+    return this.accepted.filter(event => filters.some(one => one.limit !== 0 && matches(event, one)))
   }
 
   /** Sends a text for each subscription. */
-  tell(textFor: (name: string, filter: Filter) => string | undefined): void {
-    for (const [client, filters] of this.subscriptions)
-      for (const [name, filter] of filters) {
-        const text = textFor(name, filter)
+  tell(textFor: (name: string, filters: readonly Filter[]) => string | undefined): void {
+    for (const [client, byName] of this.subscriptions)
+      for (const [name, filters] of byName) {
+        const text = textFor(name, filters)
         if (text !== undefined) client.send(text)
       }
   }

@@ -18,6 +18,7 @@ const deps: RelayDeps = {
 export function runRelaySession({ relay, self }: NostrRequest, core: RelayEvents, ended: AbortSignal): RelaySession {
   const session = new RelaySession(deps, relay, self, {
     onMessage: (from, signal) => core.signal({ from, signal }),
+    onReceipt: isAccepted => core.receipt({ isAccepted }),
     onState: (state, reason, server) => core.state({ state, reason, server }),
   })
   ended.addEventListener('abort', () => session.close())

@@ -59,6 +59,7 @@ export function announcedHere(rendezvous: Rendezvous): Rendezvous {
       const session = rendezvous.connect(room, self, {
         onMessage: (from, message) => events.onMessage(from, message),
         onPipe: events.onPipe,
+        onReceipt: events.onReceipt,
         onWitness: (url, offer) => void lock.held.then(() => events.onWitness?.(url, offer)),
         onState: (state, reason, server) => void lock.held.then(() => events.onState(state, reason, server)),
       })

@@ -54,9 +54,16 @@ export class RoomEvents {
     this.pubkey = hexEncode(schnorr.getPublicKey(this.signingKey))
   }
 
-  /** Asks for new events only. `since` would depend on the clocks of the senders. */
-  get filter(): object {
-    return { kinds: [kind], '#t': [this.topic], limit: 0 }
+  /**
+   * The first filter asks for new events only. `since` would depend on the clocks of the senders.
+   * But nostr-rs-relay confirms only a subscription that asks for stored events (NOSTR4). So the
+   * second filter does that, under a topic that no event has.
+   */
+  get filters(): readonly object[] {
+    return [
+      { kinds: [kind], '#t': [this.topic], limit: 0 },
+      { kinds: [kind], '#t': [this.pubkey], limit: 1 },
+    ]
   }
 
   seal({ from, signals }: Opened, wallMs: number): { readonly id: string; readonly [field: string]: unknown } {

@@ -4,8 +4,9 @@
  *   waiting → connecting → subscribing → open ⇄ testing
  *   Every state but `closed` goes to `waiting` when the socket fails, or the relay refuses.
  *
- * NOSTR1  The session is open once the relay has confirmed the subscription. Events from before
- *       that are old ones that the relay has kept, and are ignored.
+ * NOSTR1  The session is open once the relay has confirmed the subscription. No subscription asks
+ *       for stored signals. Some relays send them all the same, so the events of a subscription are
+ *       ignored until it is confirmed.
  * NOSTR2  A relay that refuses an event counts as down, so that the mesh turns to the others.
  * NOSTR3  Signals that follow each other closely share an event, because relays limit their rate.
  * NOSTR4  A silent peer must still hear newcomers. So it renews its subscription now and then, and
@@ -14,6 +15,8 @@
  * NOSTR5  Relays refuse events whose time is far from theirs, and do not tell their time. So an
  *       event that may have been refused for that is sent again with other times, before NOSTR2
  *       applies. The session keeps the offset that works.
+ * NOSTR6  A relay may allow subscriptions and refuse events. So silence shows an empty room only if
+ *       the relay has accepted this peer's event: by an `OK`, or by sending it back.
  */
 
 import { backoffMs } from '../../../src/base/backoff.ts'
@@ -37,7 +40,7 @@ const batchBytesMax = 32 * 1024
 export const relayMessageBytesMax = 128 * 1024
 const batchMs = 100
 const connectMsMax = 10_000
-/** Some relays confirm no subscription that asks for no stored events. */
+/** The oldest relays confirm no subscription. */
 const confirmationMsMax = 2_000
 const testEveryMs = 50_000
 const answerMsMax = 5_000
@@ -136,7 +139,7 @@ export class RelaySession implements RendezvousSession {
   }
 
   private subscribe(): void {
-    this.write(['REQ', nameOf(++this.subscriptions), this.room.filter])
+    this.write(['REQ', nameOf(++this.subscriptions), ...this.room.filters])
   }
 
   private confirmed(isTestable: boolean): void {
@@ -155,15 +158,20 @@ export class RelaySession implements RendezvousSession {
     if (type !== 'EVENT' && subject !== nameOf(this.subscriptions)) return
     if (type === 'EOSE') return this.confirmed(true)
     if (type === 'CLOSED') return this.fail(`the relay has ended the subscription: ${printable(third)}`)
+    // NOSTR1. A new event also arrives for the subscription before.
+    if (this.state.name === 'testing' && subject === nameOf(this.subscriptions)) return
     const opened = type === 'EVENT' ? this.room.open(third) : undefined
-    if (opened === undefined || opened.from === this.self) return
+    if (opened === undefined || !this.isOpen) return
+    if (opened.from === this.self) return this.events.onReceipt?.(true)
     for (const [to, signal] of opened.signals)
       if (this.isOpen && (to === '*' || to === this.self)) this.events.onMessage(opened.from, signal)
   }
 
   private answered(id: unknown, refusal: string | undefined): void {
     const { offset, unanswered } = this
-    if (refusal === undefined || refusal.startsWith('duplicate:')) {
+    const isAccepted = refusal === undefined || refusal.startsWith('duplicate:')
+    this.events.onReceipt?.(isAccepted)
+    if (isAccepted) {
       if (unanswered.delete(id)) offset.accepted = offset.tried
       return
     }

@@ -22,6 +22,7 @@ export interface RelayCalls {
 /** What the worker offers. */
 export interface RelayEvents {
   signal(message: { readonly from: string; readonly signal: unknown }): void
+  receipt(answer: { readonly isAccepted: boolean }): void
   state(change: {
     readonly state: 'open' | 'down'
     readonly reason: string

@@ -50,8 +50,12 @@ interface RendezvousState {
   readonly host: Rendezvous
   session: RendezvousSession | undefined
   open: boolean
-  /** The best outcome of its attempts so far. A refusal for a full room counts as opened. */
-  past: 'none' | 'failed' | 'opened'
+  /**
+   * The best outcome of its attempts so far. A refusal for a full room counts as opened. A sparing
+   * rendezvous that has opened is `unheard` until it accepts a signal, and again after it has
+   * refused one (NOSTR6).
+   */
+  past: 'none' | 'failed' | 'unheard' | 'opened'
   /** The server has refused this peer for a full room, and has not accepted it since. */
   isFull: boolean
   /** Announcements since it opened, or since the series was restarted. */
@@ -61,6 +65,7 @@ interface RendezvousState {
 }
 
 const isRemote = ({ host }: RendezvousState): boolean => host.isLocal !== true
+const wasOpen = ({ past }: RendezvousState): boolean => past === 'unheard' || past === 'opened'
 
 export class Announcer {
   private readonly options: AnnouncerOptions
@@ -85,7 +90,7 @@ export class Announcer {
    * Otherwise a peer on a slow connection would find no members, and found the room a second time.
    */
   get hasOpened(): boolean {
-    const opened = this.places.filter(({ past }) => past === 'opened')
+    const opened = this.places.filter(wasOpen)
     if (opened.length === 0 || opened.some(({ host }) => host.isLocal !== true)) return opened.length > 0
     const isLate = this.options.clock.now() - this.startedMs > openingMsMax
     return isLate || this.places.every(({ past }) => past !== 'none')
@@ -120,15 +125,19 @@ export class Announcer {
         budget,
       }
       this.places.push(place)
+      const firstOpened = host.isSparing ? 'unheard' : 'opened'
       place.session = host.connect(room, self, {
         onMessage: (from, message) => this.receive(way, place, from, message),
         onPipe: this.options.onPipe && ((from, pipe) => this.receivePipe(way, place, from, pipe)),
+        onReceipt: isAccepted => {
+          if (wasOpen(place)) place.past = isAccepted ? 'opened' : 'unheard'
+        },
         onState: (state, reason, server) => {
           if (this.closed) return
           const wasDown = this.isDown
           place.open = state === 'open'
           place.isFull = !place.open && (place.isFull || server?.isRoomFull === true)
-          if (place.past !== 'opened') place.past = place.open || place.isFull ? 'opened' : 'failed'
+          if (!wasOpen(place)) place.past = place.open || place.isFull ? firstOpened : 'failed'
           place.said = 0
           place.nextMs = place.open ? clock.now() : Number.POSITIVE_INFINITY
           // A rendezvous may report this from within `connect`, before the session is returned.

@@ -139,7 +139,8 @@ export interface MeshEvents {
 /**
  * Whether a peer that finds no member may conclude that its room is empty.
  * - `clear`: a server has accepted it, or it names none.
- * - `no-server`: none of its servers has answered, so it has heard only the tabs of its browser.
+ * - `no-server`: none of its servers has answered and taken its signals, so only the tabs of its
+ *   browser have heard it.
  * - `room-full`: a server has turned it away, so others are in the room.
  */
 export type Lookout = 'clear' | 'no-server' | 'room-full'

@@ -1,6 +1,7 @@
 /** Two browsers with the built package meet at a Nostr relay on the loopback interface. */
 import { expect, type Page, test } from '@playwright/test'
 import { startRelay } from '../../support/nostr-relay.ts'
+import { secret } from '../../support/room-secret.ts'
 import { serveProgram } from '../program-site.ts'
 
 const program = `
@@ -34,6 +35,28 @@ test('two browsers meet at a Nostr relay, also after a reload', async ({ browser
     await expect.poll(() => relay.subscribers).toBe(0)
   } finally {
     await Promise.all(contexts.map(context => context.close()))
+    site.stop()
+    stop()
+  }
+})
+
+test('REACH6 only the browser that creates a room at a refusing relay warns', async ({ browser }) => {
+  const { relay, url, stop } = await startRelay()
+  const site = await serveProgram(program)
+  const warnings: string[] = []
+  try {
+    for (const room of ['heard', 'unheard']) {
+      const page = await browser.newPage()
+      page.on('console', message => message.type() === 'warning' && warnings.push(message.text()))
+      await page.goto(site.url)
+      await expect(page).toHaveTitle('done')
+      await run(page, `cluster.join(${JSON.stringify({ room, secret, signaling: `nostr+${url}` })})`)
+      await run(page, 'close()')
+      await page.close()
+      relay.refusal = 'rate-limited: slow down'
+    }
+    expect(warnings.filter(text => text.includes('created the room'))).toEqual([expect.stringContaining('"unheard"')])
+  } finally {
     site.stop()
     stop()
   }

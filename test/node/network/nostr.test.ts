@@ -1,7 +1,8 @@
 /** Node peers that meet at Nostr relays on the loopback interface, and link by WebRTC. */
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { open } from '../../../platform/node/entry.ts'
 import { startRelay } from '../../support/nostr-relay.ts'
+import { secret } from '../../support/room-secret.ts'
 
 test('peers meet at the one relay of three that works, and go on without it', async () => {
   const relays = await Promise.all([startRelay(), startRelay(), startRelay()])
@@ -22,4 +23,20 @@ test('peers meet at the one relay of three that works, and go on without it', as
   working.stop()
   await second.put('note', 'from the second')
   expect(await first.get('note')).toBe('from the second')
+})
+
+test('REACH6 only the peer that creates a room at a refusing relay warns', async () => {
+  const { relay, url, stop } = await startRelay()
+  const warn = vi.spyOn(console, 'warn').mockImplementation(() => {})
+  onTestFinished(() => {
+    warn.mockRestore()
+    stop()
+  })
+  for (const room of ['heard', 'unheard']) {
+    await using db = await open({ name: room, storage: 'memory' })
+    await db.cluster.join({ room, secret, signaling: `nostr+${url}` })
+    await db.put('seat', 'sold')
+    relay.refusal = 'rate-limited: slow down'
+  }
+  expect(warn.mock.calls).toEqual([[expect.stringContaining('created the room "unheard"')]])
 })

@@ -9,6 +9,8 @@ import { Relay } from '../../support/nostr-relay.ts'
 import { secret } from '../../support/room-secret.ts'
 import { identityOf, Room } from './mesh-kit.ts'
 
+const otherSecret = 'hs1_anotheranotheranotheranother'
+
 class RelayedRoom extends Room {
   readonly relays = [new Relay(), new Relay()] as const
   /** The sockets that were opened before this time carry nothing. */
@@ -111,6 +113,38 @@ describe('a room at Nostr relays', () => {
     room.enter('c', [1])
     expect(room.links('abc', 3000)).toBe(true)
   })
+
+  it.each([
+    ['accepts events', {}, ['clear']],
+    ['passes them on without an OK', { isTerse: true }, ['clear']],
+    ['refuses them', { refusal: 'rate-limited: slow down' }, ['no-server']],
+    ['refuses each time that is tried', { isTimely: () => false }, ['no-server']],
+  ])('NOSTR6: the lookout of a lone peer whose relay %s', (_, habits, expected) => {
+    const room = new RelayedRoom(13)
+    Object.assign(room.relays[0], habits)
+    const { mesh } = room.enter('a', [0])
+    const lookouts = new Set()
+    room.world.run(200)
+    for (let step = 0; step < 60; step++) {
+      room.world.run(50)
+      lookouts.add(mesh.lookout?.())
+    }
+    expect([...lookouts]).toEqual(expected)
+  })
+
+  it("NOSTR6: a relay's latest answer counts, and one relay that accepts is enough", () => {
+    const room = new RelayedRoom(14)
+    const nodes = [
+      room.enter('a', [0]),
+      room.start('b', { rendezvous: [0, 1].map(at => room.rendezvous('b', at, otherSecret)) }),
+    ]
+    const lookouts = [undefined, 'blocked: no', undefined].map(refusal => {
+      room.relays[0].refusal = refusal
+      room.world.run(60_000)
+      return nodes.map(({ mesh }) => mesh.lookout?.()).join()
+    })
+    expect(lookouts).toEqual(['clear,clear', 'no-server,clear', 'clear,clear'])
+  })
 })
 
 describe('a session at a relay', () => {
@@ -137,7 +171,7 @@ describe('a session at a relay', () => {
 
   it('shows a relay neither peers nor signals, and meets nobody with another secret', () => {
     const room = new RelayedRoom(5)
-    const other = room.listen('c', 'hs1_anotheranotheranotheranother')
+    const other = room.listen('c', otherSecret)
     const [a, b] = pair(room)
     for (const { session } of [a, other]) session.send('*', 'candidate 192.0.2.1')
     room.world.run(1000)
@@ -182,6 +216,29 @@ describe('a session at a relay', () => {
     expect(late.heard).toEqual([])
   })
 
+  it('NOSTR1: asks for no stored signal, which a slow relay would deliver like a new one', () => {
+    const room = new RelayedRoom(15)
+    pair(room)[0].session.send('*', 'old')
+    room.world.run(1000)
+    expect([room.events, room.relays[0].requested]).toEqual([1, []])
+  })
+
+  it('NOSTR1: during a test, hears new events, and no stored one that it has never seen', () => {
+    const room = new RelayedRoom(16)
+    const a = room.listen('a')
+    room.world.run(1000)
+    a.session.send('*', 'old')
+    room.world.run(1000)
+    const b = room.listen('b')
+    room.world.run(1000)
+    Object.assign(room.relays[0], { keeps: true, confirms: false })
+    b.session.probe?.()
+    room.world.run(1000)
+    a.session.send('*', 'new')
+    room.world.run(1000)
+    expect(b.heard).toEqual(['new'])
+  })
+
   it('works with a relay that confirms no subscription', () => {
     const room = new RelayedRoom(8)
     room.relays[0].confirms = false
@@ -192,8 +249,9 @@ describe('a session at a relay', () => {
     expect([b.heard, room.sockets]).toEqual([['hello'], 2])
   })
 
-  it('NOSTR4: replaces a socket that has died without a word', () => {
+  it.each([false, true])('NOSTR4: replaces a socket that has died without a word (needsLimit: %s)', needsLimit => {
     const room = new RelayedRoom(9)
+    room.relays[0].needsLimit = needsLimit
     const [a, b] = pair(room)
     room.deadBeforeMs = room.world.nowMs
     room.world.run(60_000)

@@ -12,6 +12,7 @@ export const nostrBehind = (page: RtcCalls, relay: NostrRelay, bridge: OpenBridg
     const { port1: own, port2: port } = new MessageChannel()
     const { remote, close } = bridge<RelayEvents, RelayCalls>(own as RpcPort, {
       signal: ({ from, signal }) => events.onMessage(from, signal),
+      receipt: ({ isAccepted }) => events.onReceipt?.(isAccepted),
       state: ({ state, reason, server }) => events.onState(state, reason, server),
     })
     page.nostr(transfer({ relay, self, port }, [port]))

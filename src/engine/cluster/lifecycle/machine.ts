@@ -89,8 +89,8 @@
  *       data.
  * REACH6 If a signalling server turns a peer away because the room is full, the room exists, so the
  *       peer does not found it. A peer that founds a room although no signalling server has
- *       answered prints a warning. Neither holds for `bootstrap: true`, or for a peer that returns
- *       to its own room.
+ *       taken its signals prints a warning. Neither holds for `bootstrap: true`, or for a peer that
+ *       returns to its own room.
  */
 import { assert, unreachable } from '../../../base/assert.ts'
 import type { HarmonyError } from '../../../base/errors.ts'
@@ -950,7 +950,7 @@ function tryFounding(machine: Machine, phase: Looking, reachableSinceMs: number,
 function found(machine: Machine, visit: Visit): void {
   const { lookout, home } = machine.view
   const { room, options } = visit.desired
-  // No signalling server has answered, so the room may exist without this peer knowing (REACH6).
+  // No signalling server has taken its signals, so the room may exist unnoticed (REACH6).
   if (lookout === 'no-server' && !isAtHome(home, room))
     machine.effects.push({ type: 'warn', message: messages.foundedWithoutServer(options.room) })
   becomeMember(machine, visit)

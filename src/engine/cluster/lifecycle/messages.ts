@@ -163,7 +163,7 @@ export const roomFull = (room: string): HarmonyError =>
 
 /** Only a warning, because a real first start without signalling looks the same. */
 export const foundedWithoutServer = (room: string): string =>
-  `this peer has created the room "${room}" although none of its signalling servers could be reached. If the room exists on another device, there are now two databases. bootstrap: 'auto' is for the tabs of one browser: invite other devices with a link from cluster.share(), or pass bootstrap: true to create the room, and false to join it`
+  `this peer has created the room "${room}" although none of its signalling servers could be reached, or has accepted its messages. If the room exists on another device, there are now two databases. bootstrap: 'auto' is for the tabs of one browser: invite other devices with a link from cluster.share(), or pass bootstrap: true to create the room, and false to join it`
 
 export function noWayTo(members: readonly HeardPeer[], room: string): HarmonyError {
   const found = members.length === 1 ? '1 member, but no way to it' : `${members.length} members, but no way to them`
