@@ -3,6 +3,8 @@
  *
  * TIME4  An action runs outside of a transaction, so it can run twice. It gets the key of
  *       its row as `id`. When it has finished, the row is deleted only if it still has that key.
+ * TIME10  A try that finds both its claim and its lease gone has been taken over, and its signal
+ *       fires. Its result then counts for nothing, because the action may have stopped halfway.
  *
  * The claim keeps other peers from running the action, too. Its owner renews it. Others time it by
  * their own monotonic clocks, so wall clocks need not agree.
@@ -103,7 +105,8 @@ export class ActionTry {
     if (!(await changeTimer(core, timer.id, claimed, stops, [leaseOp(timer.id, this.lease)]))) return unclaimed
     const result = this.isStopped ? { isDone: false, cause: undefined } : await this.resultOf(action, args)
     // The action may still run, so its claim stays.
-    if (result === undefined) return 'postponed'
+    if (result === 'abandoned') return 'postponed'
+    if (result === 'taken over') return 'changed'
     if (result.isDone) {
       await this.record(row => (row.key === timer.key ? null : undefined), [receiptOf(timer, core.clock.wall())])
       return 'done'
@@ -127,14 +130,25 @@ export class ActionTry {
     return isRecorded ? failureOf(timer, timer.tries, cause) : 'changed'
   }
 
-  /** Undefined: it was abandoned. */
-  private async resultOf(action: AnyAction, args: unknown): Promise<Result | undefined> {
+  private async resultOf(action: AnyAction, args: unknown): Promise<Result | 'abandoned' | 'taken over'> {
     const { db, core, room = core.statusSnapshot().cluster.room } = this.deps
     const { clock } = core
     const context = { id: this.timer.key, signal: this.aborter.signal, tries: this.tries, db, room }
     const endMs = clock.now() + runMsMax
     let cancelBeat: Cancel = () => {}
-    const result = await new Promise<Result | undefined>(resolve => {
+    let stage = 'running' as 'running' | 'taken over' | 'ended'
+    const onRenewal = (isOwn: boolean): void => {
+      // A renewal that was under way at the end finds that this try has released the lease.
+      if (isOwn || stage !== 'running') return
+      stage = 'taken over'
+      this.aborter.abort(
+        new HarmonyError(
+          'ABORTED',
+          'another peer has taken this action over, or this peer has joined another database',
+        ),
+      )
+    }
+    const result = await new Promise<Result | 'abandoned'>(resolve => {
       const fail = (cause: unknown): void => resolve({ isDone: false, cause })
       const beat = (): void => {
         if (clock.now() >= endMs) {
@@ -144,10 +158,10 @@ export class ActionTry {
         }
         cancelBeat = clock.after(beatMs, beat)
         // The next beat tries again.
-        this.renew().catch(() => {})
+        if (stage === 'running') this.renew().then(onRenewal, () => {})
       }
       cancelBeat = clock.after(beatMs, beat)
-      this.giveUp = () => resolve(undefined)
+      this.giveUp = () => resolve('abandoned')
       const inTurn = async (): Promise<unknown> => {
         if (this.turns !== undefined) await this.turns.take()
         if (context.signal.aborted) throw context.signal.reason
@@ -156,16 +170,19 @@ export class ActionTry {
       inEmptyContext(inTurn).then(() => resolve({ isDone: true }), fail)
     })
     cancelBeat()
+    if (stage === 'taken over') return stage
+    stage = 'ended'
     return result
   }
 
-  private async renew(): Promise<void> {
+  /** @returns False if this try has been taken over. */
+  private async renew(): Promise<boolean> {
     const { core } = this.deps
     const { id } = this.timer
     const lease = { ...this.lease, beats: this.lease.beats + 1 }
     this.lease = lease
     const renewed = this.ifOwn(row => ({ ...row, claim: { ...row.claim!, beats: row.claim!.beats + 1 } }))
-    if (!(await changeTimer(core, id, renewed, [], [leaseOp(id, lease)]))) await changeLease(core, id, lease, lease)
+    return (await changeTimer(core, id, renewed, [], [leaseOp(id, lease)])) || changeLease(core, id, lease, lease)
   }
 
   /** Changes the row, and releases the lease. A try that still has the claim needs one commit. */

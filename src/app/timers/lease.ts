@@ -54,12 +54,16 @@ export const leasedToOther = (id: string, key: string, expired: Lease | undefine
   },
 })
 
-/** Does nothing if another try has taken the lease. @throws CONFLICT, and the errors of writes. */
-export async function changeLease(core: Data, id: string, own: Lease, next: Lease | null): Promise<void> {
+/**
+ * @returns False, without a write, if another try has taken the lease. That try may have ended.
+ * @throws CONFLICT, and the errors of writes.
+ */
+export async function changeLease(core: Data, id: string, own: Lease, next: Lease | null): Promise<boolean> {
   const key = leaseRow(id)
   const timeline = core.timeline?.()
   const { at, value } = nextRow(new EntryReader(await core.getMany([key], readDefaults)))
-  if (!isSameTry(own, asLease(value))) return
+  if (!isSameTry(own, asLease(value))) return false
   const write = { ops: [leaseOp(id, next)], checks: [{ key, at }], lineage: timeline }
   await core.write({ ...write, idempotencyKey: undefined, timeoutMs: timeoutMsDefault })
+  return true
 }

@@ -38,6 +38,32 @@ it('TIME4: an action of a sleeping room runs on one host, and on another only if
   expect(await cell.use(cell.running[0]!, 'hall', db => db.timers.list())).toEqual([])
 })
 
+it.each(['cut off', 'frozen'])('TIME10: the signal fires on a host that was %s and returns', async away => {
+  const tries: ActionContext[] = []
+  const sync = (_: unknown, context: ActionContext) =>
+    new Promise(resolve => void (tries.push(context) && context.signal.addEventListener('abort', resolve)))
+  const cell = new CellWorld(1, {
+    rules: { version: 1, actions: { sync } },
+    sleepAfterMs: 1000,
+    services: host => [roomTimers(host, () => new AbortController())],
+  })
+  const [a] = (await cell.start()).machines
+  await cell.cluster.run(a.host.rooms.create('hall'))
+  await cell.use(a, 'hall', db => db.transaction(tx => tx.schedule('sync')))
+  await cell.until('it runs', () => tries.length === 1)
+  const { self } = tries[0]!.db.cluster.status()
+  const acting = cell.running.find(({ host }) => [...host.awake()].some(({ db }) => db.cluster.status().self === self))!
+  const process = cell.cluster.world.process(acting.name)
+  if (away === 'frozen') process.freeze()
+  else cell.isolate(acting)
+  await cell.until('another host takes over', () => tries.length === 2)
+  if (away === 'frozen') process.thaw()
+  else cell.cuts.clear()
+  await cell.cluster.advance(30_000)
+  expect(tries.map(({ signal }) => signal.aborted)).toEqual([true, false])
+  expect(await cell.use(a, 'hall', db => db.timers.list())).toMatchObject([{ state: 'running', tries: 2 }])
+})
+
 it("FAIR1: the hosts of a cell together give one user's slow actions half of the places", async () => {
   const started: string[] = []
   const hook = (_: unknown, { room }: ActionContext) =>

@@ -125,6 +125,24 @@ describe('jobs', () => {
     expect(await get('far')).toBe(1)
   })
 
+  it.each([
+    ['a device that is behind schedules', -900_000, 'device', 'server', 1],
+    ['a device that is ahead runs', 900_000, 'server', 'device', 1],
+    ['the server does both', -900_000, 'server', 'server', undefined],
+    ['the server does both', 900_000, 'server', 'server', undefined],
+  ] as const)('TIME3: a hold of ten minutes, if %s (%i ms)', async (_, skewMs, scheduler, runner, released) => {
+    const roles = ['server', 'device']
+    const { cluster, peers, get } = await roomOf(2, at => (roles[at] === runner ? { jobs: { add } } : {}))
+    peers[1]!.time.jumpWall(skewMs)
+    await cluster.run(
+      peers[roles.indexOf(scheduler)]!.db.transaction(tx => tx.schedule('add', 'n', { afterMs: 600_000 })),
+    )
+    await cluster.advance(2000)
+    expect(await get('n')).toBe(released)
+    await cluster.advance(600_000)
+    expect(await get('n')).toBe(1)
+  })
+
   it('TIME5: what throws has ten tries with growing pauses, writes nothing, and can be retried', async () => {
     const times: number[] = []
     const flaky = async (tx: Transaction) => {
@@ -341,6 +359,85 @@ describe('actions', () => {
     if (end === 'dies') peers[0]!.crash()
     await cluster.advance(end === 'dies' ? 20_000 : 2500)
     expect([events, await list(peers[1])]).toEqual([['next'], []])
+  })
+
+  /** An action that runs until its signal fires. With `isNextQuick`, later tries end at once. */
+  function watched(isNextQuick = false) {
+    const signals: ActionContext['signal'][] = []
+    const sync = (_: never, { signal }: ActionContext) =>
+      (signals.push(signal) > 1 && isNextQuick) || new Promise(resolve => signal.addEventListener('abort', resolve))
+    const reasons = () => signals.map(({ reason }) => (reason as { code: string } | undefined)?.code)
+    return { actions: { sync }, reasons }
+  }
+
+  async function watchedRoom(isNextQuick = false) {
+    const { actions, reasons } = watched(isNextQuick)
+    const room = await roomOf(3, () => ({ actions }))
+    await room.schedule('sync', undefined, { id: 'a' })
+    await room.cluster.advance(2000)
+    return { ...room, reasons }
+  }
+
+  it.each([
+    ['cut off', 'runs'],
+    ['cut off', 'has ended'],
+    ['cut off', 'is a newer timer'],
+    ['frozen', 'runs'],
+    ['frozen', 'has ended'],
+  ])('TIME10: the signal fires when a peer that was %s returns, and the next try %s', async (away, next) => {
+    const { cluster, peers, first, failures, list, reasons } = await watchedRoom(next === 'has ended')
+    if (away === 'frozen') first.freeze()
+    else cluster.isolate(first.name)
+    await cluster.advance(5000)
+    if (next === 'is a newer timer')
+      await cluster.run(peers[1]!.db.transaction(tx => tx.schedule('sync', 2, { id: 'a' })))
+    await cluster.advance(20_000)
+    expect(reasons()).toEqual([undefined, undefined])
+    if (away === 'frozen') first.thaw()
+    else cluster.heal()
+    await cluster.advance(20_000)
+    expect([reasons(), failures]).toEqual([['ABORTED', undefined], []])
+    // The first try has returned because of its signal, so the work is not done.
+    expect(await list()).toMatchObject(next === 'has ended' ? [] : [{ state: 'running' }])
+  })
+
+  it.each(['an outage', 'schedule', 'unschedule'])('TIME10: %s fires no signal', async event => {
+    const { cluster, peers, first, schedule, reasons } = await watchedRoom()
+    if (event === 'an outage') for (const { name } of peers) cluster.isolate(name)
+    else if (event === 'schedule') await schedule('sync', 2, { id: 'a' })
+    else await cluster.run(first.db.transaction(tx => tx.unschedule('a')))
+    await cluster.advance(30_000)
+    cluster.heal()
+    await cluster.advance(30_000)
+    expect(reasons()).toEqual([undefined])
+  })
+
+  it.each([
+    ['merge', [undefined]],
+    ['discard-local', ['ABORTED']],
+  ] as const)(
+    'TIME10: after a join with %s, only a try whose claim came along goes on',
+    async (onConflict, expected) => {
+      const { cluster, first } = await roomOf(2)
+      await cluster.run(first.db.put(['theirs'], 1))
+      const { actions, reasons } = watched()
+      const alone = cluster.peer('alone', { actions })
+      await alone.open()
+      await cluster.run(alone.db.transaction(tx => [tx.put(['mine'], 1), tx.schedule('sync')]))
+      await cluster.advance(2000)
+      await alone.join({ onConflict })
+      await cluster.advance(30_000)
+      expect(reasons()).toEqual(expected)
+    },
+  )
+
+  it('TIME10: a renewal that the end of its action overtakes fires no signal', async () => {
+    const signals: ActionContext['signal'][] = []
+    const work = (ms: number, { signal }: ActionContext) => signals.push(signal) && sleep(ms)
+    const { cluster, schedule, list, sleep } = await roomOf(3, at => (at === 1 ? { actions: { work } } : {}))
+    for (let ms = 2995; ms < 3011; ms++) await schedule('work', ms)
+    await cluster.advance(10_000)
+    expect([signals.map(({ aborted }) => aborted), await list()]).toEqual([Array(16).fill(false), []])
   })
 
   it('close fires the signal, which uses up no try; an action that ignores it holds nothing up', async () => {
