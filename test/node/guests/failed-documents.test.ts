@@ -49,7 +49,7 @@ async function start(build: string, documents: readonly object[], steps: Steps, 
       authenticate: (sub: string) => ({ sub, expiresMs: Date.now() + 3_600_000 }),
       read: (_: Who) => ({ posts: scope, links: true }),
       write: { posts: { collection: 'posts', allow: () => true } },
-      guests: { limits: { snapshots: 8, ruleMs: 60_000 } },
+      guests: { limits: { snapshots: 8, ruleMs: 60_000, requestsBurst: 10_000, busyMsBurst: 60_000 } },
     }
     return site.host(current, 'host', { rules } as never, listener)
   }
@@ -144,6 +144,37 @@ describe.for([thisBuild, '0.8'])('a guest of %s', build => {
     const refused = await db.draft.posts.update('bad', { text: 'a' }).committed.catch(error => error)
     expect(refused).toMatchObject({ cause: { code: 'VALIDATION' } })
     expect(`${refused.message} ${refused.cause.message} ${sent()}`).not.toContain(secret)
+  })
+
+  it.for(['band', 'text'])('selects it as the host does, if "%s" is derived from a dropped field', async output => {
+    const steps: Steps = ({ deriveFields, dropField }) => [
+      deriveFields(['pay', 'text'], [output], ({ pay, text }) => ({ [output]: pay ? refuse(pay) : text })),
+      dropField('pay'),
+    ]
+    const others = ['a', 'c'].map(id => ({ id, owner: ada, text: id }))
+    const { db, use } = await start(build, [...others, { ...bad, text: 'b' }], steps, { mine: [ada], search: [ada] })
+    const conditions = [
+      ...['text', 'id'].flatMap(field => {
+        const own = field === 'id' ? 'bad' : 'b'
+        const tests = [own, 'a', { not: own }, { anyOf: [own, 'a'] }, { gte: 'b' }, { gt: 'bz' }, { startsWith: 'b' }]
+        return tests.flatMap(test => [{ [field]: test }, { or: [{ [field]: test }, { year: 'none' }] }])
+      }),
+      ...[null, { not: null }, { not: 'a' }].map(band => ({ band })),
+    ]
+    const orders = ['id', 'text'].flatMap(field => [field, { [field]: 'desc' }])
+    const queries = [
+      ...conditions.map(one => ({ where: { owner: ada, ...one } })),
+      ...orders.flatMap(orderBy => [0, 1, 2].map(offset => ({ where: { owner: ada }, orderBy, offset, limit: 1 }))),
+      ...['a', 'b'].map(match => ({ index: 'search', eq: [ada], match })),
+    ]
+    const outcomesIn = async ({ collections: { posts } }: App, query: never) => {
+      const outcomes: unknown[] = []
+      for (const call of [() => posts.find(query), () => posts.count(query), () => posts.live(query).ready])
+        outcomes.push(await call().catch(({ code }) => code))
+      return outcomes
+    }
+    for (const query of queries as never[])
+      expect(await outcomesIn(db, query), JSON.stringify(query)).toEqual(await use(room => outcomesIn(room, query)))
   })
 })
 

@@ -11,7 +11,7 @@ import {
   storedFields,
   wholeOf,
 } from '../../../app/collections/format/stored-document.ts'
-import { copyOf, isSame } from '../../../app/collections/format/values.ts'
+import { copyOf, fieldOf, isSame } from '../../../app/collections/format/values.ts'
 import { migrated } from '../../../app/collections/migrations/migrated-document.ts'
 import { afterSteps } from '../../../app/collections/migrations/run-steps.ts'
 import { type FieldStep, type StepPath, stepsAfter, stepsStartAt } from '../../../app/collections/migrations/steps.ts'
@@ -95,22 +95,22 @@ const leadsTo = (outer: StepPath, path: StepPath): boolean =>
 
 /**
  * If a dropped field has caused the failure, the guest would migrate the rest to a wrong document.
- * So another field gets a value that a step or the schema refuses: if possible, one that the stored
- * document lacks, and by which no query selects it.
+ * So one field becomes a list with its value, or with `null`, which a step or the schema refuses.
+ * Queries look at the elements of a list, so they still select and sort as those of the host do.
  */
 async function stillFailing(kept: Fields, from: number, definition: Definition): Promise<Fields> {
   const { key, indexes } = definition
-  const steps = stepsAfter(definition, from)
-  const dropped = steps.reduceRight(droppedFrom, []).map(([name]) => name)
-  const columns = indexes.flatMap(({ on }) => on)
-  const absent = steps.flatMap(targetsOf).flatMap(([name]) => (Object.hasOwn(kept, name!) ? [] : name!))
-  const names = [...absent, ...Object.keys(kept)].filter(
-    name => name !== key && name !== '*' && !columns.includes(name) && !dropped.includes(name),
+  const targets = stepsAfter(definition, from).flatMap(step => targetsOf(step).map(([name]) => name!))
+  // An index does not take a list in each of its columns.
+  const spared = [key, '*', ...indexes.flatMap(({ on }) => on)]
+  const names = [...new Set([...targets, ...Object.keys(kept)])].filter(
+    name => !spared.includes(name) && typeof fieldOf(kept, name) !== 'object',
   )
+  const withListIn = (name: string): Fields => ({ ...kept, [name]: [fieldOf(kept, name) ?? null] })
   // Warnings about these made-up documents would mislead the operator.
   const quiet = { ...definition, report() {} }
-  for (const fields of [kept, ...names.map(name => ({ ...kept, [name]: new Set() }))])
+  for (const fields of [kept, ...names.map(withListIn)])
     if (await migrated(fields, from, quiet).then(() => false, Boolean)) return fields
-  // No migration accepts a list for an id, and the error still names the document.
-  return { ...kept, [key]: [kept[key]] }
+  // No migration accepts a list for an id. It comes last, because the error then lacks the id.
+  return withListIn(key)
 }
