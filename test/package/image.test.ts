@@ -29,7 +29,8 @@ function build(name: string): string {
 
 it('builds an app without its secrets and rooms, whose command serves behind a balancer', async () => {
   add('rules.ts', 'export default { version: 1 }')
-  for (const path of ['.npmrc', 'host.key', '.harmonydb/rooms/register/pages.pages', 'rooms/register/pages.pages']) add(path)
+  for (const path of ['.npmrc', 'host.key', '.harmonydb/rooms/register/pages.pages', 'rooms/register/pages.pages'])
+    add(path)
   cpSync(join(root, 'deploy'), join(app, 'deploy'), { recursive: true })
   const { filename } = pack(dirname(app))
   install(app, `../${filename}`, '--package-lock-only')
