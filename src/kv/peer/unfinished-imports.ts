@@ -4,7 +4,7 @@
  * database. Only its row of progress tells the difference.
  */
 import { readDefaults } from '../options/options.ts'
-import type { Backend, Data } from '../ports/ports.ts'
+import type { Data, Spaces } from '../ports/ports.ts'
 import { spaceNames } from '../ports/space-snapshots.ts'
 import { importRow, isReplacingAt } from '../rows/backup-rows.ts'
 import { onlyOf } from '../rows/own-row.ts'
@@ -21,7 +21,7 @@ async function isUnfinishedIn(space: Data): Promise<boolean> {
  * Whether this peer's copy of the database, or of one of its spaces, has such an import.
  * @throws As a local read, for example on a new peer that has no data yet.
  */
-export async function hasUnfinishedImport(database: Backend): Promise<boolean> {
+export async function hasUnfinishedImport(database: Data & Pick<Spaces, 'space'>): Promise<boolean> {
   if (await isUnfinishedIn(database)) return true
   const names = await spaceNames(database, read)
   return (await Promise.all(names.map(name => isUnfinishedIn(database.space(name))))).includes(true)

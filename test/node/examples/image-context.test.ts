@@ -94,6 +94,6 @@ test.each(examples)('git leaves out the key and the rooms of the example %s', na
   mkdirSync(app)
   cpSync(join(root, `examples/${name}/.gitignore`), join(app, '.gitignore'))
   spawnSync('git', ['init', '--quiet'], { cwd: app })
-  const { stdout } = spawnSync('git', ['check-ignore', ...paths, 'src/main.ts'], { cwd: app, encoding: 'utf8' })
+  const { stdout } = spawnSync('git', ['check-ignore', ...paths, 'index.html'], { cwd: app, encoding: 'utf8' })
   expect(stdout.trim().split('\n')).toEqual(paths)
 })
