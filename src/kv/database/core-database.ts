@@ -314,7 +314,11 @@ export class CoreDatabase extends CoreKeySpace<Backend> implements Database {
    * Lets the last drafts commit while the database closes, when the app's own calls already fail.
    */
   private whileClosing(): Pick<Database, 'transaction'> {
-    const transactions = new Transactions(this.core, this.numbers, () => undefined, this)
+    const transactions = new Transactions(
+      { core: this.core, random: undefined, ended: () => undefined },
+      this.numbers,
+      this,
+    )
     return { transaction: (fn, options) => transactions.run(fn, options) }
   }
 

@@ -78,6 +78,10 @@ function duration(value: number | undefined, least: number, fallback: number, na
 }
 
 export function timeoutOf(options: { readonly timeoutMs?: number | undefined }): number {
+  if (options.timeoutMs === Infinity)
+    throw invalid(
+      `timeoutMs must be 1 to ${durationMsMax} milliseconds here, not Infinity; to wait without a limit, use a transaction: db.transaction(fn, { timeoutMs: Infinity })`,
+    )
   return duration(options.timeoutMs, 1, timeoutMsDefault, 'timeoutMs')
 }
 

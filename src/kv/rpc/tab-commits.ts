@@ -13,7 +13,11 @@ import type { TabCall } from './tab-call.ts'
 
 /** Whether an idempotency key or an id keeps the call from taking effect twice. */
 export function hasKey({ method, args }: TabCall): boolean {
-  if (method === 'commitAcross') return (args as Args<'commitAcross'>)[0].idempotencyKey !== undefined
+  if (method === 'commitAcross') {
+    const [{ idempotencyKey, awaitsDecision }] = args as Args<'commitAcross'>
+    // That caller repeats the commit itself, because it may be too old for its key (WAIT6).
+    return idempotencyKey !== undefined && awaitsDecision !== true
+  }
   return method === 'prepare' && (args as Args<'prepare'>)[1].id !== undefined
 }
 

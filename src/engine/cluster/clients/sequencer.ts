@@ -30,11 +30,18 @@ import type { Phase } from '../../raft-group/state-machine/phase.ts'
 import { sessionsMax } from '../../raft-group/state-machine/sessions.ts'
 import { Footprints } from './footprints.ts'
 
-/** The id of the undecided transaction across spaces whose lock this write would meet. */
-export function lockOn({ prepared }: Pick<Replica, 'prepared'>, write: Write): string | undefined {
-  if (prepared.undecidedCount === 0) return undefined
+/**
+ * The id of the transaction whose lock this write would meet.
+ * @param type `busy`: an undecided transaction across spaces. `held`: one that a user has prepared.
+ */
+export function lockOn(
+  { prepared }: Pick<Replica, 'prepared'>,
+  write: Write,
+  type: 'busy' | 'held' = 'busy',
+): string | undefined {
+  if ((type === 'busy' ? prepared.undecidedCount : prepared.size) === 0) return undefined
   const refusal = prepared.refusal({ ...write, ops: roughOps(write) })
-  return refusal?.type === 'busy' ? refusal.by : undefined
+  return refusal?.type === type ? refusal.by : undefined
 }
 
 /** Whether it is a step of a transaction that a user has prepared. Most of those name no keys. */

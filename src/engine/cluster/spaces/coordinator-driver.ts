@@ -46,6 +46,8 @@ export interface AcrossSpaces {
   readonly idempotencyKey: string | undefined
   /** If a user has prepared the transaction earlier: the id under which the home holds its part. */
   readonly held?: string | undefined
+  /** The home's answer is awaited without a time limit, so that the outcome is known (WRITE8). */
+  readonly awaitsDecision?: boolean | undefined
 }
 
 /** What `freeze` locks, and what it does while the locks are held. */
@@ -103,7 +105,7 @@ export class CoordinatorDriver {
   }
 
   private run(
-    { home, others, idempotencyKey, held }: AcrossSpaces,
+    { home, others, idempotencyKey, held, awaitsDecision }: AcrossSpaces,
     moment: Moment | undefined,
     timeoutMs: number,
     done: (result: WriteResult, part: Part) => void,
@@ -149,7 +151,9 @@ export class CoordinatorDriver {
           case 'decide': {
             const commit = { startTimestamp, others: [...parts.keys()], applied: this.takeApplied(home.group), held }
             const request = decideOf(id, home, commit, idempotencyKey)
-            send(home, request, leftMs(), result => coordinator.decideAnswered(decideReply(result)))
+            send(home, request, awaitsDecision ? Infinity : leftMs(), result =>
+              coordinator.decideAnswered(decideReply(result)),
+            )
             break
           }
           case 'abort':

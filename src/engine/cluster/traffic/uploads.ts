@@ -77,7 +77,7 @@ interface Sending {
 interface Held {
   readonly request: WriteRequest
   readonly bytes: number
-  readonly timeoutMs: number
+  timeoutMs: number
   readonly done: (result: WriteResult) => void
   deadlineMs: number
   stage: 'waiting' | 'planning' | Sending | 'committing'
@@ -118,7 +118,8 @@ export class Uploads {
     // A step of two-phase commit is never held: other spaces wait for it with their keys locked.
     if (request.phase !== undefined || !(this.isLarge(bytes) || this.holds(request)))
       return this.deps.submit(request, timeoutMs, done)
-    if (this.heldBytes + bytes > queuedBytesMax) return done({ error: backlogError(this.held.size, this.heldBytes) })
+    if (this.heldBytes + bytes > queuedBytesMax && timeoutMs !== Infinity)
+      return done({ error: backlogError(this.held.size, this.heldBytes) })
     this.held.add({ request, bytes, timeoutMs, done, deadlineMs: this.deps.clock.now() + timeoutMs, stage: 'waiting' })
     this.heldBytes += bytes
     this.advance()
@@ -140,6 +141,12 @@ export class Uploads {
     for (const held of failed) this.remove(held)
     for (const held of failed) held.done({ error: why(mayBeCommitted(held)) })
     this.advance()
+  }
+
+  /** See `Writes.limitWaits`. */
+  limitWaits(untilMs: number): void {
+    for (const held of this.held)
+      if (held.timeoutMs === Infinity) Object.assign(held, { timeoutMs: strictTimeoutMsMax, deadlineMs: untilMs })
   }
 
   /** Fails the held writes of this key with a timeout, unless they are already committing. */
@@ -241,6 +248,9 @@ export class Uploads {
 
   private fail(held: Held, cause: HarmonyError): void {
     const { code, message, retryable } = cause
+    // WRITE8. Only `Writes` can keep a write through an outage, and parts are not needed (PACK2).
+    const isOutage = code === 'NO_QUORUM' || code === 'TIMEOUT' || code === 'COMMIT_UNKNOWN'
+    if (isOutage && held.timeoutMs === Infinity && this.held.has(held)) return this.goWhole(held)
     // Half an upload would keep the room full.
     if (code === 'QUOTA' && typeof held.stage === 'object') this.discard(held.stage.plan.keys)
     // Only the outcome of a part is unknown. The write itself has not been submitted.

@@ -7,7 +7,6 @@
 
 import type { ScheduleOptions } from '../../../api/timer-types.ts'
 import { HarmonyError } from '../../../base/errors.ts'
-import { hexEncode } from '../../../base/hex.ts'
 import type { Random } from '../../../platform.ts'
 import { encodeWithGaps } from '../../encoding/value-encode.ts'
 import { optionsOf } from '../../options/option-names.ts'
@@ -15,6 +14,7 @@ import { invalid, shown } from '../../options/options.ts'
 import { asPeer } from '../../ports/peers-only.ts'
 import type { CoreOp, Data } from '../../ports/ports.ts'
 import { type TimerRow, timerRow } from '../../rows/timer-rows.ts'
+import { newKey } from '../new-key.ts'
 import type { TransactionDefaults } from '../transaction/defaults.ts'
 
 const textLengthMax = 256
@@ -34,7 +34,6 @@ export class Scheduler {
   private readonly core: Data
   private readonly random: Random | undefined
   private readonly isPreview: boolean
-  private generated = 0
 
   /** @param isPreview Its transactions only show what drafts would write. */
   constructor(core: Data, random: Random | undefined, isPreview: boolean) {
@@ -53,7 +52,9 @@ export class Scheduler {
   ): string {
     asPeer(this.core, 'schedule timers')
     const options = optionsOf(given, scheduleNames)
-    const key = defaults.timerKey?.(encodeWithGaps({ name: checkedText(name, 'name'), args }, 'timer')) ?? this.newKey()
+    const key =
+      defaults.timerKey?.(encodeWithGaps({ name: checkedText(name, 'name'), args }, 'timer')) ??
+      newKey(this.core, this.random)
     const { id = key } = options
     const row: TimerRow = { name: checkedText(name, 'name'), args, atMs: dueMsOf(options, nowMs), key, tries: 0 }
     const op = { type: 'put', key: timerRow(checkedText(id, 'id')), value: encodeWithGaps(row, 'timer') } as const
@@ -72,16 +73,6 @@ export class Scheduler {
     asPeer(this.core, 'unschedule timers')
     const key = timerRow(checkedText(id, 'id'))
     if (!this.isPreview) write({ type: 'delete', key })
-  }
-
-  private newKey(): string {
-    const { core, random } = this
-    // Tools have no source of randomness. The id of their peer is random.
-    if (random === undefined)
-      return `${core.statusSnapshot().cluster.self}-${Math.floor(core.clock.wall()).toString(36)}-${this.generated++}`
-    const bytes = new Uint8Array(16)
-    random.fill(bytes)
-    return hexEncode(bytes)
   }
 }
 

@@ -34,17 +34,18 @@ import { settled } from './writes.ts'
 /** Creates the spaces that it writes and that do not exist yet. */
 export async function commitAcrossIn(
   spaces: Spaces,
-  { idempotencyKey, timeoutMs, ...request }: CoreAcross,
+  { idempotencyKey, timeoutMs, awaitsDecision, ...request }: CoreAcross,
 ): Promise<{ readonly version: string }> {
   const { home, others } = withoutAbsent(spaces, request)
-  if (others.length === 0) return settled(spaces.home, { ...home, idempotencyKey }, timeoutMs)
+  if (others.length === 0)
+    return settled(spaces.home, { ...home, idempotencyKey }, awaitsDecision ? Infinity : timeoutMs)
   const { clientClock: clock } = spaces
   const deadlineMs = clock.now() + timeoutMs
   const leftMs = (): number => Math.max(1, deadlineMs - clock.now())
   const cluster = spaces.cluster()
   const all = [home, ...others]
   const [own, ...parts] = (await located(spaces, all, timeoutMs)) as [Part, ...Part[]]
-  const transaction = { home: own, others: parts, idempotencyKey }
+  const transaction = { home: own, others: parts, idempotencyKey, awaitsDecision }
   for (let attempt = 0; ; attempt++) {
     const [result, part] = await new Promise<readonly [WriteResult, Part]>(resolve => {
       spaces.coordinatorDriver.commit(transaction, leftMs(), (...answer) => resolve(answer))
