@@ -1,19 +1,10 @@
 /** What waits at the leader beside the locks of transactions across spaces, and what does not. */
-import { afterAll, describe, expect, test } from 'vitest'
-import { bundle, expectToApply, removeBundles } from '../../support/mutated-bundle.ts'
-import { isDeep } from '../../support/seeds.ts'
-import type { NamedMutation } from '../raft/mutations.ts'
-import type * as Scenes from './lock-wait-scenes.ts'
+import { type SceneMutation, testScenes } from '../scenes.ts'
 import { scenes } from './lock-wait-scenes.ts'
-
-afterAll(removeBundles)
-
-test.each(Object.keys(scenes))('%s', name => scenes[name]!())
 
 const folder = 'src/engine/cluster/clients'
 
-/** Each with a part of the name of the scene that finds it. */
-const mutations: readonly (NamedMutation & { readonly scene: string })[] = [
+const mutations: readonly SceneMutation[] = [
   {
     name: 'all keys wait for a prepare',
     file: `${folder}/footprints.ts`,
@@ -58,14 +49,4 @@ const mutations: readonly (NamedMutation & { readonly scene: string })[] = [
   },
 ]
 
-describe('mutations', () => {
-  test.each(mutations)('$name: still applies', expectToApply)
-
-  test.runIf(isDeep).each(mutations)('$name: found', async mutation => {
-    const mutated = (await import(
-      await bundle('test/simulation/cluster/lock-wait-scenes.ts', mutation)
-    )) as typeof Scenes
-    const [, scene] = Object.entries(mutated.scenes).find(([name]) => name.includes(mutation.scene))!
-    await expect(scene()).rejects.toThrow()
-  })
-})
+testScenes('test/simulation/cluster/lock-wait-scenes.ts', scenes, mutations)

@@ -1,19 +1,10 @@
 /** A leader's transaction takes its state without a read round, and reports nothing outdated. */
-import { afterAll, describe, expect, test } from 'vitest'
-import { bundle, expectToApply, removeBundles } from '../../support/mutated-bundle.ts'
-import { isDeep } from '../../support/seeds.ts'
-import type { NamedMutation } from '../raft/mutations.ts'
-import type * as Scenes from './presumption-scenes.ts'
+import { type SceneMutation, testScenes } from '../scenes.ts'
 import { scenes } from './presumption-scenes.ts'
-
-afterAll(removeBundles)
-
-test.each(Object.keys(scenes))('%s', name => scenes[name]!())
 
 const folder = 'src/kv/database/transaction'
 
-/** Each with a part of the name of the scenes that find it. */
-const mutations: readonly (NamedMutation & { readonly scene: string })[] = [
+const mutations: readonly SceneMutation[] = [
   {
     name: 'an error is reported without a round',
     file: `${folder}/transactions.ts`,
@@ -52,13 +43,4 @@ const mutations: readonly (NamedMutation & { readonly scene: string })[] = [
   },
 ]
 
-describe('mutations', () => {
-  test.each(mutations)('$name: still applies', expectToApply)
-
-  test.runIf(isDeep).each(mutations)('$name: found', async mutation => {
-    const script = await bundle('test/simulation/transactions/presumption-scenes.ts', mutation)
-    const mutated = (await import(script)) as typeof Scenes
-    const [, scene] = Object.entries(mutated.scenes).find(([name]) => name.includes(mutation.scene))!
-    await expect(scene()).rejects.toThrow()
-  })
-})
+testScenes('test/simulation/transactions/presumption-scenes.ts', scenes, mutations)

@@ -1,0 +1,141 @@
+/** A call without a time limit waits through outages, commits once, and wastes no round trip. */
+import { type SceneMutation, testScenes } from '../scenes.ts'
+import { scenes } from './waiting-scenes.ts'
+
+const patience = 'src/kv/database/patience.ts'
+const transactions = 'src/kv/database/transaction/transactions.ts'
+const presumption = 'src/kv/database/transaction/presumption.ts'
+const clients = 'src/engine/cluster/clients'
+
+const mutation = (name: string, file: string, from: string, to: string, scene: string): SceneMutation => ({
+  name,
+  file,
+  edits: [[from, to]],
+  scene,
+})
+
+testScenes('test/simulation/transactions/waiting-scenes.ts', scenes, [
+  mutation('a read fails in an outage', patience, 'if (!isOutage(error)) throw error', 'throw error', 'sees no outage'),
+  mutation(
+    'a write leaves without a quorum',
+    patience,
+    'return lacksQuorum(this.deps.core) ?',
+    'return false ?',
+    'a signal ends',
+  ),
+  mutation(
+    'an ordinary write waits behind it',
+    'src/kv/database/writes/blob-writes.ts',
+    'reachable ?? confirmed',
+    'reachable',
+    'an ordinary write',
+  ),
+  mutation(
+    'a sent write fails without a quorum',
+    `${clients}/clients.ts`,
+    'why, Number.MAX_VALUE',
+    'why',
+    'answer is lost',
+  ),
+  mutation(
+    'a decision has a time limit',
+    'src/engine/cluster/spaces/coordinator-driver.ts',
+    'awaitsDecision ? Infinity : leftMs()',
+    'leftMs()',
+    'across spaces',
+  ),
+  mutation(
+    'an upload fails in an outage',
+    'src/engine/cluster/traffic/uploads.ts',
+    'if (isOutage && ',
+    'if (false && ',
+    'full backlog',
+  ),
+  mutation(
+    'a new space fails in an outage',
+    'src/engine/cluster/spaces/space-clients.ts',
+    "found.code === 'NO_QUORUM'",
+    'false',
+    'full backlog',
+  ),
+  mutation(
+    'a write meets a known lock',
+    `${clients}/held-up-writes.ts`,
+    '? this.deps.holderOf(write.request)',
+    '? undefined',
+    'in silence',
+  ),
+  mutation(
+    'a refused write comes back last',
+    `${clients}/held-up-writes.ts`,
+    'order < write.order',
+    'true',
+    'their place',
+  ),
+  mutation(
+    'retries are limited',
+    transactions,
+    'options.retries ?? Infinity',
+    'run.retries',
+    'retried without a limit',
+  ),
+  mutation(
+    'a write leaves for any room',
+    patience,
+    '    this.assertRoom()\n    this.hasLeft',
+    '    this.hasLeft',
+    'outlasts its room',
+  ),
+  mutation(
+    'a call goes on after a failed join',
+    patience,
+    'this.room !== undefined && this.room !== this.presentRoom',
+    'false',
+    'join has failed',
+  ),
+  mutation(
+    'a merge waits for ever',
+    'src/kv/peer/merge/staging.ts',
+    'lifecycle.peer.limitWaits(timeoutMsDefault)',
+    '',
+    'a merge',
+  ),
+  mutation('an unknown outcome keeps its code', patience, '? asUnknown(error) :', '? error :', 'disk fills'),
+  mutation(
+    'a call with a time limit presumes anywhere',
+    transactions,
+    'run.patience !== undefined && run.retries >= ',
+    'run.retries >= ',
+    'saves the read round',
+  ),
+  mutation(
+    'a call with few retries presumes anywhere',
+    transactions,
+    ' && run.retries >= retriesDefault && ',
+    ' && ',
+    'saves the read round',
+  ),
+  mutation(
+    'any round confirms the reads',
+    presumption,
+    '(await attempt.reads.holdIn(newest))',
+    'true',
+    'a stale state',
+  ),
+  mutation('no round confirms the reads', presumption, '(await attempt.reads.holdIn(newest))', 'false', 'other keys'),
+  mutation(
+    'a peer presumes without its leader',
+    'src/engine/raft/raft.ts',
+    '!quiesced && isLed && ',
+    '',
+    'cut off for a moment',
+  ),
+  mutation(
+    'a transaction with locks presumes anywhere',
+    presumption,
+    'this.isAnywhere && !hasLocks',
+    'this.isAnywhere',
+    'last holder',
+  ),
+  mutation('a call presumes again after a stale state', transactions, ' && !wasStale', '', 'a busy key'),
+])
