@@ -15,7 +15,7 @@ import type { TabCall } from './tab-call.ts'
 export function hasKey({ method, args }: TabCall): boolean {
   if (method === 'commitAcross') {
     const [{ idempotencyKey, awaitsDecision }] = args as Args<'commitAcross'>
-    // That caller repeats the commit itself, because it may be too old for its key (WAIT6).
+    // That caller repeats the commit itself, because it may be too old for its key (STAY6).
     return idempotencyKey !== undefined && awaitsDecision !== true
   }
   return method === 'prepare' && (args as Args<'prepare'>)[1].id !== undefined

@@ -81,7 +81,7 @@ async function laggingLearner(seed: string) {
 }
 
 export const scenes: Scenes = {
-  async 'WAIT1 a function sees no outage, also not at a lock'() {
+  async 'STAY1 a function sees no outage, also not at a lock'() {
     const { cluster, db, cutOff, budget } = await roomOf('reads')
     await cutOff()
     const seen: unknown[] = []
@@ -97,7 +97,7 @@ export const scenes: Scenes = {
     expect([seen, await budget()]).toEqual([[], 79])
   },
 
-  async 'WAIT2 a signal ends a write that waits for a quorum, without an effect'() {
+  async 'STAY2 a signal ends a write that waits for a quorum, without an effect'() {
     const { cluster, db, cutOff, budget } = await roomOf('signal')
     await cutOff()
     const aborter = newAborter()
@@ -113,7 +113,7 @@ export const scenes: Scenes = {
     expect(await budget()).toBe(100)
   },
 
-  async 'WAIT2 an ordinary write behind a waiting one fails as it would alone, and close does not wait'() {
+  async 'STAY2 an ordinary write behind a waiting one fails as it would alone, and close does not wait'() {
     const { cluster, db, cutOff, tripsOf } = await roomOf('behind')
     await cutOff()
     const waiting = follow(db.put('budget', 1, forever))
@@ -206,7 +206,7 @@ export const scenes: Scenes = {
     expect(await cluster.run(endless!.call)).toBe('done')
   },
 
-  async 'WAIT4 a function that outlasts its room commits nothing'() {
+  async 'STAY4 a function that outlasts its room commits nothing'() {
     const cluster = simulate('left')
     const { db } = (await cluster.peers(1))[0]!
     const leaving = db.transaction(async tx => {
@@ -216,7 +216,7 @@ export const scenes: Scenes = {
     expect([await cluster.run(codeOf(leaving)), await cluster.run(db.get('seat'))]).toEqual(['NOT_MEMBER', undefined])
   },
 
-  async 'WAIT4 no call commits alone after its join has failed'() {
+  async 'STAY4 no call commits alone after its join has failed'() {
     const cluster = simulate('failed join')
     const peer = cluster.peer('alone')
     const db = await peer.open()
@@ -259,7 +259,7 @@ export const scenes: Scenes = {
     expect([adding.end?.error?.maybeCommitted, await cluster.run(db.get('budget'))]).toEqual([false, 100])
   },
 
-  async 'WAIT5 a peer whose disk fills reports no other code for an unknown outcome'() {
+  async 'STAY5 a peer whose disk fills reports no other code for an unknown outcome'() {
     const { cluster, payer, db, deafen, budget } = await roomOf('full disk')
     deafen()
     const adding = follow(db.add('budget', -7, forever))

@@ -1,14 +1,14 @@
 /**
  * Finds the outcome of a commit without a time limit, if the first answer was "unknown".
  *
- * A peer's own write has a serial number, by which the peer learns its outcome (WAIT3). Two commits
+ * A peer's own write has a serial number, by which the peer learns its outcome (STAY3). Two commits
  * can lose theirs: a guest's, if its host is cut off or does not answer, and one across spaces, if
  * the tab that coordinates it is closed. They get an idempotency key, and are sent again unchanged.
  * The function does not run again, so the caller gets the result of the run that has committed.
  *
- * WAIT6  A commit is sent again only while the room must still know its key. Afterwards, a second
+ * STAY6  A commit is sent again only while the room must still know its key. Afterwards, a second
  *        copy could take effect beside the first, so the call ends as COMMIT_UNKNOWN.
- * WAIT7  After an unknown outcome, only a conflict proves that the commit has failed: each copy has
+ * STAY7  After an unknown outcome, only a conflict proves that the commit has failed: each copy has
  *        the same conditions, and those never hold again. After any other refusal, such as a bound,
  *        an earlier copy may still succeed.
  */
@@ -56,7 +56,7 @@ export const commitByKey = <T>(patience: Patience, commit: KeyedCommit<T>): Prom
     }
   })
 
-/** Returns the test of WAIT6 for a commit that is sent now. It waits for the room. */
+/** Returns the test of STAY6 for a commit that is sent now. It waits for the room. */
 async function keyKeptFromNow(patience: Patience, home: Data): Promise<() => Promise<boolean>> {
   const { clock } = home
   const numberOf = async (consistency: 'local' | 'linearizable'): Promise<number> =>
