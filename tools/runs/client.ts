@@ -14,6 +14,7 @@ import type { WriteRequest } from '../../src/engine/cluster/clients/writes.ts'
 import type { Peer } from '../../src/engine/cluster/peer.ts'
 import { payloadOf, timestampOf } from '../../src/engine/raft-group/versioned.ts'
 import type { View } from '../../src/engine/storage/engine.ts'
+import { hasListedCause } from './patience.ts'
 import { clientsOf, droppable, spaceOf } from './spaces.ts'
 
 /** The last one is used only with many spaces, so that each of them has a key. */
@@ -30,6 +31,10 @@ export interface Calls {
   /** Writes with an unknown outcome. */
   unknown: number
   refused: number
+  /** Writes without a time limit that have got their outcome. */
+  patient: number
+  /** Whether the next write has no time limit. */
+  choosePatience(): boolean
   violate(text: string): void
   began(peer: string, client: string, call: TracedCall): void
   ended(peer: string, client: string, outcome: Outcome, answer: TracedCall, error: string | undefined): void
@@ -43,6 +48,8 @@ export interface CalledMember {
   readonly joined: boolean
   /** Changes with each start and each crash, after which earlier calls are not answered. */
   readonly life: number
+  /** How often it has left its room. */
+  readonly departures: number
 }
 
 export class Client {
@@ -155,6 +162,8 @@ export class Client {
     const checks = expected === undefined ? [] : [{ key: bytes, at: timestamp(expected.at) }]
     const { life } = this.member
     const { operations } = this
+    const { departures, joined: wasIn, name, process } = this.member
+    const isPatient = this.calls.choosePatience()
     const clients = clientsOf(peer, spaceOf(key, this.calls.spaces))
     // Further writes in the same turn, which share the entry. Together they exceed the cache.
     const accompany = (): void => {
@@ -166,8 +175,18 @@ export class Client {
       clients.write(writeOf([beside]), 5000, () => {})
     }
     if (operations % 2 === 0) accompany()
-    clients.write({ ...writeOf([op]), checks }, 5000, result => {
+    clients.write({ ...writeOf([op]), checks }, isPatient ? Infinity : 5000, result => {
       if (life !== this.member.life) return
+      if (isPatient) {
+        const causes = {
+          hasLeft: departures !== this.member.departures || !wasIn,
+          disk: process.disk,
+          hasNoSpaces: peer.spaces.list().length === 0,
+        }
+        if (!('error' in result)) this.calls.patient++
+        else if (!hasListedCause(result.error, causes))
+          this.calls.violate(`patience: a write of ${name} ended with ${result.error.code}: ${result.error.message}`)
+      }
       if ('error' in result) this.refuse(client, result.error)
       else if (result.outcome.type === 'committed') this.end(client, 'ok', expected && { applied: true })
       else if (result.outcome.type === 'conflict' && expected !== undefined) this.end(client, 'ok', { applied: false })

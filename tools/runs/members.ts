@@ -19,7 +19,7 @@ import { allKeys, type Calls, Client, writeOf } from './client.ts'
 import { isDisksFault, type Seat, seatOf } from './damage.ts'
 import type { Field, Struck } from './nemesis.ts'
 import { type Coverage, Observer } from './observer.ts'
-import type { Sizes } from './plan.ts'
+import type { Plan, Sizes } from './plan.ts'
 import { clientsOf, clusterOf, observeSpaces, seatInSpaces, spaceOf } from './spaces.ts'
 import { otherRoom, Stray } from './stray.ts'
 
@@ -73,6 +73,7 @@ export class Member implements Struck {
   private known: Seat | undefined
   /** Counts the starts and the crashes. */
   life = 0
+  departures = 0
 
   constructor(run: Run, name: string, random: SeededRandom, role: Role = {}) {
     const { isNew = false, hasOwnData = false, isServer = false, browser, isElsewhere = false } = role
@@ -214,6 +215,7 @@ export class Member implements Struck {
     this.joined = false
     this.isIn = false
     this.hasLeft = true
+    this.departures++
     this.driver.leave(left)
     return true
   }
@@ -229,6 +231,7 @@ export class Member implements Struck {
   stray(): void {
     this.joined = false
     this.isIn = false
+    this.departures++
     this.run.openOtherRoom()
     this.way = new Stray({
       leave: done => this.driver?.leave(done),
@@ -372,6 +375,8 @@ export class Run implements Field<Member>, Calls {
   clientsStopped = false
   unknown = 0
   refused = 0
+  patient = 0
+  readonly choosePatience: () => boolean
   /** Number of snapshots received. */
   snapshots = 0
   /**
@@ -394,11 +399,13 @@ export class Run implements Field<Member>, Calls {
    */
   constructor(
     seed: number,
-    { spaces = 0, ...sizes }: Sizes & { readonly spaces?: number | undefined },
+    { spaces = 0, patientShare = 0, ...sizes }: Sizes & Pick<Plan, 'spaces' | 'patientShare'>,
     trace?: (line: TraceLine) => void,
     history?: (line: string) => void,
   ) {
     this.random = seededRandom(seed)
+    const patience = seededRandom(`${seed}/patient calls`)
+    this.choosePatience = () => patience.chance(patientShare)
     this.world = new World(seed)
     this.sizes = sizes
     this.spaces = spaces

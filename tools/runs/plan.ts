@@ -91,6 +91,8 @@ export interface Plan {
   readonly spaces?: number
   /** Links start over the signaling server, and fall back to it. Absent: false. */
   readonly relay?: boolean
+  /** The share of the clients' writes that have `timeoutMs: Infinity`. Absent: 0. */
+  readonly patientShare?: number
   readonly schedule: readonly Fault[]
 }
 
@@ -120,6 +122,8 @@ const seedsPerLines = 9
 const seedsPerSpaces = 5
 /** Two seeds in eleven have a signaling server that relays. */
 const hasRelay = (seed: number): boolean => [8, 9].includes(seed % 11)
+/** Six seeds in seventeen have calls without a time limit. */
+const hasPatience = (seed: number): boolean => [8, 9, 12, 14, 15, 16].includes(seed % 17)
 const pathFaults = ['no-direct', 'new-address'] as const
 /** They are drawn apart, so that they change nothing in the plans of other seeds. */
 const drawnApart: readonly FaultKind[] = [...pathFaults, 'close-browser', 'leave', 'settler', 'stray', 'far', 'narrow']
@@ -279,8 +283,12 @@ export function drawPlan(seed: number, shape: Shape = {}): Plan {
   const sizes = { checkpointBytes, messageBytesMax, ...large, leaseDriftMax, idleTicks }
   const { spaces = seed % seedsPerSpaces === 3 ? 1 + (seed % spacesMax) : 0 } = shape
   const rest = { ...(servers === 0 || isCloned ? {} : { servers }), ...(spaces === 0 ? {} : { spaces }) }
-  return { seed, peers, ...rest, ...(ofPaths.length === 0 ? {} : { relay: true }), faultMs, ...sizes, schedule }
+  const relay = ofPaths.length === 0 ? {} : { relay: true }
+  const patience = shape.kinds === undefined && hasPatience(seed) ? { patientShare: drawPatientShare(seed) } : {}
+  return { seed, peers, ...rest, ...relay, ...patience, faultMs, ...sizes, schedule }
 }
+
+export const drawPatientShare = (seed: number): number => seededRandom(`${seed}/patience`).pick([0.2, 0.5, 0.9])
 
 /**
  * Has random numbers of its own, so that it changes nothing in the plans of rooms without servers.
@@ -388,6 +396,7 @@ export function decodePlan(value: unknown): Plan | string {
   if (!isWithin(leaseDriftMax, 0, 4)) return 'leaseDriftMax is a number from 0 to 4'
   if (!isWithin(idleTicks, 0, idleTicksMax)) return `idleTicks is a number from 0 to ${idleTicksMax}`
   if (typeof (value.relay ?? false) !== 'boolean') return 'relay is true or false'
+  if (!isWithin(value.patientShare ?? 0, 0, 1)) return 'patientShare is a number from 0 to 1'
   if (!Array.isArray(schedule) || schedule.length > 10_000) return 'schedule is a list of at most 10000 faults'
   for (const [at, fault] of schedule.entries()) {
     const wrong = isRecord(fault) ? wrongIn(fault) : 'a fault is an object'

@@ -22,6 +22,8 @@ export interface ClusterRun {
   readonly operations: number
   readonly unknown: number
   readonly refused: number
+  /** Writes without a time limit that have got their outcome. */
+  readonly patient: number
   /**
    * Number of terms with a leader. It shows how much happened, as `faults` does: a quiet run proves
    * little.
@@ -51,8 +53,8 @@ const statesMax = 2_000_000
 export const runCluster = (seed: number, shape: Shape = {}): ClusterRun => runPlan(drawPlan(seed, shape))
 
 export function runPlan(plan: Plan, { trace, history }: Listeners = {}): ClusterRun {
-  const { seed, peers, servers = 0 } = plan
-  const run = new Run(seed, { ...sizesOf(plan), spaces: plan.spaces }, trace, history)
+  const { seed, peers, servers = 0, spaces = 0, patientShare = 0 } = plan
+  const run = new Run(seed, { ...sizesOf(plan), spaces, patientShare }, trace, history)
   const { random, world } = run
   world.network.configure({ relay: plan.relay === true })
   for (let n = 0; n < peers; n++) {
@@ -85,6 +87,7 @@ export function runPlan(plan: Plan, { trace, history }: Listeners = {}): Cluster
     operations: run.recorder.counts.ok + run.unknown,
     unknown: run.unknown,
     refused: run.refused,
+    patient: run.patient,
     terms: run.invariants.terms,
     snapshots: run.snapshots,
     faults: nemesis.counts,

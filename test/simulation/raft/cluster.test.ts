@@ -4,10 +4,15 @@
  * simulation` runs more, and `SEED=17` replays one with its trace on standard output.
  */
 import { expect, it } from 'vitest'
-import { runCluster } from '../../../tools/runs/run.ts'
+import { drawPatientShare, drawPlan } from '../../../tools/runs/plan.ts'
+import { runCluster, runPlan } from '../../../tools/runs/run.ts'
 import { runClusters } from './cluster-seeds.ts'
 
 const hashes = runClusters(0)
+
+it('a write without a time limit waits for a space that starts here without a quorum', () => {
+  expect(runPlan({ ...drawPlan(53), patientShare: drawPatientShare(53) }).violations).toEqual([])
+})
 
 it('a simulated cluster repeats exactly from its seed', () => {
   // The tests above have run both seeds, unless others were asked for.

@@ -4,7 +4,9 @@
  * no others.
  */
 import { describe, expect, test } from 'vitest'
+import { seededRandom } from '../../../src/base/random.ts'
 import type { Isolation } from '../../../src/index.ts'
+import { drawPatientShare } from '../../../tools/runs/plan.ts'
 import { isolations, workloadNames } from '../../../tools/runs/workloads/names.ts'
 import { drawWorkloadPlan, runWorkload } from '../../../tools/runs/workloads/run.ts'
 import { seedsOf } from '../../support/seeds.ts'
@@ -81,6 +83,23 @@ describe.each(workloads)('%s', workload => {
     else if (seeds.length >= 3) expect([...seen]).toEqual(expect.arrayContaining([...expected]))
     if (seeds.length >= 50) expect([...seen]).toEqual(expect.arrayContaining([...rare]))
   })
+})
+
+describe('list-append with calls without a time limit', () => {
+  const kinds = ['list-append', 'spaces-list-append', 'prepared-list-append'] as const
+  const levels = ['serializable', 'serializable', 'snapshot', 'serializable', 'read-committed'] as const
+  for (const seed of allSeeds) {
+    // Some faults come in every sixth seed, and must meet each workload.
+    const random = seededRandom(`${seed}/patient workload`)
+    const [workload, level] = [kinds[(seed + Math.floor(seed / 6)) % 3]!, random.pick(levels)]
+    test(`seed ${seed}, ${workload} at ${level}: each commits once, and fails only for a listed cause`, async () => {
+      const plan = { ...drawWorkloadPlan(seed), patientShare: drawPatientShare(seed) }
+      const run = await runWorkload(plan, workload, level)
+      expect(run.violations).toEqual([])
+      // The faults of another seed may leave room for few calls.
+      expect(run.patient).toBeGreaterThanOrEqual(seed <= 3 ? 5 : 0)
+    })
+  }
 })
 
 test('a run repeats exactly from its seed', async () => {

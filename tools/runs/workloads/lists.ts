@@ -22,6 +22,7 @@ import type { Fields } from '../../../platform/simulation/checkers/recorder.ts'
 import type { SeededRandom } from '../../../src/base/random.ts'
 import type { Database, Isolation, Reader, Transaction } from '../../../src/index.ts'
 import type { WorkloadName } from './names.ts'
+import type { PatientCalls } from './patient-calls.ts'
 import { readState, type Step, type Style, transact, transactOnce, type Workload } from './workload.ts'
 
 type Element = number
@@ -43,11 +44,13 @@ abstract class Lists implements Workload {
   protected readonly isolation: Isolation
   /** All lists, including replaced ones. */
   protected readonly lists: string[] = []
+  private readonly patient: PatientCalls | undefined
   private elements = 0
   private readonly acknowledged = new Map<string, Set<Element>>()
   private seenLast: ReadonlyMap<string, readonly Element[]> | undefined
 
-  constructor(style: Style) {
+  constructor(style: Style, patient: PatientCalls | undefined) {
+    this.patient = patient
     this.style = style
     this.random = style.random
     this.isolation = style.isolation
@@ -60,7 +63,9 @@ abstract class Lists implements Workload {
 
   last(): Step {
     const reads = this.lists.map((list): Read => ['read', list])
-    const read = (tx: Reader): Promise<Done[]> => this.readAll(tx, reads)
+    const readLists = (tx: Reader): Promise<Done[]> => this.readAll(tx, reads)
+    const read = (tx: Reader): Promise<Done[]> =>
+      this.patient?.readReceipts(tx).then(() => readLists(tx)) ?? readLists(tx)
     const run = (db: Database): Promise<Done[]> => db.transaction(read, { readOnly: true, timeoutMs: 30_000 })
     return {
       invoke: { txn: reads },
@@ -84,7 +89,7 @@ abstract class Lists implements Workload {
         if (!found.includes(element)) return `durability: ${element} was acknowledged and is not in ${list} in the end`
       }
     }
-    return undefined
+    return this.patient?.broken()
   }
 
   protected abstract isRows(list: string): boolean
@@ -139,12 +144,16 @@ abstract class Lists implements Workload {
    */
   protected transaction(drawn: readonly (Append | Read)[], body: (tx: Transaction) => Promise<Done[]>): Step {
     let tried: readonly Done[] = []
-    const run = transact(this.style, async tx => {
+    const noted = async (tx: Transaction): Promise<readonly Done[]> => {
       tried = []
       tried = await body(tx)
       return tried
-    })
-    return this.recordedStep({ txn: drawn }, run, () => ({ txn: appendsOf(tried) }))
+    }
+    const { patient, style } = this
+    const isPatient = patient?.choose() === true
+    const writes = drawn.some(([kind]) => kind === 'append')
+    const run = isPatient ? patient.transact(style, writes, noted) : transact(style, noted)
+    return { ...this.recordedStep({ txn: drawn }, run, () => ({ txn: appendsOf(tried) })), isPatient }
   }
 
   /** Appends in a transaction that is repeated until its outcome is known. */
@@ -360,5 +369,8 @@ const placeOf = (range: number, place: number): string => `${range}.${place}`
 
 const kinds = { 'list-append': ListAppend, 'long-fork': LongFork, 'range-insert': RangeInsert }
 
-export const listWorkload = (name: Extract<WorkloadName, keyof typeof kinds>, style: Style): Workload =>
-  new kinds[name](style)
+export const listWorkload = (
+  name: Extract<WorkloadName, keyof typeof kinds>,
+  style: Style,
+  patient?: PatientCalls,
+): Workload => new kinds[name](style, patient)

@@ -11,6 +11,7 @@ import type { SeededRandom } from '../../../src/base/random.ts'
 import type { DatabaseEvent, JoinOptions } from '../../../src/index.ts'
 import { isDisksFault, type Seat } from '../damage.ts'
 import type { Struck } from '../nemesis.ts'
+import { hasListedCause, hasRightCode } from '../patience.ts'
 import { seatInSpaces } from '../spaces.ts'
 import { otherRoom, Stray } from '../stray.ts'
 import { keepList } from './settler.ts'
@@ -72,6 +73,8 @@ export class Member implements Struck {
   private hasLeft = false
   private way: Stray | undefined
   private life = 0
+  /** How often it has left its room. */
+  private departures = 0
   private working = 0
 
   constructor(run: RunOfWorkload, peer: SimulatedPeer, role: Role) {
@@ -179,6 +182,7 @@ export class Member implements Struck {
     const { life } = this
     this.hasEntered = false
     this.hasLeft = true
+    this.departures++
     this.peer.db.cluster.leave().then(left, error => {
       if (life === this.life) this.fail('could not leave', error)
     })
@@ -311,9 +315,10 @@ export class Member implements Struck {
   }
 
   /** Makes one call. False if the process died; the history then has no end of this call. */
-  async call(client: string, { invoke, run, unknown }: Step): Promise<boolean> {
+  async call(client: string, { invoke, run, unknown, isPatient }: Step): Promise<boolean> {
     const { recorder } = this.run
-    const { life } = this
+    const { life, departures } = this
+    const wasOutside = this.hasLeft && !this.hasEntered
     recorder.invoke(client, invoke)
     try {
       const answer = await run(this.peer.db)
@@ -326,7 +331,14 @@ export class Member implements Struck {
         if (error.maybeCommitted) recorder.end(client, 'info', unknown?.())
         else recorder.end(client, 'fail')
         const isExpected = expected.includes(error.code) || (error.code === 'NOT_MEMBER' && this.hasLeft)
-        if (!isExpected && !isDisksFault(this.process.disk, error))
+        const causes = {
+          hasLeft: wasOutside || departures !== this.departures,
+          disk: this.process.disk,
+          hasNoSpaces: insideOf(this.peer)?.spaces.list().length === 0,
+        }
+        if (isPatient === true && !(hasListedCause(error, causes) && hasRightCode(error, ['NOT_MEMBER'])))
+          this.run.violate(`patience: a call of ${client} ended with ${said(error)}`)
+        else if (!isExpected && !isDisksFault(this.process.disk, error))
           this.run.violate(`a call of ${client} ended with ${said(error)}`)
       } else throw error
     }

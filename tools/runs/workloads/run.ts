@@ -17,6 +17,7 @@ import { Member, type Role, type RunOfWorkload } from './members.ts'
 import type { WorkloadName } from './names.ts'
 import { Once } from './once.ts'
 import { Past } from './past.ts'
+import { PatientCalls } from './patient-calls.ts'
 import { spreading } from './spread.ts'
 import { Bank, Counter } from './sums.ts'
 import { runTabs } from './tabs/run.ts'
@@ -32,7 +33,12 @@ const pastSizes = { historyBytes: 256 * 1024, cacheBytes: 512 * 1024 }
 export const drawWorkloadPlan = (seed: number, { faultMs = faultMsDefault, ...shape }: Shape = {}): Plan =>
   drawPlan(seed, { ...shape, faultMs })
 
-function workloadOf(name: Exclude<WorkloadName, 'tabs'>, seed: number, isolation: Isolation): Workload {
+function workloadOf(
+  name: Exclude<WorkloadName, 'tabs'>,
+  seed: number,
+  isolation: Isolation,
+  patient: PatientCalls | undefined,
+): Workload {
   const random = seededRandom(`${seed}/${name}/${isolation}`)
   const deadlocks = random.pick([...deadlockPolicies, undefined])
   const spaces = name.startsWith('spaces-') ? random.between(2, 4) : 1
@@ -45,7 +51,7 @@ function workloadOf(name: Exclude<WorkloadName, 'tabs'>, seed: number, isolation
     case 'spaces-bank':
       return spreading(new Bank(style), style)
     case 'spaces-list-append':
-      return spreading(listWorkload('list-append', style), style)
+      return spreading(listWorkload('list-append', style, patient), style)
     case 'spaces-once':
       return new Once(style)
     case 'counter':
@@ -53,7 +59,7 @@ function workloadOf(name: Exclude<WorkloadName, 'tabs'>, seed: number, isolation
     case 'past':
       return new Past(style)
     default:
-      return listWorkload(name === 'prepared-list-append' ? 'list-append' : name, style)
+      return listWorkload(name === 'prepared-list-append' ? 'list-append' : name, style, patient)
   }
 }
 
@@ -67,7 +73,10 @@ export async function runWorkload(
   if (name === 'tabs') return runTabs(plan, isolation, tell)
   const { seed, peers, servers = 0, faultMs, checkpointBytes, messageBytesMax, schedule } = plan
   const cluster = simulate(seed, { network: { relay: plan.relay === true } })
-  const workload = workloadOf(name, seed, isolation)
+  const { patientShare = 0 } = plan
+  const hasPatience = patientShare > 0 && name.endsWith('list-append')
+  const patient = hasPatience ? new PatientCalls(seededRandom(`${seed}/patient calls`), patientShare) : undefined
+  const workload = workloadOf(name, seed, isolation, patient)
   const recorder = new Recorder(tell)
   const violations: string[] = []
   const sizes = {
@@ -141,6 +150,7 @@ export async function runWorkload(
     answered: ok,
     refused: fail,
     unknown: info,
+    ...(patient === undefined ? {} : { patient: patient.answered }),
     faults: nemesis.counts,
     virtualMs: cluster.nowMs,
     hash: cluster.hash,

@@ -19,6 +19,8 @@ import type { WorkloadName } from './names.ts'
 /** One call of a client, chosen before it begins. */
 export interface Step {
   readonly invoke: Fields
+  /** It has no time limit, so it may fail only for the causes of `../patience.ts`. */
+  readonly isPatient?: boolean
   /** Returns the answer. Rejects with the database's error, or with `GivenUp`. */
   run(db: Database): Promise<Fields>
   /** For a call with an unknown outcome: what it would have done. */
@@ -51,6 +53,8 @@ export interface WorkloadRun {
   readonly answered: number
   readonly refused: number
   readonly unknown: number
+  /** Transactions without a time limit that have committed. */
+  readonly patient?: number
   readonly faults: Readonly<Record<string, number>>
   readonly virtualMs: number
   /** Equal for equal runs. */
@@ -77,7 +81,7 @@ export class GivenUp extends Error {}
 
 const timeoutMs = 6000
 
-function lockingOf({ random, deadlocks = random.pick(deadlockPolicies) }: Style): TransactionOptions {
+export function lockingOf({ random, deadlocks = random.pick(deadlockPolicies) }: Style): TransactionOptions {
   return random.chance(0.3) ? { locking: 'pessimistic', deadlocks } : { deadlocks }
 }
 
