@@ -54,6 +54,10 @@ export interface WriteOptions {
   /**
    * How long the call may take, in milliseconds. Default: 10,000, plus 1,000 for each 64 KiB, also
    * of earlier writes that have no answer yet.
+   *
+   * With `Infinity`, `put`, `delete`, `add` and `batch` wait through any outage, and take effect
+   * once. A reload loses the call. Collections, `db.call`, and the guests and members of a host
+   * refuse that value: use `transaction` there.
    */
   timeoutMs?: number | undefined
 }
