@@ -27,6 +27,12 @@ async function pay(tx: Transaction): Promise<number> {
   return left
 }
 
+async function fileOf(exported: AsyncIterable<Uint8Array>): Promise<Blob> {
+  const chunks: Uint8Array<ArrayBuffer>[] = []
+  for await (const chunk of exported) chunks.push(chunk.slice())
+  return new Blob(chunks)
+}
+
 const isAscending = (written: readonly { readonly version: string }[]): boolean =>
   written.every(({ version }, at) => at === 0 || version > written[at - 1]!.version)
 
@@ -194,6 +200,42 @@ export const scenes: Scenes = {
     expect(isAscending(await cluster.run(Promise.all(writes)))).toBe(true)
   },
 
+  async 'WRITE9 a put that gives up behind a waiting addition of its key holds up no transaction'() {
+    const { cluster, leader, db, hold } = await roomOf('addition')
+    await hold('seat')
+    await cluster.advance(1000)
+    const adding = db.add('seat', 1, forever)
+    expect(await cluster.run(codeOf(db.put('seat', 5)))).toBe('TIMEOUT')
+    expect(await cluster.run(db.transaction(pay))).toBe(93)
+    await cluster.run(leader.db.prepared.rollback('seat'))
+    expect(await cluster.run(adding)).toMatchObject({ value: 1 })
+  },
+
+  async 'STAY4 a write that waits for an import does not commit in the next room'() {
+    const { cluster, leader, other, payer, db } = await roomOf('import')
+    const host = cluster.peer('host')
+    await host.open()
+    await host.join({ room: 'other' })
+    for (let at = 0; at < 25; at++)
+      await cluster.run(
+        host.db.batch(Array.from({ length: 1000 }, (_, n) => ({ type: 'put', key: [at, n], value: n }))),
+      )
+    const file = await cluster.run(fileOf(host.db.export()))
+    void codeOf(leader.db.import(file, { replace: true }))
+    // Its reads wait while the data are being replaced.
+    for (let hasAnswered = true; hasAnswered; ) {
+      const read = follow(db.get('budget', { consistency: 'local' }))
+      await cluster.advance(10)
+      hasAnswered = read.end !== undefined
+    }
+    for (const peer of [leader, other]) peer.crash('kept')
+    const writing = follow(db.put('seat', 'sold', forever))
+    await cluster.advance(20_000)
+    await cluster.run(db.cluster.leave())
+    await payer.join({ room: 'other', onConflict: 'discard-local' })
+    expect([await cluster.run(writing.call), await cluster.run(host.db.get('seat'))]).toEqual(['NOT_MEMBER', undefined])
+  },
+
   async 'conflicts are retried without a limit, unless retries is given'() {
     const { cluster, leader, db, hold } = await roomOf('retries')
     await hold('budget')
@@ -326,6 +368,16 @@ export const scenes: Scenes = {
       }, forever)
     await cluster.run(Promise.all([leader.db, db, leader.db, db].map(take)))
     expect(runs).toBe(4)
+  },
+
+  async 'PRESUME5 a late buyer learns from its conflict, and needs no round'() {
+    const { cluster, db } = await laggingLearner('late buyer')
+    const buy = async (tx: Transaction) => (await tx.get('seat')) ?? tx.put('seat', 'mine')
+    const { nowMs } = cluster
+    expect(await cluster.run(db.transaction(buy, forever))).toBe('sold')
+    const refusedMs = cluster.nowMs - nowMs
+    await cluster.run(db.put('other', true))
+    expect(refusedMs / (cluster.nowMs - nowMs - refusedMs)).toBeLessThan(1.2)
   },
 
   async 'PRESUME5 a reader of a busy key runs at most twice'() {

@@ -15,6 +15,20 @@ const mutation = (name: string, file: string, from: string, to: string, scene: s
 })
 
 testScenes('test/simulation/transactions/waiting-scenes.ts', scenes, [
+  mutation(
+    'a parked write goes to any room',
+    'src/kv/peer/local-space.ts',
+    'if (room !== undefined && room !== ',
+    'if (false && room !== ',
+    'for an import',
+  ),
+  mutation(
+    'a conflict is no round',
+    `${clients}/clients.ts`,
+    'this.reads.confirmedSince(sinceMs)',
+    'void sinceMs',
+    'late buyer',
+  ),
   mutation('a read fails in an outage', patience, 'if (!isOutage(error)) throw error', 'throw error', 'sees no outage'),
   mutation(
     'a write leaves without a quorum',

@@ -102,8 +102,21 @@ export class Reads {
 
   /** The barrier of a `bounded` read: passes at once after a recent round (READ2). */
   boundedBarrier(maxStalenessMs: number, timeoutMs: number, done: (error: HarmonyError | undefined) => void): void {
-    if (this.deps.hostClock.now() - this.lastFreshMs <= maxStalenessMs) done(undefined)
+    if (this.isFresh(maxStalenessMs)) done(undefined)
     else this.barrier(timeoutMs, done)
+  }
+
+  /**
+   * This replica has applied an entry that was submitted at this time, by `hostClock`. Each write
+   * that was acknowledged before precedes it in the log, so it counts as a round for READ2.
+   */
+  confirmedSince(startedMs: number): void {
+    this.lastFreshMs = Math.max(this.lastFreshMs, startedMs)
+  }
+
+  /** Whether a `bounded` read needs no new round (READ2). */
+  isFresh(maxStalenessMs: number): boolean {
+    return this.deps.hostClock.now() - this.lastFreshMs <= maxStalenessMs
   }
 
   /** Raft's answer to a round. `index` is undefined if the round was refused. */
@@ -119,7 +132,7 @@ export class Reads {
     this.applying.add(round)
     this.deps.whenApplied(index, () => {
       if (!this.applying.delete(round)) return
-      this.lastFreshMs = Math.max(this.lastFreshMs, round.startedMs)
+      this.confirmedSince(round.startedMs)
       for (const waiter of round.waiters) waiter.done(undefined)
     })
   }

@@ -37,15 +37,17 @@ export class AdditionOrder {
   }
 
   /**
-   * What a write without additions has to wait for. All later writes must wait behind it (BLOB3),
-   * because these keys are forgotten here.
+   * What a write without additions has to wait for. Later additions wait behind that write (BLOB3),
+   * so they are counted anew.
    */
   before(ops: readonly CoreOp[]): Promise<unknown> | undefined {
     if (this.byKey.size === 0) return undefined
     const answers: Promise<void>[] = []
-    for (const { key } of ops) {
-      const one = this.byKey.get(keyText(key))
+    const waiting: CoreOp[] = []
+    for (const op of ops) {
+      const one = this.byKey.get(keyText(op.key))
       if (one === undefined) continue
+      waiting.push(op)
       assert(one.count > 0 && one.onAnswered === undefined, 'ADD13: one write waits for unanswered additions')
       this.byKey.delete(one.text)
       answers.push(
@@ -54,7 +56,11 @@ export class AdditionOrder {
         }),
       )
     }
-    return answers.length === 0 ? undefined : Promise.all(answers)
+    if (answers.length === 0) return undefined
+    const answered = Promise.all(answers)
+    // This write may give up sooner. The next one of these keys then has to wait in its place.
+    this.track({ ops: waiting }, answered)
+    return answered
   }
 
   private countUp(text: string): Unanswered {
