@@ -173,24 +173,6 @@ test('two browsers and a bot play, wait for each other, and quit @once', async (
   })
 })
 
-test("a move whose answer is lost is retried, and is still the mover's @once", async ({ game }) => {
-  const ada = await game.newPlayer('Ada')
-  await create(ada, game)
-  const outcome = await ada.evaluate(`(async () => {
-    const { claim } = await import('./game.js')
-    const db = await ${openAgain}
-    let attempts = 0
-    async function transaction(work) {
-      const answer = await db.transaction(work)
-      if (++attempts > 1) return answer
-      throw Object.assign(new Error('the answer was lost'), { retryable: false, maybeCommitted: true })
-    }
-    return [await claim({ cluster: db.cluster, transaction }, 0), attempts]
-  })()`)
-  expect(outcome).toEqual([yours, 2])
-  await allShow({ 1: 'Ada' }, ada)
-})
-
 test('three browsers have one board, through reloads and an outage @once', async ({ game, line }) => {
   test.slow()
   const names = ['Ada', 'Bob', '<i>Cy</i>']

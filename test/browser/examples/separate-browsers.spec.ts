@@ -75,7 +75,7 @@ test('a late visitor waits for the creator, for longer than a join would', async
   await creator.page.close()
 
   const late = await bob(invitation)
-  // An attempt takes six seconds, and a join gives up after 30.
+  // The sample reports its wait every six seconds, and a join gives up after 30.
   await waits(late, 7)
   await ends(await ada(invitation), yours)
   await ends(late, taken)
