@@ -164,7 +164,9 @@ export class Client {
     const { operations } = this
     const { departures, joined: wasIn, name, process } = this.member
     const isPatient = this.calls.choosePatience()
-    const clients = clientsOf(peer, spaceOf(key, this.calls.spaces))
+    const space = spaceOf(key, this.calls.spaces)
+    const clients = clientsOf(peer, space)
+    const group = space === 0 ? undefined : droppable(peer, space).present
     // Further writes in the same turn, which share the entry. Together they exceed the cache.
     const accompany = (): void => {
       const beside = {
@@ -182,6 +184,7 @@ export class Client {
           hasLeft: departures !== this.member.departures || !wasIn,
           disk: process.disk,
           hasNoSpaces: peer.spaces.list().length === 0,
+          isSpaceDropped: group !== undefined && group !== droppable(peer, space).present,
         }
         if (!('error' in result)) this.calls.patient++
         else if (!hasListedCause(result.error, causes))

@@ -13,12 +13,15 @@ export interface Causes {
   readonly disk: SimulatedDisk
   /** It knows no space, so the call may have had to create the first one. */
   readonly hasNoSpaces: boolean
+  /** The space that it had at the start of the call has been dropped since. */
+  readonly isSpaceDropped?: boolean
 }
 
 export function hasListedCause(error: HarmonyError, causes: Causes): boolean {
   const { hasLeft, disk, hasNoSpaces } = causes
   const { code, cause } = error
   if (code === 'COMMIT_UNKNOWN' && isHarmonyError(cause)) return hasListedCause(cause, causes)
+  if (code === 'COMMIT_UNKNOWN') return causes.isSpaceDropped === true || isDisksFault(disk, error)
   if (code === 'NOT_MEMBER') return hasLeft
   // The first space is refused while the version of a member is unknown.
   if (code === 'VERSION_MISMATCH') return hasNoSpaces && !error.maybeCommitted

@@ -301,6 +301,16 @@ export const scenes: Scenes = {
     expect([adding.end?.error?.maybeCommitted, await cluster.run(db.get('budget'))]).toEqual([false, 100])
   },
 
+  async 'STAY4 a peer that stops gives its own error, and not that of a leave'() {
+    const { cluster, leader, payer, db, hold } = await roomOf('stopped')
+    await hold('budget')
+    const paying = follow(db.transaction(pay, forever))
+    await cluster.advance(30_000)
+    payer.failSync()
+    await cluster.run(leader.db.put('other', 1))
+    expect(await cluster.run(paying.call)).toBe('STORAGE_LOST')
+  },
+
   async 'STAY5 a peer whose disk fills reports no other code for an unknown outcome'() {
     const { cluster, payer, db, deafen, budget } = await roomOf('full disk')
     deafen()

@@ -29,7 +29,7 @@ testScenes('test/simulation/transactions/waiting-scenes.ts', scenes, [
     'void sinceMs',
     'late buyer',
   ),
-  mutation('a read fails in an outage', patience, 'if (!isOutage(error)) throw error', 'throw error', 'sees no outage'),
+  mutation('a read fails in an outage', patience, 'await this.wait(error)', 'throw error', 'sees no outage'),
   mutation(
     'a write leaves without a quorum',
     patience,
@@ -96,8 +96,8 @@ testScenes('test/simulation/transactions/waiting-scenes.ts', scenes, [
   mutation(
     'a write leaves for any room',
     patience,
-    '    this.assertRoom()\n    this.hasLeft',
-    '    this.hasLeft',
+    'if (this.hasLeftRoom) throw leftWhileWaiting()\n    this.isSent',
+    'this.isSent',
     'outlasts its room',
   ),
   mutation(
