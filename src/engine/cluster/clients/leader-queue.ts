@@ -2,15 +2,15 @@
  * The leader's way from a client's command to its log. Most commands are appended at once. One that
  * cannot be yet waits here: if it were returned to its client, others could overtake it for ever.
  *
- * While the queue is in one of two states, *all* later commands wait behind the first:
+ * The queue has three states. In the last two, *all* later commands wait behind the first:
  *
  *   appending   the usual state
  *   reading     the numbers that the first one adds to are being read from the disk (ADD8)
  *   stalled     the first one waits for storage on a witness, or for an entry to be applied (SEQ3)
  *
- * Neither depends on another space, so both end by themselves. The lock of a transaction across
- * spaces does not: it ends with a decision, which is a command, too. So the commands that wait for
- * such a lock stand aside, and all others pass them:
+ * Neither wait depends on another space, so both end by themselves. The lock of a transaction
+ * across spaces does not: it ends with a decision, which is a command, too. So the commands that
+ * wait for such a lock stand aside, and all others pass them:
  *
  *   locked      an ordered command whose first write meets a lock (SEQ2)
  *   following   a later ordered command of the same client (SEQ1)
