@@ -9,6 +9,8 @@
  * WRITE9  An ordered write without a time limit is not sent while this replica has a prepared
  *         transaction's lock on its keys. The later ordered writes of its session wait behind it.
  *         If it was sent before the lock was known here, it comes back to its place among them.
+ *         A tab's new holder sends the writes that it inherits at once, so those of other keys may
+ *         then go first.
  */
 import { HarmonyError } from '../../../base/errors.ts'
 import { partitionPoint } from '../../../base/search.ts'

@@ -54,7 +54,14 @@ export class Joins {
       const joining = this.joinInAnyForm(peer, timeoutMs === undefined ? request : { ...request, timeoutMs }, leaves)
       return this.bounded(() => peer.leave(request.room), joining, signal, timeoutMs)
     }
-    await this.order.run(begin, () => this.givingUp)
+    const { context } = this.core
+    const joining = this.order.run(begin, () => this.givingUp)
+    context.joining = joining
+    try {
+      await joining
+    } finally {
+      if (context.joining === joining) context.joining = undefined
+    }
     return untilMs - this.core.clock.now()
   }
 
