@@ -82,7 +82,7 @@ export async function openLocalUser(
   })
   await core.open().catch(error => core.close().then(() => Promise.reject(error)))
   const db = await assemble(core, {
-    layers: { collections, live: createLivePage, warn: message => room.warn(message) },
+    layers: { collections, live: createLivePage, random, warn: message => room.warn(message) },
     onEvent: undefined,
     openDrafts: openDrafts && (db => openDrafts(db, core)),
     onClosed: () => socket?.processed,

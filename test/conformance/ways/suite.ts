@@ -31,6 +31,7 @@ import { queryRules } from './queries.ts'
 import { randomCalls } from './random-calls.ts'
 import { totalRules } from './totals.ts'
 import { upsertRules } from './upserts.ts'
+import { waitingRules } from './waiting.ts'
 import { eventually, lacksOf, type Way, type WayName, ways } from './ways.ts'
 
 export interface WayRule {
@@ -353,6 +354,7 @@ const rules: readonly WayRule[] = [
   ...manyRules,
   ...argumentRules,
   ...queryRules,
+  ...waitingRules,
   ...(Object.entries(abilities) as [Ability, (db: App) => Promise<void>][]).map(([ability, use]) => ({
     title: `WAY8 ${ability}`,
     async run(way: Way) {

@@ -30,6 +30,18 @@ test('runs piped statements in order, each after the one before it', async () =>
   expect(failed).toMatchObject({ status: 1, out: expect.stringMatching(/nothing is not defined\n2\n$/) })
 })
 
+test('takes timeoutMs: Infinity as a program does', async () => {
+  await runHere(['put', 'pot', '100', '--dir', folder.in('db')])
+  const stdin = [
+    'const forever = { timeoutMs: Infinity }',
+    "(await db.add('pot', -7, forever)).value",
+    "await db.transaction(async tx => { tx.add('pot', -7); return tx.get('pot') }, forever)",
+    "await db.get('pot', forever).catch(({ code, message }) => [code, /use a transaction/.test(message)].join())",
+  ].join('\n')
+  const { status, out } = await run(built.cli, ['shell', '--dir', 'db'], { stdin, cwd: folder.path })
+  expect([status, out]).toEqual([0, "93\n86\n'VALIDATION,true'\n"])
+})
+
 test.each([
   [
     'a line that continues a finished statement',
