@@ -19,7 +19,8 @@ import { deleteStored } from '../../../platform/node/storage/stored-database.ts'
 import { groupId } from '../../../src/base/ids.ts'
 import { incomingFile } from '../../../src/engine/raft-group/snapshot/incoming-file.ts'
 import { probeFile } from '../../../src/engine/recovery/disk-space-probe.ts'
-import { pairOf } from '../../../src/engine/recovery/files.ts'
+import { linkFile, mergeFile, pairOf } from '../../../src/engine/recovery/files.ts'
+import { spoolFile } from '../../../src/kv/peer/witness/spool.ts'
 import { secret } from '../../support/room-secret.ts'
 import { bundle, runText, type TemporaryFolder, temporaryFolder, Watched } from '../cli-kit.ts'
 import { startHost } from '../guests/guest-kit.ts'
@@ -113,7 +114,15 @@ describe('deleteDatabase', () => {
 
   test('knows the name of every file that a store can have', () => {
     const pages = [pairOf(1).pages, pairOf(12).pages, probeFile].map(name => `${name}.pages`)
-    const logs = [pairOf(1).log, pairOf(12).log, incomingFile(groupId(0)), incomingFile(groupId(7))]
+    const logs = [
+      pairOf(1).log,
+      pairOf(12).log,
+      incomingFile(groupId(0)),
+      incomingFile(groupId(7)),
+      linkFile,
+      mergeFile(3),
+      spoolFile,
+    ]
     const segments = logs.flatMap(name => ['log', 'log.new', 'ahead.new'].map(end => `${name}.00000003.${end}`))
     expect([...pages, ...segments, '.serve.json'].filter(name => !isOwnFile(name))).toEqual([])
   })

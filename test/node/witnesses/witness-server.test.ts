@@ -4,7 +4,13 @@ import { randomBytes } from 'node:crypto'
 import fs, { cpSync, existsSync, readdirSync, readFileSync, rmSync, statSync, truncateSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { type Database, open, type SignalingServerOptions, startSignalingServer } from '../../../platform/node/entry.ts'
+import {
+  type Database,
+  deleteDatabase,
+  open,
+  type SignalingServerOptions,
+  startSignalingServer,
+} from '../../../platform/node/entry.ts'
 import { createNodeRendezvous } from '../../../platform/node/signaling/client.ts'
 import { systemFiles } from '../../../platform/node/storage/files.ts'
 import type { WitnessOptions } from '../../../platform/node/witness/options.ts'
@@ -115,6 +121,22 @@ describe('startSignalingServer', () => {
     await vi.waitFor(() => expect(errors[0]).toMatchObject({ code: 'STORAGE_LOST' }), patiently)
     await server.close()
     await start({}, { port: server.port })
+  })
+
+  it('leaves no file of a deleted device whose upload it has refused', async () => {
+    const { url: via } = await start({ limits: { newRoomsPerHourMax: 0 } })
+    const options = { name: 'device', storage: { dir: join(dir, '..', 'device') } }
+    const db = await open(options)
+    toClose.push(() => db.close())
+    await db.put('note', 'refused')
+    await db.cluster.share({ via, witness: true })
+    await expect(db.cluster.setWitness(true)).rejects.toMatchObject({ code: 'QUOTA' })
+    await db.close()
+    expect(readdirSync(options.storage.dir)).toContainEqual(expect.stringMatching(/^spool\./))
+    await deleteDatabase(options)
+    expect(existsSync(options.storage.dir) ? readdirSync(options.storage.dir) : []).toEqual([])
+    await using again = await open(options)
+    expect(await again.get('note')).toBeUndefined()
   })
 
   it('locks its directory, and releases it when it fails to start', async () => {
