@@ -5,9 +5,11 @@
  * 1. The players have one history: one cluster confirms all moves, each confirmed list begins with
  *    the lists that were confirmed before, and no move is in it twice.
  * 2. A player with `role: 'learner'` never has a vote.
+ * 6. A move with `timeoutMs: Infinity` ends once all are on. It fails only if its player closes or
+ *    leaves, and is in no list if its error says so.
  */
 import { insideOf, type SimulatedPeer } from '../../../platform/simulation/cluster.ts'
-import { isHarmonyError } from '../../../src/base/errors.ts'
+import { type HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
 import type { PeerId } from '../../../src/base/ids.ts'
 import { votersOf } from '../../../src/engine/raft/configuration.ts'
 
@@ -25,6 +27,13 @@ export class Laws {
   /** The longest list that was confirmed. */
   private history: readonly number[] = []
   private moves = 0
+  /** The moves without a time limit that have not ended. */
+  private readonly waiting = new Map<number, SimulatedPeer>()
+  /** Of those, the ones whose player has begun to close or to leave, with the code for that. */
+  private readonly ended = new Map<number, Set<string>>()
+  private readonly refused: number[] = []
+  /** How many moves without a time limit were confirmed. */
+  patient = 0
 
   /** @param space The game's, if it is not in the database itself. */
   constructor(space: string | undefined) {
@@ -42,10 +51,34 @@ export class Laws {
         this.broken.push(`law 2: the learner ${this.learners.get(id)} has a vote`)
   }
 
+  get waitingMoves(): number[] {
+    return [...this.waiting.keys()]
+  }
+
+  /** Call it before a player stops. @param code With which its moves may end; none if it dies. */
+  stops(player: SimulatedPeer, code?: 'CLOSED' | 'NOT_MEMBER'): void {
+    for (const [move, mover] of this.waiting) {
+      if (mover !== player) continue
+      if (code === undefined) this.waiting.delete(move)
+      else this.ended.set(move, new Set(this.ended.get(move)).add(code))
+    }
+  }
+
+  /** Law 6 */
+  private failed(move: number, { code, message, maybeCommitted }: HarmonyError): void {
+    if (!maybeCommitted) this.refused.push(move)
+    // The first space is refused while the version of a member is unknown.
+    const lacksSpace = code === 'VERSION_MISMATCH' && this.space !== undefined && this.history.length === 0
+    const isListed = this.ended.get(move)?.has(code) === true || (lacksSpace && !maybeCommitted)
+    this.require(isListed, `law 6: move ${move} fails with ${code}: ${message}`)
+  }
+
   /** Law 1. Resolves with whether the move was confirmed. */
   async move(player: SimulatedPeer, timeoutMs: number): Promise<boolean> {
     const { history: before } = this
     const move = ++this.moves
+    const isPatient = timeoutMs === Infinity
+    if (isPatient) this.waiting.set(move, player)
     const db = this.space === undefined ? player.db : player.db.space(this.space)
     const appending = db.transaction(
       async tx => {
@@ -55,14 +88,20 @@ export class Laws {
       },
       { timeoutMs },
     )
-    const list = await appending.catch(error => this.require(isHarmonyError(error), `${error}`))
+    const list = await appending.catch(error => {
+      this.require(isHarmonyError(error), `${error}`)
+      if (isPatient) this.failed(move, error)
+    })
+    this.waiting.delete(move)
     if (list === undefined) return false
+    if (isPatient) this.patient++
     const { cluster } = insideOf(player)!
     this.cluster ??= cluster
     this.require(cluster === this.cluster, `law 1: ${player.name} confirms a move in a second cluster`)
     const [shorter, longer] = list.length < this.history.length ? [list, this.history] : [this.history, list]
     const fits = list.length > before.length && beginsWith(longer, shorter) && new Set(list).size === list.length
     this.require(fits, `law 1: ${player.name} has the moves ${list}, and others have ${this.history}`)
+    this.require(!this.refused.some(one => longer.includes(one)), `law 6: ${longer} has one of ${this.refused}`)
     this.history = longer
     return true
   }

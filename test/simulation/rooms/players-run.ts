@@ -18,10 +18,14 @@ const lookEveryMs = 50
 const moveEveryMs = 1000
 const via = 'wss://signal.example/signal'
 
+/** In these runs, half of the moves that nothing waits for have no time limit. */
+const hasPatience = (seed: number): boolean => seed % 3 === 1
+
 /** Returns the first broken law with the steps before it, or nothing. */
-export async function play(seed: number): Promise<string[]> {
-  const table = new Table(simulate(seed))
+export async function play(seed: number, counts = { patient: 0 }): Promise<string[]> {
+  const table = new Table(simulate(seed), hasPatience(seed) ? 0.5 : 0)
   await table.run()
+  counts.patient += table.laws.patient
   return table.laws.broken.slice(0, 1).map(law => [law, ...table.story].join('\n'))
 }
 
@@ -43,11 +47,15 @@ class Table {
   private readonly cluster: SimulatedCluster
   private readonly random
   private readonly players: Player[]
+  /** Replaces the time limit of some moves. It has random numbers of its own. */
+  private readonly limitOf: (ms: number) => number
   private link = ''
   /** Infinite in a run whose players think for long. */
   private nextMoveMs: number
 
-  constructor(cluster: SimulatedCluster) {
+  constructor(cluster: SimulatedCluster, patientShare: number) {
+    const patience = cluster.world.random('patience')
+    this.limitOf = ms => (patience.chance(patientShare) ? Infinity : ms)
     this.cluster = cluster
     const random = cluster.world.random('players')
     this.random = random
@@ -109,7 +117,7 @@ class Table {
       for (const { peer } of playing) laws.watch(peer)
       if (cluster.nowMs < this.nextMoveMs || playing.length === 0) continue
       this.nextMoveMs = cluster.nowMs + moveEveryMs
-      void laws.move(random.pick(playing).peer, 3000)
+      void laws.move(random.pick(playing).peer, this.limitOf(3000))
     }
     return true
   }
@@ -148,7 +156,7 @@ class Table {
     }
     if (!isJoining()) return
     player.state = 'playing'
-    void this.laws.move(peer, 5000)
+    void this.laws.move(peer, this.limitOf(5000))
   }
 
   private end(chosen: readonly Player[]): void {
@@ -161,10 +169,12 @@ class Table {
     this.say(`${how} ${peer.name}`)
     if (how === 'kill' || how === 'power') {
       player.state = 'off'
+      this.laws.stops(peer)
       return peer.crash(how === 'kill' ? 'kept' : 'lost')
     }
     const [during, after] = how === 'close' ? (['closing', 'off'] as const) : (['leaving', 'left'] as const)
     player.state = during
+    this.laws.stops(peer, how === 'close' ? 'CLOSED' : 'NOT_MEMBER')
     const ending = how === 'close' ? peer.db.close() : peer.db.cluster.leave()
     await ending.catch(error => this.laws.require(false, `${peer.name} cannot ${how}: ${error}`))
     if (player.state !== during) return
@@ -211,6 +221,12 @@ class Table {
     this.say('all are on')
     const seen = players.map(({ peer, state }) => `${peer.name} is ${state} and ${peer.db.cluster.status().health}`)
     laws.require(isWell, `law 3: the room does not settle: ${seen.join(', ')}`)
+    const { waitingMoves } = laws
+    const haveEnded = (): boolean => !laws.waitingMoves.some(move => waitingMoves.includes(move))
+    laws.require(
+      haveEnded() || (await this.waitFor(haveEnded, 20_000)),
+      `law 6: the moves ${laws.waitingMoves} do not end`,
+    )
     for (const player of players) await this.expectMove(player, 'law 3')
     return laws.broken.length === 0
   }

@@ -4,7 +4,10 @@ import { seedsOf } from '../../support/seeds.ts'
 import { play } from './players-run.ts'
 
 it('players open, reload, close, leave and are killed in any order', async () => {
-  for (const seed of seedsOf(4, 1000)) expect(await play(seed)).toEqual([])
+  const seeds = seedsOf(4, 1000)
+  const counts = { patient: 0 }
+  for (const seed of seeds) expect(await play(seed, counts)).toEqual([])
+  if (seeds.length >= 4) expect(counts.patient, 'moves without a time limit').toBeGreaterThan(0)
 })
 
 it('a space follows the voters although all its leaders close', async () => {
