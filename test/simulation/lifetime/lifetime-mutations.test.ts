@@ -237,8 +237,11 @@ it.each(breaches)('$promise: it is noticed if $fault', async breach => {
   for (const { name, plan } of new Set([...plans.filter(one => one.name === breach.likely), ...plans])) {
     const has = [plan.setup, ...(plan.traits ?? []), ...plan.schedule.map(({ kind }) => kind)]
     if (!breach.needs.every(need => has.includes(need))) continue
-    // Keystrokes take the place of the edits that the other breaches need.
-    const traits = (plan.traits ?? []).filter(one => one !== 'typists' || breach.needs.includes(one))
+    // Keystrokes take the place of the edits that the other breaches need. Payments shift their
+    // times.
+    const traits = (plan.traits ?? []).filter(
+      one => !['typists', 'payments'].includes(one) || breach.needs.includes(one),
+    )
     await setImmediate()
     broken.push(...(await runLifetime({ ...plan, traits })).violations.map(violation => violation.split(':')[0]!))
     if (!broken.includes(breach.promise)) continue

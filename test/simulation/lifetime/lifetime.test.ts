@@ -8,14 +8,29 @@ import { drawnPlan } from './lifetime-seeds.ts'
 
 const plans = seedsOf(50, 3000)
   .map(drawnPlan)
-  .map(one => ({ ...one, setup: `${one.plan.setup}${one.plan.traits?.includes('typists') ? ' with typists' : ''}` }))
+  .map(one => {
+    const named = one.plan.traits?.filter(trait => trait === 'typists' || trait === 'payments') ?? []
+    return { ...one, setup: [one.plan.setup, ...named].join(' with ') }
+  })
+
+/** The kinds of devices whose transactions without a time limit have committed. */
+const payers = new Set<string>()
+let runs = 0
 
 it.each(plans)('an app keeps its promises in $name, $setup', async ({ plan, flags }) => {
   // A run never returns to the event loop, which has to report the last one.
   await setImmediate()
-  const { violations, judged, counts } = await runLifetime(plan)
+  const { violations, judged, counts, story } = await runLifetime(plan)
+  runs++
+  for (const [, payer] of story.join().matchAll(/payment \d+ of a (\w+) has/g)) payers.add(payer!)
   const file = process.env.HARMONYDB_TEST_COUNTS
   if (file) appendFileSync(file, `${JSON.stringify(counts)}\n`)
   expect(violations, `harmonydb simulate --workload lifetime ${flags} --shrink`).toEqual([])
   expect(judged.screens).toBeGreaterThan(0)
+})
+
+it.runIf(plans[0]?.plan.seed === 1 && plans.length >= 50)('peers, members and guests have paid', ({ skip }) => {
+  // Some seeds were left out with `-t`.
+  if (runs < plans.length) skip()
+  expect([...payers].sort()).toEqual(['guest', 'member', 'peer'])
 })

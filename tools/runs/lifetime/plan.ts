@@ -122,6 +122,7 @@ const traitShares = {
   'a former migrate': 0.3,
   'watchful users': 0.5,
   typists: 0.3,
+  payments: 0.3,
   // These three vary the settings, which come with `upserts`.
   'added fields': 0.8,
   fallbacks: 0.5,
@@ -199,6 +200,7 @@ const addedTraits: readonly Trait[] = [
   'fallbacks',
   'newer values',
   'diaries',
+  'payments',
 ]
 
 export function drawLifetimePlan(seed: number, shape: LifetimeShape = {}): LifetimePlan {

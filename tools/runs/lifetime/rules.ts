@@ -6,6 +6,7 @@ import { readableCards } from './cards.ts'
 import type { Context } from './context.ts'
 import { openItems } from './items.ts'
 import { authenticate, userOf } from './login.ts'
+import { paymentsPrefix } from './payments.ts'
 import { columnsOf, type Fields, type Release, valuesOf, versionsOf } from './releases.ts'
 import { valuesOfSettings } from './settings.ts'
 
@@ -40,7 +41,16 @@ export function rulesOf(context: Context, machine: string, release: Release, ver
     },
   })
   const { cards, ...others } = collections
-  const readable = [['register'], mapNames(others, name => name !== 'items' || { [openItems.index]: openItems.eq })]
+  const pays = traits.includes('payments')
+  const write = {
+    ...mapNames(collections, ruleFor),
+    ...(pays && { payments: { prefix: paymentsPrefix, allow: () => true } }),
+  }
+  const readable = [
+    ['register'],
+    ...(pays ? [paymentsPrefix] : []),
+    mapNames(others, name => name !== 'items' || { [openItems.index]: openItems.eq }),
+  ]
   const read = (
     cards ? async (_, reader) => [...readable, ...(await readableCards(reader))] : () => readable
   ) as NonNullable<Rules['read']>
@@ -54,7 +64,7 @@ export function rulesOf(context: Context, machine: string, release: Release, ver
     access: async ({ id }, read) =>
       !(await read.get(['removed', id])) && (guests.includes(userOf(id)) ? 'guest' : 'member'),
     members: { write: 'allow', limits: forPhotos },
-    ...((guests.length > 0 || traits.includes('write rules')) && { write: mapNames(collections, ruleFor) }),
+    ...((guests.length > 0 || traits.includes('write rules')) && { write }),
     ...(guests.length > 0 && { read, guests: { limits: forPhotos } }),
   }
 }

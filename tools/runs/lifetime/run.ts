@@ -34,6 +34,7 @@ import { tickets } from './lookups.ts'
 import { via } from './open.ts'
 import { isSettled, judge } from './oracle/verdict.ts'
 import type { Page } from './page.ts'
+import { pay, readTill, waitingOn } from './payments.ts'
 import { deviceNames, kindsWithLookups, type LifeEvent, type LifetimePlan, type Setup } from './plan.ts'
 import { postId } from './post.ts'
 import { checkQueries } from './queries.ts'
@@ -175,6 +176,8 @@ class Life {
     const { context } = this
     await this.setUp()
     this.watchScreens().catch(context.crash)
+    if (context.traits.includes('payments'))
+      for (const event of context.plan.schedule) this.payBefore(event).catch(context.crash)
     await Promise.all(context.plan.schedule.map(event => this.play(event)))
     await this.finish()
   }
@@ -217,6 +220,16 @@ class Life {
     const device = devices[target % devices.length]!
     if (witness !== undefined) this.useLedger(seed).catch(context.crash)
     await events[kind]({ kind, context, devices, server, witness, placeOf, device, forMs, random: seededRandom(seed) })
+  }
+
+  /** Shortly before the event, so that this meets the call at any of its steps. */
+  private async payBefore({ atMs, kind, target, seed }: LifeEvent): Promise<void> {
+    const { context, devices } = this
+    const random = seededRandom(`payment ${seed}`)
+    if (kind === 'type' && random.chance(0.6)) return
+    await context.sleep(Math.max(0, atMs - random.below(random.pick([10, 50, 500]))))
+    const device = random.chance(0.7) ? devices[target % devices.length]! : random.pick(devices)
+    if (device.pages.length > 0) pay(context, device, random.pick(device.pages))
   }
 
   /** The read follows the commit at once, when another device is most likely to lack it. */
@@ -371,10 +384,11 @@ class Life {
             await db.collections.essays.find({}, { consistency: 'linearizable' }),
           )
         : undefined,
+      till: context.traits.includes('payments') ? await readTill(db) : undefined,
       wrong: context.traits.includes('queries') ? await checkQueries(db) : {},
       cards: context.traits.includes('cards') ? await readCards(db, context.isSerial) : undefined,
     })
-    const { values, jobRuns, items, stocked, wrong, cards, diary, essay } = await (server?.use(read) ??
+    const { values, jobRuns, items, stocked, wrong, cards, diary, essay, till } = await (server?.use(read) ??
       context.within(60_000, read(devices[0]!.db!)))
     const room = { ...values, ...wrong, ...cards?.wrong }
     for (const { state } of this.pages)
@@ -387,6 +401,7 @@ class Life {
       jobRuns,
       diary,
       essay,
+      till,
       screens: this.pages.map(({ screen }) => screen!),
     }
   }
@@ -396,6 +411,9 @@ class Life {
     const { context } = this
     const stuck = (): string[] => [
       ...this.devices.filter(one => one.hasConflict).map(({ name }) => `${name} has a conflict`),
+      ...this.pages
+        .filter(page => waitingOn(context, page).length > 0)
+        .map(({ viewer }) => `a payment of ${viewer.name} does not end`),
       // Two histories can both look healthy while a user's join is under way.
       ...this.devices.filter(one => one.state !== 'free').map(({ name }) => `${name} is busy`),
       ...this.pages.flatMap(page => this.unfinished(page)?.replace(/^/, `${page.viewer.name} `) ?? []),

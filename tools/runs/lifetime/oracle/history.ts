@@ -238,6 +238,38 @@ export interface LedgerCall {
   isRefused?: boolean
 }
 
+/** Of one run of a payment's function. */
+export interface Receipt {
+  /** The position of its payment in `History.payments`. */
+  readonly payment: number
+  readonly run: number
+  /** The count of all payments, with this one. */
+  readonly place: number
+}
+
+/** A transaction without a time limit. It has no end if its page was killed first. */
+export interface Payment {
+  readonly viewer: Viewer
+  readonly madeMs: number
+  end?:
+    | { readonly type: 'paid'; readonly receipt: Receipt; readonly atMs: number }
+    | {
+        readonly type: 'failed'
+        readonly code: string
+        readonly maybeCommitted: boolean
+        /** The app has closed the database, or left or moved the room. */
+        readonly isByApp: boolean
+        /** The kinds of the events that had begun by then. */
+        readonly events: readonly string[]
+      }
+}
+
+/** What the payments have written. */
+export interface Till {
+  readonly count: number
+  readonly receipts: readonly Receipt[]
+}
+
 /** What the room has in the end, and what the pages that report `ok` show then. */
 export interface End {
   readonly room: Values
@@ -249,6 +281,7 @@ export interface End {
   readonly jobRuns: Values
   readonly essay?: string | undefined
   readonly diary?: readonly Entry[] | undefined
+  readonly till?: Till | undefined
 }
 
 export class History {
@@ -265,6 +298,7 @@ export class History {
   /** The devices that were copied, and their copies. */
   readonly copies = new Set<string>()
   readonly ledger: LedgerCall[] = []
+  readonly payments: Payment[] = []
   readonly edits: Edit[] = []
   readonly typings: Typing[] = []
   readonly screens: Screen[] = []

@@ -23,6 +23,7 @@ import {
 import { ItemJudge, type Standing } from './items.ts'
 import { faultsOfJoins } from './joins.ts'
 import { faultOfLedger, syncMs } from './ledger.ts'
+import { faultsOfPayments } from './payments.ts'
 import { faultsOfAnswers, faultsOfMerges } from './presence.ts'
 import { faultsOfWords } from './words.ts'
 
@@ -88,6 +89,7 @@ export class Judge implements Standing {
     yield* faultsOfJoins(this.history, this, this.allowance)
     const disorder = faultOfLedger(this.history, this.allowance)
     if (disorder !== undefined) yield `Strict serializability: ${disorder}`
+    for (const fault of faultsOfPayments(this.history, this.allowance)) yield `Intent: ${fault}`
     for (const what of stuck) yield `Progress: ${what}`
     yield* this.errors.violations()
     for (const edit of edits) yield* this.faultsOfSender(edit)
