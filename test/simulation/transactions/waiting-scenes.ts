@@ -301,14 +301,17 @@ export const scenes: Scenes = {
     expect([adding.end?.error?.maybeCommitted, await cluster.run(db.get('budget'))]).toEqual([false, 100])
   },
 
-  async 'STAY4 a peer that stops gives its own error, and not that of a leave'() {
-    const { cluster, leader, payer, db, hold } = await roomOf('stopped')
-    await hold('budget')
-    const paying = follow(db.transaction(pay, forever))
-    await cluster.advance(30_000)
-    payer.failSync()
-    await cluster.run(leader.db.put('other', 1))
-    expect(await cluster.run(paying.call)).toBe('STORAGE_LOST')
+  async 'STAY4 a peer whose disk fails or fills gives that error, and not the one of a leave'() {
+    for (const code of ['STORAGE_LOST', 'QUOTA']) {
+      const { cluster, leader, payer, db, hold } = await roomOf('stopped')
+      await hold('budget')
+      const paying = follow(db.transaction(pay, forever))
+      await cluster.advance(30_000)
+      if (code === 'QUOTA') payer.diskFull = true
+      else payer.failSync()
+      await cluster.run(leader.db.put('other', 1))
+      expect(await cluster.run(paying.call)).toBe(code)
+    }
   },
 
   async 'STAY5 a peer whose disk fills reports no other code for an unknown outcome'() {
