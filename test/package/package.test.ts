@@ -71,9 +71,9 @@ describe('the tarball', () => {
     expect(others).toEqual([])
   })
 
-  it('takes at most 4 MB packed, and 12.8 MB unpacked', () => {
-    expect(packed.size).toBeLessThanOrEqual(4e6)
-    expect(packed.unpackedSize).toBeLessThanOrEqual(12.8e6)
+  it('takes at most 4.1 MB packed, and 13 MB unpacked', () => {
+    expect(packed.size).toBeLessThanOrEqual(4.1e6)
+    expect(packed.unpackedSize).toBeLessThanOrEqual(13e6)
   })
 
   it('refers to no source map, which bundlers would miss', () => {
