@@ -35,7 +35,9 @@
  * SEND2  An append with a large entry is marked `isBulk`, so that heartbeats can overtake it.
  *       Appends must not overtake each other: the follower would refuse one. So a large entry waits
  *       until all unmarked appends are acknowledged, and all appends after it are marked while a
- *       marked one is unacknowledged. A probe has no large entry.
+ *       marked one is unacknowledged. A probe has no large entry. Nothing is read back from the log
+ *       file for a follower that waits like this: the entries of two such followers would push each
+ *       other out of memory without end.
  */
 import { assert } from '../../base/assert.ts'
 import { index, type PeerId } from '../../base/ids.ts'
@@ -290,9 +292,9 @@ function replicate(state: State, peer: Progress): void {
       break
     }
     const { inflight } = peer
-    if (inflight.isEmpty) inflight.areBulk = hasLarge(state, entries)
-    else if (!inflight.areBulk && hasLarge(state, entries)) break
-    sendAppend(state, peer, entries)
+    if (inflight.isEmpty) inflight.lane = hasLarge(state, entries) ? 'bulk' : 'ordinary'
+    else if (inflight.lane === 'ordinary' && hasLarge(state, entries)) inflight.lane = 'draining'
+    if (inflight.lane !== 'draining') sendAppend(state, peer, entries)
   }
   const tells = peer.commitSent < state.commit && (state.noticesDue || peer.awaits > peer.commitSent)
   if (peer.nudged || tells) sendAppend(state, peer, [])
@@ -320,7 +322,8 @@ function sendAppend(state: State, peer: Progress, entries: readonly Entry[]): vo
   for (const entry of entries) bytes += entryBytes(entry)
   if (entries.length > 0 || peer.state === 'probe') peer.sent(index(prevIndex + entries.length), bytes)
   const message = { type: 'append', from: id, to: peer.id, term, prevIndex, prevTerm, entries, commit } as const
-  state.messages.push(peer.inflight.areBulk && !peer.inflight.isEmpty ? { ...message, isBulk: true } : message)
+  const isBulk = peer.inflight.lane === 'bulk' && !peer.inflight.isEmpty
+  state.messages.push(isBulk ? { ...message, isBulk } : message)
 }
 
 export function onAppendReply(state: State, message: AppendReply): void {

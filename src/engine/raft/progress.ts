@@ -31,8 +31,11 @@ export class Inflight {
   private start = 0
   private messages = 0
   private bytes = 0
-  /** The appends in flight travel in the bulk lane (SEND2). Meaningless while there are none. */
-  areBulk = false
+  /**
+   * The lane of the appends in flight (SEND2). `draining`: the ordinary one, and a large entry
+   * waits until they are acknowledged. Meaningless while there are none.
+   */
+  lane: 'ordinary' | 'draining' | 'bulk' = 'ordinary'
   private readonly messagesMax: number
   private readonly bytesMax: number
 
@@ -46,6 +49,7 @@ export class Inflight {
   }
 
   get full(): boolean {
+    if (this.lane === 'draining') return !this.isEmpty
     return this.messages >= this.messagesMax || this.bytes >= this.bytesMax
   }
 

@@ -128,6 +128,31 @@ describe('large entries', () => {
     expect(appendsTo(group, 2)).toEqual(['5'])
   })
 
+  test('SEND2: a large entry that waits for an acknowledgement is not read back again and again', () => {
+    const limits = { largeEntryBytes: 10, messageBytesMax: 1, cacheBytesMax: 0 }
+    const group = new Group({ voters: [1, 2, 3, 4, 5], limits })
+    group.elect(1)
+    const { raft } = group.node(1)
+    const fetched = raft.fetched.bind(raft)
+    let fetches = 0
+    raft.fetched = (request, entries) => {
+      // Without this bound, the fault would hang the test.
+      expect(++fetches).toBeLessThan(200)
+      fetched(request, entries)
+    }
+    // Each silent follower stops before another large entry, so they cannot share what was read.
+    for (const silent of [[5], [4, 5]]) {
+      group.cut(...silent)
+      for (const text of ['small', large, 'small', 'small', 'small', 'small']) group.propose(1, text)
+      group.settle()
+    }
+    group.heal()
+    group.tickAll(5)
+    for (const n of [4, 5]) expect(group.commands(n)).toEqual(group.commands(1))
+    expect(group.commands(1)).toHaveLength(12)
+    expect(fetches).toBeGreaterThan(0)
+  })
+
   test.each(['small', large])('SEND1: heartbeats do not repeat a probe with %s', text => {
     const { group } = ledGroup()
     group.cut(2)
