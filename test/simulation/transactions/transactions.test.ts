@@ -88,7 +88,9 @@ describe.each(workloads)('%s', workload => {
 describe('list-append with calls without a time limit', () => {
   const kinds = ['list-append', 'spaces-list-append', 'prepared-list-append'] as const
   const levels = ['serializable', 'serializable', 'snapshot', 'serializable', 'read-committed'] as const
-  for (const seed of allSeeds) {
+  /** The disk fails while the call freezes its spaces to read them. */
+  const duringFreeze = 1_171_421_073
+  for (const seed of allSeeds.length === 3 ? [...allSeeds, duringFreeze] : allSeeds) {
     // Some faults come in every sixth seed, and must meet each workload.
     const random = seededRandom(`${seed}/patient workload`)
     const [workload, level] = [kinds[(seed + Math.floor(seed / 6)) % 3]!, random.pick(levels)]
