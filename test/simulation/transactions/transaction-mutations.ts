@@ -94,7 +94,7 @@ export const transactionMutations: readonly TransactionMutation[] = [
     file: 'src/kv/database/transaction/transaction-reads.ts',
     edits: [
       [
-        'const taken = (this.presumption ?? this.core).snapshot(options)',
+        'const taken = this.takeFirst(options)',
         "const taken = this.core.snapshot({ ...options, consistency: 'local' })",
       ],
     ],
