@@ -19,13 +19,13 @@ function project(name: string) {
 }
 
 /**
- * These projects use Playwright's runner, and the driver in `test/engines/driver`. Each has one
+ * These projects use Playwright's runner, and the driver in `test/other-browsers/driver`. Each has one
  * worker, because a browser's start costs as much as several tests.
  * @param byDefault What it runs without `--deep`.
  */
 const inEngine = (name: string, byDefault: { grep: RegExp } | { grepInvert: RegExp }) => ({
   ...project(name),
-  testDir: 'test/engines',
+  testDir: 'test/other-browsers',
   workers: 1,
   ...(!isDeep && byDefault),
 })

@@ -6,7 +6,7 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { basename, dirname, join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
-import { ProcessGroup } from '../engines/driver/process-group.ts'
+import { ProcessGroup } from '../other-browsers/driver/process-group.ts'
 import { pack, root } from '../package/packing.ts'
 import { npm } from '../support/npm.ts'
 

@@ -1,8 +1,8 @@
 /** A day with `examples/booking`. */
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
-import type { Tab } from '../engines/driver/tab.ts'
-import { until } from '../engines/driver/until.ts'
+import type { Tab } from '../other-browsers/driver/tab.ts'
+import { until } from '../other-browsers/driver/until.ts'
 import type { App } from './app.ts'
 import { click, expect, expectNothingUncaught, fill, labelled, shows, test } from './fixtures.ts'
 

@@ -1,8 +1,8 @@
 /** `test` for the examples, and what a user does on their pages. */
 import { join } from 'node:path'
-import type { Tab } from '../engines/driver/tab.ts'
-import { until } from '../engines/driver/until.ts'
-import { test as base, expect } from '../engines/fixtures.ts'
+import type { Tab } from '../other-browsers/driver/tab.ts'
+import { until } from '../other-browsers/driver/until.ts'
+import { test as base, expect } from '../other-browsers/fixtures.ts'
 import { App, type Line, packInto, qualityOf } from './app.ts'
 
 export { expect }

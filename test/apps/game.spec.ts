@@ -3,7 +3,7 @@
  * ways that the page does not mention.
  */
 import { expect, type Page } from '@playwright/test'
-import { expireRoomIn } from '../examples/expire-rooms.ts'
+import { expireRoomIn } from '../manual/expire-rooms.ts'
 import { type Terminal, textOf } from './tutorial.ts'
 import { test as base, screenshot } from './tutorial-fixtures.ts'
 

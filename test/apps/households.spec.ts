@@ -1,7 +1,7 @@
 /** A day with `examples/households`. */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Tab } from '../engines/driver/tab.ts'
+import type { Tab } from '../other-browsers/driver/tab.ts'
 import { click, expect, expectNothingUncaught, fill, isStored, labelled, reconnect, shows, test } from './fixtures.ts'
 
 const status = (tab: Tab, text: string) => shows(tab, '[role=status]', text)

@@ -1,8 +1,8 @@
 /** A day with `examples/notes`. */
 import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Tab } from '../engines/driver/tab.ts'
-import { until } from '../engines/driver/until.ts'
+import type { Tab } from '../other-browsers/driver/tab.ts'
+import { until } from '../other-browsers/driver/until.ts'
 import { expect, expectNothingUncaught, fill, isStored, labelled, reconnect, shows, test } from './fixtures.ts'
 
 const titles = (tab: Tab, ...wanted: readonly string[]) => shows(tab, '.note strong', ...wanted)

@@ -1,7 +1,7 @@
 /** `test` for the tutorials. With `SCREENSHOTS=1`, their tests also replace their pictures. */
 import { join } from 'node:path'
 import { type BrowserContext, test as base, type Page } from '@playwright/test'
-import { root } from '../examples/markdown.ts'
+import { root } from '../manual/markdown.ts'
 import { type Line, packInto, qualityOf } from './app.ts'
 import { Tutorial } from './tutorial.ts'
 

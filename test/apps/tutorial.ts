@@ -7,8 +7,8 @@ import { execFileSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, dirname, join } from 'node:path'
-import { ProcessGroup, type Started } from '../engines/driver/process-group.ts'
-import { examplesIn, pathOf, root } from '../examples/markdown.ts'
+import { examplesIn, pathOf, root } from '../manual/markdown.ts'
+import { ProcessGroup, type Started } from '../other-browsers/driver/process-group.ts'
 import { inCheckout, install, manifestIn } from './app.ts'
 
 export const textOf = (page: string): string => readFileSync(`${root}docs/tutorials/${page}.md`, 'utf8')

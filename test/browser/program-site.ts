@@ -5,7 +5,7 @@
 import { readFile } from 'node:fs/promises'
 import http from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { asJavaScript, root } from '../examples/markdown.ts'
+import { asJavaScript, root } from '../manual/markdown.ts'
 
 /** What a bundler does: names of the package become addresses of its files. */
 const imports = {

@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import ts from 'typescript'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { commentExamples, problemsOf, publicComments } from '../examples/doc-comments.ts'
-import { asJavaScript, missing, promised, readExamples, root } from '../examples/markdown.ts'
+import { commentExamples, problemsOf, publicComments } from '../manual/doc-comments.ts'
+import { asJavaScript, missing, promised, readExamples, root } from '../manual/markdown.ts'
 
 const folder = realpathSync(mkdtempSync(join(tmpdir(), 'harmonydb-doc-comments-')))
 const entries = [...new Set(readFileSync(join(root, 'package.json'), 'utf8').match(/dist\/[\w/]+\.d\.ts/g))].map(path =>
@@ -101,7 +101,7 @@ it('the examples do in Node what they say', () => {
     const local = text.replace(/via: 'wss:[^']+'/, 'via: []')
     writeFileSync(join(dir, 'main.js'), asJavaScript(withDatabase(local, './db.js')))
   }
-  const args = [join(root, 'test/examples/run.mjs'), ...here.map(({ dir }) => join(dir, 'main.js'))]
+  const args = [join(root, 'test/manual/run.mjs'), ...here.map(({ dir }) => join(dir, 'main.js'))]
   const out = execFileSync(process.execPath, args, { encoding: 'utf8', timeout: 240_000 })
   const results = JSON.parse(out) as { readonly printed: string[]; readonly error?: string }[]
   const wrong = here.flatMap(({ place, text }, at) => {

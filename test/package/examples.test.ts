@@ -5,7 +5,7 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { examplesIn, missing, promised, readExamples, readManual, root } from '../examples/markdown.ts'
+import { examplesIn, missing, promised, readExamples, readManual, root } from '../manual/markdown.ts'
 import { testManual, usesPackage } from './manual-suite.ts'
 
 testManual(readManual())

@@ -18,8 +18,8 @@ import {
   pathOf,
   promised,
   root,
-} from '../examples/markdown.ts'
-import { environmentIn, installNpx, startServing } from '../examples/serving.ts'
+} from '../manual/markdown.ts'
+import { environmentIn, installNpx, startServing } from '../manual/serving.ts'
 import { secret } from '../support/room-secret.ts'
 
 /** Other commands are for work on this checkout, or need other machines. */
@@ -124,7 +124,7 @@ export function testManual(manual: Manual, later: readonly Manual[] = []): void 
     it('do in Node what they say', () => {
       const here = programs.filter(({ kind }) => kind === 'ts' || kind === 'ts page')
       expect(here.length).toBeGreaterThan(10)
-      const runner = join(root, 'test/examples/run.mjs')
+      const runner = join(root, 'test/manual/run.mjs')
       const out = execFileSync(process.execPath, [runner, ...here.map(({ at }) => file(at, 'js'))], {
         cwd: folder,
         env: { ...process.env, HARMONYDB_HOST_KEY: secret },

@@ -1,6 +1,6 @@
 /** The examples in the manual of each release, from 0.7 on, work with the build in dist/. */
 import { describe } from 'vitest'
-import { type Manual, readManual } from '../examples/markdown.ts'
+import { type Manual, readManual } from '../manual/markdown.ts'
 import { readFixture, releasesWith } from '../released/fixture.ts'
 import { testManual } from './manual-suite.ts'
 

@@ -175,7 +175,7 @@ async function writeTabs(folder) {
 }
 
 async function writeManual() {
-  const { readManual } = await import('../examples/markdown.ts')
+  const { readManual } = await import('../manual/markdown.ts')
   writeFixture(join(target, 'manual'), readManual(packageFolder))
 }
 

@@ -39,7 +39,7 @@ const parts = {
   browser: { playwright: ['browser'], needs: ['build', 'page'] },
   node: { vitest: 'node', needs: ['build'] },
   demo: { playwright: ['demo'], needs: ['build', 'page'] },
-  engines: { playwright: ['firefox', 'webkit', 'chromium'], needs: ['build', 'page'] },
+  'other-browsers': { playwright: ['firefox', 'webkit', 'chromium'], needs: ['build', 'page'] },
   apps: { playwright: ['apps-firefox', 'apps-chromium'], needs: ['build'] },
   unit: { vitest: 'unit' },
   package: { vitest: 'package', needs: ['build'] },

@@ -22,10 +22,10 @@ const paths = {
   package: /^package\/(.+)\.test\.ts$/,
   browser: /^browser\/(?!demo\/)(.+)\.spec\.ts$/,
   demo: /^browser\/(demo\/.+)\.spec\.ts$/,
-  firefox: /^engines\/(.+)\.spec\.ts$/,
+  firefox: /^other-browsers\/(.+)\.spec\.ts$/,
   // `room.spec.ts` starts the other engines itself.
-  webkit: /^engines\/(?!rooms\/room\.)(.+)\.spec\.ts$/,
-  chromium: /^engines\/(?!rooms\/room\.)(.+)\.spec\.ts$/,
+  webkit: /^other-browsers\/(?!rooms\/room\.)(.+)\.spec\.ts$/,
+  chromium: /^other-browsers\/(?!rooms\/room\.)(.+)\.spec\.ts$/,
   'apps-firefox': /^apps\/(.+)\.spec\.ts$/,
   'apps-chromium': /^apps\/(.+)\.spec\.ts$/,
 }

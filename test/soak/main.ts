@@ -1,8 +1,8 @@
 /** Runs the parts of a soak in turn, and reports on all their jobs, earlier ones too. */
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
-import { absence, executableOf } from '../engines/driver/installed.ts'
 import { hasMinio, minioAbsence } from '../node/backups/minio.ts'
+import { absence, executableOf } from '../other-browsers/driver/installed.ts'
 import { provideChromium, runJobs } from '../runner/jobs.mjs'
 import { type Job, listOf, planOf } from '../runner/plan.mjs'
 import { oneFailure } from '../runner/reports.mjs'

@@ -23,7 +23,7 @@ describe('the gate', () => {
     const wanted = [...namesIn(basic), ...kept]
     expect(wanted.filter(name => !gated.includes(name))).toEqual([])
     for (const engine of ['chromium', 'firefox', 'webkit'])
-      expect(gated).toContain(`${engine} engines/tabs/tabs.spec.ts`)
+      expect(gated).toContain(`${engine} other-browsers/tabs/tabs.spec.ts`)
   })
 
   it.each([
@@ -32,7 +32,7 @@ describe('the gate', () => {
     'simulation simulation/transactions/transactions.test.ts',
     'simulation simulation/cluster/operator.test.ts',
     'simulation simulation/demo/engine-scenes.test.ts',
-    'firefox engines/storage/storage.spec.ts',
+    'firefox other-browsers/storage/storage.spec.ts',
     'conformance conformance/ways/ways.test.ts',
     'package package/examples.test.ts',
     'browser browser/examples/examples.spec.ts',

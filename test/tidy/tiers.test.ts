@@ -42,7 +42,7 @@ describe('the tiers', () => {
     expect(Object.values(basic).join()).not.toContain('*')
     expect(filesOf('unit', { tiers: ['basic'] }, ['unit/a/new-file.test.ts'])).toEqual([])
     expect(isGated({ project: 'unit', path: 'unit/a/new-file.test.ts' })).toBe(true)
-    expect(isGated({ project: 'webkit', path: 'engines/new-file.spec.ts' })).toBe(false)
+    expect(isGated({ project: 'webkit', path: 'other-browsers/new-file.spec.ts' })).toBe(false)
   })
 
   it('list only files that exist', () => {
@@ -64,7 +64,7 @@ describe('an area', () => {
   })
 
   it('is the folder of each test of the large kinds', () => {
-    const tests = testFiles.filter(path => /^(unit|simulation|node|browser|engines)\//.test(path))
+    const tests = testFiles.filter(path => /^(unit|simulation|node|browser|other-browsers)\//.test(path))
     const folders = new Set(tests.map(path => path.split('/')[1]))
     expect([...folders].sort(), 'test/runner/areas.mjs').toEqual(areas)
   })

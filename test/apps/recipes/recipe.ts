@@ -7,8 +7,8 @@ import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { ProcessGroup, type Started } from '../../engines/driver/process-group.ts'
-import { type Example, examplesIn, pathOf, root } from '../../examples/markdown.ts'
+import { type Example, examplesIn, pathOf, root } from '../../manual/markdown.ts'
+import { ProcessGroup, type Started } from '../../other-browsers/driver/process-group.ts'
 
 export const packages = join(root, 'test/apps/recipes/')
 

@@ -3,7 +3,7 @@
  * The others: test/package/examples.test.ts.
  */
 import { type BrowserContext, expect, type Page, test } from '@playwright/test'
-import { missing, promised, readExamples } from '../../examples/markdown.ts'
+import { missing, promised, readExamples } from '../../manual/markdown.ts'
 import { serveExample } from '../program-site.ts'
 
 /** Lets a page run the example to its end. @returns What it printed. */

@@ -3,8 +3,8 @@ import { expect, type Page, test } from '@playwright/test'
 import { build } from 'esbuild'
 import { defineRules, generateSecret, startSignalingServer } from '../../../platform/node/entry.ts'
 import { createHost } from '../../../platform/node/hosting/entry.ts'
-import { expireRoomIn } from '../../examples/expire-rooms.ts'
-import { readExamples, root } from '../../examples/markdown.ts'
+import { expireRoomIn } from '../../manual/expire-rooms.ts'
+import { readExamples, root } from '../../manual/markdown.ts'
 import { type ProgramSite, serveProgram } from '../program-site.ts'
 
 const guides = readExamples('tsx', 'tsx page')

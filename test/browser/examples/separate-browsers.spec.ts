@@ -1,7 +1,7 @@
 /** The README's sample for separate browsers counts each visit once, whoever is away. */
 import { test as base, expect, type Page } from '@playwright/test'
 import { type Line, qualityOf } from '../../apps/app.ts'
-import { asJavaScript, readExamples, root } from '../../examples/markdown.ts'
+import { asJavaScript, readExamples, root } from '../../manual/markdown.ts'
 import { serveProgram } from '../program-site.ts'
 
 interface Visit {

@@ -6,7 +6,7 @@ import type { AddressInfo } from 'node:net'
 import { join, posix } from 'node:path'
 import { expect, test } from '@playwright/test'
 import express from 'express'
-import { root } from '../../examples/markdown.ts'
+import { root } from '../../manual/markdown.ts'
 import { npm } from '../../support/npm.ts'
 
 const read = (path: string): string => readFileSync(join(root, path), 'utf8')

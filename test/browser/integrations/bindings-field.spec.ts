@@ -1,10 +1,10 @@
 /** `useField` with the keyboard and the input method of Chromium, over a database that is alone. */
 import { expect, type Page, test } from '@playwright/test'
-import type * as FieldsPage from '../../engines/integrations/fields-page.ts'
+import type * as FieldsPage from '../../other-browsers/integrations/fields-page.ts'
 import { callsTo } from '../page-calls.ts'
 import { type PageServer, startPageServer } from '../page-server.ts'
 
-const call = callsTo<typeof FieldsPage>('../engines/integrations/fields-page.ts')
+const call = callsTo<typeof FieldsPage>('../other-browsers/integrations/fields-page.ts')
 
 let server: PageServer
 test.beforeAll(async () => {

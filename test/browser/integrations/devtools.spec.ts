@@ -10,7 +10,7 @@ import { createInterface } from 'node:readline'
 import { expect, type Page, test } from '@playwright/test'
 import { build } from 'esbuild'
 import { z } from 'zod'
-import { root } from '../../examples/markdown.ts'
+import { root } from '../../manual/markdown.ts'
 import { secret } from '../../support/room-secret.ts'
 import { appStyle, appText } from './devtools-page.ts'
 

@@ -3,7 +3,7 @@ import { symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, type Page, test } from '@playwright/test'
 import { createServer } from 'vite'
-import { root } from '../../examples/markdown.ts'
+import { root } from '../../manual/markdown.ts'
 import { temporaryFolder } from '../../node/cli-kit.ts'
 
 /** As many applications, it leaves the handle of its former version open. */

@@ -1,6 +1,6 @@
 /**
  * `harmonydb/locks` over every way in. Where `elsewhere` is the same handle, the rivals are in one
- * tab. Takeovers from the dead are in the simulations, and in `test/engines`.
+ * tab. Takeovers from the dead are in the simulations, and in `test/other-browsers`.
  */
 import { expect } from 'vitest'
 import { type Lock, type LockOptions, locksOf } from '../../../integrations/locks/entry.ts'

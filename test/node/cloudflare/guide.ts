@@ -1,7 +1,7 @@
 /** The text and the samples of docs/guides/cloudflare.md, for the tests that follow it. */
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
-import { examplesIn, root } from '../../examples/markdown.ts'
+import { examplesIn, root } from '../../manual/markdown.ts'
 
 const page = 'docs/guides/cloudflare.md'
 

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs'
 import ts from 'typescript'
 import * as zod from 'zod'
 import * as harmonydb from '../../../platform/node/entry.ts'
-import { examplesIn, root } from '../../examples/markdown.ts'
+import { examplesIn, root } from '../../manual/markdown.ts'
 
 /** The text of the first sample after `heading` that contains `part`. */
 export function sampleOf(page: string, heading: string, part = ''): string {

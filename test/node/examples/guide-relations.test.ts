@@ -3,7 +3,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
 import { collection, openDatabase } from '../../../platform/node/entry.ts'
 import { commitKeysMax } from '../../../src/kv/options/limits.ts'
-import { asJavaScript, readManual } from '../../examples/markdown.ts'
+import { asJavaScript, readManual } from '../../manual/markdown.ts'
 import { notesWith } from '../../released/notebooks.ts'
 import { temporaryFolder } from '../cli-kit.ts'
 

@@ -7,7 +7,7 @@ import { createServer } from 'node:net'
 import { createInterface } from 'node:readline'
 import { pathToFileURL } from 'node:url'
 import { expect, onTestFinished, test } from 'vitest'
-import { examplesIn, root } from '../../examples/markdown.ts'
+import { examplesIn, root } from '../../manual/markdown.ts'
 import { bundle, runHere, type TemporaryFolder, temporaryFolder } from '../cli-kit.ts'
 import { sampleOf } from './guide-kit.ts'
 

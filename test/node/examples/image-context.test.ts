@@ -4,7 +4,7 @@ import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node
 import { dirname, join, matchesGlob, normalize, relative } from 'node:path'
 import { afterAll, expect, onTestFinished, test } from 'vitest'
 import { generateSecret, open, startSignalingServer } from '../../../platform/node/entry.ts'
-import { readManual, root } from '../../examples/markdown.ts'
+import { readManual, root } from '../../manual/markdown.ts'
 import { runHere, temporaryFolder } from '../cli-kit.ts'
 
 const folder = temporaryFolder()

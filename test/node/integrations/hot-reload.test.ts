@@ -2,7 +2,7 @@
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { createServer } from 'vite'
 import { expect, onTestFinished, test } from 'vitest'
-import { root } from '../../examples/markdown.ts'
+import { root } from '../../manual/markdown.ts'
 import { temporaryFolder } from '../cli-kit.ts'
 
 test('LOCKED shows lines that work after each reload', async () => {

@@ -8,7 +8,7 @@ import { pathToFileURL } from 'node:url'
 import Keyv, { type KeyvStoreAdapter } from 'keyv'
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it, vi } from 'vitest'
 import { type Database, open } from '../../../platform/node/entry.ts'
-import { asJavaScript, readExamples } from '../../examples/markdown.ts'
+import { asJavaScript, readExamples } from '../../manual/markdown.ts'
 import { temporaryFolder } from '../cli-kit.ts'
 
 const folder = temporaryFolder()

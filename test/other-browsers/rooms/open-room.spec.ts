@@ -4,7 +4,7 @@ import { temporaryFolder } from '../../node/cli-kit.ts'
 import type { Tab } from '../driver/tab.ts'
 import { expect, test } from '../fixtures.ts'
 
-const roomPage = (tab: Tab) => tab.module<typeof import('./room-page.ts')>('../engines/rooms/room-page.ts')
+const roomPage = (tab: Tab) => tab.module<typeof import('./room-page.ts')>('../other-browsers/rooms/room-page.ts')
 
 test('a link finds its database through moves, and no tab commits outside the room @everywhere', async ({
   newTab,

@@ -4,7 +4,8 @@ import { executableOf } from '../driver/installed.ts'
 import type { Tab } from '../driver/tab.ts'
 import { expect, test } from '../fixtures.ts'
 
-const pageOf = (tab: Tab) => tab.module<typeof import('./locks-page.ts')>('../engines/integrations/locks-page.ts')
+const pageOf = (tab: Tab) =>
+  tab.module<typeof import('./locks-page.ts')>('../other-browsers/integrations/locks-page.ts')
 
 type Page = ReturnType<typeof pageOf>
 

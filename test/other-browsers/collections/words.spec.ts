@@ -7,7 +7,7 @@ test('a page without the indexes loads the tables when it writes, and keeps them
   sources,
 }) => {
   const tab = await (await launch(engine)).tab(sources)
-  const page = tab.module<typeof import('./words-page.ts')>('../engines/collections/words-page.ts')
+  const page = tab.module<typeof import('./words-page.ts')>('../other-browsers/collections/words-page.ts')
   const exported = await page.create()
   await tab.reload()
   expect(await page.writeWithoutIndexes()).toEqual([false, true])

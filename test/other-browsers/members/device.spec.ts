@@ -1,7 +1,7 @@
 /** What a browser keeps of a member without local storage, and under names with a user's id. */
 import { readdirSync, readFileSync } from 'node:fs'
 import { startPageServer } from '../../browser/page-server.ts'
-import { root } from '../../examples/markdown.ts'
+import { root } from '../../manual/markdown.ts'
 import { Site } from '../../released/board-site.ts'
 import type { HostBuild } from '../../released/builds.ts'
 import { type Files, readFixture } from '../../released/fixture.ts'
@@ -9,7 +9,7 @@ import { userNames } from '../../support/user-names.ts'
 import type { Tab } from '../driver/tab.ts'
 import { test as base, expect } from '../fixtures.ts'
 
-const pageOf = (tab: Tab) => tab.module<typeof import('./device-page.ts')>('../engines/members/device-page.ts')
+const pageOf = (tab: Tab) => tab.module<typeof import('./device-page.ts')>('../other-browsers/members/device-page.ts')
 const seedIn = (tab: Tab) => tab.run(() => localStorage.getItem('harmonydb/visitor'))
 
 interface Fixtures {

@@ -3,7 +3,7 @@ import { expect, test } from '../fixtures.ts'
 
 test('Blobs and Files come back as they were, also from a stored draft @everywhere', async ({ newTab, sources }) => {
   const tab = await newTab(sources)
-  const page = tab.module<typeof import('./blobs-page.ts')>('../engines/api/blobs-page.ts')
+  const page = tab.module<typeof import('./blobs-page.ts')>('../other-browsers/api/blobs-page.ts')
   expect(await page.store()).toBe(1)
   await tab.reload()
   expect(await page.load()).toMatchObject([

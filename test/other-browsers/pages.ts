@@ -7,6 +7,6 @@ export const crashPage = (tab: Tab) =>
 export const draftsPage = (tab: Tab) =>
   tab.module<typeof import('../browser/drafts/drafts-page.ts')>('./drafts/drafts-page.ts')
 export const openingPage = (tab: Tab) =>
-  tab.module<typeof import('./api/opening-page.ts')>('../engines/api/opening-page.ts')
+  tab.module<typeof import('./api/opening-page.ts')>('../other-browsers/api/opening-page.ts')
 export const sharedPage = (tab: Tab) =>
-  tab.module<typeof import('./tabs/shared-page.ts')>('../engines/tabs/shared-page.ts')
+  tab.module<typeof import('./tabs/shared-page.ts')>('../other-browsers/tabs/shared-page.ts')

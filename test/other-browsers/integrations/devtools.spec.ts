@@ -15,7 +15,7 @@ for (const [rights, role, ids] of [
       await tasks.put({ ...taskOf('b'), owner: 'another' })
       await host.db.put(['k', 1], 'open')
       const tab = await newTab(sources)
-      const page = tab.module<typeof import('./devtools-page.ts')>('../engines/integrations/devtools-page.ts')
+      const page = tab.module<typeof import('./devtools-page.ts')>('../other-browsers/integrations/devtools-page.ts')
       const shown = (selector: string) => expect.poll(async () => (await page.texts(selector)).join())
       await page.start(rights, host.address)
       await shown('header .pill').toBe(`${role}, online`)

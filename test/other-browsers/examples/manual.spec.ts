@@ -1,6 +1,6 @@
 /** The programs of the README and the manual, exactly as they stand there. */
 import { serveExample } from '../../browser/program-site.ts'
-import { missing, promised, readExamples } from '../../examples/markdown.ts'
+import { missing, promised, readExamples } from '../../manual/markdown.ts'
 import type { Tab } from '../driver/tab.ts'
 import { until } from '../driver/until.ts'
 import { expect, test } from '../fixtures.ts'

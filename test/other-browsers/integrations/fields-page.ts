@@ -21,7 +21,7 @@ export async function start(host?: string): Promise<void> {
 export async function mount(
   library: string,
   way: Way,
-  views = '/test/engines/integrations/fields-views.ts',
+  views = '/test/other-browsers/integrations/fields-views.ts',
 ): Promise<void> {
   const { libraries } = (await import(views)) as typeof Views
   const { items } = db.collections

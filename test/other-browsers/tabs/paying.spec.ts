@@ -5,7 +5,7 @@ import type { Tab } from '../driver/tab.ts'
 import { expect, test } from '../fixtures.ts'
 import type { Build, Payment } from './paying-page.ts'
 
-const payingPage = (tab: Tab) => tab.module<typeof import('./paying-page.ts')>('../engines/tabs/paying-page.ts')
+const payingPage = (tab: Tab) => tab.module<typeof import('./paying-page.ts')>('../other-browsers/tabs/paying-page.ts')
 
 const setups: Record<string, { readonly holder: Build; readonly leader?: Build }> = {
   'a holder of this build': { holder: 'current' },

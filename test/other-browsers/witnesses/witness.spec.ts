@@ -93,7 +93,7 @@ test('separate tabs go on when the one that leads has closed @everywhere', async
 
 test('the devtools show the witness @everywhere', async ({ newTab, sources, via }) => {
   const page = (await newTab(sources)).module<typeof import('../integrations/devtools-page.ts')>(
-    '../engines/integrations/devtools-page.ts',
+    '../other-browsers/integrations/devtools-page.ts',
   )
   const shown = (selector: string) => expect.poll(async () => (await page.texts(selector)).join())
   await page.startWithWitness(via)

@@ -37,7 +37,8 @@ async function startShop(dir: string) {
   return { host, line, url: `http://${line.address}/db`, stop }
 }
 
-const views18 = () => bundleWith(react18, `export { libraries } from './test/engines/integrations/fields-views.ts'`)
+const views18 = () =>
+  bundleWith(react18, `export { libraries } from './test/other-browsers/integrations/fields-views.ts'`)
 
 for (const library of ['React 18', 'React 19', 'Vue']) {
   test(`an input of ${library} stores what is typed @everywhere`, async ({ newTab, serve }, info) => {
@@ -47,7 +48,7 @@ for (const library of ['React 18', 'React 19', 'Vue']) {
     const tab = await newTab(await serve(startPageServer({ scripts })))
     const { host, line, url, stop } = await startShop(info.outputPath('rooms'))
     try {
-      const page = tab.module<typeof import('./fields-page.ts')>('../engines/integrations/fields-page.ts')
+      const page = tab.module<typeof import('./fields-page.ts')>('../other-browsers/integrations/fields-page.ts')
       const item = (id: string) => host.use('shop', db => db.collections.items.get(id))
       const edit = (id: string, change: object) => host.use('shop', db => db.collections.items.update(id, change))
       await host.use('shop', db => db.collections.items.put({ id: 'taken', name: 'Oat m bar' }))
