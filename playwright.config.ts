@@ -19,8 +19,8 @@ function project(name: string) {
 }
 
 /**
- * These projects use Playwright's runner, and the driver in `test/other-browsers/driver`. Each has one
- * worker, because a browser's start costs as much as several tests.
+ * These projects use Playwright's runner, and the driver in `test/other-browsers/driver`. Each has
+ * one worker, because a browser's start costs as much as several tests.
  * @param byDefault What it runs without `--deep`.
  */
 const inEngine = (name: string, byDefault: { grep: RegExp } | { grepInvert: RegExp }) => ({

@@ -4,8 +4,8 @@
  */
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Host } from '../../platform/node/hosting/entry.ts'
-import type { Browser } from '../engines/driver/browser.ts'
-import type { Tab } from '../engines/driver/tab.ts'
+import type { Browser } from '../other-browsers/driver/browser.ts'
+import type { Tab } from '../other-browsers/driver/tab.ts'
 import { inNewBrowser, installedBrowsers, useStorageAndWorker } from './app/browsers.ts'
 import { type Gzipped, gzipped, type Site, startSite } from './app/site.ts'
 import { median } from './measure.ts'

@@ -1,8 +1,8 @@
 /** The browsers of the suites `app` and `start`. Each turn has a new one, with an empty profile. */
 import { mkdirSync } from 'node:fs'
-import { Browser } from '../../engines/driver/browser.ts'
-import type { Engine } from '../../engines/driver/engine.ts'
-import { absence, executableOf } from '../../engines/driver/installed.ts'
+import { Browser } from '../../other-browsers/driver/browser.ts'
+import type { Engine } from '../../other-browsers/driver/engine.ts'
+import { absence, executableOf } from '../../other-browsers/driver/installed.ts'
 import type { SuiteOptions } from '../suite-options.ts'
 
 export const browserNames: readonly Engine[] = ['chromium', 'firefox']

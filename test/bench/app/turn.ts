@@ -1,7 +1,7 @@
 /** One engine in one round of the suite `app`, in a browser with a new profile. */
 import { setTimeout as pause } from 'node:timers/promises'
-import type { Browser } from '../../engines/driver/browser.ts'
-import type { Tab } from '../../engines/driver/tab.ts'
+import type { Browser } from '../../other-browsers/driver/browser.ts'
+import type { Tab } from '../../other-browsers/driver/tab.ts'
 import { median } from '../measure.ts'
 import type { SuiteOptions } from '../suite-options.ts'
 import { useStorageAndWorker } from './browsers.ts'

@@ -3,7 +3,7 @@
  */
 
 import { createWeakValues } from '../../../platform/memory/weak-values.ts'
-import { open } from '../../../platform/node/entry.ts'
+import { openDatabase } from '../../../platform/node/entry.ts'
 import { nodeClock } from '../../../platform/node/host.ts'
 import { testHost } from '../../../platform/node/hosting/entry.ts'
 import { simulate } from '../../../platform/simulation/entry.ts'
@@ -31,7 +31,7 @@ const historyBytes = 1024 * 1024
 
 async function inNode({ collections, mutators } = tasksApp): Promise<Way> {
   const options = { name: 'app', storage: 'memory', cacheBytes: smallCacheBytes, history: {} } as const
-  const db = await open({ ...options, collections, mutators })
+  const db = await openDatabase({ ...options, collections, mutators })
   return { name: 'Node', db, elsewhere: db, ...inRealTime, close: () => db.close() }
 }
 

@@ -2,7 +2,7 @@
 import { AsyncLocalStorage, createHook } from 'node:async_hooks'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { z } from 'zod'
-import { collection, open, startSignalingServer } from '../../../platform/node/entry.ts'
+import { collection, openDatabase, startSignalingServer } from '../../../platform/node/entry.ts'
 import type { Database } from '../../../src/api/types.ts'
 import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
 import { codeOf } from '../../support/outcomes.ts'
@@ -90,8 +90,8 @@ async function useAndClose(db: Notes): Promise<void> {
 
 describe('no timer remains', () => {
   it('of a lone peer, and another database keeps its own', async () => {
-    await using other = await open(inMemory)
-    await expectNone(await timersOf(async () => useAndClose(await open(inMemory))))
+    await using other = await openDatabase(inMemory)
+    await expectNone(await timersOf(async () => useAndClose(await openDatabase(inMemory))))
     expect(await codeOf(other.transaction(never, { timeoutMs: 5 }))).toBe('TIMEOUT')
   })
 
@@ -99,10 +99,14 @@ describe('no timer remains', () => {
     const server = await startSignalingServer({ port: 0 })
     onTestFinished(() => server.close())
     const cluster = { room: 'closing', secret, signaling: server.url }
-    await using leader = await open({ name: 'leader', storage: 'memory', cluster: { ...cluster, bootstrap: true } })
+    await using leader = await openDatabase({
+      name: 'leader',
+      storage: 'memory',
+      cluster: { ...cluster, bootstrap: true },
+    })
     await leader.put('a', 0)
     const timers = await timersOf(async () => {
-      const db = await open({ ...inMemory, offline: false, cluster: { ...cluster, role: 'learner' } })
+      const db = await openDatabase({ ...inMemory, offline: false, cluster: { ...cluster, role: 'learner' } })
       await use(db)
       db.cluster.partition(true)
       const codes = await closeAmid(db, { write: db.put('a', 1), read: db.get('a') })
@@ -123,7 +127,7 @@ describe('no timer remains', () => {
     const cluster = { room: 'none', secret, signaling: site.url.replace('http', 'ws'), timeoutMs: 20 }
     const timers = await timersOf(async () => {
       expect(await codeOf(site.guest('a', { token: () => 'bad' }))).toBe('UNAUTHORIZED')
-      expect(await codeOf(open({ name: 'closing', storage: 'memory', cluster }))).toBe('TIMEOUT')
+      expect(await codeOf(openDatabase({ name: 'closing', storage: 'memory', cluster }))).toBe('TIMEOUT')
     })
     await expectNone(timers)
   })
@@ -162,7 +166,7 @@ describe('no timer remains', () => {
 
 it('the deadline of a function that outlasts `close` ends when it returns', async () => {
   const timers = await timersOf(async () => {
-    const db = await open(inMemory)
+    const db = await openDatabase(inMemory)
     await use(db)
     const closed = nextTurn().then(() => db.close())
     const slow = () => closed.then(nextTurn)

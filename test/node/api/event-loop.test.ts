@@ -4,14 +4,14 @@
  * either.
  */
 import { afterEach, beforeEach, expect, test } from 'vitest'
-import { type Database, generateSecret, isHarmonyError, open } from '../../../platform/node/entry.ts'
+import { type Database, generateSecret, isHarmonyError, openDatabase } from '../../../platform/node/entry.ts'
 import { sleep } from '../../support/waiting.ts'
 
 const callsMax = 2_000_000
 let db: Database
 
 beforeEach(async () => {
-  db = await open({ name: 'turns', storage: 'memory' })
+  db = await openDatabase({ name: 'turns', storage: 'memory' })
   await db.put('there', 1)
 })
 
@@ -42,7 +42,7 @@ test.each(calls)('a loop of %s lets a timer run', async (_, call) => {
 })
 
 test('a loop of offline writes lets a timer run', async () => {
-  const drafting = await open({
+  const drafting = await openDatabase({
     name: 'drafts',
     storage: 'memory',
     mutators: { note: (tx, text: string) => tx.put('note', text) },
@@ -73,7 +73,7 @@ async function letsTimerRun(call: () => Promise<unknown>, most: number): Promise
 
 test('a loop of refused calls lets the peer find its room again', async () => {
   const cluster = { room: 'lost', secret: generateSecret(), signaling: [], bootstrap: false }
-  const lost = await open({ name: 'lost', storage: 'memory', cluster })
+  const lost = await openDatabase({ name: 'lost', storage: 'memory', cluster })
   const refused: [string, () => Promise<unknown>][] = [
     ['get', () => lost.get('k', { consistency: 'linearizable' })],
     ['scan', () => lost.scan({}, { consistency: 'linearizable' }).toArray()],

@@ -1,7 +1,7 @@
 /** Applications' tests use fake timers, installed after the import and often before `open`. */
 // @vitest-environment-options { "isolated": "api/fake-timers" }
 import { afterEach, expect, test, vi } from 'vitest'
-import { open } from '../../../platform/node/entry.ts'
+import { openDatabase } from '../../../platform/node/entry.ts'
 import { temporaryFolder } from '../cli-kit.ts'
 
 afterEach(() => vi.useRealTimers())
@@ -23,7 +23,7 @@ const faked: Parameters<typeof vi.useFakeTimers>[0] = {
 test.each(['memory', 'directory'])('a database answers while timers are faked: %s', async kind => {
   const folder = temporaryFolder()
   vi.useFakeTimers(faked)
-  const db = await open({ name: 'faked', storage: kind === 'memory' ? 'memory' : { dir: folder.in('db') } })
+  const db = await openDatabase({ name: 'faked', storage: kind === 'memory' ? 'memory' : { dir: folder.in('db') } })
   for (let i = 0; i < 200; i++) await db.put('a', i)
   for (let i = 0; i < 50_000; i++) await db.get('a')
   await db.transaction(async tx => tx.put('b', await tx.get('a')))

@@ -10,7 +10,7 @@ import {
   type DatabaseEvent,
   isHarmonyError,
   type OpenOptions,
-  open,
+  openDatabase,
 } from '../../../platform/node/entry.ts'
 import { type Bundle, bundle, runText, type TemporaryFolder, temporaryFolder, Watched } from '../cli-kit.ts'
 
@@ -18,7 +18,7 @@ let folder: TemporaryFolder
 const opened: Database[] = []
 
 async function openIn(name: string, more: Partial<OpenOptions> = {}): Promise<Database> {
-  const db = await open({ name: 'test', storage: { dir: folder.in(name) }, ...more })
+  const db = await openDatabase({ name: 'test', storage: { dir: folder.in(name) }, ...more })
   opened.push(db)
   return db
 }
@@ -58,9 +58,9 @@ test('options in a second argument are warned of, but not the index that map pas
   const warn = vi.spyOn(console, 'warn').mockImplementation(() => {})
   onTestFinished(() => warn.mockRestore())
   const inMemory: OpenOptions = { name: 'test', storage: 'memory' }
-  opened.push(await Reflect.apply(open, undefined, [inMemory, 0, [inMemory]]))
+  opened.push(await Reflect.apply(openDatabase, undefined, [inMemory, 0, [inMemory]]))
   expect(warn).not.toHaveBeenCalled()
-  opened.push(await Reflect.apply(open, undefined, [inMemory, { offline: true }]))
+  opened.push(await Reflect.apply(openDatabase, undefined, [inMemory, { offline: true }]))
   expect(warn.mock.calls).toEqual([[expect.stringContaining('ignores its second argument')]])
 })
 
@@ -70,7 +70,7 @@ test('the warning says if a key in the second argument leaves the data unencrypt
   const encryptionKey = await crypto.subtle.importKey('raw', new Uint8Array(32).fill(7), 'HKDF', false, ['deriveBits'])
   const inMemory: OpenOptions = { name: 'test', storage: 'memory' }
   for (const first of [inMemory, { ...inMemory, encryptionKey }])
-    opened.push(await Reflect.apply(open, undefined, [first, { encryptionKey }]))
+    opened.push(await Reflect.apply(openDatabase, undefined, [first, { encryptionKey }]))
   expect(warn.mock.calls.map(([text]) => text.includes('the data are not encrypted'))).toEqual([true, false])
 })
 
@@ -80,7 +80,7 @@ test('the status repeats the option durability', async () => {
 })
 
 test('a path in place of a name is refused with the option that takes one', async () => {
-  expect(await refusal(open('./data'))).toEqual({
+  expect(await refusal(openDatabase('./data'))).toEqual({
     code: 'VALIDATION',
     message: expect.stringMatching(/not "\.\/data"; for a path in Node, use storage: \{ dir \}$/),
   })
@@ -167,7 +167,7 @@ describe('a database in a directory', () => {
 
   test('`await using` closes it', async () => {
     {
-      await using db = await open({ name: 'test', storage: { dir: folder.in('db') } })
+      await using db = await openDatabase({ name: 'test', storage: { dir: folder.in('db') } })
       await db.put('a', 1)
     }
     expect(await (await openIn('db')).get('a')).toBe(1)
@@ -349,24 +349,24 @@ describe('options', () => {
   })
 
   test('storage for browsers is refused with VALIDATION', async () => {
-    const { code, message } = await refusal(open({ name: 'test', storage: 'indexeddb' }))
+    const { code, message } = await refusal(openDatabase({ name: 'test', storage: 'indexeddb' }))
     expect(code).toBe('VALIDATION')
     expect(message).toContain('dir')
   })
 
   test('names that no file can have are refused with VALIDATION', async () => {
     for (const name of ['', '..', '../up', 'a\0b', 'x'.repeat(513), 7 as unknown as string]) {
-      expect((await refusal(open(name))).code, JSON.stringify(name)).toBe('VALIDATION')
+      expect((await refusal(openDatabase(name))).code, JSON.stringify(name)).toBe('VALIDATION')
     }
   })
 
   test('memory: writes no files and keeps nothing', async () => {
-    const db = await open({ name: 'test', storage: 'memory' })
+    const db = await openDatabase({ name: 'test', storage: 'memory' })
     await db.put('a', 1)
     expect(await db.get('a')).toBe(1)
     expect(db.status().storage).toMatchObject({ kind: 'memory', durability: 'relaxed' })
     await db.close()
-    const again = await open({ name: 'test', storage: 'memory' })
+    const again = await openDatabase({ name: 'test', storage: 'memory' })
     opened.push(again)
     expect(await again.get('a')).toBeUndefined()
   })

@@ -2,7 +2,7 @@
 import { existsSync, readFileSync, symlinkSync, truncateSync, writeFileSync } from 'node:fs'
 import { gunzipSync } from 'node:zlib'
 import { afterEach, beforeEach, expect, test } from 'vitest'
-import { open } from '../../../platform/node/entry.ts'
+import { openDatabase } from '../../../platform/node/entry.ts'
 import { writeFile } from '../../../tools/cli/backup-command.ts'
 import { runHere as harmonydb, linesOf, type TemporaryFolder, temporaryFolder } from '../cli-kit.ts'
 
@@ -10,7 +10,7 @@ let folder: TemporaryFolder
 
 beforeEach(async () => {
   folder = temporaryFolder()
-  await using db = await open({ name: 'db', storage: { dir: folder.in('db') } })
+  await using db = await openDatabase({ name: 'db', storage: { dir: folder.in('db') } })
   await db.batch([
     { type: 'put', key: ['user', 1], value: { name: 'Ada', at: new Date(0) } },
     { type: 'put', key: ['user', 2], value: new Uint8Array(long) },
@@ -23,7 +23,7 @@ const long = Buffer.alloc(300_000, 7)
 const from = () => ['--dir', folder.in('db')]
 const copy = () => ['--dir', folder.in('copy')]
 const isWhole = async () => {
-  await using db = await open({ name: 'copy', storage: { dir: folder.in('copy') } })
+  await using db = await openDatabase({ name: 'copy', storage: { dir: folder.in('copy') } })
   expect(await db.get(['user', 1])).toEqual({ name: 'Ada', at: new Date(0) })
   // `toEqual` would look at each byte by itself, for seconds.
   expect(long.equals((await db.get<Uint8Array>(['user', 2]))!)).toBe(true)
@@ -113,7 +113,7 @@ test('what is prepared in a space keeps its data from being replaced until it is
   const file = folder.in('monday.backup')
   await harmonydb(['backup', file, ...from()])
   {
-    await using db = await open({ name: 'db', storage: { dir: folder.in('db') } })
+    await using db = await openDatabase({ name: 'db', storage: { dir: folder.in('db') } })
     const tx = await db.space(['room', 42]).begin()
     tx.put('title', 'Retrospective')
     await tx.prepare({ id: 'order-17' })

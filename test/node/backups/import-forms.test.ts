@@ -1,7 +1,7 @@
 /** `harmonydb import` of files from editors, Windows, spreadsheets and other databases. */
 import { writeFileSync } from 'node:fs'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import { open } from '../../../platform/node/entry.ts'
+import { openDatabase } from '../../../platform/node/entry.ts'
 import { type Ended, runHere, type TemporaryFolder, temporaryFolder } from '../cli-kit.ts'
 
 let folder: TemporaryFolder
@@ -19,7 +19,7 @@ async function imported(name: string, content: string | Uint8Array, ...options: 
   const dir = folder.in('db')
   writeFileSync(file, content)
   const ended = await runHere(['import', file, '--dir', dir, ...options])
-  await using db = await open({ name: 'db', storage: { dir } })
+  await using db = await openDatabase({ name: 'db', storage: { dir } })
   return { ...ended, entries: (await db.scan().toArray()).map(({ key, value }) => [key, value] as const) }
 }
 

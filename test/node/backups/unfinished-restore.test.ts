@@ -1,7 +1,7 @@
 /** `serve` and `status` warn of a restore that was cut off, until it is finished. */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
-import { open } from '../../../platform/node/entry.ts'
+import { openDatabase } from '../../../platform/node/entry.ts'
 import { secret } from '../../support/room-secret.ts'
 import { bundle, eventOf, run, runHere, startServe, temporaryFolder, type Watched } from '../cli-kit.ts'
 
@@ -10,7 +10,7 @@ afterAll(() => folder.remove())
 const whole = folder.in('shop.backup')
 
 beforeAll(async () => {
-  await using db = await open({ name: 'shop', storage: { dir: folder.in('shop') } })
+  await using db = await openDatabase({ name: 'shop', storage: { dir: folder.in('shop') } })
   for (let at = 0; at < 4; at++)
     await db.batch(Array.from({ length: 1000 }, (_, n) => ({ type: 'put', key: [at, n], value: 'x'.repeat(1000) })))
   await db.put('sold', 4000)

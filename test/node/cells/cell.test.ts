@@ -5,7 +5,7 @@ import { createServer, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { WebSocket } from 'ws'
-import { generateSecret, open } from '../../../platform/node/entry.ts'
+import { generateSecret, openDatabase } from '../../../platform/node/entry.ts'
 import { createHost, type Host } from '../../../platform/node/hosting/entry.ts'
 import type { Rules } from '../../../src/index.ts'
 import { type TemporaryFolder, temporaryFolder } from '../cli-kit.ts'
@@ -66,7 +66,10 @@ describe('a cell of three hosts', () => {
         { type: 'put', key: 'plan', value: large },
       ]),
     )
-    await using guest = await open({ name: 'guest', cluster: { host: cell[2]!, room: 'hall', token: signer.token() } })
+    await using guest = await openDatabase({
+      name: 'guest',
+      cluster: { host: cell[2]!, room: 'hall', token: signer.token() },
+    })
     expect(await guest.get(['seat', 1])).toBe('ada')
 
     await hosts[0]!.close()

@@ -1,7 +1,7 @@
 /** `harmonydb serve --rules` as an operator runs it: behind a proxy, watched, and restarted. */
 import { writeFileSync } from 'node:fs'
 import { afterAll, expect, test } from 'vitest'
-import { open } from '../../../platform/node/entry.ts'
+import { openDatabase } from '../../../platform/node/entry.ts'
 import { repeatedSeries } from '../../support/metrics-series.ts'
 import { secret } from '../../support/room-secret.ts'
 import { bundle, eventOf, type Listening, startServe, temporaryFolder, type Watched } from '../cli-kit.ts'
@@ -40,7 +40,7 @@ test('a host runs TypeScript, has metrics, lets watches outlast SIGTERM, and not
   const host = await serve(...args)
   const { guest = '', metrics = '' } = host as Listening & { guest?: string; metrics?: string }
   await host.line(line => eventOf(line, 'joined'), 'joined')
-  await using db = await open({ name: 'page', cluster: { guest } })
+  await using db = await openDatabase({ name: 'page', cluster: { guest } })
   const { version } = await db.put(['seat', 1], 'first')
   const watch = db.watch({ prefix: 'seat' }, { since: version })
   await db.put(['seat', 1], 'before')

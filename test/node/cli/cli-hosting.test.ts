@@ -1,7 +1,7 @@
 /** `harmonydb host` as an operator runs it: with its key, its pages, signals and restarts. */
 import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
-import { generateSecret, open } from '../../../platform/node/entry.ts'
+import { generateSecret, openDatabase } from '../../../platform/node/entry.ts'
 import { systemFiles } from '../../../platform/node/storage/files.ts'
 import { until } from '../../support/waiting.ts'
 import { s3Keys, startS3Mock } from '../backups/s3-mock.ts'
@@ -50,7 +50,11 @@ test('it serves rooms and pages, hides its files, survives its rules, and change
   const host = await start([...args, '--host-key-file', 'host.key'], { HARMONYDB_METRICS_TOKEN: 'scraper' })
   expect((await harmonydb('rooms', 'create', 'hall')).out).toContain('links 5')
   const token = (await harmonydb('invite', '--sub', 'ada', '--room', 'hall')).out.trim()
-  await using db = await open({ name: 'page', storage: 'memory', cluster: { host: host.url, room: 'hall', token } })
+  await using db = await openDatabase({
+    name: 'page',
+    storage: 'memory',
+    cluster: { host: host.url, room: 'hall', token },
+  })
   await db.call.stray!(undefined)
   const { message } = await host.line(line => eventOf(line, 'error'), 'the stray rejection')
   expect(message).toContain('forgotten')

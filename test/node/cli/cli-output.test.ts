@@ -5,7 +5,7 @@ import { existsSync, writeFileSync } from 'node:fs'
 import http from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { open } from '../../../platform/node/entry.ts'
+import { openDatabase } from '../../../platform/node/entry.ts'
 import { secret } from '../../support/room-secret.ts'
 import { type Bundle, bundle, runHere, type TemporaryFolder, temporaryFolder, Watched } from '../cli-kit.ts'
 
@@ -15,7 +15,7 @@ let folder: TemporaryFolder
 beforeAll(async () => {
   built = await bundle()
   folder = temporaryFolder()
-  await using db = await open({ name: 'db', storage: { dir: folder.in('db') } })
+  await using db = await openDatabase({ name: 'db', storage: { dir: folder.in('db') } })
   await db.put('k', 'x'.repeat(3_000))
 })
 afterAll(() => folder.remove())
@@ -56,7 +56,7 @@ test('a reader that ends early stops a command in order, but changes no verdict'
 
 test('texts of others do not control the terminal', async () => {
   const value = 'a\u001b[31m\u009b31m\u007f'
-  await using db = await open({ name: 'db', storage: { dir: folder.in('coloured') } })
+  await using db = await openDatabase({ name: 'db', storage: { dir: folder.in('coloured') } })
   await db.put('k', value)
   await db.close()
   for (const args of [
@@ -101,7 +101,7 @@ test('serve prints what a rule throws, in lines that look like no event', async 
   try {
     const guest = await host.line(line => /ws:.*#hg1_.*/.exec(line)?.[0], 'its address')
     await host.line(line => line.startsWith('joined') || undefined, 'joined', 60_000)
-    const page = await open({ name: 'page', cluster: { guest } })
+    const page = await openDatabase({ name: 'page', cluster: { guest } })
     await expect(page.put('a', 'x\njoined room y')).rejects.toThrow('the rule has failed')
     await page.close()
     await host.line(line => line.includes('the rule "one" has thrown: Error: oops x') || undefined, 'the error')

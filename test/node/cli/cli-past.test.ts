@@ -1,6 +1,6 @@
 /** Past versions on the command line, read from a directory. */
 import { afterEach, beforeEach, expect, test } from 'vitest'
-import { open } from '../../../platform/node/entry.ts'
+import { openDatabase } from '../../../platform/node/entry.ts'
 import { runHere as harmonydb, type TemporaryFolder, temporaryFolder } from '../cli-kit.ts'
 
 let folder: TemporaryFolder
@@ -13,7 +13,7 @@ afterEach(() => folder.remove())
 test('past versions of a program that keeps them, and what a command has changed meanwhile', async () => {
   const dir = folder.in('past')
   const options = { name: 'db', storage: { dir }, history: {} }
-  const db = await open(options)
+  const db = await openDatabase(options)
   const { version } = await db.put('lamp', 3)
   await db.put('lamp', { left: 2 })
   const room = db.space('room')
@@ -36,7 +36,7 @@ test('past versions of a program that keeps them, and what a command has changed
   expect(lines.map(({ value }) => value)).toEqual([undefined, { left: 2 }])
   expect((await harmonydb(['history', 'desk', '--dir', dir])).status).toBe(3)
   expect((await harmonydb(['get', 'lamp', '--at', 'then', '--dir', dir])).status).toBe(2)
-  await using again = await open(options)
+  await using again = await openDatabase(options)
   expect(await (await again.at(version)).get('lamp')).toBe(3)
   expect(await (await again.space('room').at(first.version)).get('lamp')).toBe('on')
 })

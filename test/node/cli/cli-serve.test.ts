@@ -8,7 +8,7 @@ import net from 'node:net'
 import { text } from 'node:stream/consumers'
 import { afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { WebSocket, WebSocketServer } from 'ws'
-import { open, startSignalingServer } from '../../../platform/node/entry.ts'
+import { openDatabase, startSignalingServer } from '../../../platform/node/entry.ts'
 import { secret } from '../../support/room-secret.ts'
 import { sleep } from '../../support/waiting.ts'
 import {
@@ -82,7 +82,7 @@ test('status shows the witness, and that the room waits for it', { timeout: test
   const status = () =>
     expect.poll(async () => (await harmonydb(['status', '--dir', folder.in('db')])).out, { timeout: 40_000 })
   try {
-    const laptop = await open({ name: 'laptop', storage: 'memory' })
+    const laptop = await openDatabase({ name: 'laptop', storage: 'memory' })
     writeFileSync(folder.in('link'), await laptop.cluster.share({ via: server.url }))
     await laptop.cluster.setWitness(true)
     await laptop.close()
@@ -123,7 +123,7 @@ describe('serve alone', () => {
   test(
     'commands go through the running peer, which ends in order at SIGTERM',
     async () => {
-      await using made = await open({ name: 'db', storage: { dir: folder.in('db') } })
+      await using made = await openDatabase({ name: 'db', storage: { dir: folder.in('db') } })
       const tx = await made.begin()
       tx.put('prepared', 'before')
       await tx.prepare({ id: 'before it ran' })
@@ -180,7 +180,7 @@ describe('serve alone', () => {
       expect(await stopped).toBe(0)
       expect(peer.err).toBe('')
       expect(existsSync(folder.in('db/.serve.json'))).toBe(false)
-      await using db = await open({ name: 'db', storage: { dir: folder.in('db') } })
+      await using db = await openDatabase({ name: 'db', storage: { dir: folder.in('db') } })
       expect(await db.scan({}, { keysOnly: true }).toArray()).toHaveLength(3_001)
     },
     testMsMax,
@@ -262,7 +262,7 @@ describe('serve alone', () => {
       expect(got).toMatchObject({ status: 0, out: `"${'x'.repeat(100)}"\n` })
       expect(await peer.line(line => eventOf(line, 'paused'), 'a pause')).toMatchObject({ code: 'QUOTA' })
       await peer.stop()
-      await using db = await open({ name: 'db', storage: { dir } })
+      await using db = await openDatabase({ name: 'db', storage: { dir } })
       const kept = await db.scan({}, { keysOnly: true }).toArray()
       expect(kept.length).toBeGreaterThanOrEqual(Number(count))
       await db.put('more', 1)
@@ -298,7 +298,7 @@ describe('a peer that does not answer', () => {
         const ended = await Promise.all(
           [silent, mute].map(async (server, i) => {
             const name = `db${i}`
-            await (await open({ name, storage: { dir: folder.in(name) } })).close()
+            await (await openDatabase({ name, storage: { dir: folder.in(name) } })).close()
             const { port } = server.address() as net.AddressInfo
             const url = `ws://127.0.0.1:${port}/control`
             writeFileSync(folder.in(`${name}/.serve.json`), JSON.stringify({ pid: 1, url, token: '0'.repeat(64) }))
@@ -365,7 +365,7 @@ describe('serves in one room', () => {
     'two databases with data: ROOM_CONFLICT, status 7; --discard-local replaces the local data',
     async () => {
       for (const name of ['a', 'b']) {
-        await using db = await open({ name, storage: { dir: folder.in(name) } })
+        await using db = await openDatabase({ name, storage: { dir: folder.in(name) } })
         await db.put('who', name)
       }
       const first = await serve('a', '--room', 'shop')
@@ -437,7 +437,7 @@ describe('serve --rules', () => {
       await joined(host)
       const proxied = await fetch(new URL('guest.json', host.url), { headers: { 'x-forwarded-proto': 'https, http' } })
       expect(await proxied.json()).toEqual({ guest: address.replace('ws:', 'wss:') })
-      const db = await open({ name: 'page', cluster: { guest: address } })
+      const db = await openDatabase({ name: 'page', cluster: { guest: address } })
       expect(await db.get(['seat', 1])).toBe('free')
       await expect(db.get('phone')).rejects.toMatchObject({ code: 'FORBIDDEN' })
       expect(await (await fetch(new URL('health', host.url))).json()).toEqual({ service: 'harmonydb', up: true })
@@ -445,7 +445,7 @@ describe('serve --rules', () => {
 
       const env = { HARMONYDB_SECRET: generated[1] ?? '' }
       const { out } = await spawned(['invite', '--sub', 'ada', '--for', '2h', '--dir', folder.in('db')], { env })
-      const ada = await open({ name: 'page', cluster: { guest: address, token: () => out.trim() } })
+      const ada = await openDatabase({ name: 'page', cluster: { guest: address, token: () => out.trim() } })
       await ada.put(['seat', 2], 'ada')
       expect(await db.get(['seat', 2])).toBe('ada')
       expect((await harmonydb(['revoke', 'invite:ada', '--dir', folder.in('db')])).status).toBe(0)

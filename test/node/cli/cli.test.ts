@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process'
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest'
-import { type Database, open } from '../../../platform/node/entry.ts'
+import { type Database, openDatabase } from '../../../platform/node/entry.ts'
 import {
   type Bundle,
   bundle,
@@ -42,7 +42,7 @@ const harmonydb = runHere
 /** Fills `folder/db` in this process, which is faster than a command for each key. */
 async function filled(fill: (db: Database) => Promise<unknown>): Promise<string> {
   const dir = folder.in('db')
-  await using db = await open({ name: 'db', storage: { dir } })
+  await using db = await openDatabase({ name: 'db', storage: { dir } })
   await fill(db)
   return dir
 }
@@ -153,7 +153,7 @@ describe('put, get, delete', () => {
     const got = await harmonydb(['get', keyText, '--dir', dir])
     expect(got).toMatchObject({ status: 0, err: '' })
     expect(await harmonydb(['put', 'copy', got.out.trim(), '--dir', dir])).toMatchObject({ status: 0, err: '' })
-    await using db = await open({ name: 'db', storage: { dir } })
+    await using db = await openDatabase({ name: 'db', storage: { dir } })
     expect(await db.get('copy')).toEqual(value)
   })
 
@@ -164,7 +164,7 @@ describe('put, get, delete', () => {
     await spawned(['put', 'stdin', '-', '--dir', dir], { stdin: '[1,2]\n' })
     await harmonydb(['put', 'bytes', '{"$bytes":"aGk="}', '--dir', dir])
     {
-      await using db = await open({ name: 'db', storage: { dir } })
+      await using db = await openDatabase({ name: 'db', storage: { dir } })
       expect(await db.getMany(['bare', 'digits', 'stdin'])).toEqual(['hello world', '42', [1, 2]])
     }
     expect((await harmonydb(['get', 'bare', '--raw', '--dir', dir])).out).toBe('hello world')
@@ -272,11 +272,13 @@ describe('without the native packages, as on Alpine Linux', () => {
     expect(await spawned(['put', 'a', '1', '--dir', 'db'], options)).toMatchObject({ status: 0, err: '' })
     const serving = await startServe(built.cli, ['--dir', folder.in('db')], options)
     try {
-      await expect(open({ name: 'db', storage: { dir: folder.in('db') } })).rejects.toMatchObject({ code: 'LOCKED' })
+      await expect(openDatabase({ name: 'db', storage: { dir: folder.in('db') } })).rejects.toMatchObject({
+        code: 'LOCKED',
+      })
     } finally {
       await serving.stop('SIGKILL')
     }
-    await using db = await open({ name: 'db', storage: { dir: folder.in('db') } })
+    await using db = await openDatabase({ name: 'db', storage: { dir: folder.in('db') } })
     expect(await db.get('a')).toBe(1)
     expect(await spawned(['verify', 'db'], options)).toMatchObject({ status: 5, err: expect.stringMatching(/LOCKED/) })
   })
@@ -307,7 +309,7 @@ describe('import', () => {
     const { status, out, err } = await harmonydb(['import', 'cities.jsonl', '--dir', 'db', '--json'])
     expect(status, err).toBe(0)
     expect(JSON.parse(out)).toMatchObject({ imported: 2_347, skipped: 0 })
-    await using db = await open({ name: 'db', storage: { dir: folder.in('db') } })
+    await using db = await openDatabase({ name: 'db', storage: { dir: folder.in('db') } })
     expect(await db.scan({}, { keysOnly: true }).toArray()).toHaveLength(2_346)
     expect(await db.getMany([['city', 7], ['city', 2_344], 'bare'])).toEqual(['later', { n: 2_344, name: 'c2344' }, 5n])
   })
@@ -330,7 +332,7 @@ describe('import', () => {
     const named = [...err.matchAll(/^line (\d+): /gm)].map(([, number]) => Number(number))
     expect(named.sort((a, b) => a - b)).toEqual([2, 3, 4, 5, 6, 7, 8, 10])
     expect(err).toContain('8 records were not imported')
-    await using db = await open({ name: 'db', storage: { dir: folder.in('db') } })
+    await using db = await openDatabase({ name: 'db', storage: { dir: folder.in('db') } })
     expect((await db.scan().toArray()).map(({ key, value }) => [key, value])).toEqual([
       [['a'], 1],
       [['d'], 4],
@@ -416,7 +418,7 @@ describe('verify', () => {
 
   test('a directory that is open is LOCKED, status 5', async () => {
     const dir = folder.in('db')
-    await using _db = await open({ name: 'db', storage: { dir } })
+    await using _db = await openDatabase({ name: 'db', storage: { dir } })
     expect(await harmonydb(['verify', dir])).toMatchObject({ status: 5, out: '' })
   })
 })
@@ -424,7 +426,7 @@ describe('verify', () => {
 describe('directories that cannot be used', () => {
   test('one that another process has open without serving it: LOCKED, status 5', async () => {
     const dir = folder.in('db')
-    await using _db = await open({ name: 'db', storage: { dir } })
+    await using _db = await openDatabase({ name: 'db', storage: { dir } })
     const { status, err } = await harmonydb(['get', 'a', '--dir', dir])
     expect(status).toBe(5)
     expect(err).toMatch(/^harmonydb: LOCKED: /)

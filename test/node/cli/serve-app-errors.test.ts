@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { expect, it, onTestFinished } from 'vitest'
-import { open, type Transaction } from '../../../platform/node/entry.ts'
+import { openDatabase, type Transaction } from '../../../platform/node/entry.ts'
 import { secret } from '../../support/room-secret.ts'
 import { bundle, eventOf, startServe, temporaryFolder } from '../cli-kit.ts'
 import { startHost } from '../guests/guest-kit.ts'
@@ -25,7 +25,11 @@ it('serve reports what a function throws outside of its promise, and goes on', a
 
   const nothing = (_tx: Transaction, _argument: number | string | null[]): void => {}
   const mutators = { reject: nothing, later: nothing, odd: nothing, note: nothing }
-  const db = await open({ name: 'page', cluster: { guest: (host as { guest?: string }).guest ?? '' }, mutators })
+  const db = await openDatabase({
+    name: 'page',
+    cluster: { guest: (host as { guest?: string }).guest ?? '' },
+    mutators,
+  })
   onTestFinished(() => db.close())
   const reported = (text: RegExp): Promise<string> =>
     host.line(line => (text.test(`${eventOf(line, 'guests')?.message}`) ? line : undefined), `${text}`)
@@ -52,7 +56,7 @@ it('serve ends at a failed assertion of its own, also in a promise', async () =>
 
   const exit = once(host.process, 'exit').then(([status]) => status)
   const report = host.line(line => eventOf(line, 'guests'), 'a report').catch(() => exit)
-  const db = await open({
+  const db = await openDatabase({
     name: 'page',
     cluster: { guest: (host as { guest?: string }).guest ?? '' },
     mutators: { bug() {} },

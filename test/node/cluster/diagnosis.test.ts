@@ -3,7 +3,7 @@ import { createSocket } from 'node:dgram'
 import http from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { afterEach, describe, expect, it } from 'vitest'
-import { type Diagnosis, generateSecret, open } from '../../../platform/node/entry.ts'
+import { type Diagnosis, generateSecret, openDatabase } from '../../../platform/node/entry.ts'
 import { assertPortIsFree, withPublicAddress } from '../../../platform/node/rtc/public-address.ts'
 import { createNodeTransport } from '../../../platform/node/rtc/transport.ts'
 import type { Introduction } from '../../../src/platform.ts'
@@ -17,7 +17,7 @@ afterEach(closeAll)
 const secret = generateSecret()
 
 async function peer() {
-  const db = await open({ name: 'diagnosis', storage: 'memory' })
+  const db = await openDatabase({ name: 'diagnosis', storage: 'memory' })
   toClose.push(() => db.close())
   return db
 }

@@ -8,7 +8,7 @@ import {
   type Database,
   isHarmonyError,
   type JoinOptions,
-  open,
+  openDatabase,
   type Signaling,
   type SignalingServer,
   startSignalingServer,
@@ -44,7 +44,7 @@ const roomOf = (room: string, more: Partial<JoinOptions> = {}): JoinOptions => (
 
 async function openIn(name: string, cluster?: JoinOptions): Promise<Database> {
   const storage = { dir: folder.in(name) }
-  const db = await open(cluster === undefined ? { name, storage } : { name, storage, cluster })
+  const db = await openDatabase(cluster === undefined ? { name, storage } : { name, storage, cluster })
   opened.push(db)
   return db
 }
@@ -69,7 +69,7 @@ describe('joining a room', () => {
     await Promise.all([shop.put('theirs', 1), own.put('mine', 1)])
     const cluster = await shop.cluster.share({ via: server.url })
     await own.close()
-    const db = await open({ name: 'own', storage: { dir: folder.in('own') }, cluster })
+    const db = await openDatabase({ name: 'own', storage: { dir: folder.in('own') }, cluster })
     opened.push(db)
     await expect.poll(() => db.cluster.status().room, { timeout: 20_000 }).toBeUndefined()
     expect(warn.mock.calls).toEqual([[expect.stringMatching(/has not joined its room: .*holds another database/)]])
@@ -80,14 +80,14 @@ describe('joining a room', () => {
     await shop.put('theirs', 1)
     for (const name of ['mistyped', 'joined']) {
       const options = { name, storage: { dir: folder.in(name) }, mutators }
-      const first = await open({ ...options, cluster: roomOf(name, { bootstrap: name === 'joined' }) })
+      const first = await openDatabase({ ...options, cluster: roomOf(name, { bootstrap: name === 'joined' }) })
       if (name === 'joined') {
         await first.cluster.leave()
         await first.cluster.join(roomOf('shop', { bootstrap: false, onConflict: 'discard-local' }))
       }
       await first.mutate.put(name).kept
       await first.close()
-      opened.push((await open({ ...options, cluster: roomOf('shop') })) as Database)
+      opened.push((await openDatabase({ ...options, cluster: roomOf('shop') })) as Database)
       await expect.poll(() => shop.get(name)).toBe(1)
     }
   })
@@ -96,12 +96,12 @@ describe('joining a room', () => {
     const other = await openIn('other', roomOf('second', { bootstrap: true }))
     await other.put('theirs', 1)
     const options = { name: 'me', storage: { dir: folder.in('me') }, mutators }
-    const first = await open({ ...options, cluster: roomOf('first', { bootstrap: true }) })
+    const first = await openDatabase({ ...options, cluster: roomOf('first', { bootstrap: true }) })
     await first.put('own', 1)
     await first.cluster.leave()
     await first.mutate.put('early').kept
     await first.close()
-    const second = await open({ ...options, cluster: roomOf('second', { onConflict: 'discard-local' }) })
+    const second = await openDatabase({ ...options, cluster: roomOf('second', { onConflict: 'discard-local' }) })
     opened.push(second as Database)
     await second.mutate.put('late').committed
     expect(second.drafts.current).toMatchObject([{ args: 'early', code: 'ABSENT' }])
@@ -221,7 +221,7 @@ describe('joining a room', () => {
 
   test('drafts of earlier starts wait for a room that this device has not met yet', async () => {
     const start = () =>
-      open({
+      openDatabase({
         name: 'hall',
         storage: { dir: folder.in('hall') },
         cluster: roomOf('r7', { signaling: [], tcp: false }),

@@ -1,6 +1,6 @@
 /** What `harmonydb recover` says before it changes anything. */
 import { afterEach, beforeEach, expect, test } from 'vitest'
-import { open } from '../../../platform/node/entry.ts'
+import { openDatabase } from '../../../platform/node/entry.ts'
 import { nodeClock, nodeRandom } from '../../../platform/node/host.ts'
 import { openDirectory } from '../../../platform/node/storage/directory.ts'
 import { index } from '../../../src/base/ids.ts'
@@ -46,7 +46,7 @@ async function loseOther(): Promise<void> {
 }
 
 test('without --yes it names the spaces that are kept and those that would be lost', async () => {
-  const db = await open({ name: 'db', storage: { dir } })
+  const db = await openDatabase({ name: 'db', storage: { dir } })
   await db.put('k', 1)
   for (const name of ['kept', ['room', 41], ['room', 42]]) await db.space(name).put('k', 1)
   await db.close()
@@ -65,7 +65,7 @@ test('without --yes it names the spaces that are kept and those that would be lo
 })
 
 test('without --yes it is refused, too, if there is nothing to recover', async () => {
-  const db = await open({ name: 'db', storage: { dir } })
+  const db = await openDatabase({ name: 'db', storage: { dir } })
   await db.put('k', 1)
   await db.close()
   const { status, out, err } = await harmonydb(['recover', dir])

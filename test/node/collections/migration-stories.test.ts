@@ -2,7 +2,7 @@
 import { transformSync } from 'esbuild'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
-import { open } from '../../../platform/node/entry.ts'
+import { openDatabase } from '../../../platform/node/entry.ts'
 import type { Database, Draft, Migrations } from '../../../src/api/types.ts'
 import {
   convertField,
@@ -30,7 +30,12 @@ test('a third release repeats no step of the second', async () => {
   const storage = newStorage()
   const errors: unknown[] = []
   const openWith = (collections: Rows) =>
-    open({ name: 'app', storage, collections, onEvent: event => event.type === 'error' && errors.push(event.error) })
+    openDatabase({
+      name: 'app',
+      storage,
+      collections,
+      onEvent: event => event.type === 'error' && errors.push(event.error),
+    })
   const fields = { name: z.string().default(''), price: z.number() }
   const second = { 2: [renameField('title', 'name'), convertField('price', (euros: number) => euros * 100)] }
   {

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
-import { open } from '../../../platform/node/entry.ts'
+import { openDatabase } from '../../../platform/node/entry.ts'
 import { collection, type Database, defineRules } from '../../../src/index.ts'
 import type { Core } from '../../../src/kv/ports/ports.ts'
 import { importRow } from '../../../src/kv/rows/backup-rows.ts'
@@ -108,7 +108,7 @@ test('pages that are newer than their host follow its release, its rollback, and
 
 /** Its collections have other numbers than those of the room. */
 async function backup(): Promise<Blob> {
-  await using db = await open({ name: 'backup', storage: 'memory', collections: first })
+  await using db = await openDatabase({ name: 'backup', storage: 'memory', collections: first })
   for (const id of ['x', 'y']) await db.collections.notes.put({ id })
   return await new Response(db.export({ format: 'jsonl' })).blob()
 }
@@ -159,7 +159,7 @@ test('members and guests see a staged import at once, and nothing of a refused o
 
 test('during an import, a peer does not take a document for absent when it is to change it', async () => {
   const file = await backup()
-  await using db = await open({ name: 'peer', storage: 'memory', collections: first, offline: true })
+  await using db = await openDatabase({ name: 'peer', storage: 'memory', collections: first, offline: true })
   await interruptImport(db, file)
   const drafts = [db.draft.notes.update('y', { text: 'tea' }), db.draft.notes.delete('x')]
   await expect(db.collections.notes.delete('x')).rejects.toMatchObject({ code: 'CONFLICT', retryable: true })

@@ -11,7 +11,7 @@ import {
   defineRules,
   type HarmonyError,
   increment,
-  open,
+  openDatabase,
 } from '../../../platform/node/entry.ts'
 import { secret } from '../../support/room-secret.ts'
 import { load, thisBuild } from '../any-build.ts'
@@ -69,7 +69,7 @@ describe.concurrent.each(['member', 'guest'] as const)('a %s', access => {
     const first = await start(thisBuild)
     await first.rooms.create('app')
     const devices = [device('ada'), device('bob')]
-    const pages = await Promise.all(devices.map(one => open(one)))
+    const pages = await Promise.all(devices.map(one => openDatabase(one)))
     for (const db of pages) await db.collections.posts.put(post)
     const refused = pages[0]!.draft.posts.update('a', { likes: increment(10) })
     await context.expect(refused.committed).rejects.toMatchObject({ cause: { code: 'FORBIDDEN' } })
@@ -97,7 +97,7 @@ describe.concurrent.each(['member', 'guest'] as const)('a %s', access => {
     const app = device('ada')
     {
       const { error, onEvent } = firstError()
-      await using db = await open({ ...app, onEvent })
+      await using db = await openDatabase({ ...app, onEvent })
       await db.collections.posts.put(post)
       // This one reaches the host as a put.
       await db.collections.posts.update('a', like('plain'))
@@ -121,7 +121,7 @@ describe.concurrent.each(['member', 'guest'] as const)('a %s', access => {
     }
     await old.close()
     await start(thisBuild)
-    await using db = await open(app)
+    await using db = await openDatabase(app)
     await Promise.all(db.drafts.current!.map(({ committed }) => committed))
     expect(await db.collections.posts.find()).toEqual([{ id: 'a', likes: 2, tags: ['plain', 'draft'] }])
   }, 90_000)
@@ -133,7 +133,7 @@ test.concurrent('a peer of 0.4 leaves the draft to newer code, and says why', as
   const app = { name: 'app', storage: { dir: folder.path }, collections, mutators: {} }
   {
     // Without `offline`, the closing stores a draft and does not send it.
-    await using db = await open(app)
+    await using db = await openDatabase(app)
     await db.collections.posts.put(post)
     db.draft.posts.update('a', like('draft'))
   }
@@ -143,7 +143,7 @@ test.concurrent('a peer of 0.4 leaves the draft to newer code, and says why', as
     expect(await error).toMatchObject({ code: 'VERSION_MISMATCH', message: expect.stringContaining('update it') })
     expect(await db.collections.posts.live().ready).toEqual([post])
   }
-  await using db = await open(app)
+  await using db = await openDatabase(app)
   await Promise.all(db.drafts.current!.map(({ committed }) => committed))
   expect(await db.collections.posts.get('a')).toEqual({ id: 'a', likes: 1, tags: ['draft'] })
 }, 90_000)

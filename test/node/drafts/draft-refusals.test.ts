@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
-import { open } from '../../../platform/node/entry.ts'
+import { openDatabase } from '../../../platform/node/entry.ts'
 import { collection, type Draft, defineRules, type HarmonyError, type Transaction } from '../../../src/index.ts'
 import { encryptionKey } from '../../released/app.ts'
 import { buildOf } from '../../released/builds.ts'
@@ -67,7 +67,7 @@ test.each(['peer', 'encrypted peer', 'guest', 'member'] as const)(
     }
     const expected = ['BOUND', 'UNIQUE', 'REFUSED', 'UNIQUE', 'ABSENT'].map(code => ['REFUSED', code, code])
     {
-      await using db = await open(app)
+      await using db = await openDatabase(app)
       await db.mutate.hire('ada').committed
       const { mutate, draft } = db
       const drafts = [
@@ -81,7 +81,7 @@ test.each(['peer', 'encrypted peer', 'guest', 'member'] as const)(
       if (hosted)
         await expect(db.call['hire']!('bob')).rejects.toMatchObject({ code: 'REFUSED', cause: { code: 'UNIQUE' } })
     }
-    await using db = await open(app)
+    await using db = await openDatabase(app)
     expect(await codesOf(db.drafts.current!)).toEqual(expected)
   },
 )
@@ -91,7 +91,7 @@ test('0.2 opens an outbox that has codes, and its refusals have the code REFUSED
   const app = { name: 'till', storage: { dir: folder() }, collections, mutators }
   let reason: string | undefined
   {
-    await using db = await open(app)
+    await using db = await openDatabase(app)
     await db.mutate.hire('ada').committed
     await codesOf([db.mutate.hire('bob')])
     reason = db.drafts.current![0]!.reason
@@ -101,7 +101,7 @@ test('0.2 opens an outbox that has codes, and its refusals have the code REFUSED
     expect(db.drafts.current).toMatchObject([{ state: 'refused', reason }])
     await codesOf([db.mutate.hire('eve')])
   }
-  await using db = await open(app)
+  await using db = await openDatabase(app)
   expect(db.drafts.current!.map(({ code }) => code)).toEqual(['UNIQUE', 'REFUSED'])
 })
 
@@ -118,7 +118,7 @@ test('D14 a member without its host sees in the list alone which drafts would be
   await using hosted = await startHosted(rulesFor('member'))
   await hosted.host.rooms.create('app')
   const cluster = { host: hosted.url, room: 'app', token: 'good:ada' }
-  await using db = await open({ name: 'till', storage: { dir: folder() }, collections, mutators, cluster })
+  await using db = await openDatabase({ name: 'till', storage: { dir: folder() }, collections, mutators, cluster })
   await db.put('stock', 1)
   await expect.poll(() => db.peek('stock')?.value).toBe(1)
   let last: Draft | undefined

@@ -3,7 +3,7 @@ import { type } from 'arktype'
 import * as v from 'valibot'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
-import { open } from '../../../platform/node/entry.ts'
+import { openDatabase } from '../../../platform/node/entry.ts'
 import { type Database, defineRules } from '../../../src/index.ts'
 import { buildOf } from '../../released/builds.ts'
 import { declaring, type Old, type Row, type Rows, rowsWith } from '../../unit/drafts/migrations.ts'
@@ -168,7 +168,7 @@ test.each(['sends', 'only shows'])('D18 release 0.3 %s a draft that has a base',
   const cluster = { host: hosted.url, room: 'app', token: 'good:ada' }
   const app = { name: 'app', storage: { dir: folder.path }, cluster, collections: first, offline: true }
   const released = await buildOf('0.3')
-  const author = await open(app)
+  const author = await openDatabase(app)
   await author.collections.rows.put({ id: 'a', first: 'A', last: 'B', list: [] })
   await hosted.restart(
     async () => {
@@ -181,7 +181,7 @@ test.each(['sends', 'only shows'])('D18 release 0.3 %s a draft that has a base',
     way === 'sends' ? rules : { ...rules, version: 2, collections: second },
   )
   await hosted.host.use('app', room => (room as unknown as Database<Rows>).collections.rows.update('a', {}))
-  await using db = await (way === 'sends' ? released.open(app) : open({ ...app, collections: second }))
+  await using db = await (way === 'sends' ? released.open(app) : openDatabase({ ...app, collections: second }))
   await Promise.all(db.drafts.current!.map(({ committed }) => committed))
   expect(await db.collections.rows.get('a')).toMatchObject(way === 'sends' ? { first: 'C' } : { name: 'C B' })
 })

@@ -8,7 +8,7 @@ import { z } from 'zod'
 import {
   collection,
   generateSecret,
-  open,
+  openDatabase,
   startSignalingServer,
   type Transaction,
 } from '../../../platform/node/entry.ts'
@@ -30,7 +30,7 @@ async function fullRoom(kind: 'witness' | 'member' | 'guest') {
   const folder = temporaryFolder()
   toClose.push(folder.remove)
   const cluster = kind === 'witness' ? undefined : await hosted(folder.in('host'), kind)
-  const db = await open({
+  const db = await openDatabase({
     name: 'app',
     storage: { dir: folder.in('app') },
     collections,
@@ -80,10 +80,10 @@ it('STAGE9: a merge into a full hosted room gives way to a deletion', async () =
   toClose.push(folder.remove)
   const options = { name: 'app', storage: { dir: folder.in('app') }, collections, offline: true }
   const documents = [note('a'), note('b'), note('c'), note('small', 0)]
-  const alone = await open(options)
+  const alone = await openDatabase(options)
   await alone.collections.notes.insertMany(documents)
   await alone.close()
-  const db = await open({
+  const db = await openDatabase({
     ...options,
     cluster: { ...(await hosted(folder.in('host'), 'member')), onConflict: 'merge' },
   })

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { z } from 'zod'
-import { collection, open } from '../../../platform/node/entry.ts'
+import { collection, openDatabase } from '../../../platform/node/entry.ts'
 import { runHere, type TemporaryFolder, temporaryFolder } from '../cli-kit.ts'
 
 const keyFrom = (fill: number): Promise<webcrypto.CryptoKey> =>
@@ -39,7 +39,7 @@ const namesWith = (text: string): string[] =>
 async function fill(encryptionKey?: webcrypto.CryptoKey): Promise<void> {
   const schema = z.object({ id: z.string(), name: z.string() })
   const cakes = collection({ schema, key: 'id', indexes: { byName: ['name'] } })
-  const db = await open({
+  const db = await openDatabase({
     name: 'shop',
     storage: { dir },
     collections: { [`${word}s`]: cakes },
@@ -67,7 +67,7 @@ describe('a database with an encryptionKey', () => {
     const encryptionKey = await keyFrom(1)
     await fill(encryptionKey)
     expect(namesWith(word)).toEqual([])
-    const db = await open({ name: 'shop', storage: { dir }, encryptionKey, mutators: {} })
+    const db = await openDatabase({ name: 'shop', storage: { dir }, encryptionKey, mutators: {} })
     expect(db.drafts.current).toMatchObject([{ mutator: 'bake', args: 'none', reason: `no ${word} today` }])
     expect(await db.get(`key ${word}`)).toBe(`value ${word}`)
     expect(await db.get('long')).toBe(`${word} `.repeat(10_000))
@@ -79,11 +79,13 @@ describe('a database with an encryptionKey', () => {
   it('does not open without a key or with another one, and stays as it is', async () => {
     await fill(await keyFrom(1))
     const before = filesOf(dir)
-    await expect(open({ name: 'shop', storage: { dir } })).rejects.toMatchObject({
+    await expect(openDatabase({ name: 'shop', storage: { dir } })).rejects.toMatchObject({
       code: 'UNAUTHORIZED',
       message: expect.stringContaining('encryptionKey'),
     })
-    await expect(open({ name: 'shop', storage: { dir }, encryptionKey: await keyFrom(2) })).rejects.toMatchObject({
+    await expect(
+      openDatabase({ name: 'shop', storage: { dir }, encryptionKey: await keyFrom(2) }),
+    ).rejects.toMatchObject({
       code: 'UNAUTHORIZED',
       message: expect.stringContaining('another key'),
     })
@@ -94,7 +96,9 @@ describe('a database with an encryptionKey', () => {
     await fill()
     expect(namesWith(word)).not.toEqual([])
     const before = filesOf(dir)
-    await expect(open({ name: 'shop', storage: { dir }, encryptionKey: await keyFrom(1) })).rejects.toMatchObject({
+    await expect(
+      openDatabase({ name: 'shop', storage: { dir }, encryptionKey: await keyFrom(1) }),
+    ).rejects.toMatchObject({
       code: 'VALIDATION',
       message: expect.stringContaining('without encryption'),
     })
@@ -112,12 +116,12 @@ it('refuses keys of another kind, and shows how to make a right one', async () =
     await subtle.importKey('raw', new Uint8Array(32), 'HKDF', false, ['deriveKey']),
   ]
   for (const encryptionKey of wrong) {
-    await expect(open({ name: 'shop', storage: { dir }, encryptionKey: encryptionKey as never })).rejects.toMatchObject(
-      {
-        code: 'VALIDATION',
-        message: expect.stringContaining(`crypto.subtle.importKey('raw', bytes, 'HKDF', false, ['deriveBits'])`),
-      },
-    )
+    await expect(
+      openDatabase({ name: 'shop', storage: { dir }, encryptionKey: encryptionKey as never }),
+    ).rejects.toMatchObject({
+      code: 'VALIDATION',
+      message: expect.stringContaining(`crypto.subtle.importKey('raw', bytes, 'HKDF', false, ['deriveBits'])`),
+    })
   }
 })
 
@@ -143,7 +147,7 @@ describe('a key file with fewer than 32 bytes', () => {
 
   it('still opens the database that was created with it', async () => {
     const encryptionKey = await webcrypto.subtle.importKey('raw', Buffer.from('\n'), 'HKDF', false, ['deriveBits'])
-    const db = await open({ name: 'data', storage: { dir }, encryptionKey })
+    const db = await openDatabase({ name: 'data', storage: { dir }, encryptionKey })
     await db.put('a', 1)
     await db.close()
     const ended = await runHere(['get', 'a', ...withKey('\n')])
@@ -171,13 +175,13 @@ it('the command line reads, checks and backs up an encrypted database with the f
   writeFileSync(keyFile, new Uint8Array(32).fill(2))
   const copy = join(folder.path, 'copy')
   expect(await runHere(['restore', backup, '--dir', copy, ...withKey])).toMatchObject({ status: 0 })
-  const db = await open({ name: 'copy', storage: { dir: copy }, encryptionKey: await keyFrom(2) })
+  const db = await openDatabase({ name: 'copy', storage: { dir: copy }, encryptionKey: await keyFrom(2) })
   expect(await db.get(`key ${word}`)).toBe(`value ${word}`)
   await db.close()
 })
 
 it('a stream that replaces the data is imported', async () => {
-  const db = await open({ name: 'shop', storage: { dir }, encryptionKey: await keyFrom(1) })
+  const db = await openDatabase({ name: 'shop', storage: { dir }, encryptionKey: await keyFrom(1) })
   for (let i = 0; i < 50; i++) await db.put(['n', i], word.repeat(2000))
   const chunks: Uint8Array[] = []
   for await (const chunk of db.export()) chunks.push(chunk)
@@ -190,7 +194,7 @@ it('a stream that replaces the data is imported', async () => {
 
 it('an import into memory leaves nothing readable on the disk meanwhile', async () => {
   const encryptionKey = await keyFrom(1)
-  const db = await open({ name: 'shop', storage: 'memory', encryptionKey })
+  const db = await openDatabase({ name: 'shop', storage: 'memory', encryptionKey })
   await db.put('cake', word)
   const chunks: Uint8Array[] = []
   for await (const chunk of db.export({ format: 'jsonl' })) chunks.push(chunk)

@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process'
 import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join, matchesGlob, normalize, relative } from 'node:path'
 import { afterAll, expect, onTestFinished, test } from 'vitest'
-import { generateSecret, open, startSignalingServer } from '../../../platform/node/entry.ts'
+import { generateSecret, openDatabase, startSignalingServer } from '../../../platform/node/entry.ts'
 import { readManual, root } from '../../manual/markdown.ts'
 import { runHere, temporaryFolder } from '../cli-kit.ts'
 
@@ -64,13 +64,13 @@ test('their directories are left out, or stop the build', async () => {
   const dirs = namedAfter(/--dir|--witness-dir/)
   expect(dirs).toEqual(expect.arrayContaining(['data', 'data-1', 'rooms', 'witness']))
   const { image, refusal } = await build(async app => {
-    for (const dir of dirs) await (await open({ name: 'shop', storage: { dir: join(app, dir) } })).close()
+    for (const dir of dirs) await (await openDatabase({ name: 'shop', storage: { dir: join(app, dir) } })).close()
   })
   for (const dir of dirs.filter(dir => existsSync(join(image, dir)))) expect(refusal).toContain(`${dir} is a database`)
 })
 
 test('under other names, secrets, links, backups and witnesses stop the build', async () => {
-  const db = await open({ name: 'shop', storage: 'memory' })
+  const db = await openDatabase({ name: 'shop', storage: 'memory' })
   onTestFinished(() => db.close())
   const { refusal } = await build(async app => {
     add(join(app, 'config/room'), `${generateSecret()}\n`)

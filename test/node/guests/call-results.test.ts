@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import http from 'node:http'
 import { describe, expect, it, vi } from 'vitest'
 import { z } from 'zod'
-import { type DatabaseOf, defineRules, open, type Transaction } from '../../../platform/node/entry.ts'
+import { type DatabaseOf, defineRules, openDatabase, type Transaction } from '../../../platform/node/entry.ts'
 import { coreOfHost } from '../../../platform/node/hosting/create-host.ts'
 import { pagesOf } from '../../../src/app/collections/maintenance/background.ts'
 import { resultRows } from '../../../src/hosting/sync/server/call-results.ts'
@@ -204,7 +204,7 @@ describe('a call', () => {
     try {
       const host = `http://${new URL(served.address).host}`
       expect(await (await served.guest()).call['add']!({})).toEqual({ count: 1 })
-      await using db = await open<typeof rules>({ name: 'guest', cluster: { host, room: 'shop' } })
+      await using db = await openDatabase<typeof rules>({ name: 'guest', cluster: { host, room: 'shop' } })
       expect((await db.mutate.add({}).committed).result).toEqual({ count: 2 })
       expect(await post(`${host}/rooms/shop/calls/add`, {})).toMatchObject({ status: 200, body: { count: 3 } })
       expect(await post(`${host}/rooms/other/calls/add`, {})).toMatchObject({ status: 404 })

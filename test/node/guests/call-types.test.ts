@@ -45,7 +45,7 @@ const cluster = { host: 'https://app.example/db', room: 'hall' }
 
 /** Never called. */
 async function typed(open: typeof openDatabase & typeof browser.openDatabase): Promise<void> {
-  const db = await openDatabase<typeof rules>({
+  const db = await open<typeof rules>({
     name: 'app',
     cluster,
     collections,
@@ -70,7 +70,7 @@ async function typed(open: typeof openDatabase & typeof browser.openDatabase): P
   // @ts-expect-error The rules have no such call.
   await db.call.free()
   // @ts-expect-error Nor is there a preview for it.
-  await openDatabase<typeof rules>({ name: 'app', cluster, mutators: { free: () => {} } })
+  await open<typeof rules>({ name: 'app', cluster, mutators: { free: () => {} } })
 
   // Programs name the types of `openDatabase` like this.
   const given: Parameters<typeof openDatabase>[0] = { name: 'app', storage: 'memory' }

@@ -2,7 +2,7 @@
 import { afterEach, describe, expect, it } from 'vitest'
 import { z } from 'zod'
 import { collection, defineRules } from '../../../platform/node/entry.ts'
-import { open } from '../../../platform/node/open.ts'
+import { openDatabase } from '../../../platform/node/open.ts'
 import type { Database, Transaction } from '../../../src/api/types.ts'
 import { modes, strict, withAnyArgs } from '../../support/rule-modes.ts'
 import { sleep } from '../../support/waiting.ts'
@@ -194,7 +194,7 @@ it('invitations without a name are for different users', async () => {
   const users = []
   for (let i = 0; i < 2; i++) {
     const token = await host.db.cluster.invite()
-    const db = await open({ name: 'guest', cluster: { guest: host.address, token: () => token } })
+    const db = await openDatabase({ name: 'guest', cluster: { guest: host.address, token: () => token } })
     users.push(idOf(db))
     await db.close()
   }

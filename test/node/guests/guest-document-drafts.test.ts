@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
-import { open } from '../../../platform/node/entry.ts'
+import { openDatabase } from '../../../platform/node/entry.ts'
 import { collection, type Database, type Draft, defineRules } from '../../../src/index.ts'
 import { slowFile } from '../../conformance/ways/blobs.ts'
 import { modes, strict } from '../../support/rule-modes.ts'
@@ -109,20 +109,20 @@ test('an app that began alone goes on as a member, also while its host is away',
   const dir = mkdtempSync(join(tmpdir(), 'harmonydb-drafts-'))
   onTestFinished(() => rmSync(dir, { recursive: true, force: true }))
   const app = { name: 'notes', storage: { dir }, collections, offline: true }
-  const alone = await open(app)
+  const alone = await openDatabase(app)
   await alone.draft.notes.insert({ id: 'a', owner: 'bob' }).committed
   // The last keystroke before the user signs in.
   alone.draft.notes.update('a', { owner: 'ada' })
   await alone.close()
   const cluster = { host: hosted.url, room: 'app', token: 'good:ada', onConflict: 'merge' } as const
-  await (await open({ ...app, cluster })).close()
+  await (await openDatabase({ ...app, cluster })).close()
   await hosted.restart(async () => {
-    await using db = await open<typeof rules>({ ...app, cluster })
+    await using db = await openDatabase<typeof rules>({ ...app, cluster })
     expect(await db.collections.notes.find()).toEqual([{ id: 'a', owner: 'ada', text: '' }])
     db.draft.notes.update('a', { text: 'offline' })
     expect(await db.collections.notes.liveOne('a').ready).toMatchObject({ text: 'offline' })
   })
-  await using db = await open({ ...app, cluster })
+  await using db = await openDatabase({ ...app, cluster })
   await reasonsOf(db.drafts.current!)
   expect(await db.collections.notes.get('a')).toMatchObject({ text: 'offline' })
 })

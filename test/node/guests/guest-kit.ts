@@ -4,7 +4,7 @@
 
 import http from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { open } from '../../../platform/node/entry.ts'
+import { openDatabase } from '../../../platform/node/entry.ts'
 import { attachGuests, collectionsOf } from '../../../platform/node/guests/server.ts'
 import { nextTurn, nodeRandom } from '../../../platform/node/host.ts'
 import type {
@@ -88,7 +88,7 @@ export async function startHost(
     reports,
     async guest<M, C extends CollectionDefinitions>(mutators?: Mutators<M, C>, collections?: C) {
       const options = { name: 'guest', storage: 'memory', cluster: { guest: address }, mutators, collections }
-      const guest = await open(options as unknown as OpenOptions<C, M>)
+      const guest = await openDatabase(options as unknown as OpenOptions<C, M>)
       opened.push(guest)
       return guest
     },

@@ -1,7 +1,7 @@
 /** Limits count for each user, whatever its connections, and a refusal names its limit. */
 import { randomBytes } from 'node:crypto'
 import { afterEach, describe, expect, it } from 'vitest'
-import { open } from '../../../platform/node/entry.ts'
+import { openDatabase } from '../../../platform/node/entry.ts'
 import type { Database } from '../../../src/api/types.ts'
 import type { GuestLimits } from '../../../src/hosting/sync/rules/limits.ts'
 import { strict } from '../../support/rule-modes.ts'
@@ -23,7 +23,7 @@ async function start(limits: Partial<GuestLimits>, trustProxy?: readonly string[
 
 /** Each is another device. */
 async function user(sub: string): Promise<Database> {
-  const db = await open({ name: 'page', cluster: { guest: host.address, token: () => host.invite({ sub }) } })
+  const db = await openDatabase({ name: 'page', cluster: { guest: host.address, token: () => host.invite({ sub }) } })
   opened.push(db)
   return db
 }

@@ -1,6 +1,6 @@
 /** Which tokens a host accepts, how users sign out, and that a block holds when clocks differ. */
 import { afterEach, describe, expect, it, vi } from 'vitest'
-import { open } from '../../../platform/node/entry.ts'
+import { openDatabase } from '../../../platform/node/entry.ts'
 import type { Database, GuestOptions } from '../../../src/api/types.ts'
 import type { Login, Rules } from '../../../src/hosting/sync/rules/rules.ts'
 import { revokeGuest } from '../../../src/kv/database/cluster/guest-access.ts'
@@ -32,7 +32,7 @@ async function start(mode: Mode, login: Partial<Login> = {}, more: Partial<Rules
 
 async function guest(token: string | GuestOptions['token']): Promise<Database> {
   const cluster = { guest: host.address, token: typeof token === 'string' ? () => token : token }
-  const db = await open({ name: 'page', cluster })
+  const db = await openDatabase({ name: 'page', cluster })
   opened.push(db)
   return db
 }

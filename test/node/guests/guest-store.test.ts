@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
-import { defineRules, open } from '../../../platform/node/entry.ts'
+import { defineRules, openDatabase } from '../../../platform/node/entry.ts'
 import type { EncryptionKey, Transaction } from '../../../src/api/types.ts'
 import { strict, withAnyArgs } from '../../support/rule-modes.ts'
 import { type TemporaryFolder, temporaryFolder } from '../cli-kit.ts'
@@ -27,7 +27,7 @@ afterEach(async () => {
 async function start(user?: string, more: { readonly encryptionKey?: EncryptionKey } = {}) {
   const token = user === undefined ? undefined : await host.invite({ sub: user })
   const cluster = { guest: host.address, ...(token === undefined ? {} : { token: () => token }) }
-  return open({ name: 'g', storage: { dir: folder.in('guest') }, cluster, mutators: { say }, ...more })
+  return openDatabase({ name: 'g', storage: { dir: folder.in('guest') }, cluster, mutators: { say }, ...more })
 }
 
 /** Makes a draft while the host is away, and closes without waiting for it. */
@@ -93,7 +93,7 @@ it('drafts are encrypted with the key of the database', async () => {
 
 it('the directory belongs to one guest at a time, and is free after a failed start', async () => {
   const cluster = { guest: host.address, token: () => 'no token' }
-  const refused = open({ name: 'g', storage: { dir: folder.in('guest') }, cluster, mutators: { say } })
+  const refused = openDatabase({ name: 'g', storage: { dir: folder.in('guest') }, cluster, mutators: { say } })
   await expect(refused).rejects.toMatchObject({ code: 'UNAUTHORIZED' })
   await using _first = await start()
   await expect(start()).rejects.toMatchObject({ code: 'LOCKED' })

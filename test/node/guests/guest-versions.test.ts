@@ -1,7 +1,7 @@
 /** Guests and hosts whose code has another version of the collections. */
 import { afterEach, expect, it } from 'vitest'
 import { z } from 'zod'
-import { collection, defineRules, open } from '../../../platform/node/entry.ts'
+import { collection, defineRules, openDatabase } from '../../../platform/node/entry.ts'
 import { collectionsOf } from '../../../platform/node/guests/server.ts'
 import type { CollectionDefinitions, Database, DatabaseEvent } from '../../../src/api/types.ts'
 import { createDatabase } from '../../../src/app/assembly/create-database.ts'
@@ -35,7 +35,7 @@ it('a host with a new index admits guests when they can use it', async () => {
   }) as Database
   const read = () => [{ orders: { byOwner: ['ada'] } }]
   const also = await host.also(defineRules({ ...strict, version: 2, collections, read }))
-  const guest = await open({ name: 'guest', cluster: { guest: also.address }, collections })
+  const guest = await openDatabase({ name: 'guest', cluster: { guest: also.address }, collections })
   try {
     expect(await guest.collections.orders.count({ index: 'byOwner', eq: ['ada'] })).toBe(500)
   } finally {
@@ -66,7 +66,7 @@ it('K18 a new unique index holds for a guest with older code', async () => {
       write: { orders: { collection: 'orders', allow: () => true } },
     }),
   )
-  const guest = await open({ name: 'guest', cluster: { guest: also.address }, collections: { orders } })
+  const guest = await openDatabase({ name: 'guest', cluster: { guest: also.address }, collections: { orders } })
   try {
     await expect(guest.collections.orders.insert({ id: -1, owner: '449' })).rejects.toMatchObject({ code: 'UNIQUE' })
     await guest.collections.orders.insert({ id: -1, owner: 'ada' })

@@ -2,7 +2,7 @@
 
 import { afterEach, describe, expect, it, vi } from 'vitest'
 import { z } from 'zod'
-import { defineRules, open, testRules } from '../../../platform/node/entry.ts'
+import { defineRules, openDatabase, testRules } from '../../../platform/node/entry.ts'
 import { openNodeSocket } from '../../../platform/node/guests/socket.ts'
 import { nodeClock, nodeRandom } from '../../../platform/node/host.ts'
 import type { Database } from '../../../src/api/types.ts'
@@ -237,7 +237,7 @@ describe('writes of guests', () => {
     const newer = await host.also({ ...shop, version: 2, write: {} })
     await expect(db.put(['own', idOf(db)], 2, { timeoutMs: 1000 })).rejects.toThrow()
     expect(host.reports).toEqual([expect.objectContaining({ code: 'VERSION_MISMATCH' })])
-    const other = await open({ name: 'guest', cluster: { guest: newer.address } })
+    const other = await openDatabase({ name: 'guest', cluster: { guest: newer.address } })
     await expect(other.put(['own', idOf(other)], 1)).rejects.toEqual(forbidden('no rule'))
     expect(await host.db.get(['own', idOf(db)])).toBe(1)
     await other.close()
@@ -289,7 +289,7 @@ it('defineRules refuses two rules for the same keys, because only one can decide
 
 describe.each(modes)('users with a token (%s)', (_, mode) => {
   const signedIn = async (token: string): Promise<Database> =>
-    open({ name: 'guest', cluster: { guest: host.address, token: () => token } })
+    openDatabase({ name: 'guest', cluster: { guest: host.address, token: () => token } })
 
   it('are known by their login and name, whichever key has signed', async () => {
     const now = Math.floor(Date.now() / 1000)

@@ -1,7 +1,7 @@
 /** Guests as users have them: a host with rules, and pages that read from it. */
 
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { open } from '../../../platform/node/entry.ts'
+import { openDatabase } from '../../../platform/node/entry.ts'
 import type { Live } from '../../../src/api/types.ts'
 import { encodeGuestKey } from '../../../src/engine/mesh/guest-key.ts'
 import { parseGuestAddress } from '../../../src/hosting/sync/protocol/guest-address.ts'
@@ -140,18 +140,20 @@ describe.each(modes)('a guest (%s)', (_, mode) => {
 
   it('U1 leaves a host that is not of the room, without a word about itself', async () => {
     const other = `${host.address.split('#')[0]}#${encodeGuestKey(new Uint8Array(32).fill(7))}`
-    await expect(open({ name: 'guest', cluster: { guest: other } })).rejects.toMatchObject({ code: 'UNAUTHORIZED' })
+    await expect(openDatabase({ name: 'guest', cluster: { guest: other } })).rejects.toMatchObject({
+      code: 'UNAUTHORIZED',
+    })
   })
 
   it('refuses addresses and secrets in the place of each other, and addresses without TLS', async () => {
     const key = host.address.split('#')[1]!
-    const opening = (guest: string) => open({ name: 'guest', cluster: { guest } })
+    const opening = (guest: string) => openDatabase({ name: 'guest', cluster: { guest } })
     await expect(opening(`wss://shop.example/guest#${secret}`)).rejects.toThrow(/never publish/)
     await expect(opening(`ws://shop.example/guest#${key}`)).rejects.toThrow(/wss/)
     // Browsers read a backslash as a slash.
     expect(() => parseGuestAddress(`ws://shop.example\\a.localhost/guest#${key}`)).toThrow(/guest must be/)
     await expect(opening('wss://shop.example/guest')).rejects.toMatchObject({ code: 'VALIDATION' })
-    const joining = open({ name: 'guest', storage: 'memory', cluster: { room: 'shop', secret: key } })
+    const joining = openDatabase({ name: 'guest', storage: 'memory', cluster: { room: 'shop', secret: key } })
     await expect(joining).rejects.toThrow(/guest key/)
   })
 })

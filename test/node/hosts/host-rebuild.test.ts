@@ -1,7 +1,7 @@
 /** `harmonydb rooms rebuild-register` on real directories, also those of release 0.3. */
 import { cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { afterEach, beforeEach, expect, test } from 'vitest'
-import { open } from '../../../platform/node/entry.ts'
+import { openDatabase } from '../../../platform/node/entry.ts'
 import { createHost, type RoomInfo } from '../../../platform/node/hosting/entry.ts'
 import { nextRules } from '../../released/board.ts'
 import { boardDifferences, sentDifferences } from '../../released/board-content.ts'
@@ -10,7 +10,7 @@ import { putFiles, readFixture } from '../../released/fixture.ts'
 import type { StoredBoard } from '../../released/make-board.ts'
 import { runHere, type TemporaryFolder, temporaryFolder } from '../cli-kit.ts'
 
-const current = { open, createHost }
+const current = { open: openDatabase, createHost }
 let folder: TemporaryFolder
 let site: Site
 

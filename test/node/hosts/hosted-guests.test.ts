@@ -2,7 +2,13 @@
 import { readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, vi } from 'vitest'
-import { type DatabaseEvent, defineRules, open, type Rules, type Transaction } from '../../../platform/node/entry.ts'
+import {
+  type DatabaseEvent,
+  defineRules,
+  openDatabase,
+  type Rules,
+  type Transaction,
+} from '../../../platform/node/entry.ts'
 import { coreOfHost } from '../../../platform/node/hosting/create-host.ts'
 import { patiently } from '../../support/patiently.ts'
 import { authenticate, type Hosted, post, startHosted } from './hosted-kit.ts'
@@ -187,7 +193,7 @@ describe('a guest of a host', () => {
   it('needs TLS, except on this machine, and options that make sense', async () => {
     const refused = (cluster: object, text: string) =>
       expect(
-        open({ name: 'guest', cluster: { host: 'http://127.0.0.1:1', room: 'a', ...cluster } }),
+        openDatabase({ name: 'guest', cluster: { host: 'http://127.0.0.1:1', room: 'a', ...cluster } }),
       ).rejects.toMatchObject({
         code: 'VALIDATION',
         message: expect.stringContaining(text),

@@ -5,7 +5,7 @@ import http from 'node:http'
 import { fileURLToPath } from 'node:url'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { WebSocket } from 'ws'
-import { open } from '../../../platform/node/entry.ts'
+import { openDatabase } from '../../../platform/node/entry.ts'
 import { patiently } from '../../support/patiently.ts'
 import { post } from './hosted-kit.ts'
 
@@ -58,7 +58,7 @@ it('names each limit that it refuses by, and lives', async () => {
 
   const create = async (user: string, room: string) =>
     (
-      await open({
+      await openDatabase({
         name: 'guest',
         storage: 'memory',
         cluster: { host: url, room, token: `good:${user}`, create: true },

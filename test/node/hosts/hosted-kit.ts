@@ -4,7 +4,7 @@ import http from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { open } from '../../../platform/node/entry.ts'
+import { openDatabase } from '../../../platform/node/entry.ts'
 import { createHost, type Host, type HostOptions } from '../../../platform/node/hosting/entry.ts'
 import type { Database, HostedOptions, OpenOptions } from '../../../src/api/types.ts'
 import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
@@ -85,7 +85,7 @@ export async function startHosted(rules: Rules, options: Partial<HostOptions> = 
     reports,
     async guest(room, cluster, given) {
       const storage = { dir: mkdtempSync(join(devices, 'guest-')) }
-      const db = await open({
+      const db = await openDatabase({
         name: 'guest',
         storage,
         cluster: { host: url, room, ...cluster },

@@ -1,7 +1,7 @@
 /** Runs hosts as the manual's operator does, and remembers what each room must contain. */
 import { rmSync, writeFileSync } from 'node:fs'
 import { expect } from 'vitest'
-import { open } from '../../../platform/node/entry.ts'
+import { openDatabase } from '../../../platform/node/entry.ts'
 import { openBucket } from '../../../platform/node/hosting/buckets/open-bucket.ts'
 import { createHost, type HostOptions } from '../../../platform/node/hosting/entry.ts'
 import type { Rules } from '../../../src/index.ts'
@@ -10,7 +10,7 @@ import type { HostBuild } from '../../released/builds.ts'
 import { s3Keys } from '../backups/s3-mock.ts'
 import { runHere, temporaryFolder } from '../cli-kit.ts'
 
-export const current = { open, createHost }
+export const current = { open: openDatabase, createHost }
 export const rules: Rules = {
   version: 1,
   authenticate: async sub => ({ sub, expiresMs: Date.now() + 3_600_000 }),
@@ -133,7 +133,7 @@ export class Operator {
 
   async expectUserToEnter(token = 'ada'): Promise<void> {
     const cluster = { host: this.listeners[0]!.url, room: 'hall', token }
-    await using db = await open({ name: 'page', storage: 'memory', cluster })
+    await using db = await openDatabase({ name: 'page', storage: 'memory', cluster })
     expect((await db.scan({ prefix: ['step'] }).toArray()).map(({ value }) => value)).toEqual(this.expected.get('hall'))
   }
 

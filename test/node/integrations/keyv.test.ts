@@ -7,7 +7,7 @@ import { writeFileSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
 import Keyv, { type KeyvStoreAdapter } from 'keyv'
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it, vi } from 'vitest'
-import { type Database, open } from '../../../platform/node/entry.ts'
+import { type Database, openDatabase } from '../../../platform/node/entry.ts'
 import { asJavaScript, readExamples } from '../../manual/markdown.ts'
 import { temporaryFolder } from '../cli-kit.ts'
 
@@ -25,7 +25,7 @@ beforeAll(async () => {
 afterAll(() => folder.remove())
 
 beforeEach(async () => {
-  db = await open({ name: 'keyv', storage: 'memory' })
+  db = await openDatabase({ name: 'keyv', storage: 'memory' })
 })
 afterEach(async () => {
   vi.restoreAllMocks()

@@ -1,7 +1,7 @@
 /** `harmonydb/level` passes the test suite of abstract-level, in memory and on a directory. */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { HarmonyLevel } from '../../../integrations/level/entry.ts'
-import { type Database, open } from '../../../platform/node/entry.ts'
+import { type Database, openDatabase } from '../../../platform/node/entry.ts'
 import { type TemporaryFolder, temporaryFolder } from '../cli-kit.ts'
 import { runLevelSuite } from './level-suite.ts'
 
@@ -28,14 +28,14 @@ function assertions(): ReturnType<typeof runLevelSuite> {
 }
 
 test('the suite of abstract-level passes in memory', async () => {
-  db = await open({ name: 'level', storage: 'memory' })
+  db = await openDatabase({ name: 'level', storage: 'memory' })
   const { passed, failed } = await assertions()
   expect(failed).toEqual([])
   expect(passed).toBeGreaterThanOrEqual(assertionsMin)
 }, 600_000)
 
 test('the suite of abstract-level passes on a directory', async () => {
-  db = await open({ name: 'level', storage: { dir: folder.in('db') } })
+  db = await openDatabase({ name: 'level', storage: { dir: folder.in('db') } })
   const { passed, failed } = await assertions()
   expect(failed).toEqual([])
   expect(passed).toBeGreaterThanOrEqual(assertionsMin)
@@ -45,7 +45,7 @@ describe('databases', () => {
   test('what a function opens is closed and opened again, and keeps its data', async () => {
     const level = new HarmonyLevel<string, object>(
       async () => {
-        db = await open({ name: 'level', storage: { dir: folder.in('db') } })
+        db = await openDatabase({ name: 'level', storage: { dir: folder.in('db') } })
         return db
       },
       { valueEncoding: 'json' },
@@ -58,7 +58,7 @@ describe('databases', () => {
   })
 
   test('a state that cannot be read gives its error once, and does not keep the Level open', async () => {
-    db = await open({ name: 'level', storage: 'memory' })
+    db = await openDatabase({ name: 'level', storage: 'memory' })
     const level = new HarmonyLevel(db)
     await level.open()
     await db.close()
@@ -74,7 +74,7 @@ describe('databases', () => {
   })
 
   test('other keys of the database are invisible and stay, and long ranges are cleared', async () => {
-    db = await open({ name: 'level', storage: 'memory' })
+    db = await openDatabase({ name: 'level', storage: 'memory' })
     await db.put('own', 1)
     await db.put(['other', new Uint8Array(1)], 1)
     await db.put([new Uint8Array(1), 'other'], 1)

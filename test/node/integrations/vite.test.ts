@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { createServer, type ViteDevServer } from 'vite'
 import { expect, it, onTestFinished } from 'vitest'
 import { type HarmonyPluginOptions, harmonydb } from '../../../integrations/vite/entry.ts'
-import { defineRules, open, startSignalingServer } from '../../../platform/node/entry.ts'
+import { defineRules, openDatabase, startSignalingServer } from '../../../platform/node/entry.ts'
 import { createHost } from '../../../platform/node/hosting/entry.ts'
 
 const rules = defineRules({ version: 1 })
@@ -50,7 +50,7 @@ it('keeps its host over a restart, and gives the folder up when Vite closes', as
 it('keeps its witness over a restart, and gives its folder up when Vite closes', async () => {
   const vite = await start({ witness: true })
   await vite.restart()
-  const db = await open({ name: 'device', storage: 'memory' })
+  const db = await openDatabase({ name: 'device', storage: 'memory' })
   onTestFinished(() => db.close())
   await db.cluster.share({ via: `${vite.resolvedUrls!.local[0]!.replace('http', 'ws')}signal`, witness: true })
   await expect.poll(() => db.cluster.status().witness, { timeout: 20_000 }).toBe('ok')

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { z } from 'zod'
-import { open } from '../../../platform/node/entry.ts'
+import { openDatabase } from '../../../platform/node/entry.ts'
 import type { Database, DatabaseEvent, HostedOptions, Transaction } from '../../../src/api/types.ts'
 import { collection } from '../../../src/app/collections/define.ts'
 import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
@@ -310,7 +310,7 @@ it.each(['merge', 'fail'] as const)(
     const { enter, events, storage } = deviceOf(hosted)
     let db = await enter()
     await db.close()
-    const alone = await open({ name: 'guest', storage })
+    const alone = await openDatabase({ name: 'guest', storage })
     await alone.put('own', 1)
     await alone.close()
     await hosted.restart(async () => {

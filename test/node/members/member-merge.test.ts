@@ -12,7 +12,7 @@ import {
   generateSecret,
   type MergeConflict,
   type Op,
-  open,
+  openDatabase,
 } from '../../../platform/node/entry.ts'
 import { createHost } from '../../../platform/node/hosting/entry.ts'
 import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
@@ -49,7 +49,7 @@ let host: TestHost
 let folder: TemporaryFolder
 
 const onDevice = (more: object = {}): Promise<App> =>
-  open({ name: 'app', storage: { dir: folder.in('app') }, collections, ...more })
+  openDatabase({ name: 'app', storage: { dir: folder.in('app') }, collections, ...more })
 const enter = (user: string, onConflict?: 'merge') =>
   onDevice({ cluster: { guest: host.address, token: () => user, onConflict } })
 const items = (count: number): Op[] =>
@@ -196,7 +196,7 @@ test('a bound of the room refuses only the documents that cross it, whatever the
   const { lines } = (host.db as unknown as Database<typeof bounded>).collections
   await lines.insert({ id: 0, sku: 'desk', count: 7 })
   {
-    await using db = await open({ name: 'app', storage: { dir: folder.in('app') }, collections: bounded })
+    await using db = await openDatabase({ name: 'app', storage: { dir: folder.in('app') }, collections: bounded })
     await db.collections.lines.insert({ id: 4, sku: 'lamp', count: 5 })
     await db.collections.lines.insert({ id: 1, sku: 'lamp', count: -3 })
     await db.collections.lines.insert({ id: 2, sku: 'desk', count: 3 })
@@ -223,7 +223,7 @@ test('OWN3: a user who signs out during a merge has the rest, with its indexes a
   const schema = z.object({ id: z.number(), rank: z.number() })
   const indexes = { rank: { on: ['rank'], unique: true } } as const
   const ranked = { lines: collection({ schema, key: 'id', indexes, totals: { all: { by: [] } } }) }
-  const alone = () => open({ name: 'app', storage: { dir: folder.in('app') }, collections: ranked })
+  const alone = () => openDatabase({ name: 'app', storage: { dir: folder.in('app') }, collections: ranked })
   host = await startHost({ ...rules, collections: ranked })
   const { lines } = (host.db as unknown as Database<typeof ranked>).collections
   const begin = host.db.begin.bind(host.db)

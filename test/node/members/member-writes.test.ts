@@ -5,7 +5,7 @@ import {
   collection,
   type Database,
   defineRules,
-  open,
+  openDatabase,
   type Transaction,
   testRules,
 } from '../../../platform/node/entry.ts'
@@ -67,10 +67,13 @@ test('a merge keeps as conflicts what no rule allows', async () => {
   await hosted.host.rooms.create('room')
   const device = { name: 'app', storage: { dir: folder.in('app') }, collections }
   {
-    await using own = await open(device)
+    await using own = await openDatabase(device)
     await Promise.all([own.put('key', 1), own.put('like', 1), own.collections.roles.put(admin)])
   }
-  await using db = await open({ ...device, cluster: { host: hosted.url, room: 'room', token, onConflict: 'merge' } })
+  await using db = await openDatabase({
+    ...device,
+    cluster: { host: hosted.url, room: 'room', token, onConflict: 'merge' },
+  })
   const codes: unknown[] = []
   for await (const { code } of db.cluster.conflicts()) codes.push(code)
   expect(codes).toEqual(['FORBIDDEN', 'FORBIDDEN'])

@@ -7,7 +7,13 @@ import { join } from 'node:path'
 import { pipeline } from 'node:stream'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { z } from 'zod'
-import { deleteDatabase, listDatabases, open, startSignalingServer, testRules } from '../../../platform/node/entry.ts'
+import {
+  deleteDatabase,
+  listDatabases,
+  openDatabase,
+  startSignalingServer,
+  testRules,
+} from '../../../platform/node/entry.ts'
 import type { Access, Database, DatabaseEvent, OpenOptions, Transaction } from '../../../src/api/types.ts'
 import { collection } from '../../../src/app/collections/define.ts'
 import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
@@ -48,7 +54,7 @@ async function start(more: Partial<Rules> = {}): Promise<void> {
 }
 
 async function enter(token: string | (() => string), more: Partial<OpenOptions> = {}, cluster = {}): Promise<App> {
-  const db = await open({
+  const db = await openDatabase({
     name: 'board',
     storage: { dir: join(root, 'board') },
     cacheBytes: 1024 * 1024,
@@ -91,7 +97,7 @@ describe('USER1 a member', () => {
   it('exports its replica', async () => {
     await host.db.put('note', 1)
     const db = await enter('ada')
-    const other = await open({ name: 'other', storage: 'memory' })
+    const other = await openDatabase({ name: 'other', storage: 'memory' })
     opened.push(other)
     await other.import(db.export())
     expect(await other.get('note')).toBe(1)
@@ -168,11 +174,11 @@ describe('USER1 a member', () => {
 
   it('does not overwrite what the device has under this name, unless it is told to', async () => {
     const storage = { dir: join(root, 'board') }
-    const own = await open({ name: 'board', storage })
+    const own = await openDatabase({ name: 'board', storage })
     await own.put('mine', 1)
     await own.close()
     await expect(enter('ada')).rejects.toMatchObject({ code: 'ROOM_CONFLICT' })
-    const again = await open({ name: 'board', storage })
+    const again = await openDatabase({ name: 'board', storage })
     expect(await again.scan().toArray()).toMatchObject([{ key: ['mine'] }])
     await again.close()
     const db = await enter('ada', {}, { onConflict: 'discard-local' })
@@ -187,7 +193,7 @@ describe('REPL5 the store of a replica', () => {
     signaling = await startSignalingServer({ host: '127.0.0.1', port: 0 })
     return () => signaling.close()
   })
-  const plain = () => open({ name: 'board', storage: { dir: join(root, 'board') } })
+  const plain = () => openDatabase({ name: 'board', storage: { dir: join(root, 'board') } })
 
   it('joins no room, and founds none', async () => {
     await (await enter('ada')).close()

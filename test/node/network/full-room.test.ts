@@ -1,6 +1,6 @@
 /** REACH6: a peer that the signalling server turns away has not looked into the room. */
 import { afterEach, expect, it } from 'vitest'
-import { generateSecret, open } from '../../../platform/node/entry.ts'
+import { generateSecret, openDatabase } from '../../../platform/node/entry.ts'
 import type { OpenOptions } from '../../../src/api/types.ts'
 import { secret as passphrase } from '../../support/room-secret.ts'
 import { until } from '../../support/waiting.ts'
@@ -11,7 +11,7 @@ afterEach(closeAll)
 
 async function peer(storage: OpenOptions['storage'] = 'memory') {
   const signals: string[] = []
-  const db = await open({
+  const db = await openDatabase({
     name: 'full',
     storage,
     onEvent: event => event.type === 'signaling' && signals.push(`${event.state}: ${event.message}`),

@@ -1,6 +1,6 @@
 /** Members meet on signalling servers although strangers know the name of their room. */
 import { afterEach, expect, it } from 'vitest'
-import { generateSecret, open } from '../../../platform/node/entry.ts'
+import { generateSecret, openDatabase } from '../../../platform/node/entry.ts'
 import { createNodeRendezvous } from '../../../platform/node/signaling/client.ts'
 import type { Database, DatabaseEvent, JoinOptions, Signaling } from '../../../src/api/types.ts'
 import type { PeerId } from '../../../src/base/ids.ts'
@@ -10,7 +10,7 @@ import { closeAll, member, open as opened, server, toClose } from './signaling-k
 afterEach(closeAll)
 
 const peer = async (cluster: JoinOptions, onEvent?: (event: DatabaseEvent) => void): Promise<Database> => {
-  const db = await open({ name: 'meeting', storage: 'memory', ...(onEvent && { onEvent }) })
+  const db = await openDatabase({ name: 'meeting', storage: 'memory', ...(onEvent && { onEvent }) })
   toClose.push(() => db.close())
   await db.cluster.join(cluster)
   return db

@@ -1,6 +1,6 @@
 /** Node peers that meet at Nostr relays on the loopback interface, and link by WebRTC. */
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { open } from '../../../platform/node/entry.ts'
+import { openDatabase } from '../../../platform/node/entry.ts'
 import { startRelay } from '../../support/nostr-relay.ts'
 import { secret } from '../../support/room-secret.ts'
 
@@ -12,10 +12,10 @@ test('peers meet at the one relay of three that works, and go on without it', as
   const [gone, refusing, working] = relays
   gone.stop()
   refusing.relay.refusal = 'blocked: members only'
-  await using first = await open({ name: 'first', storage: 'memory' })
+  await using first = await openDatabase({ name: 'first', storage: 'memory' })
   const link = await first.cluster.share({ via: { nostr: relays.map(({ url }) => url) } })
   await first.put('note', 'from the first')
-  await using second = await open({ name: 'second', storage: 'memory' })
+  await using second = await openDatabase({ name: 'second', storage: 'memory' })
   await second.cluster.join(link)
   expect(await second.get('note')).toBe('from the first')
   expect([working.relay.accepted.length > 1, working.relay.invalid]).toEqual([true, []])
@@ -33,7 +33,7 @@ test('REACH6 only the peer that creates a room at a refusing relay warns', async
     stop()
   })
   for (const room of ['heard', 'unheard']) {
-    await using db = await open({ name: room, storage: 'memory' })
+    await using db = await openDatabase({ name: room, storage: 'memory' })
     await db.cluster.join({ room, secret, signaling: `nostr+${url}` })
     await db.put('seat', 'sold')
     relay.refusal = 'rate-limited: slow down'

@@ -1,7 +1,7 @@
 /** What the status says of signalling that is down, and of a second database in the room. */
 import { afterEach, describe, expect, it } from 'vitest'
 import { announceControl, newToken, serveFile } from '../../../platform/node/control/address-file.ts'
-import { generateSecret, open } from '../../../platform/node/entry.ts'
+import { generateSecret, openDatabase } from '../../../platform/node/entry.ts'
 import { createNodeRendezvous } from '../../../platform/node/signaling/client.ts'
 import type { DatabaseEvent, Signaling } from '../../../src/api/types.ts'
 import { createDatabase } from '../../../src/app/assembly/create-database.ts'
@@ -26,7 +26,7 @@ async function peer(shown: 'signalingDown' | 'roomConflict') {
     if (event.type === 'member' && event.change === 'connected') linked.add(event.id)
     if (event.type === 'member' && event.change === 'disconnected') linked.delete(event.id)
   }
-  const db = await open({ name: 'troubles', storage: 'memory', onEvent })
+  const db = await openDatabase({ name: 'troubles', storage: 'memory', onEvent })
   toClose.push(() => db.close())
   const told: (boolean | undefined)[] = [undefined]
   db.cluster.subscribe(status => {
@@ -166,7 +166,7 @@ it('a peer writes on alone after its join has timed out beside a member with dat
   const join = { ...room, signaling: (await server()).url }
   const [voter, learner, folder] = [await peer('roomConflict'), await peer('roomConflict'), temporaryFolder()]
   // On disk, a put is under way nearly all the time.
-  const db = await open({ name: 'troubles', storage: { dir: folder.path }, onEvent() {} })
+  const db = await openDatabase({ name: 'troubles', storage: { dir: folder.path }, onEvent() {} })
   toClose.push(folder.remove, () => db.close())
   await voter.db.cluster.join({ ...join, bootstrap: true })
   await voter.db.put('owner', 'the room')

@@ -9,7 +9,7 @@ import {
   type Database,
   type DatabaseEvent,
   type JoinOptions,
-  open,
+  openDatabase,
   startSignalingServer,
 } from '../../../platform/node/entry.ts'
 import { createNodeTransport, type NodeTransportOptions } from '../../../platform/node/rtc/transport.ts'
@@ -321,7 +321,7 @@ test('a room with and without TCP is one database; a link outlives its broken co
   const said: string[] = []
   const onEvent = (event: DatabaseEvent): void => void (event.type === 'link' && said.push(event.message))
   for (const tcp of [true, true, false]) {
-    dbs.push(await open({ name: `db${dbs.length}`, storage: 'memory', onEvent, cluster: { ...join, tcp } }))
+    dbs.push(await openDatabase({ name: `db${dbs.length}`, storage: 'memory', onEvent, cluster: { ...join, tcp } }))
   }
   const [a, b, c] = dbs as [Database, Database, Database]
   const linkOf = (from: Database, to: Database): string | undefined =>

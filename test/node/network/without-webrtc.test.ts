@@ -1,7 +1,7 @@
 /** A Node peer on a system where the native WebRTC does not load, as on Alpine Linux. */
 import { writeFileSync } from 'node:fs'
 import { expect, onTestFinished, test } from 'vitest'
-import { open } from '../../../platform/node/entry.ts'
+import { openDatabase } from '../../../platform/node/entry.ts'
 import { secret } from '../../support/room-secret.ts'
 import { bundle, startServe, temporaryFolder } from '../cli-kit.ts'
 
@@ -19,7 +19,7 @@ test('serve has members all the same, over its WebSocket', async () => {
   const serving = await startServe((await bundle()).cli, ['--dir', folder.in('db'), '--room', 'r'], { env })
   try {
     const cluster = { room: 'r', secret, signaling: serving.signal, bootstrap: false }
-    await using db = await open({ name: 'member', storage: 'memory', cluster })
+    await using db = await openDatabase({ name: 'member', storage: 'memory', cluster })
     await db.put('a', 1)
     await expect.poll(() => db.cluster.members().find(({ self }) => !self)?.link).toBe('websocket')
   } finally {

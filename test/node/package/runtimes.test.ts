@@ -10,7 +10,7 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { build, type Plugin } from 'esbuild'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest'
-import { open } from '../../../platform/node/entry.ts'
+import { openDatabase } from '../../../platform/node/entry.ts'
 import { asJavaScript, promised, readExamples } from '../../manual/markdown.ts'
 import { room } from '../../released/app.ts'
 import { differences } from '../../released/content.ts'
@@ -150,10 +150,10 @@ describe.runIf(isDeep)('other runtimes', () => {
       const dir = folder.in('data')
       const holder = start(child, 'hold', dir)
       expect(await holder.line()).toBe('"written"')
-      await expect(open({ name: 'db', storage: { dir } })).rejects.toMatchObject({ code: 'LOCKED' })
+      await expect(openDatabase({ name: 'db', storage: { dir } })).rejects.toMatchObject({ code: 'LOCKED' })
       expect(await resultOf(child, 'reopen', dir)).toBe('LOCKED')
       await holder.stop('SIGKILL')
-      const db = await open({ name: 'db', storage: { dir } })
+      const db = await openDatabase({ name: 'db', storage: { dir } })
       expect(await differences(db)).toEqual([])
       expect(await resultOf(child, 'reopen', dir)).toBe('LOCKED')
       await db.close()
@@ -169,7 +169,7 @@ describe.runIf(isDeep)('other runtimes', () => {
       const host = start(cli, 'serve', '--json', '--port', '0', '--dir', dir, '--room', room.room, '--rules', rules)
       const { signal, guest } = JSON.parse(await host.line())
       while (eventOf(await host.line(), 'joined') === undefined);
-      await using db = await open({ name: 'db', storage: 'memory', cluster: { ...room, signaling: signal } })
+      await using db = await openDatabase({ name: 'db', storage: 'memory', cluster: { ...room, signaling: signal } })
       expect(await resultOf(child, 'member', folder.in('member'), signal)).toBe(3)
       expect(await resultOf(child, 'guest', guest)).toEqual(['written', 'called'])
       expect(await db.get(['notes', 'member'])).toEqual(['written', 'called'])

@@ -4,7 +4,7 @@
  */
 // @vitest-environment-options { "isolated": "releases/released-board" }
 import { afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest'
-import { open } from '../../../platform/node/entry.ts'
+import { openDatabase } from '../../../platform/node/entry.ts'
 import { createHost, type RoomInfo } from '../../../platform/node/hosting/entry.ts'
 import { nextCollections, nextRules, rules, timerCode } from '../../released/board.ts'
 import {
@@ -27,7 +27,7 @@ import { putFiles, readFixture, releasesWith } from '../../released/fixture.ts'
 import { alarmMs, type StoredBoard, tabletRows, users } from '../../released/make-board.ts'
 import { type TemporaryFolder, temporaryFolder } from '../cli-kit.ts'
 
-const current = { open, createHost }
+const current = { open: openDatabase, createHost }
 const realNow = Date.now
 const registered = (rooms: readonly RoomInfo[]) => rooms.map(({ isAwake, ...room }) => room)
 

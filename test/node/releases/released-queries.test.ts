@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { open } from '../../../platform/node/entry.ts'
+import { openDatabase } from '../../../platform/node/entry.ts'
 import type { CollectionDefinition } from '../../../src/api/types.ts'
 import { seededRandom } from '../../../src/base/random.ts'
 import { buildOf } from '../../released/builds.ts'
@@ -15,7 +15,7 @@ test.each(seedsOf(3, 60))('over a store that 0.4 has written, SEED=%i', async se
   const dir = mkdtempSync(join(tmpdir(), 'harmonydb-queries-'))
   onTestFinished(() => rmSync(dir, { recursive: true }))
   const indexes = indexesOf(random)
-  const openWith = (build: typeof open, declared: typeof indexes) => {
+  const openWith = (build: typeof openDatabase, declared: typeof indexes) => {
     const items: CollectionDefinition<Item, Item, number, object, object> = {
       schema,
       key: 'id',
@@ -23,7 +23,7 @@ test.each(seedsOf(3, 60))('over a store that 0.4 has written, SEED=%i', async se
     }
     return build({ name: 'items', storage: { dir }, collections: { items } })
   }
-  const released = (await buildOf('0.4')).open as typeof open
+  const released = (await buildOf('0.4')).open as typeof openDatabase
   for (const [from, declared] of [
     [0, indexes],
     [100, []],
@@ -37,7 +37,7 @@ test.each(seedsOf(3, 60))('over a store that 0.4 has written, SEED=%i', async se
     const index = random.chance(0.3) ? `${random.below(indexes.length)}` : undefined
     return { index, where: { ...where, or: undefined }, reverse, limit }
   })
-  const answersOf = async (build: typeof open) => {
+  const answersOf = async (build: typeof openDatabase) => {
     await using db = await openWith(build, indexes)
     const { items } = db.collections
     const answers = []
@@ -49,5 +49,5 @@ test.each(seedsOf(3, 60))('over a store that 0.4 has written, SEED=%i', async se
     return answers
   }
   const before = await answersOf(released)
-  expect(await answersOf(open)).toEqual(before)
+  expect(await answersOf(openDatabase)).toEqual(before)
 })

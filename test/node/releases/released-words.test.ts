@@ -1,6 +1,6 @@
 /** Releases and this build keep one index with words, and this build finds all spellings in it. */
 import { expect, onTestFinished, test } from 'vitest'
-import { open } from '../../../platform/node/entry.ts'
+import { openDatabase } from '../../../platform/node/entry.ts'
 import { createHost } from '../../../platform/node/hosting/entry.ts'
 import { spellingSamples } from '../../conformance/spelling-samples.ts'
 import { type Board, rules } from '../../released/board.ts'
@@ -9,7 +9,7 @@ import { buildOf, hostBuildOf } from '../../released/builds.ts'
 import { releasesWith } from '../../released/fixture.ts'
 import { temporaryFolder } from '../cli-kit.ts'
 
-const current = { open, createHost }
+const current = { open: openDatabase, createHost }
 const cardOf = (title: string) => ({ id: title, title, list: title, price: 1 })
 const titlesOf = (cards: readonly { title: string }[] | undefined) => cards?.map(({ title }) => title)
 const found = async (db: Board, match: string) => titlesOf(await db.collections.cards.find({ index: 'text', match }))

@@ -4,7 +4,7 @@
  */
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
-import { type Database, open } from '../../../platform/node/entry.ts'
+import { type Database, openDatabase } from '../../../platform/node/entry.ts'
 import { differences, goOn, hasGoneOn, roomOptions } from '../../released/content.ts'
 import { type Files, putFiles, readFixture, releases } from '../../released/fixture.ts'
 import { type TemporaryFolder, temporaryFolder } from '../cli-kit.ts'
@@ -19,7 +19,7 @@ afterEach(() => folder.remove())
 
 test.each(releases)('release %s has its type checks, and the exports that they name exist', async release => {
   const { exported }: { exported: object[] } = await import(`../../released/types-${release}.ts`)
-  expect(exported).toContainEqual(expect.objectContaining({ open }))
+  expect(exported).toContainEqual(expect.objectContaining({ open: openDatabase }))
   for (const entry of exported) for (const [name, value] of Object.entries(entry)) expect(value, name).toBeDefined()
 })
 
@@ -28,12 +28,12 @@ describe.each(releases)('stores of release %s', release => {
 
   test.each(['solo', 'killed'])('%s: everything is there, it continues, and opens again', async name => {
     const options = { name, storage: { dir: join(folder.path, name) } }
-    const db = await open(options)
+    const db = await openDatabase(options)
     expect(await differences(db)).toEqual([])
     if (name === 'killed') for (let i = 0; i <= 500; i += 50) expect(await db.get(['tail', i])).toBe(i)
     expect(await goOn(db)).toEqual([])
     await db.close()
-    const again = await open(options)
+    const again = await openDatabase(options)
     expect(await hasGoneOn(again)).toBe(true)
     await again.close()
   })
@@ -42,7 +42,7 @@ describe.each(releases)('stores of release %s', release => {
     const openAll = (): Promise<Database[]> => {
       const cluster = roomOptions()
       const openOne = async (name: string): Promise<Database> => {
-        const db = await open({ name, storage: { dir: join(folder.path, 'room', name) }, cluster })
+        const db = await openDatabase({ name, storage: { dir: join(folder.path, 'room', name) }, cluster })
         // On a busy machine, members may need longer to find each other than a read waits for them.
         await vi.waitFor(() => db.get('any'), { timeout: 60_000, interval: 100 })
         return db

@@ -7,7 +7,7 @@ import {
   type Database,
   deleteDatabase,
   listDatabases,
-  open,
+  openDatabase,
   openRoom,
   type RoomOptions,
   startSignalingServer,
@@ -74,7 +74,7 @@ test('LINKED1 the link alone finds the database, and its name deletes it', async
 
 test('deleting a room twice spares a database in the folder around it', async () => {
   const { storage } = device('ada')
-  await using settings = await open({ name: 'settings', storage })
+  await using settings = await openDatabase({ name: 'settings', storage })
   await settings.put('theme', 'dark')
   const { name } = await openRoom({ storage, via, create })
   await deleteDatabase({ name, storage })
@@ -141,7 +141,7 @@ test('LINKED6 a live result of a newcomer stays pending while the room is out of
 })
 
 test('a database of openDatabase gets no name, so a program can still tell it from a space', async () => {
-  await using db = await open({ name: 'plain', storage: 'memory' })
+  await using db = await openDatabase({ name: 'plain', storage: 'memory' })
   expect('name' in db).toBe(false)
 })
 
@@ -200,7 +200,10 @@ describe('LINKED3 outside its room', () => {
     await first.close()
 
     {
-      await using byName = await open({ name: first.name, storage: { dir: folder.in(`ada/${first.name}.harmony`) } })
+      await using byName = await openDatabase({
+        name: first.name,
+        storage: { dir: folder.in(`ada/${first.name}.harmony`) },
+      })
       expect([byName.cluster.status().health, await codeOf(byName.put('seats', 0))]).toEqual(['left', 'NOT_MEMBER'])
       expect(await byName.get('seats', local)).toBe(40)
     }

@@ -2,7 +2,7 @@
 import { existsSync, readdirSync, writeFileSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
-import { deleteDatabase, type MergeConflict, open, startSignalingServer } from '../../../platform/node/entry.ts'
+import { deleteDatabase, type MergeConflict, openDatabase, startSignalingServer } from '../../../platform/node/entry.ts'
 import { seededRandom } from '../../../src/base/random.ts'
 import { buildOf } from '../../released/builds.ts'
 import { secret } from '../../support/room-secret.ts'
@@ -25,11 +25,11 @@ afterEach(() => folder.remove())
 const device = (name: string) => ({ name, storage: { dir: folder.in(name) } })
 
 test('a store with a link and conflicts rejoins by itself, opens in 0.2, and is deleted whole', async () => {
-  await using laptop = await open(device('laptop'))
+  await using laptop = await openDatabase(device('laptop'))
   await laptop.put('title', 'Groceries')
   const link = await laptop.cluster.share({ via })
   {
-    await using phone = await open(device('phone'))
+    await using phone = await openDatabase(device('phone'))
     await phone.put('title', 'Shopping')
     const { conflicts } = await phone.cluster.join(link, { onConflict: 'merge' })
     expect(conflicts).toMatchObject([{ key: ['title'], value: 'Shopping', code: 'EXISTS' }])
@@ -39,7 +39,7 @@ test('a store with a link and conflicts rejoins by itself, opens in 0.2, and is 
     expect(await released.scan({}, { consistency: 'local' }).toArray()).toMatchObject([{ value: 'Groceries' }])
   }
   {
-    await using phone = await open(device('phone'))
+    await using phone = await openDatabase(device('phone'))
     await phone.put('milk', 2)
     expect([await laptop.get('milk'), await phone.cluster.share()]).toEqual([2, link])
     expect((await phone.cluster.conflicts().next()).value).toMatchObject({ value: 'Shopping' })
@@ -53,8 +53,8 @@ test.each(['listener', 'console'])('deleting the only voter warns its %s', async
   const told: string[] = []
   using warn = vi.spyOn(console, 'warn').mockImplementation(() => {})
   const onEvent = where === 'listener' ? ({ type }: { type: string }) => void told.push(type) : undefined
-  const laptop = await open({ ...device('laptop'), onEvent })
-  const phone = await open(device('phone'))
+  const laptop = await openDatabase({ ...device('laptop'), onEvent })
+  const phone = await openDatabase(device('phone'))
   await phone.cluster.join(await laptop.cluster.share({ via }))
   await phone.close()
   await expect.poll(() => laptop.cluster.members().some(({ state }) => state === 'connected')).toBe(false)
@@ -68,16 +68,16 @@ test('a merge heals a second room that 0.2 has made', async () => {
     await using released = await (await buildOf('0.2')).open({ ...device('phone'), cluster: room })
     await released.put('milk', 2)
   }
-  await using laptop = await open({ ...device('laptop'), cluster: { ...room, signaling: via } })
+  await using laptop = await openDatabase({ ...device('laptop'), cluster: { ...room, signaling: via } })
   await laptop.put('tea', 1)
-  await using phone = await open(device('phone'))
+  await using phone = await openDatabase(device('phone'))
   const merged = await phone.cluster.join({ room: 'list', secret, signaling: via, onConflict: 'merge' })
   expect(merged).toEqual({ conflicts: [], hasMore: false })
   for (const db of [laptop, phone]) expect(await db.getMany(['milk', 'tea'])).toEqual([2, 1])
 })
 
 test('serve joins by a link as a server, returns there by itself, and prints no secret', async () => {
-  await using laptop = await open(device('laptop'))
+  await using laptop = await openDatabase(device('laptop'))
   await laptop.put('title', 'Groceries')
   const link = await laptop.cluster.share({ via })
   writeFileSync(folder.in('link'), `https://app.example/#${link}\n`)
@@ -95,7 +95,7 @@ test('serve joins by a link as a server, returns there by itself, and prints no 
 })
 
 test('serve reports a move, and follows it with the new link', async () => {
-  await using laptop = await open(device('laptop'))
+  await using laptop = await openDatabase(device('laptop'))
   await laptop.put('title', 'Groceries')
   const serveBy = async (link: string) => {
     writeFileSync(folder.in('link'), link)
@@ -124,8 +124,8 @@ test('a room moves to another witness, and needs the first one no more', async (
   const start = (dir: string) => startSignalingServer({ host: '127.0.0.1', port: 0, witness: { dir: folder.in(dir) } })
   const [first, second] = [await start('first'), await start('second')]
   onTestFinished(() => second.close())
-  await using laptop = await open(device('laptop'))
-  await using phone = await open(device('phone'))
+  await using laptop = await openDatabase(device('laptop'))
+  await using phone = await openDatabase(device('phone'))
   await laptop.put('title', 'Groceries')
   await phone.cluster.join(await laptop.cluster.share({ via: first.url }))
   await laptop.cluster.setWitness(true)
@@ -139,25 +139,25 @@ test('a room moves to another witness, and needs the first one no more', async (
 })
 
 test('a removed device stays out, although its app passes the link at each opening', async () => {
-  await using laptop = await open(device('laptop'))
+  await using laptop = await openDatabase(device('laptop'))
   const app = { ...device('phone'), cluster: await laptop.cluster.share({ via }) }
-  const first = await open(app)
+  const first = await openDatabase(app)
   await first.cluster.join(app.cluster)
   const { self } = first.cluster.status()
   await first.close()
   await laptop.cluster.remove(self)
   await laptop.put('new', 1)
   for (let opening = 0; opening < 2; opening++) {
-    await using phone = await open(app)
+    await using phone = await openDatabase(app)
     await expect.poll(() => phone.cluster.status().health, { timeout: 30_000 }).toBe('left')
     expect(await phone.get('new', { consistency: 'local' })).toBeUndefined()
   }
 })
 
 test('serve is a server also in the directory of a device that has joined by a link', async () => {
-  await using laptop = await open(device('laptop'))
+  await using laptop = await openDatabase(device('laptop'))
   {
-    await using phone = await open(device('phone'))
+    await using phone = await openDatabase(device('phone'))
     await phone.cluster.join(await laptop.cluster.share({ via }))
   }
   const serve = await startServe((await bundle()).cli, ['--dir', folder.in('phone')])
@@ -169,12 +169,12 @@ test('serve is a server also in the directory of a device that has joined by a l
 })
 
 test('serve with data of its own is refused by the room of a link', async () => {
-  await using laptop = await open(device('laptop'))
+  await using laptop = await openDatabase(device('laptop'))
   await laptop.put('title', 'Groceries')
   writeFileSync(folder.in('link'), await laptop.cluster.share({ via }))
   const own = device('serve')
   {
-    await using db = await open(own)
+    await using db = await openDatabase(own)
     await db.put('title', 'Tools')
   }
   const place = ['--name', own.name, '--dir', own.storage.dir]
@@ -203,11 +203,11 @@ test.runIf(isDeep)(
       const [laptopIn, phoneIn] = [device(`laptop ${round}`), device(`phone ${round}`)]
       const numbers = Array.from({ length: count }, (_, n) => n)
       {
-        await using phone = await open(phoneIn)
+        await using phone = await openDatabase(phoneIn)
         for (let from = 0; from < count; from += 5000)
           await phone.batch(numbers.slice(from, from + 5000).map(n => ({ type: 'put', key: ['k', n], value: n })))
       }
-      await using laptop = await open(laptopIn)
+      await using laptop = await openDatabase(laptopIn)
       const differing = numbers.filter(n => n % 1000 === 500)
       const { version } = await laptop.batch(differing.map(n => ({ type: 'put', key: ['k', n], value: 'other' })))
       const link = await laptop.cluster.share({ via })
@@ -233,7 +233,7 @@ test.runIf(isDeep)(
       expect(added).toEqual(own)
       const found = (await laptop.scan({ prefix: 'k' }).toArray()).map(({ value }) => value)
       expect(found.filter(value => value !== 'other')).toEqual(own.filter(n => !deleted.has(n)))
-      await using phone = await open(phoneIn)
+      await using phone = await openDatabase(phoneIn)
       const conflicts: MergeConflict[] = []
       for await (const conflict of phone.cluster.conflicts()) conflicts.push(conflict)
       expect(conflicts.map(({ value }) => value)).toEqual(differing)

@@ -1,7 +1,7 @@
 /** U13: a guest gets a version of the data only if its rule allows that in the same version. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { z } from 'zod'
-import { collection, open } from '../../../platform/node/entry.ts'
+import { collection, openDatabase } from '../../../platform/node/entry.ts'
 import type { Database, Op, WatchOptions } from '../../../src/api/types.ts'
 import { isInRange } from '../../../src/base/bytes.ts'
 import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
@@ -209,7 +209,7 @@ describe('a right that is new', () => {
     const { version: since } = await member.put('other', 1)
     await member.put(note, 'secret')
     const next = await host.also({ version: 2, read: () => [['board']] })
-    guest = (await open({ name: 'guest', cluster: { guest: next.address } })) as never
+    guest = (await openDatabase({ name: 'guest', cluster: { guest: next.address } })) as never
     const { seen, has } = watchBoard({ since })
     await member.put(note, 'first')
     await has('first')

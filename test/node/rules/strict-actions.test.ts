@@ -1,7 +1,7 @@
 /** U22 for the `db` of an action, under `strictActions`. */
 import { expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
-import { collection, defineRules, open } from '../../../platform/node/entry.ts'
+import { collection, defineRules, openDatabase } from '../../../platform/node/entry.ts'
 import { testHost } from '../../../platform/node/hosting/entry.ts'
 import type { Database } from '../../../src/api/types.ts'
 import { actionsOf } from '../../../src/hosting/sync/rules/strict/actions.ts'
@@ -74,7 +74,7 @@ const ways: Record<string, (db: App, org: string) => unknown> = {
 
 test('each lookup of an action refuses an undefined condition, and takes a value', async () => {
   // As under `serve`, because hosted rooms have no spaces.
-  const db = await open({ name: 'shop', storage: 'memory', collections })
+  const db = await openDatabase({ name: 'shop', storage: 'memory', collections })
   onTestFinished(() => db.close())
   await db.collections.orders.putMany(['a', 'b'].map(id => ({ id, org: id })))
   const result: Record<string, unknown[]> = {}

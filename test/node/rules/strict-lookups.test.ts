@@ -5,7 +5,7 @@ import { isDeepStrictEqual, types } from 'node:util'
 import { transformSync } from 'esbuild'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { z } from 'zod'
-import { collection, open, type Transaction, testRules } from '../../../platform/node/entry.ts'
+import { collection, openDatabase, type Transaction, testRules } from '../../../platform/node/entry.ts'
 import { testHost } from '../../../platform/node/hosting/entry.ts'
 import type { Who } from '../../../src/api/types.ts'
 import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
@@ -297,7 +297,7 @@ test('serve fails a strict job at its lookup', async () => {
   const host = await startServe((await bundle()).cli, args, { env: { HARMONYDB_SECRET: secret } })
   onTestFinished(() => host.stop().then(folder.remove))
   await host.line(line => eventOf(line, 'joined'), 'joined')
-  await using db = await open({ name: 'page', cluster: { guest: Object(host).guest } })
+  await using db = await openDatabase({ name: 'page', cluster: { guest: Object(host).guest } })
   await Object(db.call).plan()
   await host.line(line => (line.includes('start is undefined in a scan') ? line : undefined), 'the failure')
 })

@@ -2,7 +2,7 @@
 import { cpSync, rmSync } from 'node:fs'
 import { expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
-import { collection, type Database, open } from '../../../platform/node/entry.ts'
+import { collection, type Database, openDatabase } from '../../../platform/node/entry.ts'
 import type { RuleRead, Rules, WriteRule } from '../../../src/hosting/sync/rules/rules.ts'
 import { temporaryFolder } from '../cli-kit.ts'
 import { authenticate, startHosted } from '../hosts/hosted-kit.ts'
@@ -63,7 +63,7 @@ async function start(allows: Partial<Record<Name, Allow>>) {
     /** The device has made these data before it had an account. */
     async mergeOwn(fill: (db: App) => Promise<unknown>) {
       {
-        await using db = await open({ name: 'app', ...device })
+        await using db = await openDatabase({ name: 'app', ...device })
         await fill(db)
       }
       return merge()

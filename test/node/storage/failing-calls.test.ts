@@ -4,7 +4,7 @@ import { syncBuiltinESMExports } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { deleteDatabase, listDatabases, open } from '../../../platform/node/entry.ts'
+import { deleteDatabase, listDatabases, openDatabase } from '../../../platform/node/entry.ts'
 import { createHost } from '../../../platform/node/hosting/entry.ts'
 import { secret } from '../../support/room-secret.ts'
 import { startHosted } from '../hosts/hosted-kit.ts'
@@ -81,9 +81,9 @@ describe.each(['once', 'onward'] as const)('each call fails %s', { timeout: 300_
 
   async function stored() {
     const options = { name: 'notes', storage: { dir: newDir() } }
-    const write = async () => readFrom(await open(options), db => db.put('note', 'kept'))
+    const write = async () => readFrom(await openDatabase(options), db => db.put('note', 'kept'))
     await write()
-    return { options, write, read: async () => readFrom(await open(options), db => db.get('note')) }
+    return { options, write, read: async () => readFrom(await openDatabase(options), db => db.get('note')) }
   }
 
   it('while a database opens', async () => {
@@ -117,7 +117,7 @@ describe.each(['once', 'onward'] as const)('each call fails %s', { timeout: 300_
     })
     await hosted.host.rooms.create('a')
     const options = { name: 'notes', storage: { dir: newDir() }, cluster: { host: hosted.url, room: 'a' } }
-    const read = async () => readFrom(await open(options), db => db.get('note', { consistency: 'local' }))
+    const read = async () => readFrom(await openDatabase(options), db => db.get('note', { consistency: 'local' }))
     await read()
     await sweep(read, 'kept')
     expect(visitors.size).toBe(1)

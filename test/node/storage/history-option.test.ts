@@ -1,7 +1,7 @@
 /** A store keeps past versions as it was last told, whichever program opens it. */
 import { randomBytes, webcrypto } from 'node:crypto'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import { type Database, type OpenOptions, open, startSignalingServer } from '../../../platform/node/entry.ts'
+import { type Database, type OpenOptions, openDatabase, startSignalingServer } from '../../../platform/node/entry.ts'
 import { buildOf } from '../../released/builds.ts'
 import { secret } from '../../support/room-secret.ts'
 import { bundle, runHere, runText, type TemporaryFolder, temporaryFolder } from '../cli-kit.ts'
@@ -41,7 +41,7 @@ describe.each([
 ])('%j', ({ isCompacted, isEncrypted }) => {
   const key = webcrypto.subtle.importKey('raw', randomBytes(32), 'HKDF', false, ['deriveBits'])
   const opened = async (more?: Partial<OpenOptions>): Promise<Database> =>
-    open(options({ ...more, encryptionKey: isEncrypted ? await key : undefined }))
+    openDatabase(options({ ...more, encryptionKey: isEncrypted ? await key : undefined }))
 
   test('open without the option keeps past versions, and their limit', async () => {
     await write(opened({ history: { bytes } }), [1, 2], isCompacted)
@@ -63,14 +63,14 @@ describe.each([
 })
 
 test('the limit is on disk when open resolves', async () => {
-  await write(open(options()), [1], true)
+  await write(openDatabase(options()), [1], true)
   const script = `
     const { open } = await import(${JSON.stringify((await bundle()).index)})
     const db = await open(${JSON.stringify(options({ history: { bytes } }))})
     for (const value of [2, 3]) await db.put('lamp', value)
     process.exit(0)`
   expect(await runText(script)).toMatchObject({ status: 0 })
-  await using db = await open(options())
+  await using db = await openDatabase(options())
   expect((await changesIn(db)).slice(0, 2)).toEqual([3, 2])
 })
 
@@ -87,7 +87,7 @@ test('commands keep the limit that serve was given', async () => {
   ]
   for (const command of commands) expect(await runHere([...command, ...dir])).toMatchObject({ status: 0 })
   expect(await serve()).not.toContain('without a limit')
-  await using db = await open(options())
+  await using db = await openDatabase(options())
   expect(await changesIn(db)).toEqual([3, 2, 1])
   expect(db.status().history?.bytesMax).toBe(bytes)
 })
@@ -101,7 +101,7 @@ test('a command that reads past versions does not make a store keep them', async
     process.exit(0)`
   await runText(script)
   expect(await runHere(['history', 'lamp', '--dir', folder.in('db')])).toMatchObject({ status: 0 })
-  await using db = await open(options())
+  await using db = await openDatabase(options())
   expect(db.status().history).toBeUndefined()
 })
 
@@ -110,14 +110,14 @@ test('a peer that gives up its data for another room keeps the limit', async () 
   try {
     const roomOf = (room: string) => ({ room, secret, signaling: server.url })
     const founder = (room: string) =>
-      open({ name: room, storage: 'memory', cluster: { ...roomOf(room), bootstrap: true } })
+      openDatabase({ name: room, storage: 'memory', cluster: { ...roomOf(room), bootstrap: true } })
     await using first = await founder('first')
     await using second = await founder('second')
     await Promise.all([first.put('lamp', 1), second.put('lamp', 2)])
-    const member = await open(options({ history: { bytes }, cluster: roomOf('first') }))
+    const member = await openDatabase(options({ history: { bytes }, cluster: roomOf('first') }))
     await member.cluster.leave()
     await member.close()
-    await using db = await open(options())
+    await using db = await openDatabase(options())
     const { self } = db.cluster.status()
     await db.cluster.join({ ...roomOf('second'), onConflict: 'discard-local' })
     expect(db.cluster.status().self).not.toBe(self)
@@ -131,7 +131,7 @@ test('a store of 0.2 keeps all past versions until it gets a limit, and still op
   const released = await buildOf('0.2')
   const openReleased = (): Promise<Database> => released.open(options({ history: {} }))
   await write(openReleased(), [1, 2], true)
-  await write(open(options()), [3], true)
+  await write(openDatabase(options()), [3], true)
   expect(await serve()).toContain('past versions are kept without a limit')
   expect(await serve('--history', '3')).not.toContain('without a limit')
   await using db = await openReleased()

@@ -3,7 +3,7 @@ import fs from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
-import { open } from '../../../platform/node/entry.ts'
+import { openDatabase } from '../../../platform/node/entry.ts'
 import { openGuestStore } from '../../../platform/node/guests/guest-store.ts'
 import { createHost } from '../../../platform/node/hosting/create-host.ts'
 import type { Transaction } from '../../../src/api/types.ts'
@@ -30,7 +30,12 @@ const mutators = { note: (tx: Transaction, key: string) => tx.put(key, 1) }
 
 async function opened() {
   const events: string[] = []
-  const db = await open({ name: 'db', storage: { dir }, mutators, onEvent: ({ type }) => void events.push(type) })
+  const db = await openDatabase({
+    name: 'db',
+    storage: { dir },
+    mutators,
+    onEvent: ({ type }) => void events.push(type),
+  })
   onTestFinished(() => db.close())
   return { db, events }
 }

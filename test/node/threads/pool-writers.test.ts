@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import { afterEach, describe, expect, test } from 'vitest'
-import { isHarmonyError, open } from '../../../platform/node/entry.ts'
+import { isHarmonyError, openDatabase } from '../../../platform/node/entry.ts'
 import type { Database, OpenOptions } from '../../../src/api/types.ts'
 import { seededRandom } from '../../../src/base/random.ts'
 import { checkStore } from '../local-kit.ts'
@@ -19,7 +19,7 @@ afterEach(async () => {
 })
 
 async function opened(options: Partial<OpenOptions> = {}): Promise<Database> {
-  const db = await open({ name: 'writers', storage: 'memory', ...options })
+  const db = await openDatabase({ name: 'writers', storage: 'memory', ...options })
   databases.push(db)
   return db
 }
@@ -84,7 +84,9 @@ describe('writer threads', () => {
 
   test('accept integers from 0 to 16', async () => {
     for (const writers of [-1, 17, 1.5, '2', null]) {
-      const error = await open({ name: 'x', storage: 'memory', writers: writers as number }).catch(caught => caught)
+      const error = await openDatabase({ name: 'x', storage: 'memory', writers: writers as number }).catch(
+        caught => caught,
+      )
       expect(isHarmonyError(error, 'VALIDATION')).toBe(true)
     }
   })

@@ -7,7 +7,7 @@ import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import { afterEach, describe, expect, test } from 'vitest'
-import { isHarmonyError, open } from '../../../platform/node/entry.ts'
+import { isHarmonyError, openDatabase } from '../../../platform/node/entry.ts'
 import { poolThreadSource } from '../../../platform/node/pool-thread-source.ts'
 import { loadReaders } from '../../../platform/node/pool-threads.ts'
 import type { Database, OpenOptions } from '../../../src/api/types.ts'
@@ -26,7 +26,7 @@ afterEach(async () => {
 })
 
 async function opened(options: Partial<OpenOptions> = {}): Promise<Database> {
-  const db = await open({ name: 'threads', storage: 'memory', readers: 2, ...options })
+  const db = await openDatabase({ name: 'threads', storage: 'memory', readers: 2, ...options })
   databases.push(db)
   return db
 }
@@ -148,7 +148,9 @@ describe('reader threads', () => {
 
   test('accept integers from 0 to 16', async () => {
     for (const readers of [-1, 17, 1.5, '2', null]) {
-      const error = await open({ name: 'x', storage: 'memory', readers: readers as number }).catch(caught => caught)
+      const error = await openDatabase({ name: 'x', storage: 'memory', readers: readers as number }).catch(
+        caught => caught,
+      )
       expect(isHarmonyError(error, 'VALIDATION')).toBe(true)
     }
   })

@@ -5,7 +5,7 @@ import {
   type ActionContext,
   defineRules,
   generateSecret,
-  open,
+  openDatabase,
   type Transaction,
 } from '../../../platform/node/entry.ts'
 import { createHost } from '../../../platform/node/hosting/entry.ts'
@@ -27,7 +27,7 @@ test('a timer keeps the process running, and the wait for new ones does not', as
 
 test('wrong code and wrong timers are refused with the reason', async () => {
   const run = () => {}
-  const openWith = (options: object) => open({ name: 'x', storage: 'memory', ...options })
+  const openWith = (options: object) => openDatabase({ name: 'x', storage: 'memory', ...options })
   await expect(openWith({ jobs: { a: 1 } })).rejects.toThrow('jobs.a must be a function')
   await expect(openWith({ jobs: { a: run }, actions: { a: run } })).rejects.toThrow('of a job and of an action')
   await expect(openWith({ jobs: {}, cluster: { guest: 'ws://127.0.0.1:9' } })).rejects.toThrow('a guest runs no jobs')
@@ -67,7 +67,7 @@ test('serve runs what the call of a guest schedules, and tells of failures', asy
     const { guest = '', metrics = '' } = host as Listening & { guest?: string; metrics?: string }
     await host.line(line => eventOf(line, 'joined'), 'joined')
     const mutators = { hold: (tx: Transaction) => tx.schedule('release') }
-    await using db = await open({ name: 'page', cluster: { guest }, mutators })
+    await using db = await openDatabase({ name: 'page', cluster: { guest }, mutators })
     await db.mutate.hold().committed
     await expect.poll(() => db.get(['seat']), patiently).toBe('free')
     const failure = await host.line(line => eventOf(line, 'timerFailed'), 'a failure')

@@ -1,7 +1,7 @@
 /** Writes through `db` within the function of a transaction. */
 import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { z } from 'zod'
-import { open } from '../../../platform/node/entry.ts'
+import { openDatabase } from '../../../platform/node/entry.ts'
 import { createHost } from '../../../platform/node/hosting/create-host.ts'
 import type { Transaction } from '../../../src/api/types.ts'
 import { hostKey } from '../../../tools/runs/hosts/machine.ts'
@@ -21,7 +21,7 @@ async function opened() {
   }
   const events: unknown[] = []
   const onEvent = (event: unknown): void => void events.push(event)
-  const db = await open({ name: 'db', storage: 'memory', collections, mutators: code, jobs: code, onEvent })
+  const db = await openDatabase({ name: 'db', storage: 'memory', collections, mutators: code, jobs: code, onEvent })
   onTestFinished(() => db.close())
   await db.collections.lamps.put({ id: 'a', price: 0 })
   return { db, warn, events }

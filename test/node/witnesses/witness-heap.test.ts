@@ -2,7 +2,7 @@
  * WIT8: a witness with a heap of 256 MiB refuses what exceeds its limits, and serves other rooms.
  */
 import { afterEach, expect, it } from 'vitest'
-import { open } from '../../../platform/node/entry.ts'
+import { openDatabase } from '../../../platform/node/entry.ts'
 import { createNodeRendezvous } from '../../../platform/node/signaling/client.ts'
 import { Channel } from '../../../src/engine/witness/channel.ts'
 import { answerCodec, type Request, requestCodec } from '../../../src/engine/witness/wire.ts'
@@ -60,7 +60,7 @@ it('outlasts floods of empty entries, and large ones from many rooms', { timeout
   const child = new Watched((await bundle()).cli, args, { env: { NODE_OPTIONS: '--max-old-space-size=256' } })
   toClose.push(() => child.stop('SIGKILL'))
   const via = String((await child.line(line => eventOf(line, 'listening'), 'listening'))['signal'])
-  const db = await open({ name: 'device', storage: 'memory' })
+  const db = await openDatabase({ name: 'device', storage: 'memory' })
   toClose.push(() => db.close())
   await db.cluster.share({ via, witness: true })
   await until(() => db.cluster.status().witness === 'ok', 'the witness', 20_000)

@@ -7,7 +7,7 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import {
   type Database,
   deleteDatabase,
-  open,
+  openDatabase,
   type SignalingServerOptions,
   startSignalingServer,
 } from '../../../platform/node/entry.ts'
@@ -48,7 +48,7 @@ async function spawn(command: string, ...args: string[]) {
 }
 
 async function device(): Promise<Database> {
-  const db = await open({ name: 'device', storage: 'memory' })
+  const db = await openDatabase({ name: 'device', storage: 'memory' })
   toClose.push(() => db.close())
   return db
 }
@@ -126,7 +126,7 @@ describe('startSignalingServer', () => {
   it('leaves no file of a deleted device whose upload it has refused', async () => {
     const { url: via } = await start({ limits: { newRoomsPerHourMax: 0 } })
     const options = { name: 'device', storage: { dir: join(dir, '..', 'device') } }
-    const db = await open(options)
+    const db = await openDatabase(options)
     toClose.push(() => db.close())
     await db.put('note', 'refused')
     await db.cluster.share({ via, witness: true })
@@ -135,7 +135,7 @@ describe('startSignalingServer', () => {
     expect(readdirSync(options.storage.dir)).toContainEqual(expect.stringMatching(/^spool\./))
     await deleteDatabase(options)
     expect(existsSync(options.storage.dir) ? readdirSync(options.storage.dir) : []).toEqual([])
-    await using again = await open(options)
+    await using again = await openDatabase(options)
     expect(await again.get('note')).toBeUndefined()
   })
 
@@ -293,7 +293,7 @@ describe('the command line', () => {
 
   it('restores no foreign or damaged file, and serves no unfinished restore', async () => {
     const [other, file] = [`${dir}-other`, `${dir}.backup`]
-    await using source = await open({ name: 'other', storage: { dir: other } })
+    await using source = await openDatabase({ name: 'other', storage: { dir: other } })
     for (let n = 0; n < 20; n++) await source.put(['chunk', n], randomBytes(200_000))
     await source.close()
     await runHere(['backup', file, '--dir', other])
@@ -301,7 +301,7 @@ describe('the command line', () => {
     truncateSync(file, 3_500_000)
     expect((await witness('restore', file)).err).toContain('CORRUPT')
     expect(files()).toEqual([])
-    await using half = await open({ name: 'witness', storage: { dir } })
+    await using half = await openDatabase({ name: 'witness', storage: { dir } })
     await expect(half.import(new Blob([readFileSync(file)]).stream())).rejects.toMatchObject({ code: 'CORRUPT' })
     await half.close()
     await expect(start()).rejects.toThrow('unfinished restore')
@@ -341,7 +341,7 @@ describe('the command line', () => {
       await (await room(server.url)).db.close()
       await server.close()
       const [{ name }] = await listed()
-      const db = await open({ name: 'witness', storage: { dir } })
+      const db = await openDatabase({ name: 'witness', storage: { dir } })
       for (let n = 0; n < rows; n++) await db.put(['old', n], randomBytes(200_000))
       await db.compact()
       for (let n = 0; n < 4; n++) await db.put(['new', n], randomBytes(200_000))

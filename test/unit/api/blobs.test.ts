@@ -3,7 +3,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { z } from 'zod'
 import { createWeakValues } from '../../../platform/memory/weak-values.ts'
-import { open } from '../../../platform/node/entry.ts'
+import { openDatabase } from '../../../platform/node/entry.ts'
 import { simulate } from '../../../platform/simulation/entry.ts'
 import { collection, parseValue, type Transaction, valueToText } from '../../../src/index.ts'
 import { decodeValue } from '../../../src/kv/encoding/value-decode.ts'
@@ -22,7 +22,7 @@ const photos = collection({
 const app = { collections: { photos }, offline: true }
 
 async function opened(options: { readonly levelMax?: number; readonly jobs?: Record<string, never> } = {}) {
-  const db = await open({ name: 'blobs', storage: 'memory', cacheBytes: smallCacheBytes, ...app, ...options })
+  const db = await openDatabase({ name: 'blobs', storage: 'memory', cacheBytes: smallCacheBytes, ...app, ...options })
   onTestFinished(() => db.close())
   return db
 }

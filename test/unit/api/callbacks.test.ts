@@ -1,7 +1,7 @@
 /** The application's own functions may throw, and may call the database at once. */
 import { setTimeout } from 'node:timers/promises'
 import { afterEach, beforeEach, expect, test } from 'vitest'
-import { type Database, type DatabaseEvent, type OpenOptions, open } from '../../../platform/node/entry.ts'
+import { type Database, type DatabaseEvent, type OpenOptions, openDatabase } from '../../../platform/node/entry.ts'
 import type { Member } from '../../../src/api/types.ts'
 import { nextTurn } from '../../support/waiting.ts'
 
@@ -11,7 +11,7 @@ const note = (error: unknown): void => void uncaught.push(error)
 const opened: Database[] = []
 
 async function openWith(options: Partial<OpenOptions>): Promise<Database> {
-  const db = await open({ name: 'callbacks', storage: 'memory', ...options })
+  const db = await openDatabase({ name: 'callbacks', storage: 'memory', ...options })
   opened.push(db)
   return db
 }

@@ -1,7 +1,7 @@
 /** An import of several spaces that ends after some of them are complete. */
 import { expect, test } from 'vitest'
 import { z } from 'zod'
-import { collection, open } from '../../../platform/node/entry.ts'
+import { collection, openDatabase } from '../../../platform/node/entry.ts'
 import { createDatabase } from '../../../src/app/assembly/create-database.ts'
 import { equalBytes } from '../../../src/base/bytes.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
@@ -16,7 +16,7 @@ const notes = collection({
 })
 
 test.each(['binary', 'jsonl'] as const)('a complete space is not written again: %s', async format => {
-  const from = await open({ name: 'notes', storage: 'memory', collections: { notes } })
+  const from = await openDatabase({ name: 'notes', storage: 'memory', collections: { notes } })
   await from.put('own', 1)
   await from.space('a').put('k', 'saved')
   await from.space('b').collections.notes.insert({ id: 1, mail: 'a@x' })
@@ -40,7 +40,7 @@ test.each(['binary', 'jsonl'] as const)('a complete space is not written again: 
 })
 
 test.each(['binary', 'jsonl'] as const)('documents of an interrupted import are not exported: %s', async format => {
-  const from = await open({ name: 'notes', storage: 'memory', collections: { notes } })
+  const from = await openDatabase({ name: 'notes', storage: 'memory', collections: { notes } })
   await from.collections.notes.insert({ id: 1, mail: 'a@x' })
   const file = await new Response(from.export()).blob()
   const core = await openLoneCore()

@@ -4,7 +4,7 @@ import { type } from 'arktype'
 import * as v from 'valibot'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { z } from 'zod'
-import { arrayRemove, arrayUnion, collection, increment, open, patch } from '../../../platform/node/entry.ts'
+import { arrayRemove, arrayUnion, collection, increment, openDatabase, patch } from '../../../platform/node/entry.ts'
 import { createDatabase } from '../../../src/app/assembly/create-database.ts'
 import { draftedEdit } from '../../../src/app/collections/drafted/edit.ts'
 import { collectionLayer } from '../../../src/app/collections/layer.ts'
@@ -201,7 +201,7 @@ describe.each(Object.entries(validators))('with %s', (_, { block: schema, figure
 
   it('warns once of each stripped field', async () => {
     const warn = vi.spyOn(console, 'warn').mockImplementation(() => {})
-    const db = await open({ name: newId(), storage: 'memory', collections: rowsWith(schema), mutators: {} })
+    const db = await openDatabase({ name: newId(), storage: 'memory', collections: rowsWith(schema), mutators: {} })
     onTestFinished(() => db.close().finally(() => warn.mockRestore()))
     await db.collections.rows.insert({ ...block, due: 1 })
     await db.collections.rows.update('a', {
@@ -474,7 +474,7 @@ it('the declared fields of a loose object can be its key and columns', async () 
   })
   // @ts-expect-error: its type is not known
   collection({ schema, key: 'other' })
-  const db = await open({ name: newId(), storage: 'memory', collections: { rows } })
+  const db = await openDatabase({ name: newId(), storage: 'memory', collections: { rows } })
   onTestFinished(() => db.close())
   await db.collections.rows.insert({ id: 'a', n: 1, text: '', other: 1 })
   await db.collections.rows.update('a', { n: 2, other: 2 })

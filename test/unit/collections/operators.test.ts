@@ -10,7 +10,7 @@ import {
   type CollectionDefinition,
   increment,
   type NoNames,
-  open,
+  openDatabase,
   patch,
 } from '../../../platform/node/entry.ts'
 import { draftedEdit } from '../../../src/app/collections/drafted/edit.ts'
@@ -25,7 +25,7 @@ const declare = (schema: StandardSchemaV1, more = {}) => ({
 })
 
 async function opened(schema: StandardSchemaV1, fields: Row = {}, more = {}) {
-  const db = await open({
+  const db = await openDatabase({
     name: crypto.randomUUID(),
     storage: 'memory',
     collections: declare(schema, more),

@@ -1,7 +1,7 @@
 /** Totals: their declaration and types, changes of the app, migrations, files and merges. */
 import { describe, expect, expectTypeOf, it, vi } from 'vitest'
 import { z } from 'zod'
-import { open as openInNode } from '../../../platform/node/entry.ts'
+import { openDatabase as openInNode } from '../../../platform/node/entry.ts'
 import { coreOf, simulate } from '../../../platform/simulation/cluster.ts'
 import type { CollectionDefinitions, Transaction } from '../../../src/api/types.ts'
 import { createDatabase } from '../../../src/app/assembly/create-database.ts'

@@ -3,7 +3,7 @@
  * under @ts-expect-error is a mistake that an editor underlines.
  */
 import { z } from 'zod'
-import { collection, open, renameField } from '../../../platform/node/entry.ts'
+import { collection, openDatabase, renameField } from '../../../platform/node/entry.ts'
 import type { Database, Document } from '../../../src/api/types.ts'
 
 type Same<A, B> = (<T>() => T extends A ? 1 : 2) extends <T>() => T extends B ? 1 : 2 ? true : false
@@ -56,11 +56,11 @@ collection({ schema: named, key: 'id', version: 2, migrate: toTitle })
 same<Todo['done'], boolean>(true)
 
 const definitions = { todos, people, shapes, tasks }
-export const openApp = () => open({ name: 'app', storage: 'memory', collections: definitions })
+export const openApp = () => openDatabase({ name: 'app', storage: 'memory', collections: definitions })
 
 /** Collections that are declared in the same call as the mutators have their types everywhere. */
 export async function openInline(): Promise<void> {
-  const db = await open({
+  const db = await openDatabase({
     name: 'inline',
     mutators: {
       async rename({ collections: { notes } }, { id, text }: { id: string; text: string }) {
@@ -167,15 +167,15 @@ export async function mistakes(db: Database<typeof definitions>): Promise<void> 
   // @ts-expect-error an unknown collection, in a transaction
   await db.transaction(tx => tx.collections.todo.count())
   // @ts-expect-error `people` is not opened with it
-  await open({ name: 'app', collections: { todos } })
+  await openDatabase({ name: 'app', collections: { todos } })
   const notes = collection({
     schema: z.object({ id: z.string(), by: z.string() }),
     key: 'id',
     references: { by: 'people' },
   })
   // @ts-expect-error ids of people are numbers, this column has strings
-  await open({ name: 'app', collections: { people, notes } })
-  const plain: Database = await open('kv')
+  await openDatabase({ name: 'app', collections: { people, notes } })
+  const plain: Database = await openDatabase('kv')
   // @ts-expect-error opened without collections
   plain.collections.todos
 }

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { z } from 'zod'
 import { createMemoryDirectory } from '../../../platform/memory/directory.ts'
-import { open } from '../../../platform/node/entry.ts'
+import { openDatabase } from '../../../platform/node/entry.ts'
 import { nodeRandom } from '../../../platform/node/host.ts'
 import type { Draft, Mutator, Mutators } from '../../../src/api/types.ts'
 import { createDatabase } from '../../../src/app/assembly/create-database.ts'
@@ -41,7 +41,7 @@ const seen = (drafts: readonly Draft[] | undefined) => drafts?.map(({ args, stat
 
 describe('db.mutate', () => {
   it('returns a draft at once, and commits it', async () => {
-    const db = await open({ name: 'drafts', storage: 'memory', mutators: { put, clear: tx => tx.delete('a') } })
+    const db = await openDatabase({ name: 'drafts', storage: 'memory', mutators: { put, clear: tx => tx.delete('a') } })
     const lists: unknown[] = []
     db.drafts.subscribe(drafts => lists.push(seen(drafts)))
     const args = { key: 'a', value: [1] }
@@ -283,8 +283,10 @@ describe('db.mutate', () => {
 
   it('refuses arguments of open that are no mutators, and tells a database without any', async () => {
     // @ts-expect-error: not a function
-    await expect(open({ name: 'drafts', storage: 'memory', mutators: { put: 1 } })).rejects.toThrow('mutators.put')
-    const db = await open({ name: 'drafts', storage: 'memory' })
+    await expect(openDatabase({ name: 'drafts', storage: 'memory', mutators: { put: 1 } })).rejects.toThrow(
+      'mutators.put',
+    )
+    const db = await openDatabase({ name: 'drafts', storage: 'memory' })
     expect(() => db.drafts).toThrow('pass offline: true')
     await db.close()
   })

@@ -3,7 +3,7 @@
  * is a mistake that an editor underlines.
  */
 import { z } from 'zod'
-import { collection, open } from '../../../platform/node/entry.ts'
+import { collection, openDatabase } from '../../../platform/node/entry.ts'
 
 const seats = collection({
   schema: z.object({ id: z.string(), holder: z.string().optional(), row: z.number() }),
@@ -12,7 +12,7 @@ const seats = collection({
 })
 
 export const openHall = (dir: string) =>
-  open({
+  openDatabase({
     name: 'hall',
     storage: { dir },
     collections: { seats },

@@ -10,13 +10,13 @@ import { createRenderer, effectScope, nextTick, ref } from 'vue'
 import { liveValue } from '../../../integrations/bindings/live-value.ts'
 import * as react from '../../../integrations/bindings/react.ts'
 import * as vue from '../../../integrations/bindings/vue.ts'
-import { deleteDatabase, open } from '../../../platform/node/entry.ts'
+import { deleteDatabase, openDatabase } from '../../../platform/node/entry.ts'
 import type { Database } from '../../../src/api/types.ts'
 import { temporaryFolder } from '../../node/cli-kit.ts'
 
 let db: Database
 beforeEach(async () => {
-  db = await open({ name: 'hooks', storage: 'memory' })
+  db = await openDatabase({ name: 'hooks', storage: 'memory' })
   await db.put('user', { name: 'Kim' })
 })
 afterEach(async () => {
@@ -123,7 +123,7 @@ it('a deleted database shows nothing, and makes no component fail', async () => 
   const folder = temporaryFolder()
   const stored = { name: 'hooks', storage: { dir: folder.in('db') } }
   await db.close()
-  db = await open(stored)
+  db = await openDatabase(stored)
   await db.put('user', { name: 'Kim' })
   await name().ready
   const refs: { readonly value: string | undefined }[] = []

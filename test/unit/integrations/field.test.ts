@@ -1,4 +1,7 @@
-/** `useField` through Vue, with a stand-in for the input. `test/other-browsers` types into real ones. */
+/**
+ * `useField` through Vue, with a stand-in for the input. `test/other-browsers` types into real
+ * ones.
+ */
 // @vitest-environment-options { "isolated": "integrations/field" }
 import { createElement } from 'react'
 import { renderToString } from 'react-dom/server'

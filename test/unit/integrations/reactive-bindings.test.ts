@@ -4,11 +4,11 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { createRenderer, effectScope, h, KeepAlive, nextTick, reactive, ref, Suspense, shallowRef } from 'vue'
 import { z } from 'zod'
 import { useCluster, useDatabase, useLive, usePresence, useValue } from '../../../integrations/bindings/vue.ts'
-import { open } from '../../../platform/node/entry.ts'
+import { openDatabase } from '../../../platform/node/entry.ts'
 import { collection } from '../../../src/app/collections/define.ts'
 
 const notes = collection({ schema: z.object({ id: z.string(), any: z.any() }), key: 'id' })
-const openNotes = () => open({ name: 'reactive', storage: 'memory', collections: { notes }, offline: true })
+const openNotes = () => openDatabase({ name: 'reactive', storage: 'memory', collections: { notes }, offline: true })
 
 let db: Awaited<ReturnType<typeof openNotes>>
 let scope = effectScope()
@@ -174,7 +174,7 @@ it('a reactive Set or Map is stored as the plain one', async () => {
 })
 
 it.each(['ref', 'getter'])('hooks follow a database in a %s', async kind => {
-  await using other = await open({ name: 'other', storage: 'memory', collections: { notes }, offline: true })
+  await using other = await openDatabase({ name: 'other', storage: 'memory', collections: { notes }, offline: true })
   await db.put('name', 'first')
   await other.put('name', 'second')
   const chosen = shallowRef(db)
