@@ -84,4 +84,4 @@ export const encryptionKey = (): Promise<CryptoKey> =>
 export const room = { room: 'released-app', secret: 'hs1_releasedreleasedreleasedab' }
 
 /** The exports of a build, released or current, that the application uses. */
-export type Build = Pick<typeof import('../../platform/node/entry.ts'), 'open'>
+export type Build = Pick<typeof import('../../platform/node/entry.ts'), 'openDatabase'>

@@ -148,9 +148,9 @@ export class Site {
     for (const close of this.closers.splice(0).reverse()) await close()
   }
 
-  private async device<App>({ open }: Build, name: string, options: object): Promise<App> {
+  private async device<App>({ openDatabase }: Build, name: string, options: object): Promise<App> {
     const key = name.startsWith('encrypted') ? { encryptionKey: await encryptionKey() } : {}
-    const db = await open({ name, storage: { dir: join(this.folder, name) }, ...board, ...key, ...options })
+    const db = await openDatabase({ name, storage: { dir: join(this.folder, name) }, ...board, ...key, ...options })
     this.closers.push(() => db.close())
     return db as App
   }

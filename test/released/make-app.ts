@@ -18,20 +18,20 @@ import { startHost } from './builds.ts'
 import { roomOptions } from './content.ts'
 import { leaveUnfinished } from './unfinished.ts'
 
-export async function openAlone({ open }: Build, folder: string, name: string): Promise<App> {
+export async function openAlone({ openDatabase }: Build, folder: string, name: string): Promise<App> {
   const key = name === 'encrypted' ? { encryptionKey: await encryptionKey() } : {}
-  return open({ name, storage: { dir: join(folder, name) }, history: {}, ...app, ...key })
+  return openDatabase({ name, storage: { dir: join(folder, name) }, history: {}, ...app, ...key })
 }
 
 export async function openMember(
-  { open }: Build,
+  { openDatabase }: Build,
   folder: string,
   name: string,
   joining: { readonly signaling: Signaling; readonly bootstrap?: boolean },
 ): Promise<App> {
   const key = name === 'c' ? { encryptionKey: await encryptionKey() } : {}
   const cluster = { ...room, role: 'server', ...joining } as const
-  return open({ name, storage: { dir: join(folder, 'room', name) }, history: {}, cluster, ...app, ...key })
+  return openDatabase({ name, storage: { dir: join(folder, 'room', name) }, history: {}, cluster, ...app, ...key })
 }
 
 export const localSignaling = (): Signaling => (roomOptions() as { signaling: Signaling }).signaling
@@ -96,13 +96,13 @@ export default defineRules(rules)
 
 /** @param visit Lets browsers use the host. */
 export async function makeHost(
-  { open }: Build,
+  { openDatabase }: Build,
   dist: string,
   appCode: string,
   project: string,
   visit: (guest: string) => Promise<void>,
 ): Promise<void> {
-  const db = await open({ name: 'host', storage: { dir: join(project, 'data') }, collections })
+  const db = await openDatabase({ name: 'host', storage: { dir: join(project, 'data') }, collections })
   await db.collections.people.insert({ id: 'ada', mail: 'ada@example.com' })
   await db.close()
   writeFileSync(join(project, 'package.json'), '{ "type": "module" }')
@@ -110,9 +110,13 @@ export async function makeHost(
   writeFileSync(join(project, 'app.js'), appCode)
   const host = await startHost({ index: join(dist, 'node/index.js'), cli: join(dist, 'node/cli.js') }, project)
   try {
-    const member = await open({ name: 'member', storage: 'memory', cluster: { ...room, signaling: host.signal } })
+    const member = await openDatabase({
+      name: 'member',
+      storage: 'memory',
+      cluster: { ...room, signaling: host.signal },
+    })
     for (const [id, sub] of ['welcome', 'blocked'].entries()) {
-      const guest = await open({ name: sub, cluster: { guest: host.guest, token: () => tokenOf(sub) }, ...app })
+      const guest = await openDatabase({ name: sub, cluster: { guest: host.guest, token: () => tokenOf(sub) }, ...app })
       await guest.put(['own', `shop:${sub}`], 'kept')
       await guest.collections.orders.insert({ id, by: 'ada', owner: `shop:${sub}`, item: 'desk' })
       await guest.close()

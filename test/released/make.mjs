@@ -54,7 +54,7 @@ if (packageFolder === undefined || target === undefined) {
 }
 const dist = join(resolve(packageFolder), 'dist')
 const released = await import(pathToFileURL(join(dist, 'node/index.js')).href)
-const { open } = released
+const { openDatabase } = released
 const { createHost } = await import(pathToFileURL(join(dist, 'node/host.js')).href)
 const { filesIn, writeFixture } = await import('./fixture.ts')
 const { fill, roomOptions } = await import('./content.ts')
@@ -136,7 +136,7 @@ async function writeApp(folder) {
 
 async function writeBoard(folder) {
   const { makeBoard } = await import('./make-board.ts')
-  writeFixture(join(target, 'board'), await makeBoard({ open, createHost }, folder))
+  writeFixture(join(target, 'board'), await makeBoard({ openDatabase, createHost }, folder))
 }
 
 async function writeWitness(folder) {
@@ -146,7 +146,7 @@ async function writeWitness(folder) {
 
 async function writeShop(folder) {
   const { makeShop } = await import('./make-shop.ts')
-  writeFixture(join(target, 'shop'), await makeShop({ open, createHost }, folder))
+  writeFixture(join(target, 'shop'), await makeShop({ openDatabase, createHost }, folder))
 }
 
 async function writePeers(name, make, folder) {
@@ -216,7 +216,7 @@ function declarations() {
 }
 
 async function makeSolo(dir) {
-  const db = await open({ name: 'solo', storage: { dir } })
+  const db = await openDatabase({ name: 'solo', storage: { dir } })
   await fill(db)
   await db.close()
 }
@@ -229,7 +229,7 @@ async function makeKilled(dir) {
 }
 
 async function writeUntilKilled(dir) {
-  const db = await open({ name: 'killed', storage: { dir } })
+  const db = await openDatabase({ name: 'killed', storage: { dir } })
   await fill(db)
   for (let i = 0; ; i++) {
     await db.put(['tail', i], i)
@@ -241,7 +241,7 @@ async function makeRoom(folder) {
   const cluster = roomOptions()
   const peers = []
   for (const name of ['a', 'b', 'c']) {
-    const db = await open({ name, storage: { dir: join(folder, name) } })
+    const db = await openDatabase({ name, storage: { dir: join(folder, name) } })
     await db.cluster.join({ ...cluster, bootstrap: name === 'a' })
     peers.push(db)
   }
@@ -280,10 +280,10 @@ async function tab(context, url) {
 async function makeStore(browser, url, storage) {
   const page = await tab(await browser.newContext(), url)
   return page.evaluate(async storage => {
-    const { open } = await import('/index.js')
+    const { openDatabase } = await import('/index.js')
     const { fill } = await import('/content.js')
     const { copyDatabases, copyFiles } = await import('/browser-stores.js')
-    const db = await open({ name: 'released', storage })
+    const db = await openDatabase({ name: 'released', storage, tabs: 'separate' })
     await fill(db)
     await db.close()
     return storage === 'opfs' ? copyFiles() : copyDatabases()

@@ -28,9 +28,13 @@ type Storage = 'opfs' | 'indexeddb'
 /** What this tab has open, by name. */
 const opened = new Map<string, App>()
 
-async function openApp({ open }: Build, name: string, options: Partial<Parameters<typeof open>[0] & object>) {
+async function openApp(
+  { openDatabase }: Build,
+  name: string,
+  options: Partial<Parameters<typeof openDatabase>[0] & object>,
+) {
   const key = ['safe', 'early', 'secret'].includes(name) ? { encryptionKey: await encryptionKey() } : {}
-  const db = await open({ ...options, name, ...app, ...key })
+  const db = await openDatabase({ ...options, name, tabs: 'separate', ...app, ...key })
   opened.set(name, db)
   return db
 }
@@ -120,7 +124,11 @@ export async function fillEncrypted(build: Build, storage: Storage): Promise<voi
 
 export async function encryptedDifferences(build: Build, storage: Storage): Promise<string[]> {
   const found = new Findings()
-  await found.fails('opening without the key', build.open({ name: 'safe', storage }), 'UNAUTHORIZED')
+  await found.fails(
+    'opening without the key',
+    build.openDatabase({ name: 'safe', storage, tabs: 'separate' }),
+    'UNAUTHORIZED',
+  )
   const safe = await openApp(build, 'safe', { storage, history: {} })
   for (const compare of [appDifferences, pastDifferences, changeDocuments]) found.lines.push(...(await compare(safe)))
   const early = await openApp(build, 'early', { storage, cluster: { ...room, room: 'early', bootstrap: true } })

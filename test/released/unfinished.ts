@@ -45,38 +45,42 @@ function eventOf(type: DatabaseEvent['type']) {
   return { onEvent, happened }
 }
 
-export async function leaveUnfinished({ open }: Build, dir: string): Promise<void> {
+export async function leaveUnfinished({ openDatabase }: Build, dir: string): Promise<void> {
   const place = { name: 'unfinished', storage: { dir } }
-  const db = await open({ ...place, collections: { cards: first, rows: plain, twins: plain } })
+  const db = await openDatabase({ ...place, collections: { cards: first, rows: plain, twins: plain } })
   await Promise.all(range(cards).map(id => db.collections.cards.insert({ id, name: `Ada L${id}` })))
   await Promise.all(range(rows).map(id => db.collections.rows.insert({ id, group: id % 10 })))
   for (const id of [1, 2]) await db.collections.twins.insert({ id, group: 0 })
   await db.close()
 
   const duplicate = eventOf('duplicate')
-  const contradicted = await open({ ...place, collections: { twins: unique }, onEvent: duplicate.onEvent })
+  const contradicted = await openDatabase({ ...place, collections: { twins: unique }, onEvent: duplicate.onEvent })
   await contradicted.collections.twins.get(1)
   await duplicate.happened
   await contradicted.close()
 
   const failure = eventOf('error')
-  const migrating = await open({ ...place, collections: { cards: second(cards / 2) }, onEvent: failure.onEvent })
+  const migrating = await openDatabase({
+    ...place,
+    collections: { cards: second(cards / 2) },
+    onEvent: failure.onEvent,
+  })
   await migrating.collections.cards.get(0)
   await failure.happened
   await migrating.close()
 
   // The builder takes 200 documents with each commit, and shares these commits with the writes.
-  const building = await open({ ...place, collections: { rows: indexed } })
+  const building = await openDatabase({ ...place, collections: { rows: indexed } })
   await building.collections.rows.get(0)
   for (const step of range(5)) await building.put('step', step)
   await building.close()
 }
 
 /** Finishes the work, and returns what is wrong. */
-export async function finish({ open }: Build, dir: string): Promise<string[]> {
+export async function finish({ openDatabase }: Build, dir: string): Promise<string[]> {
   const found = new Findings()
   const collections = { cards: second(cards), rows: indexed, twins: unique }
-  const db = await open({ name: 'unfinished', storage: { dir }, collections })
+  const db = await openDatabase({ name: 'unfinished', storage: { dir }, collections })
   const migrated = range(cards).map(id => ({ id, given: 'Ada', family: `L${id}` }))
   const compare = async (when: string): Promise<void> => {
     const { cards, rows, twins } = db.collections

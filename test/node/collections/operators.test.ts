@@ -81,7 +81,7 @@ describe.concurrent.each(['member', 'guest'] as const)('a %s', access => {
     }
     const host = await start(thisBuild, 2)
     for (const [n, build] of [thisBuild, '0.4'].entries()) {
-      await using db = await (await load(build)).open(devices[n]!)
+      await using db = await (await load(build)).openDatabase(devices[n]!)
       await Promise.all(db.drafts.current!.map(({ committed }) => committed))
     }
     context
@@ -113,7 +113,7 @@ describe.concurrent.each(['member', 'guest'] as const)('a %s', access => {
       expect(await db.collections.posts.find()).toMatchObject([{ likes: 1 }, { id: 'b' }])
     }
     {
-      await using db = await (await load('0.4')).open(app)
+      await using db = await (await load('0.4')).openDatabase(app)
       // Each attempt ends with the state `kept`.
       const states: unknown[] = []
       db.drafts.subscribe(drafts => states.push(drafts?.[0]?.state))
@@ -139,7 +139,7 @@ test.concurrent('a peer of 0.4 leaves the draft to newer code, and says why', as
   }
   {
     const { error, onEvent } = firstError()
-    await using db = await (await load('0.4')).open({ ...app, onEvent })
+    await using db = await (await load('0.4')).openDatabase({ ...app, onEvent })
     expect(await error).toMatchObject({ code: 'VERSION_MISMATCH', message: expect.stringContaining('update it') })
     expect(await db.collections.posts.live().ready).toEqual([post])
   }

@@ -97,7 +97,7 @@ test('0.2 opens an outbox that has codes, and its refusals have the code REFUSED
     reason = db.drafts.current![0]!.reason
   }
   {
-    await using db = await old.open(app)
+    await using db = await old.openDatabase(app)
     expect(db.drafts.current).toMatchObject([{ state: 'refused', reason }])
     await codesOf([db.mutate.hire('eve')])
   }
@@ -110,7 +110,7 @@ test('a guest of 0.2 is told a refusal without the code behind it', async () => 
   onTestFinished(() => host.close())
   const old = await buildOf('0.2')
   const cluster = { guest: host.address }
-  await using db = await old.open({ name: 'old', storage: 'memory', cluster, mutators: { sell() {} } })
+  await using db = await old.openDatabase({ name: 'old', storage: 'memory', cluster, mutators: { sell() {} } })
   await expect(db.mutate.sell().committed).rejects.toMatchObject({ code: 'REFUSED', cause: { code: 'REFUSED' } })
 })
 

@@ -175,13 +175,13 @@ test.each(['sends', 'only shows'])('D18 release 0.3 %s a draft that has a base',
       await author.draft.rows.update('a', { first: 'C', list: [{}] }).kept
       await author.close()
       // Its preview stores defaults beside the base.
-      await using db = await released.open(app)
+      await using db = await released.openDatabase(app)
       expect(await db.collections.rows.liveOne('a').ready).toMatchObject({ first: 'C' })
     },
     way === 'sends' ? rules : { ...rules, version: 2, collections: second },
   )
   await hosted.host.use('app', room => (room as unknown as Database<Rows>).collections.rows.update('a', {}))
-  await using db = await (way === 'sends' ? released.open(app) : openDatabase({ ...app, collections: second }))
+  await using db = await (way === 'sends' ? released.openDatabase(app) : openDatabase({ ...app, collections: second }))
   await Promise.all(db.drafts.current!.map(({ committed }) => committed))
   expect(await db.collections.rows.get('a')).toMatchObject(way === 'sends' ? { first: 'C' } : { name: 'C B' })
 })

@@ -142,7 +142,10 @@ it('a guest of 0.2 reads and writes the collection, and keeps its bounds', async
   const { member } = await start({ bookings: true })
   const old = await buildOf('0.2')
   const options = { name: 'old', storage: 'memory', cluster: { guest: host.address } } as const
-  await using db = await old.open({ ...options, collections: { bookings: collection({ schema, key: 'id', indexes }) } })
+  await using db = await old.openDatabase({
+    ...options,
+    collections: { bookings: collection({ schema, key: 'id', indexes }) },
+  })
   const guest = db.collections.bookings
   await guest.insert({ id: 2, event: 'gig', user: 'me' })
   await expect(guest.insert({ id: 3, event: 'gig', user: 'me' })).rejects.toThrow('the total "taken"')

@@ -10,7 +10,7 @@ import { putFiles, readFixture } from '../../released/fixture.ts'
 import type { StoredBoard } from '../../released/make-board.ts'
 import { runHere, type TemporaryFolder, temporaryFolder } from '../cli-kit.ts'
 
-const current = { open: openDatabase, createHost }
+const current = { openDatabase, createHost }
 let folder: TemporaryFolder
 let site: Site
 

@@ -10,7 +10,7 @@ import type { HostBuild } from '../../released/builds.ts'
 import { s3Keys } from '../backups/s3-mock.ts'
 import { runHere, temporaryFolder } from '../cli-kit.ts'
 
-export const current = { open: openDatabase, createHost }
+export const current = { openDatabase, createHost }
 export const rules: Rules = {
   version: 1,
   authenticate: async sub => ({ sub, expiresMs: Date.now() + 3_600_000 }),

@@ -260,7 +260,7 @@ describe('a room that was restored', () => {
 describe('a device of 0.3', () => {
   async function openOld(hosted: Hosted, storage: { dir: string }) {
     const cluster = { host: hosted.url, room: 'a', token: 'good:ada' }
-    return (await buildOf('0.3')).open({ name: 'guest', storage, collections, mutators, cluster })
+    return (await buildOf('0.3')).openDatabase({ name: 'guest', storage, collections, mutators, cluster })
   }
 
   it('takes turns with this build on one replica, and follows a rollback', async () => {

@@ -50,7 +50,7 @@ describe.each(releasesWith('app'))('an application of release %s', release => {
   })
 
   test('an encrypted store still needs its key', async () => {
-    const opening = current.open({ name: 'encrypted', storage: { dir: folder.in('encrypted') } })
+    const opening = current.openDatabase({ name: 'encrypted', storage: { dir: folder.in('encrypted') } })
     await expect(opening).rejects.toMatchObject({ code: 'UNAUTHORIZED' })
   })
 
@@ -62,7 +62,7 @@ describe.each(releasesWith('app'))('an application of release %s', release => {
     const backup = (name: string): Blob => new Blob([readFileSync(folder.in(`backups/${name}.${format}`))])
 
     test.each([false, true])('is imported with replace: %s', async replace => {
-      await using db = await current.open({ name: 'copy', storage: 'memory', ...app })
+      await using db = await current.openDatabase({ name: 'copy', storage: 'memory', ...app })
       if (replace) await db.collections.people.insert({ id: 'replaced', mail: 'ada@example.com', team: 'red' })
       await db.import(backup('whole'), { replace })
       expect(await redTeamOf(db)).toEqual(['ada', 'bob', 'empty'])
@@ -79,7 +79,7 @@ describe.each(releasesWith('app'))('an application of release %s', release => {
     })
 
     test('of one space is imported into another', async () => {
-      await using db = await current.open({ name: 'copy', storage: 'memory', collections })
+      await using db = await current.openDatabase({ name: 'copy', storage: 'memory', collections })
       await db.space('other').import(backup('space'))
       expect(await documentDifferences(db.space('other'))).toEqual([])
     })
@@ -102,7 +102,12 @@ describe.each(releasesWith('app'))('an application of release %s', release => {
     const host = await startHost(await bundle(), folder.in('host'))
     onTestFinished(async () => void (await host.stop('SIGKILL')))
     const visit = (sub: string) =>
-      current.open({ name: sub, storage: 'memory', cluster: { guest: host.guest, token: () => tokenOf(sub) }, ...app })
+      current.openDatabase({
+        name: sub,
+        storage: 'memory',
+        cluster: { guest: host.guest, token: () => tokenOf(sub) },
+        ...app,
+      })
     await using guest = await visit('welcome')
     expect(await guest.get(['own', 'shop:welcome'])).toBe('kept')
     const orders = await guest.collections.orders.find({ index: 'byOwner', eq: ['shop:welcome'] })

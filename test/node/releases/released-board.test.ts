@@ -27,7 +27,7 @@ import { putFiles, readFixture, releasesWith } from '../../released/fixture.ts'
 import { alarmMs, type StoredBoard, tabletRows, users } from '../../released/make-board.ts'
 import { type TemporaryFolder, temporaryFolder } from '../cli-kit.ts'
 
-const current = { open: openDatabase, createHost }
+const current = { openDatabase, createHost }
 const realNow = Date.now
 const registered = (rooms: readonly RoomInfo[]) => rooms.map(({ isAwake, ...room }) => room)
 

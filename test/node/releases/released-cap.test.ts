@@ -53,7 +53,11 @@ test.each(releasesWith('package'))('a peer of %s leads them, and another follows
   const peers: App[] = []
   try {
     for (const build of [released, released, current]) {
-      const db = await build.open({ name: 'notes', storage: { dir: `${site.folder}/${peers.length}` }, collections })
+      const db = await build.openDatabase({
+        name: 'notes',
+        storage: { dir: `${site.folder}/${peers.length}` },
+        collections,
+      })
       peers.push(db)
       await db.cluster.join({
         ...cluster,

@@ -69,8 +69,8 @@ describe.each(releasesWith('package'))('the code of release %s', release => {
     const released = await buildOf(release)
     const [leading, learning] = role === 'leader' ? [released, current] : [current, released]
     const signaling = localSignaling()
-    const join = ({ open }: Build, name: string, how: Partial<current.JoinOptions>) =>
-      open({ name, storage: { dir: folder.in(name) }, cluster: { ...room, signaling, ...how }, ...app })
+    const join = ({ openDatabase }: Build, name: string, how: Partial<current.JoinOptions>) =>
+      openDatabase({ name, storage: { dir: folder.in(name) }, cluster: { ...room, signaling, ...how }, ...app })
     await using leader = await join(leading, 'leader', { role: 'server', bootstrap: true })
     await fillApp(leader)
     await using learner = await join(learning, 'learner', { role: 'learner' })
@@ -95,8 +95,8 @@ describe.each(releasesWith('package'))('the code of release %s', release => {
     const released = await buildOf(release)
     const [leading, learning] = role === 'leader' ? [released, current] : [current, released]
     const signaling = localSignaling()
-    const join = ({ open }: Build, name: string, how: Partial<current.JoinOptions>) =>
-      open({ name, storage: 'memory', cluster: { ...room, signaling, ...how } })
+    const join = ({ openDatabase }: Build, name: string, how: Partial<current.JoinOptions>) =>
+      openDatabase({ name, storage: 'memory', cluster: { ...room, signaling, ...how } })
     const photo = new Uint8Array(randomBytes(3_000_000))
     await using leader = await join(leading, 'leader', { role: 'server', bootstrap: true })
     for (let n = 0; leader.status().log.firstIndex < 10; n++) await leader.put(['photo', n % 5], photo)
@@ -109,8 +109,8 @@ describe.each(releasesWith('package'))('the code of release %s', release => {
   test('is linked directly, and over TCP, although the server offers pipes', async () => {
     const server = await current.startSignalingServer({ port: 0 })
     onTestFinished(() => server.close())
-    const join = ({ open }: Build, name: string, bootstrap: boolean) =>
-      open({ name, storage: 'memory', cluster: { ...room, signaling: server.url, bootstrap } })
+    const join = ({ openDatabase }: Build, name: string, bootstrap: boolean) =>
+      openDatabase({ name, storage: 'memory', cluster: { ...room, signaling: server.url, bootstrap } })
     await using former = await join(await buildOf(release), 'former', true)
     await using present = await join(current, 'present', false)
     const links = () => [former, present].map(db => db.cluster.members().find(({ self }) => !self)?.link)
@@ -119,8 +119,8 @@ describe.each(releasesWith('package'))('the code of release %s', release => {
 
   test('K11: shares a compound index with documents whose arrays are empty', async () => {
     const signaling = localSignaling()
-    const join = ({ open }: Build, name: string, how: Partial<current.JoinOptions>) =>
-      open({ name, storage: 'memory', cluster: { ...room, signaling, ...how }, ...app })
+    const join = ({ openDatabase }: Build, name: string, how: Partial<current.JoinOptions>) =>
+      openDatabase({ name, storage: 'memory', cluster: { ...room, signaling, ...how }, ...app })
     const red = { index: 'byTeam', eq: ['red'] } as const
     const redIn = async ({ collections: { people } }: App) => [idsOf(await people.find(red)), await people.count(red)]
     const person = (id: string, skills: string[] = []) => ({ id, mail: id, team: 'red', skills })
@@ -162,7 +162,7 @@ describe.each(releasesWith('package'))('the code of release %s', release => {
     }
     const visit = async ({ guest }: Host, token?: string): Promise<App> => {
       const cluster = token === undefined ? { guest } : { guest, token: () => token }
-      return (await buildOf(release)).open({ name: 'guest', cluster, ...app })
+      return (await buildOf(release)).openDatabase({ name: 'guest', cluster, ...app })
     }
 
     beforeEach(() => {
@@ -173,7 +173,7 @@ describe.each(releasesWith('package'))('the code of release %s', release => {
     test('is a guest: keys, transactions, documents, watches, live results and calls', async () => {
       const host = await start(await bundle(), 'host')
       const cluster = { ...room, signaling: host.signal }
-      await using member = await current.open({ name: 'member', storage: 'memory', cluster, ...app })
+      await using member = await current.openDatabase({ name: 'member', storage: 'memory', cluster, ...app })
       await using guest = await visit(host, await member.cluster.invite({ sub: 'zoe' }))
       const me = 'invite:zoe'
       // It passes the host, and must not disturb a guest that has no presence.
@@ -230,7 +230,7 @@ describe.each(releasesWith('package'))('the code of release %s', release => {
 
     test('is a host after a rollback, which runs the drafts of this build, and refuses what it lacks', async () => {
       const before = await start(await bundle(), 'host')
-      await using guest = await current.open({ name: 'guest', cluster: { guest: before.guest }, ...app })
+      await using guest = await current.openDatabase({ name: 'guest', cluster: { guest: before.guest }, ...app })
       await guest.call['book']!({ seat: 1 })
       await before.stop()
       await start(entriesOf(release), 'host', '--port', new URL(before.guest).port)

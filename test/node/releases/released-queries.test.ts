@@ -23,7 +23,7 @@ test.each(seedsOf(3, 60))('over a store that 0.4 has written, SEED=%i', async se
     }
     return build({ name: 'items', storage: { dir }, collections: { items } })
   }
-  const released = (await buildOf('0.4')).open as typeof openDatabase
+  const released = (await buildOf('0.4')).openDatabase as typeof openDatabase
   for (const [from, declared] of [
     [0, indexes],
     [100, []],

@@ -76,10 +76,10 @@ describe.each(releasesWith('package'))('release %s and this build', release => {
       }
       let host = await serve(old.entries, '--voters', 'everyone')
 
-      const member = async ({ open }: Build, name: string, role: 'voter' | 'learner'): Promise<void> => {
+      const member = async ({ openDatabase }: Build, name: string, role: 'voter' | 'learner'): Promise<void> => {
         await tellers.get(name)?.stop()
         const cluster = { ...room, signaling: apart?.url ?? host.signal, role, bootstrap: false }
-        tellers.set(name, new Teller(await open({ name, storage: { dir: folder.in(name) }, cluster }), bank))
+        tellers.set(name, new Teller(await openDatabase({ name, storage: { dir: folder.in(name) }, cluster }), bank))
       }
       const goOn = async (): Promise<void> => {
         const goals = [...tellers].map(([name, teller]) => ({ name, teller, goal: teller.successes + 2 }))
@@ -106,8 +106,11 @@ describe.each(releasesWith('package'))('release %s and this build', release => {
       await Promise.all([member(old, 'a', 'voter'), member(now, 'b', 'voter')])
       await goOn()
       await member(old, 'c', 'learner')
-      for (const [name, { open }] of Object.entries({ 'old guest': old, 'new guest': now }))
-        tellers.set(name, new Teller(await open({ name, storage: 'memory', cluster: { guest: host.guest } }), bank))
+      for (const [name, { openDatabase }] of Object.entries({ 'old guest': old, 'new guest': now }))
+        tellers.set(
+          name,
+          new Teller(await openDatabase({ name, storage: 'memory', cluster: { guest: host.guest } }), bank),
+        )
       await goOn()
 
       for (let round = 0; round < (isDeep ? 6 : 2); round++) {

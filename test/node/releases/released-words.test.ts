@@ -9,7 +9,7 @@ import { buildOf, hostBuildOf } from '../../released/builds.ts'
 import { releasesWith } from '../../released/fixture.ts'
 import { temporaryFolder } from '../cli-kit.ts'
 
-const current = { open: openDatabase, createHost }
+const current = { openDatabase, createHost }
 const cardOf = (title: string) => ({ id: title, title, list: title, price: 1 })
 const titlesOf = (cards: readonly { title: string }[] | undefined) => cards?.map(({ title }) => title)
 const found = async (db: Board, match: string) => titlesOf(await db.collections.cards.find({ index: 'text', match }))

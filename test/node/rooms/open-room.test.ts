@@ -323,10 +323,13 @@ test.each<[string, unknown, string]>([
 test('a peer of 0.9 joins such a room, and opens its folder', async () => {
   const released = await buildOf('0.9')
   const ada = await openRoom({ ...device('ada'), via, witness: true, create })
-  await using bob = await released.open({ name: 'bob', storage: 'memory' })
+  await using bob = await released.openDatabase({ name: 'bob', storage: 'memory' })
   await bob.cluster.join(await ada.cluster.share())
   await ada.close()
-  await using old = await released.open({ name: ada.name, storage: { dir: folder.in(`ada/${ada.name}.harmony`) } })
+  await using old = await released.openDatabase({
+    name: ada.name,
+    storage: { dir: folder.in(`ada/${ada.name}.harmony`) },
+  })
   await expect.poll(() => codeOf(old.put('seats', 1)), patiently).toBe('done')
   await expect.poll(() => bob.get('seats'), patiently).toBe(1)
 })

@@ -35,7 +35,7 @@ test('a store with a link and conflicts rejoins by itself, opens in 0.2, and is 
     expect(conflicts).toMatchObject([{ key: ['title'], value: 'Shopping', code: 'EXISTS' }])
   }
   {
-    await using released = await (await buildOf('0.2')).open(device('phone'))
+    await using released = await (await buildOf('0.2')).openDatabase(device('phone'))
     expect(await released.scan({}, { consistency: 'local' }).toArray()).toMatchObject([{ value: 'Groceries' }])
   }
   {
@@ -65,7 +65,7 @@ test.each(['listener', 'console'])('deleting the only voter warns its %s', async
 test('a merge heals a second room that 0.2 has made', async () => {
   const room = { room: 'list', secret, bootstrap: true }
   {
-    await using released = await (await buildOf('0.2')).open({ ...device('phone'), cluster: room })
+    await using released = await (await buildOf('0.2')).openDatabase({ ...device('phone'), cluster: room })
     await released.put('milk', 2)
   }
   await using laptop = await openDatabase({ ...device('laptop'), cluster: { ...room, signaling: via } })

@@ -91,8 +91,12 @@ test('a long reason is cut between characters', async () => {
 
 test('the message is that of 0.3, also for its pages', async () => {
   const { hosted, db } = await enter('guest')
-  const { open } = await buildOf('0.3')
-  await using old = await open({ name: 'old', storage: 'memory', cluster: { host: hosted.url, room: 'guest', token } })
+  const { openDatabase } = await buildOf('0.3')
+  await using old = await openDatabase({
+    name: 'old',
+    storage: 'memory',
+    cluster: { host: hosted.url, room: 'guest', token },
+  })
   for (const page of [db, old])
     expect((await errorOf(page.put(['key', 1], 1))).message).toBe(`rule "keys": ${reason} (["key", 1])`)
 })

@@ -129,7 +129,7 @@ test('a peer that gives up its data for another room keeps the limit', async () 
 
 test('a store of 0.2 keeps all past versions until it gets a limit, and still opens there', async () => {
   const released = await buildOf('0.2')
-  const openReleased = (): Promise<Database> => released.open(options({ history: {} }))
+  const openReleased = (): Promise<Database> => released.openDatabase(options({ history: {} }))
   await write(openReleased(), [1, 2], true)
   await write(openDatabase(options()), [3], true)
   expect(await serve()).toContain('past versions are kept without a limit')
