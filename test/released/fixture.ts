@@ -13,6 +13,9 @@ export const releases = readdirSync(import.meta.dirname, { withFileTypes: true }
   .map(({ name }) => name)
   .sort((a, b) => a.localeCompare(b, 'en', { numeric: true }))
 
+/** The only release that this build works beside. */
+export const lastRelease = releases.at(-1)!
+
 /** Those that have this fixture: earlier ones could not store what it holds. */
 export const releasesWith = (name: string): string[] =>
   releases.filter(release => existsSync(join(import.meta.dirname, release, `${name}.br`)))

@@ -17,9 +17,10 @@ describe('the gate', () => {
   it('runs every part, npm test, kept plans, what the releases have recorded, and each browser', () => {
     const { jobs: basic } = planOf([])
     expect(jobs.map(({ name }) => name)).toEqual(all.map(({ name }) => name))
-    const withoutStores =
-      /released-(arguments|cap|command|mixed|new-server|peers|queries|switches|sync|tickets|upgrade|words)\./
-    const kept = namesIn(all).filter(name => /released|lifetime-plans/.test(name) && !withoutStores.test(name))
+    const besideLast = /beside-last-(hosts|peers|tabs|witnesses)\.|releases\/(upgrades|loads\/gate)\./
+    const kept = namesIn(all).filter(
+      name => /released|releases\/stored-|lifetime-plans/.test(name) || besideLast.test(name),
+    )
     const wanted = [...namesIn(basic), ...kept]
     expect(wanted.filter(name => !gated.includes(name))).toEqual([])
     for (const engine of ['chromium', 'firefox', 'webkit'])

@@ -19,9 +19,9 @@ import { meantRows, shopRules } from '../../released/shop.ts'
 import { startProxy } from '../../support/tcp-proxy.ts'
 import { callsTo } from '../page-calls.ts'
 import type { PageServer } from '../page-server.ts'
-import type { Build } from './released-tabs-page.ts'
+import type { Build } from './tabs-page.ts'
 
-const call = callsTo<typeof import('./released-tabs-page.ts')>('./releases/released-tabs-page.ts')
+const call = callsTo<typeof import('./tabs-page.ts')>('./releases/tabs-page.ts')
 const built = <T>(name: string): Promise<T> => import(new URL(`../../../dist/node/${name}.js`, import.meta.url).href)
 
 let server: PageServer

@@ -1,5 +1,5 @@
 /** Waiting drafts of a release keep the fields of their author, and the room that they are for. */
-// @vitest-environment-options { "isolated": "releases/released-passages" }
+// @vitest-environment-options { "isolated": "releases/stored-passages" }
 import { describe, expect, test } from 'vitest'
 import type { DatabaseEvent } from '../../../src/api/types.ts'
 import { decodeLink } from '../../../src/kv/encoding/link.ts'

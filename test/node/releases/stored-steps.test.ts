@@ -2,7 +2,7 @@
  * Waiting upserts and other drafts of a release go through the app's declared steps, and the rules
  * of a strict host judge them.
  */
-// @vitest-environment-options { "isolated": "releases/released-steps" }
+// @vitest-environment-options { "isolated": "releases/stored-steps" }
 import { describe, expect, test } from 'vitest'
 import { releasesWith } from '../../released/fixture.ts'
 import { users } from '../../released/make-board.ts'

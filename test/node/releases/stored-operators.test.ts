@@ -1,5 +1,5 @@
 /** Waiting drafts of a release keep their operators, and so build on what others have written. */
-// @vitest-environment-options { "isolated": "releases/released-operators" }
+// @vitest-environment-options { "isolated": "releases/stored-operators" }
 import { describe, expect, test } from 'vitest'
 import { type Album, draftsOfEditing, editedNotes, noteOf } from '../../released/album.ts'
 import { releasesWith } from '../../released/fixture.ts'

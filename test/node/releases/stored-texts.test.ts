@@ -1,5 +1,5 @@
 /** Waiting text edits of a release are merged with what others have written since. */
-// @vitest-environment-options { "isolated": "releases/released-texts" }
+// @vitest-environment-options { "isolated": "releases/stored-texts" }
 import { describe, expect, test } from 'vitest'
 import { type Captioned, captioned, noteOf, rulesOf } from '../../released/album.ts'
 import { releasesWith } from '../../released/fixture.ts'

@@ -1,5 +1,5 @@
 /** An upload that a release has begun resumes with this build, from the parts that have arrived. */
-// @vitest-environment-options { "isolated": "releases/released-uploads" }
+// @vitest-environment-options { "isolated": "releases/stored-uploads" }
 import { describe, expect, test } from 'vitest'
 import { type Album, draftsOfEditing, editedNotes, photoBytes, sunset } from '../../released/album.ts'
 import { releasesWith } from '../../released/fixture.ts'

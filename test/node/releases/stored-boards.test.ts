@@ -2,7 +2,7 @@
  * What releases from 0.3 on have stored: hosts, cells, buckets, copies, links and waiting drafts,
  * with totals, words, Blobs and timers. This build opens all of it, and continues.
  */
-// @vitest-environment-options { "isolated": "releases/released-board" }
+// @vitest-environment-options { "isolated": "releases/stored-boards" }
 import { afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { openDatabase } from '../../../platform/node/entry.ts'
 import { createHost, type RoomInfo } from '../../../platform/node/hosting/entry.ts'

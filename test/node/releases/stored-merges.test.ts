@@ -1,5 +1,5 @@
 /** A device remembers a merge of a release, so its waiting drafts spare what the room has kept. */
-// @vitest-environment-options { "isolated": "releases/released-merges" }
+// @vitest-environment-options { "isolated": "releases/stored-merges" }
 import { describe, expect, test } from 'vitest'
 import { editedNotes, withoutDrafts } from '../../released/album.ts'
 import type { AlbumSite } from '../../released/album-site.ts'

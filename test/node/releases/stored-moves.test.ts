@@ -1,5 +1,5 @@
 /** Rooms that a release has sealed and moved continue, and so do the devices between them. */
-// @vitest-environment-options { "isolated": "releases/released-moves" }
+// @vitest-environment-options { "isolated": "releases/stored-moves" }
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { decodeLink } from '../../../src/kv/encoding/link.ts'

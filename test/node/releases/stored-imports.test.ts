@@ -1,5 +1,5 @@
 /** An import with `replace` that a release has left unfinished is still all or nothing. */
-// @vitest-environment-options { "isolated": "releases/released-imports" }
+// @vitest-environment-options { "isolated": "releases/stored-imports" }
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { openNodeCore } from '../../../platform/node/open.ts'

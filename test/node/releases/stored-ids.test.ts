@@ -2,7 +2,7 @@
  * Waiting drafts of releases from 0.4 on, which name the ids that earlier drafts have generated.
  * Each reaches the document that its user saw, whichever build sends it and whichever takes it.
  */
-// @vitest-environment-options { "isolated": "releases/released-shop" }
+// @vitest-environment-options { "isolated": "releases/stored-ids" }
 import { afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { type Listener, Site, storedPorts } from '../../released/board-site.ts'
 import { putFiles, readFixture, releasesWith } from '../../released/fixture.ts'

@@ -1,5 +1,5 @@
 /** Devices of a release and of this build go through a move and a large import together. */
-// @vitest-environment-options { "isolated": "releases/released-switches" }
+// @vitest-environment-options { "isolated": "releases/beside-last-moves" }
 import { describe, expect, onTestFinished, test } from 'vitest'
 import * as operators from '../../../platform/node/entry.ts'
 import { type Album, draftsOfEditing, editedNotes, leaveEditing } from '../../released/album.ts'

@@ -10,7 +10,7 @@ import { callsTo } from '../page-calls.ts'
 
 serveTabs()
 
-const call = callsTo<typeof import('./released-page.ts')>('./releases/released-page.ts')
+const call = callsTo<typeof import('./profiles-page.ts')>('./releases/profiles-page.ts')
 
 for (const release of releases) {
   test(`release ${release}: its store in the origin private file system`, async ({ context }) => {
