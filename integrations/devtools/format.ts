@@ -3,7 +3,9 @@
  * string) or as a JSON array, with the tags of the command line for bigints and bytes. Everything
  * that the database can hold has a readable form of limited length.
  */
+
 import type { Key, KeyPart, Range } from '../../src/api/types.ts'
+import { hexEncode } from '../../src/base/hex.ts'
 import { parseKey as parseTuple, valueToText } from '../../src/kv/database/text/tagged-json.ts'
 
 export type Parsed<T> = { ok: true; value: T } | { ok: false; message: string }
@@ -88,8 +90,7 @@ export function describeBlob(blob: Blob): string {
 
 function describeBytes(view: ArrayBufferView): string {
   const bytes = new Uint8Array(view.buffer, view.byteOffset, Math.min(view.byteLength, 32))
-  const hex = Array.from(bytes, byte => byte.toString(16).padStart(2, '0')).join('')
-  return `0x${hex}${view.byteLength > 32 ? '…' : ''}`
+  return `0x${hexEncode(bytes)}${view.byteLength > 32 ? '…' : ''}`
 }
 
 export const shortId = (id: string): string => id.slice(0, 8)

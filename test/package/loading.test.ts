@@ -37,21 +37,34 @@ it('the worker has only ASCII characters, and keeps its legal comments', () => {
   const script = readFileSync(join(root, 'dist/browser/worker.js'), 'utf8')
   expect(script.match(/\P{ASCII}.{0,40}/gu)).toBeNull()
   expect(script).toContain('/*! noble-ed25519 - MIT License')
+  expect(script).toContain('/*! scure-base - MIT License')
 })
 
-it("a database works in Node.js without the text coders, which Jest's jsdom lacks", () => {
-  const program = `
-    delete globalThis.TextEncoder
-    delete globalThis.TextDecoder
-    const { open } = await import(process.argv[1])
-    const db = await open({ name: 'app', storage: 'memory' })
-    await db.put('a', ['a'.repeat(1000), 'a'.repeat(1000) + '€'])
-    process.stdout.write(JSON.stringify(await db.get('a')))
-    await db.close()
-  `
-  const script = pathToFileURL(join(root, 'dist/node/index.js')).href
-  const read = execFileSync(process.execPath, ['--input-type=module', '-e', program, script], { encoding: 'utf8' })
-  expect(JSON.parse(read)).toEqual(['a'.repeat(1000), `${'a'.repeat(1000)}€`])
+it.each([
+  ['browser/index.js', []],
+  ['browser/worker.js', []],
+  ['locks/index.js', []],
+  ['devtools/index.js', []],
+  ['devtools/production.js', []],
+  ['devtools/inspect.js', []],
+  ['cloudflare/index.js', []],
+  ['bindings/react.js', ['react']],
+  ['bindings/vue.js', ['vue']],
+  ['level/index.js', ['abstract-level']],
+])('dist/%s loads without a bundler: it imports by name only %j', async (entry, peers) => {
+  const { metafile } = await build({
+    absWorkingDir: root,
+    entryPoints: [`dist/${entry}`],
+    bundle: true,
+    write: false,
+    metafile: true,
+    format: 'esm',
+    packages: 'external',
+    ignoreAnnotations: true,
+  })
+  const imports = Object.values(metafile.inputs).flatMap(input => input.imports)
+  const named = imports.filter(({ external, path }) => external && path !== '<runtime>').map(({ path }) => path)
+  expect([...new Set(named)]).toEqual(peers)
 })
 
 it('Node.js imports the package from a few files, which lack the server for guests', async () => {

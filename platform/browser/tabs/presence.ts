@@ -3,14 +3,14 @@
  * id, so the browser itself forgets it when its tab ends. Peers of earlier versions hold none, and
  * are reached by WebRTC like peers elsewhere.
  */
+import { hexEncode } from '../../../src/base/hex.ts'
 import type { PeerId } from '../../../src/base/ids.ts'
 import type { Rendezvous } from '../../../src/platform.ts'
 
 const prefixOf = (peer: PeerId): string => `harmonydb/peer/${peer}/`
 
-/** Unguessable and unique. */
-export const randomName = (): string =>
-  Array.from(crypto.getRandomValues(new Uint32Array(4)), word => word.toString(16).padStart(8, '0')).join('')
+/** Unguessable and unique. A store in memory also opens over plain HTTP, without `randomUUID`. */
+export const randomName = (): string => hexEncode(crypto.getRandomValues(new Uint8Array(16)))
 
 export interface HeldLock {
   /** Resolves once the lock is held; to false if the browser refuses it. */

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { base64UrlDecode, base64UrlEncode } from '../../../../src/base/base64.ts'
+import { base64Decode, base64Encode, base64UrlDecode, base64UrlEncode } from '../../../../src/base/base64.ts'
 import { compareBytes, concatBytes, copyBytes, equalBytes, firstNonZero } from '../../../../src/base/bytes.ts'
 import { hexDecode, hexEncode, id128Text } from '../../../../src/base/hex.ts'
 
@@ -34,11 +34,13 @@ describe('bytes', () => {
     }
   })
 
-  it('hex and base64url agree with Buffer, round trip, and refuse every other text', () => {
+  it('hex and base64 agree with Buffer, round trip, and refuse every other text', () => {
     fc.assert(
       fc.property(fc.uint8Array(), bytes => {
         expect(hexEncode(bytes)).toBe(Buffer.from(bytes).toString('hex'))
         expect(base64UrlEncode(bytes)).toBe(Buffer.from(bytes).toString('base64url'))
+        expect(base64Encode(bytes)).toBe(Buffer.from(bytes).toString('base64'))
+        expect(base64Decode(base64Encode(bytes))).toEqual(bytes)
         expect(hexDecode(hexEncode(bytes))).toEqual(bytes)
         expect(base64UrlDecode(base64UrlEncode(bytes))).toEqual(bytes)
       }),
@@ -58,6 +60,7 @@ describe('bytes', () => {
     )
     for (const given of ['A', 'AB', 'AAB', 'AA==', 'A+/A', 'AAAAA'])
       expect(base64UrlDecode(given), given).toBeUndefined()
+    for (const given of ['AA', 'AB==', 'AA=', 'A-_A', 'AA ==']) expect(base64Decode(given), given).toBeUndefined()
     for (const given of ['a', 'AA', '0g', ' 0', '0x00']) expect(hexDecode(given), given).toBeUndefined()
   })
 })

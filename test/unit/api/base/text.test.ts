@@ -1,7 +1,14 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { compareBytes } from '../../../../src/base/bytes.ts'
-import { decodeName, decodeText, encodeText, encodeTextInto, textBytes } from '../../../../src/base/text.ts'
+import {
+  decodeName,
+  decodeText,
+  encodeAsciiInto,
+  encodeText,
+  encodeTextInto,
+  textBytes,
+} from '../../../../src/base/text.ts'
 
 const units = fc
   .array(fc.oneof(fc.nat(0xffff), fc.nat(0x7f), fc.integer({ min: 0xd800, max: 0xdfff })), { maxLength: 60 })
@@ -51,6 +58,14 @@ describe('text', () => {
       expect(decodeText(encodeText(text))).toBe(text)
   })
 
+  it('encodes to and decodes from shared memory, as reader threads do', () => {
+    for (const text of ['a', '\ufeff', '€', '\ud800'].map(first => first.padEnd(300, 'a'))) {
+      const shared = new Uint8Array(new SharedArrayBuffer(400), 8)
+      const end = encodeAsciiInto(text, shared, 3) ? 3 + text.length : encodeTextInto(text, shared, 3)
+      expect(decodeText(shared, 3, end)).toBe(text)
+    }
+  })
+
   it('bytes sort as code points do', () => {
     const compareCodes = (a: number[], b: number[]): number => {
       const at = a.findIndex((code, i) => code !== b[i])
@@ -95,7 +110,7 @@ describe('text', () => {
     )
     fc.assert(
       fc.property(fc.oneof(near, fc.array(fc.nat(255), { maxLength: 12 })), fc.constantFrom(0, 40), (list, padding) => {
-        // Long texts go to the platform's decoders first.
+        // Long texts go to the platform's decoder first.
         const bytes = Uint8Array.of(...new Uint8Array(padding), ...list)
         const text = decodeText(bytes)
         if (text !== undefined) expect(encodeText(text)).toEqual(bytes)
