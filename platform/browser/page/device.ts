@@ -18,7 +18,7 @@ export function pageDevice(options: ReplicaStoreOptions, onConflict: GuestOption
     async hasReplica() {
       // A guest needs no storage. A member gets the failure when the host has admitted it.
       if (storage === 'memory' || options.storageFailure !== undefined || navigator.locks === undefined) return false
-      const list = async () => (await globalThis.indexedDB?.databases?.()) ?? []
+      const list = async () => (await globalThis.indexedDB?.databases()) ?? []
       const stored = await list()
         .catch(list)
         .catch(cause => Promise.reject(lookupError(cause)))

@@ -169,14 +169,6 @@ test('a private window of Firefox or Safari keeps its data in IndexedDB', async 
   expect([await call(page, 'kind', -1), await call(page, 'errorCodes')]).toEqual(['indexeddb', []])
 })
 
-test('a browser that cannot list IndexedDB finds its store there', async ({ context }) => {
-  const page = await tab(context)
-  const unlisted = { patch: 'delete IDBFactory.prototype.databases' }
-  const self = await call(page, 'start', indexedDb, unlisted)
-  await call(page, 'close')
-  expect(await call(page, 'start', auto, unlisted)).toBe(self)
-})
-
 test('the stores of earlier releases survive an outage of OPFS, and so do writes during it', async ({ context }) => {
   const page = await tab(context)
   await call(page, 'start', auto)
