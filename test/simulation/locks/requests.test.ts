@@ -188,6 +188,20 @@ describe('the end of a database', () => {
     expect([first.request.outcome, second.lock?.name]).toEqual(['CLOSED', 'job'])
   })
 
+  it('a holder that closes the database when its signal fires joins the close that has begun', async () => {
+    const { cluster, ada, bob, take } = await room()
+    const [first, second] = [await take(ada.db, { takeoverMs: 600_000 }), await take(bob.db)]
+    let inner: Promise<void> | undefined
+    first.lock!.signal.addEventListener('abort', () => {
+      inner = ada.db.close()
+    })
+    const outer = ada.db.close()
+    expect(inner).toBe(outer)
+    await cluster.run(outer)
+    await cluster.advance(10_000)
+    expect(second.lock?.name).toBe('job')
+  })
+
   it.each(['aborts its wait', 'ends its callback'])('close also waits for a request that just %s', async how => {
     const { cluster, ada, leader, take, stored } = await room()
     const stop = new AbortController()
