@@ -8,7 +8,6 @@ import { installPackages } from '../scripts/install-packages.mjs'
 import { recordDurations } from './runner/durations.mjs'
 import { filesRunBy, provideChromium, reports, runJobs } from './runner/jobs.mjs'
 import { help, listOf, planOf } from './runner/plan.mjs'
-import { unpackReleasedTypes } from './runner/released-types.mjs'
 import { conclude, seconds } from './runner/results.mjs'
 
 const slowestShown = 10
@@ -18,7 +17,6 @@ async function main() {
   if (options.help) return console.log(help)
   if (options.list) return console.log(listOf(jobs))
   installPackages()
-  unpackReleasedTypes()
   if (jobs.some(job => job.playwright || job.vitest === 'package')) provideChromium()
   rmSync(reports, { recursive: true, force: true })
   const results = await runJobs(jobs)

@@ -7,17 +7,19 @@ import { release } from './release.ts'
 const description = `Makes a release of a commit:
 
   1. builds the commit in a temporary folder, with its own dependencies
-  2. stops if it breaks a program, type or sample of an earlier release, or if
-     an entry under "Before you upgrade" has no program
-  3. records its stores, types, code and manual in test/released
+  2. stops if it breaks a type or sample of the last release that the changelog
+     does not name, if an entry under "Before you upgrade" has no upgrade step,
+     or if its level has not risen
+  3. records its stores, types, code and manual in test/released, and removes
+     what the tests no longer need of earlier releases
   4. dates its section of CHANGELOG.md, and opens the next one
   5. sets the next version in the package, the examples and the manual
 
 For a patch of an earlier release, such as 1.2.1 while HEAD is 1.3.0, name the
 patch's branch. HEAD then gets its stores and its section, and keeps its version.
 
-It needs a clean work tree, and Chromium. After a failure, no file has changed.
-It commits, tags, pushes and publishes nothing.`
+It needs a clean work tree, Chromium, and a system that runs workerd. After a
+failure, no file has changed. It commits, tags, pushes and publishes nothing.`
 
 const program = new Command('npm run release --')
   .description(description)

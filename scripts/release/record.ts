@@ -5,7 +5,6 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
-import { programsFolder } from './breaks.ts'
 import { git } from './git.ts'
 
 export interface Recording {
@@ -15,12 +14,10 @@ export interface Recording {
   readonly scratch: string
   /** The folder to create, with the files of the release. */
   readonly target: string
-  /** Whether the commit must first pass the programs, types and samples of the earlier releases. */
-  readonly runsPrograms: boolean
   report(line: string): void
 }
 
-const testsOfBreaks = [programsFolder, 'test/tidy/released-types.test.ts', 'test/package/released-examples.test.ts']
+const testsOfBreaks = ['test/tidy/released-types.test.ts', 'test/package/released-examples.test.ts']
 
 export async function recordCommit(recording: Recording, signal: AbortSignal): Promise<void> {
   const { root, hash, scratch, target, report } = recording
@@ -43,7 +40,6 @@ export async function recordCommit(recording: Recording, signal: AbortSignal): P
   // A link to the checkout's packages would put its path into the bundles.
   await step('installing packages', 'npm', 'ci', '--include=dev', '--no-audit', '--no-fund', '--loglevel=error')
   await step('building', 'npm', 'run', '--silent', 'prepack')
-  if (recording.runsPrograms)
-    await step('looking for breaks', process.execPath, 'node_modules/vitest/vitest.mjs', 'run', ...testsOfBreaks)
+  await step('looking for breaks', process.execPath, 'node_modules/vitest/vitest.mjs', 'run', ...testsOfBreaks)
   await step('recording', process.execPath, join(root, 'test/released/make.mjs'), source, target)
 }

@@ -5,12 +5,12 @@
 import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { needsPrograms, programsFolder, recordOf, recordPathOf, unprovenChanges } from './breaks.ts'
+import { entriesWithoutStep } from './breaks.ts'
 import { datedChangelog, withPatchSection } from './changelog.ts'
 import { askGit, git } from './git.ts'
 import type { Recording } from './record.ts'
-import { typeChecksOf } from './type-checks.ts'
 import { isAbove, nextVersion, patchedRelease, releaseOf, versionEdits } from './versions.ts'
+import { folderOf, levelPathOf, pathsOutOfWindow, risenLevel } from './window.ts'
 
 export interface ReleaseOptions {
   readonly root: string
@@ -39,16 +39,17 @@ export async function release(options: ReleaseOptions): Promise<void> {
   const released = { hash, version, heading: `${name} (${date}, ${hash.slice(0, 8)})` }
   const isBackport = patched !== undefined && isAbove(versionAt(root, head), version)
   const texts = isBackport ? backportEdits(options, released, patched) : mainLineEdits(options, released)
-  texts.set(`test/released/types-${name}.ts`, typeChecksOf(name))
-  texts.set(recordPathOf(name), provenPrograms(root, hash))
+  assertUpgradeSteps(root, hash)
+  if (patched === undefined) texts.set(levelPathOf(name), `${risenLevel(root, hash)}\n`)
+  const removals = pathsOutOfWindow(root, name)
 
   report(`releasing ${released.heading}`)
   const scratch = mkdtempSync(join(tmpdir(), 'harmonydb-release-'))
   try {
     const target = join(scratch, name)
-    await record({ root, hash, scratch, target, runsPrograms: needsPrograms(version), report })
+    await record({ root, hash, scratch, target, report })
     if (cleanHead(root) !== head) throw new Error('HEAD has moved during the recording; run the command again')
-    writeAllOrNothing(root, texts, target, folder)
+    writeAllOrNothing(root, texts, removals, target, folder)
   } finally {
     rmSync(scratch, { recursive: true, force: true, maxRetries: 5 })
   }
@@ -63,20 +64,12 @@ interface Released {
   readonly heading: string
 }
 
-const folderOf = (name: string): string => `test/released/${name}`
 const versionAt = (root: string, at: string): string => JSON.parse(git(root, 'show', `${at}:package.json`)).version
 const changelogAt = (root: string, at: string): string => git(root, 'show', `${at}:CHANGELOG.md`)
 
-/** Returns the record of the commit's programs. */
-function provenPrograms(root: string, hash: string): string {
-  const paths = git(root, 'ls-tree', '-rz', '--name-only', hash, 'CHANGELOG.md', 'test/released').split('\0')
-  const read = (path: string) => (paths.includes(path) ? git(root, 'show', `${hash}:${path}`) : undefined)
-  const problems = unprovenChanges(read).map(({ path, line, message }) => `${path}:${line}  ${message}`)
-  if (problems.length > 0) throw new Error(`this commit may break programs of a release:\n${problems.join('\n')}`)
-  return recordOf(
-    paths.filter(path => path.startsWith(`${programsFolder}/`)),
-    read,
-  )
+function assertUpgradeSteps(root: string, hash: string): void {
+  const problems = entriesWithoutStep(changelogAt(root, hash)).map(one => `${one.path}:${one.line}  ${one.message}`)
+  if (problems.length > 0) throw new Error(problems.join('\n'))
 }
 
 /** HEAD has the released version, and goes on to the next one. */
@@ -107,15 +100,23 @@ function cleanHead(root: string): string {
 }
 
 /** Synchronous, so that no signal handler runs between two files. */
-function writeAllOrNothing(root: string, texts: ReadonlyMap<string, string>, recorded: string, folder: string): void {
+function writeAllOrNothing(
+  root: string,
+  texts: ReadonlyMap<string, string>,
+  removals: readonly string[],
+  recorded: string,
+  folder: string,
+): void {
   const undo = [() => rmSync(join(root, folder), { recursive: true, force: true })]
   try {
     cpSync(recorded, join(root, folder), { recursive: true })
-    for (const [name, text] of texts) {
+    for (const [name, text] of [...removals.map(name => [name, undefined] as const), ...texts]) {
       const path = join(root, name)
       const before = existsSync(path) ? readFileSync(path) : undefined
-      undo.push(() => (before === undefined ? rmSync(path, { force: true }) : writeFileSync(path, before)))
-      writeFileSync(path, text)
+      if (!name.startsWith(`${folder}/`))
+        undo.push(() => (before === undefined ? rmSync(path, { force: true }) : writeFileSync(path, before)))
+      if (text === undefined) rmSync(path, { force: true })
+      else writeFileSync(path, text)
     }
   } catch (error) {
     // The folder goes first, which frees space on a full disk. The file that has failed comes last.

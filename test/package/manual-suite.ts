@@ -36,8 +36,15 @@ const strict: ts.CompilerOptions = {
   jsx: ts.JsxEmit.ReactJSX,
 }
 
+type IsExcused = (code: string) => boolean
+
 /** Writes the files, and returns the compiler's messages with their places in the manual. */
-function problemsOf(project: string, files: readonly (Example & { path: string })[], options: ts.CompilerOptions) {
+function problemsOf(
+  project: string,
+  files: readonly (Example & { path: string })[],
+  options: ts.CompilerOptions,
+  isExcused: IsExcused,
+) {
   for (const { path, text } of files) {
     mkdirSync(dirname(path), { recursive: true })
     writeFileSync(path, text)
@@ -48,8 +55,9 @@ function problemsOf(project: string, files: readonly (Example & { path: string }
     options,
     host,
   )
-  return ts.getPreEmitDiagnostics(program).map(({ file: source, start = 0, messageText }) => {
+  return ts.getPreEmitDiagnostics(program).flatMap(({ file: source, start = 0, messageText }) => {
     const at = files.findLast(({ path }) => path === source?.fileName)
+    if (at !== undefined && isExcused(at.text)) return []
     const line = source?.getLineAndCharacterOfPosition(start).line ?? 0
     return `${at?.place} line ${line + 1}: ${ts.flattenDiagnosticMessageText(messageText, '\n')}`
   })
@@ -59,11 +67,17 @@ function problemsOf(project: string, files: readonly (Example & { path: string }
 function inputsOf(manual: Manual, { kind, place, text }: Example): string {
   if (kind === 'sh') return text
   const page = place.split(':')[0]!
-  return JSON.stringify([text, examplesIn(page, manual[page]!).map(block => [block.kind, block.text])])
+  return [text, ...examplesIn(page, manual[page]!).flatMap(block => [block.kind, block.text])].join('\n')
 }
 
-/** @param later Manuals that are tested, too. A script that one of them has is not run twice. */
-export function testManual(manual: Manual, later: readonly Manual[] = []): void {
+interface OfRelease {
+  /** A manual that is tested, too. A script that it has is not run twice. */
+  readonly later?: Manual
+  /** Whether an example with this code is allowed to fail. */
+  readonly isExcused?: IsExcused
+}
+
+export function testManual(manual: Manual, { later = {}, isExcused = () => false }: OfRelease = {}): void {
   const folder = realpathSync(mkdtempSync(join(tmpdir(), 'harmonydb-examples-')))
   const programs = examplesOf(manual, 'ts', 'ts page', 'ts tab', 'ts tabs', 'ts browsers', 'ts guest', 'ts file').map(
     (example, at) => ({
@@ -74,10 +88,9 @@ export function testManual(manual: Manual, later: readonly Manual[] = []): void 
   const scripts = examplesOf(manual, 'sh', 'sh serves')
     .filter(usesPackage)
     .map((example, at) => ({ ...example, at }))
-  const runLater = new Set(
-    later.flatMap(other => examplesOf(other, 'sh', 'sh serves').map(script => inputsOf(other, script))),
-  )
-  const unseen = scripts.filter(script => !runLater.has(inputsOf(manual, script)))
+  const runLater = new Set(examplesOf(later, 'sh', 'sh serves').map(script => inputsOf(later, script)))
+  const due = scripts.filter(script => !isExcused(inputsOf(manual, script)))
+  const unseen = due.filter(script => !runLater.has(inputsOf(manual, script)))
   const beside = examplesOf(manual, 'sh beside')
 
   const file = (at: number, extension: string): string => join(folder, `example-${at}`, `main.${extension}`)
@@ -104,7 +117,7 @@ export function testManual(manual: Manual, later: readonly Manual[] = []): void 
   describe('examples in TypeScript', () => {
     it('compile under strict', () => {
       const files = [...programs.map(one => ({ ...one, path: file(one.at, 'ts') })), ...components]
-      expect(problemsOf(folder, files, strict)).toEqual([])
+      expect(problemsOf(folder, files, strict, isExcused)).toEqual([])
     })
 
     it('compile as the project at the end of each tutorial', () => {
@@ -118,11 +131,11 @@ export function testManual(manual: Manual, later: readonly Manual[] = []): void 
       )
       expect(files).not.toEqual([])
       const bundled = { ...strict, module: ts.ModuleKind.Preserve, allowImportingTsExtensions: true }
-      expect(problemsOf(folder, files, bundled)).toEqual([])
+      expect(problemsOf(folder, files, bundled, isExcused)).toEqual([])
     })
 
     it('do in Node what they say', () => {
-      const here = programs.filter(({ kind }) => kind === 'ts' || kind === 'ts page')
+      const here = programs.filter(({ kind, text }) => (kind === 'ts' || kind === 'ts page') && !isExcused(text))
       expect(here.length).toBeGreaterThan(10)
       const runner = join(root, 'test/manual/run.mjs')
       const out = execFileSync(process.execPath, [runner, ...here.map(({ at }) => file(at, 'js'))], {
@@ -179,9 +192,9 @@ export function testManual(manual: Manual, later: readonly Manual[] = []): void 
   describe('examples for guests', () => {
     const guests = programs.filter(({ kind }) => kind === 'ts guest')
     for (const page of new Set(guests.map(({ place }) => place.split(':')[0]))) {
-      it(`${page}: read from the host that it starts`, async () => {
-        const host = scripts.find(({ kind, place }) => kind === 'sh serves' && place.startsWith(`${page}:`))
-        const served = await startServing(manual, host!, folder, mkdtempSync(join(folder, 'host-')))
+      const host = scripts.find(({ kind, place }) => kind === 'sh serves' && place.startsWith(`${page}:`))!
+      it.runIf(due.includes(host))(`${page}: read from the host that it starts`, async () => {
+        const served = await startServing(manual, host, folder, mkdtempSync(join(folder, 'host-')))
         try {
           const address = /guests +(\S+)/.exec(served.said())?.[1] ?? ''
           for (const { at, text } of guests.filter(({ place }) => place.startsWith(`${page}:`))) {

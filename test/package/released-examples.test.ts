@@ -1,13 +1,17 @@
-/** The examples in the manual of each release, from 0.7 on, work with the build in dist/. */
+/**
+ * The examples in the manual of the last release work with the build in dist/, except those that
+ * use what the changelog declares as broken (`scripts/release/breaks.ts`).
+ */
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { describe } from 'vitest'
-import { type Manual, readManual } from '../manual/markdown.ts'
-import { readFixture, releasesWith } from '../released/fixture.ts'
+import { declaredBreaks } from '../../scripts/release/breaks.ts'
+import { type Manual, readManual, root } from '../manual/markdown.ts'
+import { lastRelease, readFixture } from '../released/fixture.ts'
 import { testManual } from './manual-suite.ts'
 
-const releases = releasesWith('manual')
-const manuals = [...releases.map(release => readFixture<Manual>(release, 'manual')), readManual()]
+const breaks = declaredBreaks(readFileSync(join(root, 'CHANGELOG.md'), 'utf8'))
 
-describe.each(releases)('the manual of release %s', release => {
-  const [manual, ...later] = manuals.slice(releases.indexOf(release))
-  testManual(manual!, later)
+describe(`the manual of release ${lastRelease}`, () => {
+  testManual(readFixture<Manual>(lastRelease, 'manual'), { later: readManual(), isExcused: breaks.areIn })
 })

@@ -4,7 +4,6 @@ import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writ
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
-import { unpackReleasedTypes } from '../runner/released-types.mjs'
 
 const root = join(import.meta.dirname, '../..')
 const programs = join(import.meta.dirname, 'rules')
@@ -54,10 +53,4 @@ it.each([
 
 it('the declarations of rules can be emitted', () => {
   expect(errorsOf('typescript', ['released.ts', 'strict-exports.ts'], { declaration: true })).toEqual([])
-})
-
-it('the released programs compile with 0.3', () => {
-  unpackReleasedTypes()
-  const paths = { harmonydb: [join(root, 'test/released/0.3/node.d.ts')] }
-  expect(errorsOf('typescript-native', ['released.ts'], { paths })).toEqual([])
 })

@@ -4,7 +4,6 @@ import { tmpdir } from 'node:os'
 import { basename, delimiter, dirname, isAbsolute, join } from 'node:path'
 import { findRuntime, runtimes } from '../node/package/find-runtime.ts'
 import type { Job } from '../runner/plan.mjs'
-import { unpackReleasedTypes } from '../runner/released-types.mjs'
 import { root } from '../runner/selection.mjs'
 import { npm } from '../support/npm.ts'
 
@@ -26,7 +25,6 @@ const notCopied = ['.git', '.cache', '.demo', '.tsbuild', 'test-results']
 export function withNewestValidators(): Setup {
   const cwd = mkdtempSync(join(tmpdir(), 'harmonydb-validators-'))
   process.once('exit', () => rmSync(cwd, { recursive: true, force: true }))
-  unpackReleasedTypes()
   cpSync(root, cwd, { recursive: true, verbatimSymlinks: true, filter: path => !notCopied.includes(basename(path)) })
   const newest = validators.map(name => `${name}@latest`)
   npm(['install', '--save-dev', '--ignore-scripts', '--no-audit', '--no-fund', ...newest], cwd)

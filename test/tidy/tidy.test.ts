@@ -3,7 +3,7 @@
  * fail proves nothing.
  */
 import { describe, expect, it } from 'vitest'
-import { recordOf, unprovenChanges } from '../../scripts/release/breaks.ts'
+import { entriesWithoutStep } from '../../scripts/release/breaks.ts'
 import { isolatingComment } from '../runner/isolation.mjs'
 import { sharedFakes } from './fakes.ts'
 import {
@@ -48,8 +48,6 @@ interface Rule {
 }
 
 const mark = (...parts: string[]): string => parts.join('')
-
-const program = (name: string): string => `test/released/programs/${name}.test.ts`
 
 const rules: readonly Rule[] = [
   {
@@ -643,36 +641,21 @@ const rules: readonly Rule[] = [
     })),
   },
   {
-    title: 'each entry under "Before you upgrade" has a program, and recorded programs stay',
-    check: tree => unprovenChanges(path => tree.get(path)?.text),
+    title: 'each entry under "Before you upgrade" has an upgrade step',
+    check: tree => entriesWithoutStep(tree.get('CHANGELOG.md')?.text ?? ''),
     samples: [
       {
         files: {
           'CHANGELOG.md': [
             '## 0.8.0 (unreleased)\n### Before you upgrade',
-            '- No program.',
-            ...['gone', 'older', 'comment'].map(name => `- ${program(name)}`),
-            `- Two\n  lines: ${program('good')}`,
+            '- No step.',
+            '- An empty step. **Upgrade:**',
+            '- Two\n  lines. **Upgrade:** rename it.',
             '\nA paragraph.',
             '### New\n- A feature.\n## 0.7 (2030-01-01)\n### Before you upgrade\n- An old entry.',
           ].join('\n'),
-          [program('older')]: `testProgram('0.6', 'a', run)`,
-          [program('comment')]: `// testProgram('0.7', 'a', run)`,
-          [program('good')]: `testCorrection('0.7', 'a', results, run)`,
         },
-        breaks: [3, 4, 5, 6, 10].map(line => `CHANGELOG.md:${line}`),
-      },
-      {
-        files: {
-          'CHANGELOG.md': '## 0.7 (2030-01-01)',
-          'test/released/0.7/programs.json': recordOf(
-            ['a', 'b', 'c'].map(program),
-            () => `import a from './a.ts'; a(1)`,
-          ),
-          [program('a')]: `import a from '../moved.ts'; a(1)`,
-          [program('b')]: `import a from './a.ts'; a(2)`,
-        },
-        breaks: [`${program('b')}:1`, `${program('c')}:1`],
+        breaks: [3, 4, 8].map(line => `CHANGELOG.md:${line}`),
       },
     ],
   },

@@ -6,7 +6,6 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { extname, posix } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import ts from 'typescript'
-import { unpackReleasedTypes } from '../runner/released-types.mjs'
 
 export const root = fileURLToPath(new URL('../..', import.meta.url))
 
@@ -71,7 +70,6 @@ const codeExtensions = new Set(['.ts', '.tsx', '.mjs', '.js'])
 
 /** Reads every text file of the checkout that is not generated. */
 export function readTree(): Tree {
-  unpackReleasedTypes()
   const texts: Record<string, string> = {}
   const walk = (folder: string): void => {
     for (const entry of readdirSync(`${root}${folder}`, { withFileTypes: true })) {

@@ -5,6 +5,10 @@
  * Only these may be added: exports, optional members and parameters, members of classes, error
  * codes and events. Assignability would be too weak a test: it accepts a lost option, compares the
  * parameters of methods in either direction, and gives up on most generic types.
+ *
+ * A declared break excuses the changes of one export, named type or member, but not those of its
+ * members: to remove the option `a` of `open`, name `a`. A string names its member of a union, also
+ * as the `type` of an event. The comparison goes on behind an excused change, so that hides no other.
  */
 import ts from 'typescript'
 
@@ -13,11 +17,19 @@ const { TypeFlags, ObjectFlags, SymbolFlags } = ts
 /** A path from an export, and what has changed there. Undefined if nothing has. */
 type Change = string | undefined
 
+type IsNamed = (name: string) => boolean
+
 /**
  * @param entries Pairs of paths: the declarations of the release, and the same entry of this build.
  * @param growing The names of the exported unions that may get more members.
+ * @param isNamed Whether a break is declared for this name.
  */
-export function typeChanges(program: ts.Program, entries: readonly [string, string][], growing: readonly string[]) {
+export function typeChanges(
+  program: ts.Program,
+  entries: readonly [string, string][],
+  growing: readonly string[],
+  isNamed: IsNamed,
+) {
   const checker = program.getTypeChecker()
   function exportsOf(path: string): Map<string, ts.Symbol> {
     const all = checker.getExportsOfModule(checker.getSymbolAtLocation(program.getSourceFile(path)!)!)
@@ -25,9 +37,11 @@ export function typeChanges(program: ts.Program, entries: readonly [string, stri
   }
   const modules = entries.map(([then, now]) => ({ before: exportsOf(then), now: exportsOf(now) }))
   const unions = modules.flatMap(({ now }) => growing.flatMap(name => now.get(name) ?? []))
-  const comparison = new Comparison(checker, unions)
+  const comparison = new Comparison(checker, unions, isNamed)
   const changes = modules.flatMap(({ before, now }) =>
-    [...before].flatMap(([name, symbol]) => at(name, comparison.exports(symbol, now.get(name))) ?? []),
+    [...before].flatMap(
+      ([name, symbol]) => at(name, comparison.unexcused(name, comparison.exports(symbol, now.get(name)))) ?? [],
+    ),
   )
   return [...new Set(changes)]
 }
@@ -58,12 +72,19 @@ class Comparison {
   private readonly checker: ts.TypeChecker
   private readonly growing: (readonly ts.Type[])[]
   private readonly results = new Map<ts.Type, Map<ts.Type, Change>>()
+  private readonly isNamed: IsNamed
 
-  constructor(checker: ts.TypeChecker, growing: readonly ts.Symbol[]) {
+  constructor(checker: ts.TypeChecker, growing: readonly ts.Symbol[], isNamed: IsNamed) {
     this.checker = checker
+    this.isNamed = isNamed
     const unions = growing.map(symbol => checker.getDeclaredTypeOfSymbol(symbol))
     const tags = unions.flatMap(union => union.getProperty('type') ?? []).map(tag => checker.getTypeOfSymbol(tag))
     this.growing = [...unions, ...tags].map(membersOf)
+  }
+
+  /** A change whose path has a dot lies in a member, which needs a name of its own. */
+  unexcused(name: string, change: Change): Change {
+    return change !== undefined && this.isNamed(name) && !/^\S*\./.test(change) ? undefined : change
   }
 
   exports(then: ts.Symbol, now: ts.Symbol | undefined): Change {
@@ -118,7 +139,8 @@ class Comparison {
     if (!results.has(now)) {
       // A type that refers to itself is the same, unless another of its parts differs.
       this.results.set(then, results.set(now, undefined))
-      results.set(now, this.instances(then, now))
+      const symbol: ts.Symbol | undefined = then.aliasSymbol ?? then.symbol
+      results.set(now, this.unexcused(symbol ? nameOf(symbol) : '', this.instances(then, now)))
     }
     return results.get(now)
   }
@@ -187,12 +209,18 @@ class Comparison {
 
   private sets(then: readonly ts.Type[], now: readonly ts.Type[]): Change {
     const isSame = (a: ts.Type, b: ts.Type): boolean => this.types(a, b) === undefined
-    const lost = then.filter(one => !now.some(other => isSame(one, other)))
-    const added = now.filter(other => !then.some(one => isSame(one, other)))
+    const lost = then.filter(one => !now.some(other => isSame(one, other)) && !this.hasNamedTag(one))
+    const added = now.filter(other => !then.some(one => isSame(one, other)) && !this.hasNamedTag(other))
     if (lost.length === 1 && added.length === 1) return this.types(lost[0]!, added[0]!)
     if (lost.length > 0) return ` has lost or changed ${this.checker.typeToString(lost[0]!)}`
     const allowed = this.growing.filter(union => union.every(member => now.includes(member))).flat()
     return firstOf(added, one => (allowed.includes(one) ? undefined : ` has gained ${this.checker.typeToString(one)}`))
+  }
+
+  private hasNamedTag(member: ts.Type): boolean {
+    const property = member.getProperty('type')
+    const tag = property === undefined ? member : this.checker.getTypeOfSymbol(property)
+    return tag.isStringLiteral() && this.isNamed(tag.value)
   }
 
   private objects(then: ts.Type, now: ts.Type): Change {
@@ -213,9 +241,13 @@ class Comparison {
     if (indexes(then).length !== indexes(now).length) return this.replaced(then, now)
     if (signatures(then).length !== signatures(now).length) return ' has another number of overloads'
     return (
-      firstOf(before, ([name, member]) => at(`.${name}`, this.members(member, after.get(name)))) ??
+      firstOf(before, ([name, member]) =>
+        at(`.${name}`, this.unexcused(name, this.members(member, after.get(name)))),
+      ) ??
       firstOf(after, ([name, member]) =>
-        before.has(name) || isOptional(member) || isSealed ? undefined : `.${name} is new, and not optional`,
+        before.has(name) || isOptional(member) || isSealed || this.isNamed(name)
+          ? undefined
+          : `.${name} is new, and not optional`,
       ) ??
       at('[]', this.lists(indexes(then), indexes(now))) ??
       firstOf(signatures(then), (one, index) => this.signatures(one, signatures(now)[index]!))

@@ -12,12 +12,16 @@ const entries = '### New\n\n- A feature with\n  two lines.\n\n### Fixed\n\n- A f
 const changelog = (body: string) => `# Changelog\n\n## 7.9.0 (unreleased)\n\n${body}\n${older}`
 const lock = (version: string) => ({ version, packages: { '': { version }, 'node_modules/a': { version: '7.9.0' } } })
 const guide = (version: string) => `Since 7.9.0: copy harmonydb-${version}.tgz, and install harmonydb-${version}.tgz`
+const levels = (build: number, oldest: number, release: string) =>
+  `export const buildLevel: number = ${build}\nexport const oldestLevel = ${oldest}\nexport const oldestRelease = '${release}'`
+const fixtures = ['browser.br', 'manual.br', 'node.br', 'package.br', 'simulation.br', 'types.br']
 
 let root: string
 let first: string
 let recordings: Recording[]
 
 const read = (path: string): string => readFileSync(join(root, path), 'utf8')
+const fixturesOf = (name: string) => fixtures.filter(one => existsSync(join(root, 'test/released', name, one)))
 const changes = (): string => git(root, 'status', '--porcelain')
 
 function write(path: string, text: string): void {
@@ -36,7 +40,7 @@ function commit(files: Record<string, string>): string {
 function run(options: Partial<ReleaseOptions> = {}, meanwhile?: () => unknown): Promise<void> {
   async function record(recording: Recording): Promise<void> {
     recordings.push(recording)
-    write(join(recording.target, 'node.br'), recording.hash)
+    for (const name of fixtures) write(join(recording.target, name), recording.hash)
     await meanwhile?.()
   }
   return release({ root, commit: 'HEAD', date: '2031-02-03', record, report() {}, ...options })
@@ -52,7 +56,9 @@ beforeEach(() => {
     'package-lock.json': JSON.stringify(lock('7.9.0')),
     'CHANGELOG.md': changelog(entries),
     'docs/a guide.txt': guide('7.9.0'),
-    'test/released/7.8/node.d.ts': guide('7.9.0'),
+    'src/base/levels.ts': levels(4, 3, '7.8'),
+    'test/released/7.8/level.json': '3',
+    ...Object.fromEntries(fixtures.map(name => [`test/released/7.8/${name}`, guide('7.9.0')])),
   })
   return () => folder.remove()
 })
@@ -62,12 +68,12 @@ const dated = (): string => `## 7.9 (2031-02-03, ${first.slice(0, 8)})\n\n${entr
 test('it records the commit, dates the changelog, and sets the next version', async () => {
   await run()
   expect(read('test/released/7.9/node.br')).toBe(first)
-  expect(read('test/released/types-7.9.ts')).toContain("from './7.9/node.d.ts'")
+  expect(read('test/released/7.9/level.json')).toBe('4\n')
   expect(read('CHANGELOG.md')).toBe(`# Changelog\n\n## 7.10.0 (unreleased)\n\n${dated()}`)
   expect(JSON.parse(read('package.json'))).toEqual({ version: '7.10.0' })
   expect(JSON.parse(read('package-lock.json'))).toEqual(lock('7.10.0'))
   expect(read('docs/a guide.txt')).toBe(guide('7.10.0'))
-  expect(read('test/released/7.8/node.d.ts')).toBe(guide('7.9.0'))
+  expect(read('test/released/7.8/node.br')).toBe(guide('7.9.0'))
   expect(existsSync(recordings[0]!.scratch)).toBe(false)
 })
 
@@ -81,16 +87,20 @@ test('entries from after the released commit go to the next section', async () =
   )
 })
 
-test('it records the programs, and the next release refuses a changed one', async () => {
-  const path = 'test/released/programs/wait.test.ts'
-  commit({
-    'CHANGELOG.md': changelog(`### Before you upgrade\n\n- A wait: ${path}\n`),
-    [path]: `testProgram('7.8', 'waits', run)`,
-  })
+const outOfWindow = ['browser.br', 'node.br', 'package.br']
+
+test('the release before keeps only its stores, and the code for the tests of its refusal', async () => {
   await run()
-  expect(recordings).toMatchObject([{ runsPrograms: true }])
-  commit({ 'CHANGELOG.md': read('CHANGELOG.md').replace('(unreleased)\n', `$&\n${entries}`), [path]: '' })
-  await expect(run()).rejects.toThrow(`${path}:1  release 7.9 has recorded this program`)
+  expect([fixturesOf('7.8'), fixturesOf('7.9')]).toEqual([outOfWindow, fixtures])
+})
+
+test('the next release needs a higher level again', async () => {
+  await run()
+  commit({ 'CHANGELOG.md': read('CHANGELOG.md').replace('(unreleased)\n', `$&\n${entries}`) })
+  await expect(run()).rejects.toThrow('release 7.9 has level 4')
+  commit({ 'src/base/levels.ts': levels(5, 4, '7.9') })
+  await run()
+  expect([fixturesOf('7.9'), fixturesOf('7.10')]).toEqual([outOfWindow, fixtures])
 })
 
 const hole = '### Security\n\n- A hole is closed.\n'
@@ -112,13 +122,21 @@ test('a patch of an earlier release comes from its branch, and HEAD keeps its ve
     const hash = patchOf78(version)
     await run({ commit: 'fix' })
     expect(read(`test/released/${version}/node.br`)).toBe(hash)
-    expect(read(`test/released/types-${version}.ts`)).toContain(`from './${version}/node.d.ts'`)
+    expect(fixturesOf(version)).toEqual(fixtures)
     sections.unshift(`## ${version} (2031-02-03, ${hash.slice(0, 8)})\n\n${hole}`)
     commit({})
   }
   expect(read('CHANGELOG.md')).toBe(changelog([entries, ...sections].join('\n')))
   expect(JSON.parse(read('package.json'))).toEqual({ version: '7.9.0' })
   expect(read('docs/a guide.txt')).toBe(guide('7.9.0'))
+})
+
+test('a patch of a release before the last one leaves the last one whole', async () => {
+  patchOf78()
+  await run()
+  commit({})
+  await run({ commit: 'fix' })
+  expect([fixturesOf('7.8.1'), fixturesOf('7.9')]).toEqual([outOfWindow, fixtures])
 })
 
 test('the next version may be a patch, and the next minor version follows that', async () => {
@@ -145,7 +163,10 @@ test.each<[string, Partial<ReleaseOptions>, (() => unknown)?]>([
   ['must have the form 1.2.0', { next: '8' }],
   ['must be "## 7.9.0 (unreleased)"', {}, () => commit({ 'CHANGELOG.md': `# Changelog\n\n${older}` })],
   ['has nothing under', {}, () => commit({ 'CHANGELOG.md': changelog('') })],
-  ['names no program', {}, () => commit({ 'CHANGELOG.md': changelog('### Before you upgrade\n\n- A wait.\n') })],
+  ['has no upgrade step', {}, () => commit({ 'CHANGELOG.md': changelog('### Before you upgrade\n\n- A wait.\n') })],
+  ['set buildLevel to 4', {}, () => commit({ 'src/base/levels.ts': levels(3, 3, '7.8') })],
+  ['oldestLevel to 3', {}, () => commit({ 'src/base/levels.ts': levels(4, 2, '7.8') })],
+  ["oldestRelease to '7.8'", {}, () => commit({ 'src/base/levels.ts': levels(4, 3, '7.7') })],
 ])('it refuses before it records: %s', async (message, options, prepare) => {
   prepare?.()
   const before = changes()
@@ -156,7 +177,7 @@ test.each<[string, Partial<ReleaseOptions>, (() => unknown)?]>([
 test.each<[string, string, () => unknown]>([
   ['the recording fails', 'no Chromium', () => Promise.reject(new Error('no Chromium'))],
   ['a commit comes in between', 'HEAD has moved', () => commit({ a: '' })],
-  ['the last file cannot be written', 'EISDIR', () => mkdirSync(join(root, 'test/released/types-7.9.ts'))],
+  ['the last file cannot be written', 'EISDIR', () => mkdirSync(join(recordings[0]!.target, 'level.json'))],
 ])('nothing is left if %s', async (_, message, meanwhile) => {
   await expect(run({}, meanwhile)).rejects.toThrow(message)
   expect(changes()).toBe('')

@@ -1,7 +1,4 @@
-/**
- * The two promises to users of earlier releases: this build opens the stores that they wrote, and
- * programs written for them still compile. `test/released` has the stores and the declarations.
- */
+/** This build opens the keys and values that each release has stored, and continues them. */
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { type Database, openDatabase } from '../../../platform/node/entry.ts'
@@ -16,12 +13,6 @@ beforeEach(() => {
 })
 
 afterEach(() => folder.remove())
-
-test.each(releases)('release %s has its type checks, and the exports that they name exist', async release => {
-  const { exported }: { exported: object[] } = await import(`../../released/types-${release}.ts`)
-  expect(exported).toContainEqual(expect.objectContaining({ open: openDatabase }))
-  for (const entry of exported) for (const [name, value] of Object.entries(entry)) expect(value, name).toBeDefined()
-})
 
 describe.each(releases)('stores of release %s', release => {
   beforeEach(() => putFiles(folder.path, readFixture<Files>(release, 'node')))

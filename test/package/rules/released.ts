@@ -1,4 +1,4 @@
-/** Correct rules that compile with 0.3, and so have to compile with this build. */
+/** Correct rules without `strict`, which have to compile. */
 import {
   type Action,
   type ActionContext,
