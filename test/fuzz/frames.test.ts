@@ -31,8 +31,9 @@ const seeds: readonly Uint8Array[] = (() => {
     writer => writer.frame('hello', patterned(125).fill(1, 0, 5)),
     writer => writer.frame('proof', patterned(96)),
     writer => writer.frame('reject', encodeReject('unauthorized', 'no')),
-    writer => writer.frame('advert', encodeAdvert({ kind: 'tab', cluster, status: 'newcomer', hasData: true }, 1)),
-    writer => writer.frame('advert', encodeAdvert({ kind: 'tab', cluster, status: 'member', hasData: true }, 2)),
+    writer => writer.frame('advert', encodeAdvert({ kind: 'tab', cluster, status: 'newcomer', hasData: true })),
+    writer =>
+      writer.frame('advert', encodeAdvert({ kind: 'tab', cluster, status: 'member', hasData: true, server: true })),
     writer => writer.frame('ping', encodeNumber(1)),
     writer => writer.frame('pong', encodeNumber(1)),
     writer => writer.frame('whole', patterned(20)),

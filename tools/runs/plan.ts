@@ -130,7 +130,6 @@ const drawnApart: readonly FaultKind[] = [...pathFaults, 'close-browser', 'leave
 const peersMax = 9
 const newcomersMax = 2
 const idleTicksMax = 10_000
-const restTicksOf = (idleTicks: number): number => idleTicks * 10
 
 export const sizesOf = ({
   checkpointBytes,
@@ -144,7 +143,7 @@ export const sizesOf = ({
   limits: {
     ...(messageBytesMax > 0 ? { messageBytesMax } : {}),
     ...(largeEntryBytes > 0 ? { largeEntryBytes } : {}),
-    ...(idleTicks > 0 ? { idleTicks, restTicks: restTicksOf(idleTicks) } : {}),
+    ...(idleTicks > 0 ? { idleTicks } : {}),
   },
 })
 

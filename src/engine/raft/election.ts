@@ -100,12 +100,12 @@ const isPreVoteStuck = ({ role, electionElapsed, leaderlessTerms, limits, config
  * campaigns if it is linked to a majority (HASTE2).
  */
 export function shortenElectionTimeout(state: State): void {
-  const { id, role, leader, linked, limits } = state
-  if (limits.hasFastElections !== true || linked === undefined || role === 'leader') return
-  if (leader !== undefined && linked.has(leader)) return
+  const { id, role, leader, isLinked, limits } = state
+  if (limits.hasFastElections !== true || role === 'leader') return
+  if (leader !== undefined && isLinked(leader)) return
   state.promiseElapsed = Math.max(state.promiseElapsed, limits.electionTicks)
   const { voters, outgoing } = state.configurations.current
-  const there = new Map([...voters, ...outgoing].map(voter => [voter, voter === id || linked.has(voter)]))
+  const there = new Map([...voters, ...outgoing].map(voter => [voter, voter === id || isLinked(voter)]))
   if (state.leaderlessTerms === 0 && tallyJoint(voters, outgoing, there) === 'won') campaign(state, 'preVote')
 }
 

@@ -1,37 +1,32 @@
 /**
  * Quiescence: an idle group stops its heartbeats, so that a peer can have many groups at little
  * cost. While a group is *awake*, it runs ordinary Raft. While it is *quiesced*, the leader sends
- * only a rare `rest` message, and the followers wait much longer before they campaign.
+ * nothing, and the followers do not campaign.
  *
  *   awake --idle for `idleTicks`, every peer up to date--> quiesced --any activity--> awake
  *
- * The caller is the code that drives this core, and knows the links. A link is *watched* if both of
- * its ends are told when it closes.
+ * The caller is the code that drives this core. It reports each link that opens or closes.
  *
  * QUIET1  A leader quiesces the group when every member, itself included, has the same log, all of
- *       it is committed and applied at the leader, and every member was heard recently. Instead of
- *       heartbeats it then sends `rest`, every `restTicks`. If a member has not answered by the
- *       next one, the leader wakes. CheckQuorum is suspended, too.
+ *       it is committed and applied at the leader, and every member was heard recently. It then
+ *       sends `rest` once, and no more heartbeats. CheckQuorum is suspended, too.
  * QUIET2  A follower quiesces on a `rest` if its log ends at the commit index in that message. It
- *       then campaigns only if it has heard nothing for three times `restTicks` plus its timeout.
+ *       then waits without a limit, for as long as it is linked to its leader.
  * QUIET3  A proposal, a read, a vote request, or another message of the leader wakes a peer. So
  *       does the caller when a link changes or a client needs the group (`wakeGroup`). A follower
  *       that the caller wakes tells all members (`wake`), and they tell the leader. Then all
  *       timeouts run again, and a peer that does not hear from its leader within an election
  *       timeout campaigns.
- * QUIET4  If the caller reports which members are linked, a group quiesces without the absent ones,
- *       as long as a majority is linked, and names them (`restWithout`). Otherwise one dead member
- *       would keep all groups awake. A new link to an absent member must wake the group, because
- *       that member may have missed entries.
- * QUIET5  Over a watched link, `rest` is sent only once, and the follower waits without a limit.
- *       When the link closes, the caller wakes the group. So an idle group needs no ticks, and one
- *       ping of the link serves all groups. A new link gets `rest` again. A learner that has lost
- *       its leader cannot campaign, so it sends `wake` instead.
+ * QUIET4  A group quiesces without the members that are not linked, as long as a majority is, and
+ *       names them (`restWithout`). Otherwise one dead member would keep all groups awake. A new
+ *       link to an absent member must wake the group, because that member may have missed entries.
+ * QUIET5  When the link to the leader closes, the caller wakes the group. So an idle group needs no
+ *       ticks, and one ping of the link serves all groups. A new link gets `rest` again. A learner
+ *       that has lost its leader cannot campaign, so it sends `wake` instead.
  *
- * Quiescence can only cost time. If a leader dies and no link breaks, the others notice when a
- * client needs the group, or after three times `restTicks`. Safety does not depend on it: leases
- * come from confirmed rounds, of which there are none while quiesced, and the voting rules are
- * unchanged.
+ * Quiescence can only cost time. If a leader stops and no link breaks, the others notice when a
+ * client needs the group. Safety does not depend on it: leases come from confirmed rounds, of which
+ * there are none while quiesced, and the voting rules are unchanged.
  */
 import type { PeerId } from '../../base/ids.ts'
 import { isWitnessed, membersOf } from './configuration.ts'
@@ -41,27 +36,16 @@ import type { Message } from './types.ts'
 
 /** One tick of a leader. True if the group is quiesced, and the tick has nothing else to do. */
 export function tickQuiescence(state: State): boolean {
-  const { limits, now } = state
-  let told = state.peers.followers
-  if (state.quiesced) {
-    if (++state.restElapsed < limits.restTicks) return true
-    told = told.filter(({ id }) => !isWatched(state, id) && !state.absent.includes(id))
-    const allAnswered = told.every(({ heardTick }) => heardTick >= now - limits.restTicks)
-    if (!allAnswered) {
-      wake(state)
-      return false
-    }
-  } else {
-    if (limits.idleTicks === 0 || !isIdle(state)) {
-      state.idleElapsed = 0
-      return false
-    }
-    if (++state.idleElapsed < limits.idleTicks) return false
-    state.quiesced = true
-    state.absent = state.peers.followers.filter(({ id }) => isAbsent(state, id)).map(({ id }) => id)
+  if (state.quiesced) return true
+  const { limits, peers } = state
+  if (limits.idleTicks === 0 || !isIdle(state)) {
+    state.idleElapsed = 0
+    return false
   }
-  state.restElapsed = 0
-  for (const { id } of told) sendRest(state, id)
+  if (++state.idleElapsed < limits.idleTicks) return false
+  state.quiesced = true
+  state.absent = peers.followers.map(({ id }) => id).filter(id => !state.isLinked(id))
+  for (const { id } of peers.followers) sendRest(state, id)
   return true
 }
 
@@ -81,29 +65,25 @@ export function onNewLink(state: State, id: PeerId): void {
 
 /** QUIET5: a leader that has lost the links to its majority wakes, so that CheckQuorum runs. */
 export function onLostLink(state: State): void {
-  if (state.quiesced && state.role === 'leader' && !state.peers.areMajority(id => !isAbsent(state, id))) wake(state)
+  if (state.quiesced && state.role === 'leader' && !state.peers.areMajority(state.isLinked)) wake(state)
 }
 
 /**
- * Sends `wake` to each voter with a watched link, so that the one that leads sends a heartbeat
+ * Sends `wake` to each linked voter, so that the one that leads sends a heartbeat
  * (QUIET5, WAIT5). A witness never leads, so there it goes to the known leader.
  */
 export function callLeader(state: State): void {
   const { current } = state.configurations
   for (const id of isWitnessed(current) ? [state.leader] : current.voters)
-    if (id !== undefined && isWatched(state, id)) tell(state, id)
+    if (id !== undefined && state.isLinked(id)) tell(state, id)
 }
-
-const isWatched = ({ linked }: State, id: PeerId): boolean => linked?.isWatched(id) === true
-
-const isAbsent = ({ linked }: State, id: PeerId): boolean => linked?.has(id) === false
 
 function isIdle(state: State): boolean {
   const { commit, applied, log, termStart, transferee, rounds, configurations, peers } = state
   if (commit < log.last || applied < commit || commit < termStart || transferee !== undefined) return false
   if (rounds.hasQuestions || configurations.current.outgoing.length > 0) return false
-  if (!peers.followers.every(peer => isCaughtUp(peer, state) || isAbsent(state, peer.id))) return false
-  return state.linked === undefined || peers.areMajority(id => !isAbsent(state, id))
+  if (!peers.followers.every(peer => isCaughtUp(peer, state) || !state.isLinked(peer.id))) return false
+  return peers.areMajority(state.isLinked)
 }
 
 const isCaughtUp = (peer: Progress, { log, now, peers }: State): boolean =>
@@ -140,10 +120,5 @@ function tell(state: State, to: Message['to']): void {
 }
 
 /** How many ticks a peer waits for its leader before it campaigns. */
-export function patienceTicks(state: State): number {
-  const { quiesced, leader, electionTimeout, limits } = state
-  if (!quiesced) return electionTimeout
-  return leader !== undefined && isWatched(state, leader)
-    ? Number.POSITIVE_INFINITY
-    : electionTimeout + 3 * limits.restTicks
-}
+export const patienceTicks = ({ quiesced, leader, isLinked, electionTimeout }: State): number =>
+  quiesced && leader !== undefined && isLinked(leader) ? Number.POSITIVE_INFINITY : electionTimeout

@@ -40,7 +40,6 @@ const limits: RaftLimits = {
   electionTicks: 0,
   heartbeatTicks: 0,
   idleTicks: 0,
-  restTicks: 0,
   messageBytesMax: 0,
   largeEntryBytes: 0,
   inflightBytesMax: 0,

@@ -12,17 +12,18 @@ import { decodeFrames, encodeHello, encodeReject, FrameWriter } from '../../../s
 import { decodeConfiguration, encodeConfiguration } from '../../../src/engine/raft/configuration.ts'
 import { samples } from './samples.ts'
 
-it.each(Array.from({ length: buildLevel }, (_, at) => at + 1))(
-  'LEVEL1: the formats of level %i stay as they are',
-  level => {
-    const lines = Object.entries(samples).flatMap(([name, all]) =>
-      formatLevels[name as keyof typeof samples] === level ? all.map(bytes => `${name} ${hexEncode(bytes)}`) : [],
-    )
-    const file = new URL(`level-${level}.txt`, import.meta.url)
-    if (process.env.UPDATE_GOLDEN === '1' && !existsSync(file)) writeFileSync(file, `${lines.join('\n')}\n`)
-    expect(lines).toEqual(readFileSync(file, 'utf8').trimEnd().split(/\r?\n/))
-  },
-)
+it.each([...new Set(Object.values(formatLevels))])('LEVEL1: the formats of level %i stay as they are', level => {
+  const lines = Object.entries(samples).flatMap(([name, all]) =>
+    formatLevels[name as keyof typeof samples] === level ? all.map(bytes => `${name} ${hexEncode(bytes)}`) : [],
+  )
+  const file = new URL(`level-${level}.txt`, import.meta.url)
+  if (process.env.UPDATE_GOLDEN === '1' && !existsSync(file)) writeFileSync(file, `${lines.join('\n')}\n`)
+  expect(lines).toEqual(readFileSync(file, 'utf8').trimEnd().split(/\r?\n/))
+})
+
+it('no format is above the level of this build', () => {
+  expect(Math.max(...Object.values(formatLevels))).toBeLessThanOrEqual(buildLevel)
+})
 
 it('a configuration of a higher level is named as such, also in a later format', () => {
   const voters = [peerId('a'.repeat(32))]
@@ -44,7 +45,7 @@ it('a configuration of a higher level is named as such, also in a later format',
 it('LEVEL7: the header, the start of hello, and reject stay as they are', () => {
   const bytes = (count: number, byte: number): Uint8Array => new Uint8Array(count).fill(byte)
   const start = {
-    ...({ version: 2, versionMin: 1, kind: 'node', id: peerId('a'.repeat(32)) } as const),
+    ...({ kind: 'node', id: peerId('a'.repeat(32)) } as const),
     ...{ publicKey: bytes(32, 0x11), nonce: bytes(32, 0x22), roomHash: bytes(32, 0x33), instance: bytes(8, 0x44) },
   }
   const hello = { ...start, abilities: { features: 3, level: 2, levelMax: 1 } }

@@ -1,6 +1,5 @@
 /**
- * Levels, in rooms of three builds: the real code of 0.2, which has no levels; this build; and
- * this build with one more level.
+ * Levels, in rooms of two builds: this one, and this one as the next release, with a new format.
  */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { isHarmonyError } from '../../../src/base/errors.ts'
@@ -12,28 +11,14 @@ import { encryptionKey, room as joined } from '../../released/app.ts'
 import { Bank } from '../../released/bank.ts'
 import { removeBundles } from '../../support/mutated-bundle.ts'
 import { isDeep, seedsOf } from '../../support/seeds.ts'
-import {
-  type Build,
-  type Device,
-  firstReleaseLookalike,
-  MixedRoom,
-  nextBuild,
-  nextLevel,
-  releasedBuild,
-  thisBuild,
-} from './mixed-builds.ts'
+import { type Build, type Device, MixedRoom, nextBuild, nextLevel, thisBuild } from './mixed-builds.ts'
 
-let released: Build
 let next: Build
-let first: Build
 
 beforeAll(async () => {
-  ;[released, next, first] = await Promise.all([releasedBuild('0.2'), nextBuild(), firstReleaseLookalike()])
+  next = await nextBuild()
 })
 afterAll(removeBundles)
-
-const older = { '0.2': () => released, 'this build': () => thisBuild }
-const eachOlder = describe.each(Object.entries(older))
 
 const idsOf = (devices: readonly Device[]): string[] => devices.map(({ id }) => id).sort()
 const votersAt = ({ core }: Device) => votersOf(core.peer.status().raft.configuration)
@@ -73,7 +58,7 @@ describe('a database by itself', () => {
 
   test('takes its level along into a room, and drops it with its data', async () => {
     const room = new MixedRoom(1)
-    const [old] = await room.start([released])
+    const [old] = await room.start([thisBuild])
     await room.cluster.run(old.db.put('key', 'of the room'))
     const device = await room.device({ onConflict: 'discard-local' }).open(next)
     await room.cluster.run(device.require())
@@ -82,18 +67,18 @@ describe('a database by itself', () => {
   })
 })
 
-eachOlder('with %s as the old build', (_, oldBuild) => {
+describe('beside the release before', () => {
   test('LEVEL2: a store opens until the level rises, and is then refused, and left as it is', async () => {
     const room = new MixedRoom(2)
     const [, , member] = await room.start([next, next, next])
     await room.cluster.run(member.db.put('key', 1))
     await member.close()
-    await member.start(oldBuild())
+    await member.start(thisBuild)
     await member.close()
     const { id } = await member.start(next)
     await room.cluster.run(member.require())
     await member.close()
-    await expect(member.open(oldBuild())).rejects.toMatchObject(naming('newer version'))
+    await expect(member.open(thisBuild)).rejects.toMatchObject(naming('newer version'))
     await member.start(next)
     expect([member.id, await room.cluster.run(member.db.get('key'))]).toEqual([id, 1])
   })
@@ -104,32 +89,32 @@ eachOlder('with %s as the old build', (_, oldBuild) => {
     const device = await room.device({ encryption }).open(next)
     await room.cluster.run(device.require())
     await device.close()
-    await expect(device.open(oldBuild())).rejects.toMatchObject(naming('newer version'))
+    await expect(device.open(thisBuild)).rejects.toMatchObject(naming('newer version'))
     expect((await device.open(next)).status.level).toBe(nextLevel)
   })
 
-  test('LEVEL4: the seats of old voters go to newer learners', async () => {
+  test('LEVEL4: old voters are named and keep their seats, and the level rises after their update', async () => {
     const room = new MixedRoom(3)
-    const [leader, ...olds] = await room.start([next, oldBuild(), oldBuild()], { role: 'server' })
-    const visitors = await room.start([next, next])
-    await expect(room.cluster.run(visitors[0].require())).rejects.toMatchObject(naming(...idsOf(olds), 'too old'))
-    expect(outdatedAt(visitors[0])).toMatchObject(idsOf(olds).map(peer => ({ side: 'other', peer })))
+    const [leader, ...olds] = await room.start([next, thisBuild, thisBuild], { role: 'server' })
+    const [visitor] = await room.start([next])
+    await room.start([next], { role: 'server' })
+    await expect(room.cluster.run(visitor.require())).rejects.toMatchObject(naming(...idsOf(olds), 'too old'))
+    expect(outdatedAt(visitor)).toMatchObject(idsOf(olds).map(peer => ({ side: 'other', peer })))
     expect([votersAt(leader), leader.status.level]).toEqual([idsOf([leader, ...olds]), 1])
 
-    // A fifth server would get a seat of its own.
-    const heirs = await room.start([next], { role: 'server' })
-    await olds[1].close()
-    await olds[1].start(next)
-    await room.cluster.run(visitors[0].require())
-    expect(votersAt(leader)).toEqual(idsOf([leader, olds[1], ...heirs]))
-    expect(visitors[0].status.level).toBe(nextLevel)
+    for (const old of olds) {
+      await old.close()
+      await old.start(next)
+    }
+    await room.cluster.run(visitor.require())
+    expect(visitor.status.level).toBe(nextLevel)
   })
 
   test('LEVEL5, LEVEL6: an old learner is removed first, keeps its data and drafts, and goes on after a reload', async () => {
     const room = new MixedRoom(4)
     const run = room.cluster.run.bind(room.cluster)
     const [server] = await room.start([next], { role: 'server' })
-    const [old, visitor] = await room.start([oldBuild(), next])
+    const [old, visitor] = await room.start([thisBuild, next])
     const { id } = old
     await run(old.db.put('key', 'before'))
     await run(old.db.space('annex').put('key', 'in a space'))
@@ -143,14 +128,14 @@ eachOlder('with %s as the old build', (_, oldBuild) => {
     await run(visitor.db.put('key', 'after'))
     await room.until('the old peer is refused', () => refusalsAt(old).length > 0 && outdatedAt(server).length > 0)
     expect(new Set(wereMembers)).toEqual(new Set([false]))
-    expect(refusalsAt(old)[0]).toContain(`the room is at level ${nextLevel}`)
+    expect(refusalsAt(old)[0]).toContain(`the room's level ${nextLevel}`)
 
     const draft = old.db.mutate.note({ list: 'l', text: 'while refused' })
     await run(draft.kept)
     // A refused peer tries again within a minute.
     await room.cluster.advance(isDeep ? 70_000 : 3000)
     expect(outdatedAt(server)).toMatchObject([{ side: 'other', peer: id }])
-    if (oldBuild() === thisBuild) expect(outdatedAt(old).map(({ side }) => side)).toEqual(['self', 'self'])
+    expect(outdatedAt(old).map(({ side }) => side)).toEqual(['self', 'self'])
     await expect(run(old.db.put('key', 'refused'))).rejects.toMatchObject({ code: 'NO_QUORUM' })
     const local = { consistency: 'local' } as const
     expect(await run(old.db.get('key', local))).toBe('before')
@@ -168,7 +153,7 @@ eachOlder('with %s as the old build', (_, oldBuild) => {
     const room = new MixedRoom(5)
     const [member] = await room.start([next])
     await room.cluster.run(member.require())
-    const newcomer = await room.device().open(oldBuild())
+    const newcomer = await room.device().open(thisBuild)
     await expect(room.cluster.run(newcomer.enter())).rejects.toMatchObject(naming(`level ${nextLevel}`, 'reload'))
     expect(member.db.cluster.members()).toHaveLength(1)
   })
@@ -180,28 +165,19 @@ eachOlder('with %s as the old build', (_, oldBuild) => {
     await away.close()
     await room.cluster.run(leader.require())
     await room.cluster.run(leader.db.put('key', 'after'))
-    await away.open(oldBuild())
+    await away.open(thisBuild)
     away.enter().catch(() => {})
     await room.until('it is refused', () => refusalsAt(away).length > 0)
     await away.close()
-    await away.open(oldBuild())
+    await away.open(thisBuild)
     expect(await room.cluster.run(away.db.get('key', { consistency: 'local' }))).toBe('before')
   })
 })
 
 describe('raising the level', () => {
-  test.each([1, 5])('LEVEL4: an old leader passes its seat on, and those of all %i old voters', async count => {
-    const room = new MixedRoom(7)
-    await room.start(Array<Build>(count).fill(thisBuild), { role: 'server' })
-    const heirs = await room.start(Array<Build>(count).fill(next), { role: 'server' })
-    expect(votersAt(heirs[0]!)).toEqual(idsOf(room.devices.slice(0, count)))
-    await room.cluster.run(heirs[0]!.require())
-    expect(votersAt(heirs[0]!)).toEqual(idsOf(heirs))
-  })
-
-  test('LEVEL4: a leader without levels is named, and gets no message that it does not know', async () => {
+  test('LEVEL4: an old leader is named', async () => {
     const room = new MixedRoom(8)
-    const [old, caller] = await room.start([released, next, next])
+    const [old, caller] = await room.start([thisBuild, next, next])
     await expect(room.cluster.run(caller.require())).rejects.toMatchObject(naming(old.id, 'too old'))
     await room.cluster.advance(1000)
     expect(old.events.filter(({ type }) => type === 'error')).toEqual([])
@@ -237,7 +213,7 @@ describe('raising the level', () => {
     await expect(room.cluster.run(leader.require())).rejects.toMatchObject({ code: 'NO_QUORUM' })
     expect([leader.core.peer.status().raft.configuration.level, leader.status.level]).toEqual([nextLevel, 1])
     leader.crash()
-    for (const device of others) await device.open(released)
+    for (const device of others) await device.open(thisBuild)
     await room.cluster.run(Promise.all(others.map(device => device.enter())))
     await room.cluster.run(others[0].db.put('key', 1))
     await leader.start(next)
@@ -299,40 +275,6 @@ describe('raising the level', () => {
   })
 })
 
-describe('a peer of release 0.1', () => {
-  const uses = {
-    documents: ({ db }: Device) => db.collections.people.insert({ id: 'ada', mail: 'ada' }),
-    everyone: ({ db }: Device) => db.cluster.setVoters('everyone'),
-  }
-
-  test.each(Object.entries(uses))('is a member until the room uses %s, and is then refused', async (_, use) => {
-    const room = new MixedRoom(14)
-    const [leader] = await room.start([thisBuild], { role: 'server' })
-    const [other, old] = await room.start([thisBuild, first])
-    await room.cluster.run(old.db.put('key', 1))
-    await room.cluster.advance(3000)
-    expect([leader.db.cluster.members().length, outdatedAt(leader)]).toEqual([3, []])
-    await room.cluster.run(use(other).then(() => {}))
-    await room.until('both refuse it', () => refusalsAt(old).length >= 2)
-    for (const device of [leader, other]) expect(outdatedAt(device)).toMatchObject([{ side: 'other', peer: old.id }])
-    expect(leader.db.cluster.members()).toHaveLength(2)
-    expect(await room.cluster.run(old.db.get('key', { consistency: 'local' }))).toBe(1)
-  })
-
-  test('keeps a vote that nobody can take, and is named by the calls that it prevents', async () => {
-    const room = new MixedRoom(15)
-    const [leader, other, old] = await room.start([thisBuild, thisBuild, first])
-    for (const device of [leader, other])
-      await expect(room.cluster.run(uses.everyone(device))).rejects.toMatchObject(naming(old.id, 'too old'))
-    await expect(room.cluster.run(other.db.space('annex').put('key', 1))).rejects.toMatchObject(naming(old.id))
-    expect(outdatedAt(other)).toMatchObject([{ side: 'other', peer: old.id }])
-    await room.cluster.run(uses.documents(other))
-    await room.cluster.advance(3000)
-    await room.cluster.run(old.db.put('key', 1))
-    expect([leader.status.voters, votersAt(leader)]).toEqual(['servers', idsOf(room.devices)])
-  })
-})
-
 test.each(seedsOf(1, 300))(
   'under faults the level rises safely, and all go on after an update (seed %i)',
   async seed => {
@@ -340,7 +282,7 @@ test.each(seedsOf(1, 300))(
     const room = new MixedRoom(seed)
     const { cluster } = room
     const bank = new Bank(seed)
-    const builds = Array.from({ length: 6 }, () => random.pick([next, next, next, next, thisBuild, released]))
+    const builds = Array.from({ length: 6 }, () => random.pick([next, next, next, next, thisBuild, thisBuild]))
     const devices = await room.start([random.pick([next, thisBuild]), ...builds.slice(random.below(4))], {
       checkpointBytes: 8192,
     })
@@ -370,7 +312,7 @@ test.each(seedsOf(1, 300))(
       if (fault === 'isolate') cluster.world.network.isolate(struck.name)
       else if (fault === 'heal') cluster.heal()
       else if (fault === 'crash') await restart(struck, struck.build!)
-      else if (fault !== 'none') await restart(struck, fault === 'update' ? next : random.pick([thisBuild, released]))
+      else if (fault !== 'none') await restart(struck, fault === 'update' ? next : thisBuild)
       await cluster.advance(random.pick([100, 1500]))
       // An old build that took an entry of the higher level would stop, or find its store damaged.
       for (const { events, build, status } of devices) {

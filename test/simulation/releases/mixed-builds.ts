@@ -8,7 +8,7 @@ import { pathToFileURL } from 'node:url'
 import { type SimulatedCluster, simulate } from '../../../platform/simulation/entry.ts'
 import type { SimulatedProcess } from '../../../platform/simulation/process.ts'
 import type { Encryption } from '../../../src/base/encryption.ts'
-import { buildLevel } from '../../../src/base/levels.ts'
+import { buildLevel, oldestLevel } from '../../../src/base/levels.ts'
 import type { DatabaseEvent, JoinOptions, LocalCore } from '../../../src/index.ts'
 import { encryptedDirectory } from '../../../src/kv/database/encryption.ts'
 import { type App, collections, mutators, room } from '../../released/app.ts'
@@ -25,29 +25,22 @@ export const nextLevel = buildLevel + 1
 const entry = 'test/simulation/releases/build-parts.ts'
 const load = (path: string) => import(pathToFileURL(path).href)
 
-/** This build with one more row in the table of formats. */
+/** This build as the next release, with one more row in the table of formats. */
 export const nextBuild = async (): Promise<Build> =>
   load(
     await bundle(entry, {
       file: 'src/base/levels.ts',
-      edits: [['export const formatLevels = {', `export const formatLevels = { next: ${nextLevel},`]],
-    }),
-  )
-
-/** This build with the hello and the adverts of 0.1, whose code is not among the fixtures. */
-export const firstReleaseLookalike = async (): Promise<Build> =>
-  load(
-    await bundle(entry, {
-      file: 'src/engine/mesh/handshake.ts',
       edits: [
-        ['export const protocolVersion = 2', 'export const protocolVersion = 1'],
-        ['instance, abilities }', 'instance }'],
+        ['export const formatLevels = {', `export const formatLevels = { next: ${nextLevel},`],
+        [`buildLevel: number = ${buildLevel}`, `buildLevel = ${nextLevel}`],
+        [`oldestLevel: number = ${oldestLevel}`, `oldestLevel = ${buildLevel}`],
       ],
     }),
   )
 
 /**
- * The package exports only `open`, which runs in real time. Its chunks export what is below.
+ * The package exports only `openDatabase`, which runs in real time. Its chunks export what is
+ * below.
  * @param preload Runs while the build can still load more of its files.
  */
 export async function releasedBuild(release: string, preload?: (build: Build) => Promise<void>): Promise<Build> {
@@ -72,7 +65,7 @@ export async function releasedBuild(release: string, preload?: (build: Build) =>
 }
 
 export interface DeviceOptions extends Partial<JoinOptions> {
-  /** As the option of `open`. */
+  /** As the option of `openDatabase`. */
   readonly openLevelMax?: number
   readonly checkpointBytes?: number
   readonly encryption?: Encryption

@@ -58,10 +58,4 @@ export const additionMutations: readonly (NamedMutation & { readonly scene: stri
     edits: [['this.isSumSeen = true', '']],
     scene: 'ADD11',
   },
-  {
-    name: 'a put overtakes an addition that is repeated',
-    file: 'src/kv/database/writes/addition-order.ts',
-    edits: [['if (this.byKey.size === 0) return undefined', 'if (ops) return undefined']],
-    scene: 'ADD13',
-  },
 ]

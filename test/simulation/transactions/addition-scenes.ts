@@ -88,11 +88,9 @@ export const scenes: Readonly<Record<string, () => Promise<void>>> = {
     expect(writes).toBeLessThan(130)
   },
 
-  async 'ADD13: a later write does not overtake an addition that is repeated'() {
+  async 'WRITE6: a later write does not overtake an addition that is repeated'() {
     const { cluster, followers } = await roomOf('overtaken')
     const { db } = followers[0]!
-    // As beside a leader of 0.8.
-    insideOf(followers[0]!)!.links.keepsOrder = () => false
     const stale = await cluster.run(db.begin())
     await cluster.run(stale.scan({ prefix: 'row' }).toArray())
     await cluster.run(db.put(['row', 1], 1))
@@ -218,7 +216,7 @@ export const scenes: Readonly<Record<string, () => Promise<void>>> = {
     const [first, second] = await cluster.run(Promise.all([db.add([40, 'n'], 1), tx.commit()]))
     expect(first.version < second.version).toBe(true)
     expect(db.peek([150, 'n'])).toBeUndefined()
-    // The put of the same key waits in the client (ADD13). That of another key waits in the leader.
+    // Both puts wait in the leader, behind the additions.
     const calls = [db.add([150, 'n'], 1), addAll(db), db.put('later', true), db.put([150, 'n'], 0)] as const
     const [added, ...later] = await cluster.run(Promise.all(calls))
     const versions = [added, ...later].map(({ version }) => version)

@@ -191,7 +191,7 @@ describe('the frames of a multiplexed connection', () => {
         "040401020109",
         "050105",
         "0613abababababababababababababababab017201",
-        "0748abababababababababababababababab03cdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcdabababababababababababababababab01010100090001cdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcd",
+        "0749abababababababababababababababab03cdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcdabababababababababababababababab01010100090001cdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcd48",
         "0810abababababababababababababababab",
         "091dabababababababababababababababab01720701000000000000004000",
         "0a130101abababababababababababababababab07",

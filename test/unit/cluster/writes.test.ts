@@ -25,7 +25,6 @@ function client(): { writes: Writes; posted: Command[]; session(): string } {
       posted.push(command)
       return 'sent'
     },
-    leaderKeepsOrder: () => true,
     lockOn: () => undefined,
     progressMs: () => Number.NEGATIVE_INFINITY,
     resendAfterMs: () => 2000,

@@ -2,8 +2,7 @@
 import { expect, test } from 'vitest'
 import { limitOf } from '../../../src/app/drafts/format/refusal.ts'
 import { errorFromRecord, errorToRecord, HarmonyError } from '../../../src/base/errors.ts'
-import { isLevelRefusal } from '../../../src/base/levels.ts'
-import { notRaised } from '../../../src/engine/cluster/voters/level-requests.ts'
+import { isLevelRefusal, levelRefusal } from '../../../src/base/levels.ts'
 import { refusalReasons } from '../../../src/engine/raft-group/additions/addition.ts'
 import { errorOf } from '../../../src/hosting/sync/client/link-errors.ts'
 import { noAccess, userWithoutAccess } from '../../../src/hosting/sync/protocol/access.ts'
@@ -31,14 +30,14 @@ for (const [name, send] of Object.entries(transports)) {
     expect(limitOf(send(overLimit('writesPerSecond', 'many').error, change))).toBe('writesPerSecond')
     expect(limitOf(send(new LimitError('TIMEOUT', 'awakeMax', 'many'), change))).toBe('awakeMax')
     expect(userWithoutAccess(send(noAccess('token:a\nb'), change))).toBe('token:a\nb')
-    expect(isLevelRefusal(send(notRaised(2, []), change))).toBe(true)
+    expect(isLevelRefusal(send(levelRefusal(2, 'a voter is too old'), change))).toBe(true)
   })
 
   test(`a message that looks like a refusal means nothing over ${name}`, () => {
     const imitated = ({ code, message }: HarmonyError) => send(new HarmonyError(code, message), {})
     expect(limitOf(imitated(overLimit('links', 'many').error))).toBeUndefined()
     expect(userWithoutAccess(imitated(noAccess('token:a')))).toBeUndefined()
-    expect(isLevelRefusal(imitated(notRaised(2, [])))).toBe(false)
+    expect(isLevelRefusal(imitated(levelRefusal(2, 'a voter is too old')))).toBe(false)
   })
 }
 

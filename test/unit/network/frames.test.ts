@@ -48,8 +48,6 @@ describe('frames', () => {
 
   it('round-trips every frame type', () => {
     const hello = {
-      version: 3,
-      versionMin: 2,
       kind: 'tab',
       id,
       publicKey: patterned(32, 1),
@@ -57,12 +55,18 @@ describe('frames', () => {
       roomHash: patterned(32, 3),
       instance: patterned(8, 4),
     } as const
-    const advert = { kind: 'tab', cluster: clusterId('f'.repeat(32)), status: 'member', hasData: true } as const
+    const advert = {
+      kind: 'tab',
+      cluster: clusterId('f'.repeat(32)),
+      status: 'member',
+      hasData: true,
+      server: false,
+    } as const
     const writer = new FrameWriter()
     writer.frame('hello', encodeHello(hello))
     writer.frame('proof', patterned(96))
     writer.frame('reject', encodeReject('version', 'too old'))
-    writer.frame('advert', encodeAdvert(advert, 1))
+    writer.frame('advert', encodeAdvert(advert))
     writer.frame('ping', encodeNumber(1))
     writer.frame('pong', encodeNumber(0xffff_ffff))
     writer.frame('whole', patterned(1000))
@@ -92,8 +96,6 @@ describe('frames', () => {
 
   it('accepts fields of later versions in a hello of up to 1 KiB', () => {
     const hello = encodeHello({
-      version: 9,
-      versionMin: 1,
       kind: 'node',
       id,
       publicKey: patterned(32),
@@ -113,14 +115,10 @@ describe('frames', () => {
   it.each([
     { server: true, domain: 'd'.repeat(32) },
     { server: false, domain: undefined },
-  ])('round-trips an advert with %o, which a peer of protocol version 1 gets without', more => {
+  ])('round-trips an advert with %o', more => {
     const plain = { kind: 'tab', cluster: clusterId('a'.repeat(32)), status: 'member', hasData: true } as const
-    for (const version of [1, 2]) {
-      const writer = new FrameWriter()
-      writer.frame('advert', encodeAdvert({ ...plain, ...more }, version))
-      const advert = version === 1 ? plain : { ...plain, ...more }
-      expect(decodeFrames(writer.finish())).toEqual({ ok: true, frames: [{ type: 'advert', advert }] })
-    }
+    const advert = { ...plain, ...more }
+    expect(one('advert', encodeAdvert(advert))).toEqual({ ok: true, frames: [{ type: 'advert', advert }] })
   })
 
   it('LEVEL7: skips optional frames that it does not know, unless they are cut off', () => {
@@ -138,7 +136,7 @@ describe('frames', () => {
     const writer = new FrameWriter()
     writer.frame(
       'advert',
-      encodeAdvert({ kind: 'node', cluster: clusterId('a'.repeat(32)), status: 'member', hasData: false }, 1),
+      encodeAdvert({ kind: 'node', cluster: clusterId('a'.repeat(32)), status: 'member', hasData: false }),
     )
     writer.frame('whole', patterned(100))
     const good = writer.finish()

@@ -80,8 +80,8 @@ const pair = (one: Partial<HandshakeOptions> = {}, other: Partial<HandshakeOptio
 describe('handshake', () => {
   it('authenticates both sides', () => {
     const { a, b } = run(...pair())
-    expect(a).toMatchObject({ kind: 'proven', version: 2, hello: { id: bob.id } })
-    expect(b).toMatchObject({ kind: 'proven', version: 2, hello: { id: alice.id } })
+    expect(a).toMatchObject({ kind: 'proven', level: buildLevel, hello: { id: bob.id } })
+    expect(b).toMatchObject({ kind: 'proven', level: buildLevel, hello: { id: alice.id } })
   })
 
   it('refuses a hello or a proof with any changed byte', () => {
@@ -158,14 +158,6 @@ describe('handshake', () => {
     expect(isRefused(fresh.onFrame(frame('proof', old!)))).toBe(true)
   })
 
-  it('reports an unsupported version on both sides, and uses the lower of two supported ones', () => {
-    const apart = run(...pair({ versions: { version: 3, versionMin: 2 } }, { versions: { version: 1, versionMin: 1 } }))
-    expect(isRefused(apart.a, 'VERSION_MISMATCH') && isRefused(apart.b, 'VERSION_MISMATCH')).toBe(true)
-    const near = run(...pair({ versions: { version: 3, versionMin: 1 } }, { versions: { version: 2, versionMin: 1 } }))
-    expect(near.a).toMatchObject({ kind: 'proven', version: 2 })
-    expect(near.b).toMatchObject({ kind: 'proven', version: 2 })
-  })
-
   it('tolerates repeated frames and an early proof, and refuses a second, different hello or proof', () => {
     const [one, other] = pair()
     const a = new Handshake(one)
@@ -223,18 +215,12 @@ describe('builds', () => {
     expect(a.kind === 'proven' && a.hello.abilities?.requestedRole).toBe(requestedRole)
   })
 
-  it('LEVEL8: a link has the features of both sides', () => {
+  it('a link has the level of the other side, and the features of both', () => {
     const { a } = run(optionsOf(one, two.id), optionsOf(two, one.id, { levelMax: 7 }))
     expect(a).toMatchObject({ kind: 'proven', level: buildLevel, hello: { abilities: { levelMax: 7 } } })
-    expect(a.kind === 'proven' && a.features & linkFeatures.optionalFrames).toBe(linkFeatures.optionalFrames)
-  })
-
-  it('LEVEL6: each side of a mismatch of versions learns which one is old', () => {
-    const newer = optionsOf(two, one.id, { versions: { version: 9, versionMin: 9 } })
-    expect(run(optionsOf(one, two.id), newer)).toMatchObject({
-      a: { error: { code: 'VERSION_MISMATCH', side: 'self' } },
-      b: { error: { code: 'VERSION_MISMATCH', side: 'other' } },
-    })
+    const packs = (step: HandshakeStep) => step.kind === 'proven' && (step.features & linkFeatures.packing) !== 0
+    const without = run(optionsOf(one, two.id), optionsOf(two, one.id, { withoutFeatures: linkFeatures.packing }))
+    expect([a, without.a, without.b].map(packs)).toEqual([true, false, false])
   })
 
   it('HAND6: a stranger learns nothing of the level, and cannot call this build old', () => {

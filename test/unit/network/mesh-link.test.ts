@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { World } from '../../../platform/simulation/world.ts'
 import { equalBytes } from '../../../src/base/bytes.ts'
+import { buildLevel } from '../../../src/base/levels.ts'
 import {
   decodeFrames,
   encodeBye,
@@ -225,9 +226,7 @@ describe('handshake on a link', () => {
   })
 
   it('reports a refusal on the refused side, too, after the rejection was sent', () => {
-    const { a, b } = bench({ versions: { version: 1, versionMin: 1 } }, { versions: { version: 1, versionMin: 1 } })
-    expect(a.linked + b.linked).toBe(2)
-    const late = bench({ versions: { version: 5, versionMin: 4 } })
+    const late = bench({ levelNeeded: () => buildLevel + 1 })
     for (const side of [late.a, late.b]) expect(side.refused.map(error => error.code)).toEqual(['VERSION_MISMATCH'])
   })
 

@@ -29,7 +29,6 @@ export const limits: RaftLimits = {
   electionTicks: 10,
   heartbeatTicks: 1,
   idleTicks: 0,
-  restTicks: 20,
   messageBytesMax: 1 << 16,
   largeEntryBytes: 1 << 14,
   inflightBytesMax: 1 << 20,

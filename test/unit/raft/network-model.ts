@@ -154,7 +154,6 @@ export class NetworkModel {
           electionTicks,
           heartbeatTicks,
           idleTicks,
-          restTicks: 8,
           messageBytesMax: stepwise ? 1 : random.pick([80, 1000]),
           inflightMessagesMax: stepwise ? 1 : random.pick([1, 2, 16]),
           cacheBytesMax: random.pick([0, 100, 10_000]),

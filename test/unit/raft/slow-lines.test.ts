@@ -90,7 +90,7 @@ describe('times', () => {
     group.tick(2, 39)
     const [first, ...more] = questions()
     expect([more, group.reads.get(2)]).toEqual([[], []])
-    group.node(2).raft.linksChanged({ has: () => true, isWatched: () => false }, idOf(1))
+    group.node(2).raft.linksChanged(() => true, idOf(1))
     group.node(2).settle()
     expect(questions()).toEqual([first])
     group.receive(first!)

@@ -338,7 +338,7 @@ export class OtherSlots {
     const { entry } = slot
     const { mode } = this.deps
     const { sinceMs, voters, failedMs } = free
-    // Without a leader the stores decide, not their entries: tabs of 0.2 keep no entries.
+    // Without a leader the stores decide, because an entry may be outdated (SLOT5).
     const mayMatter = own !== undefined && (!own.hasLeader || (own.isEmpty && this.hasRoom(slot, own.join.room)))
     const isUnknown = entry === undefined || (voters === undefined && mayMatter)
     const isWanted = isUnknown

@@ -14,18 +14,22 @@
  * MUX8  While a host moves, two lists differ in one address. The host that the other one does not
  *       list connects, so the higher address dials too, to learn the list. It is accepted in place
  *       of the address that its own list lacks, unless a host is linked at that address.
+ * MUX9  A host that is too old is refused in the handshake (LEVEL9), and both hosts report it.
+ *       Hosts of 0.4 to 0.8 greet as 0.10 does. Their first `peer` frame gives them away, before
+ *       any room is linked. From then on, that process is refused in the handshake, too.
  */
 
 import { assert } from '../../../base/assert.ts'
 import { backoffMs } from '../../../base/backoff.ts'
-import { HarmonyError } from '../../../base/errors.ts'
+import { type ErrorCode, HarmonyError } from '../../../base/errors.ts'
+import { buildLevel, oldestLevel, outdatedText } from '../../../base/levels.ts'
 import { randomBytes } from '../../../base/random.ts'
 import { encodeText } from '../../../base/text.ts'
 import { initiate, noiseKeyBytes, respond } from '../../../engine/mesh/paths/noise.ts'
 import { randomId } from '../../../engine/recovery/store.ts'
 import type { Cancel, Clock, Random } from '../../../platform.ts'
 import { type CellSocket, MuxConnection, type MuxEvents, Seals, type SocketEvents } from './mux-connection.ts'
-import { decodeAnswer, decodeHello, encodeAnswer, encodeHello, type Hello, muxVersion } from './wire.ts'
+import { type Answer, decodeAnswer, decodeHello, encodeAnswer, encodeHello, type Hello } from './wire.ts'
 
 /** Opens a connection to the host at this address. Messages wait until it is open. */
 export type Dial = (address: string, events: SocketEvents) => CellSocket
@@ -103,6 +107,8 @@ export class MuxConnections {
   /** For each address the attempt that runs, or the pause before the next. */
   private readonly dials = new Map<string, Greeting | Cancel>()
   private readonly strangers = new Set<Greeting>()
+  /** MUX9: for each address, the run of the last process there that was too old. */
+  private readonly outdated = new Map<string, string>()
   private readonly told = new Set<string>()
   /** MUX8: the linked host that this one does not list, and the address whose place it has. */
   private moved: { readonly address: string; readonly replaces: string } | undefined
@@ -144,11 +150,12 @@ export class MuxConnections {
     const { clock, random, keys, addresses } = deps
     this.dials.delete(to)
     if (this.isClosed || this.linked.has(to) || (self === undefined ? this.others.has(to) : to === self)) return
-    const hello = encodeHello({ version: muxVersion, run, from: self ?? '', to, addresses })
+    const hello = encodeHello({ level: buildLevel, run, from: self ?? '', to, addresses })
     const psk = keys[failures % keys.length]!
     const initiation = initiate({ prologue, psk }, randomBytes(random, noiseKeyBytes), hello)
     const retry = (reason: string): void => {
-      if (failures === failuresUntold && to !== this.moved?.replaces) deps.report(unreachable(to, reason))
+      if (failures === failuresUntold && to !== this.moved?.replaces && !this.outdated.has(to))
+        deps.report(unreachable(to, reason))
       const again = (): void => this.dial(to, failures + 1)
       this.dials.set(to, clock.after(retryMs(failures), again))
     }
@@ -159,14 +166,17 @@ export class MuxConnections {
       const finished = initiation.finish(bytes)
       const answer = finished && decodeAnswer(finished.payload)
       if (finished === undefined || answer === undefined) return greeting.fail('it has not proved the host key')
-      if (answer.version !== muxVersion) return greeting.fail(`it speaks version ${answer.version} of the protocol`)
+      if (answer.isRefusal)
+        this.reportOnce('VERSION_MISMATCH', `the host ${to} has a much newer HarmonyDB: ${updateAdvice('this')}`)
+      if (answer.isRefusal || this.refuses(to, answer)) return greeting.fail('one of the two hosts must be updated')
+      this.outdated.delete(to)
       const obstacle = self === undefined ? undefined : whyNotConnect(self, to, answer.addresses)
       if (obstacle !== undefined) return greeting.fail(obstacle)
       const seals = new Seals(finished.session)
       greeting.socket.send(seals.seal(nothing))
       if (self !== undefined && answer.run === run) return greeting.fail(`it leads to this host, which is ${self}`)
       this.dials.delete(to)
-      if (self !== undefined) return this.link(to, greeting, seals)
+      if (self !== undefined) return this.link(to, answer, greeting, seals)
       greeting.finish()
       if (answer.run !== run) this.others.add(to)
       const left = answer.run === run ? [to] : deps.addresses.filter(address => !this.others.has(address))
@@ -179,20 +189,34 @@ export class MuxConnections {
     const { keys, random, addresses } = this.deps
     const invitation = keys.map(psk => respond({ prologue, psk }, bytes)).find(one => one !== undefined)
     const hello = invitation && decodeHello(invitation.payload)
-    const reply = encodeAnswer({ version: muxVersion, run: this.run, addresses })
+    const isRefusal = hello !== undefined && this.isTooOld(hello)
+    const reply = encodeAnswer({ isRefusal, level: buildLevel, run: this.run, addresses })
     const answered = hello && invitation?.answer(randomBytes(random, noiseKeyBytes), reply)
     if (hello === undefined || answered === undefined) return greeting.fail('')
     const seals = new Seals(answered.session)
     greeting.socket.send(answered.message)
+    if (isRefusal) return greeting.fail('')
     greeting.expect(proof => {
       if (seals.open(proof) === undefined) return greeting.fail('')
       this.strangers.delete(greeting)
       if (this.admits(hello) && hello.from !== '' && hello.run !== this.run)
-        this.link(hello.from, greeting, seals, this.replacedBy(hello))
+        this.link(hello.from, hello, greeting, seals, this.replacedBy(hello))
       else greeting.finish()
       // A host that has just started waits for no pause of this one.
       if (hello.run !== this.run && this.self === hello.to) this.dialAll()
     })
+  }
+
+  private isTooOld({ level, run }: Pick<Answer, 'level' | 'run'>): boolean {
+    return level < oldestLevel || [...this.outdated.values()].includes(run)
+  }
+
+  /** MUX9. Whether the host at this address is too old. If so, this is reported. */
+  private refuses(address: string, sender: Pick<Answer, 'level' | 'run'>): boolean {
+    if (!this.isTooOld(sender)) return false
+    this.outdated.set(address, sender.run)
+    this.reportOnce('VERSION_MISMATCH', `${outdatedText(`the host ${address}`)}: ${updateAdvice('that')}`)
+    return true
   }
 
   /** MUX8. The listed address in whose place the sender's list has the sender. */
@@ -220,18 +244,31 @@ export class MuxConnections {
   }
 
   private tell(problem: string): void {
-    const message = `${problem}. Give all hosts the same list, with an address of its own for each`
-    if (!this.told.has(problem)) this.deps.report(new HarmonyError('VALIDATION', message))
-    this.told.add(problem)
+    this.reportOnce('VALIDATION', `${problem}. Give all hosts the same list, with an address of its own for each`)
   }
 
-  private link(address: string, greeting: Greeting, seals: Seals, replaces?: string): void {
+  private reportOnce(code: ErrorCode, message: string): void {
+    if (!this.told.has(message)) this.deps.report(new HarmonyError(code, message))
+    this.told.add(message)
+  }
+
+  private link(
+    address: string,
+    { run }: Pick<Answer, 'run'>,
+    greeting: Greeting,
+    seals: Seals,
+    replaces?: string,
+  ): void {
     const { deps } = this
     this.linked.get(address)?.end('it has connected again')
     if (this.moved?.replaces === address) this.linked.get(this.moved.address)?.end(`${address} has connected`)
     if (replaces !== undefined) this.moved = { address, replaces }
     const mux = new MuxConnection(address, greeting.socket, seals, deps.clock, {
-      onNews: deps.onNews,
+      onNews: (_, news) => {
+        if (news.type === 'peer' && news.isOutdated && this.refuses(address, { level: 0, run }))
+          mux.end('it is too old')
+        else deps.onNews(mux, news)
+      },
       onData: deps.onData,
       onEnd: (_, reason) => {
         this.linked.delete(address)
@@ -251,13 +288,11 @@ export class MuxConnections {
 
 /** MUX7, MUX8: only one host of a pair connects. @param listed The list of the other one. */
 function whyNotConnect(self: string, to: string, listed: readonly string[]): string | undefined {
-  if (listed.length === 0)
-    return to < self
-      ? `it does not connect to ${self}. It runs release 0.3, so restart it if its list differs`
-      : undefined
   if (!listed.includes(to)) return 'its list lacks that address'
   return to < self && listed.includes(self) ? `it answers, but does not connect to ${self}` : undefined
 }
+
+const updateAdvice = (which: 'this' | 'that'): string => `update ${which} host, and restart it. It keeps its data`
 
 const unreachable = (address: string, reason: string): HarmonyError =>
   new HarmonyError(

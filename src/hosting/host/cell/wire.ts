@@ -2,9 +2,9 @@
  * Encodes and decodes the messages between two hosts of a cell. Decoding never throws.
  *
  *   hello, answer   the payloads of the Noise handshake (`mux-connections.ts`)
- *     hello         u8 version | id128 run | text from ('': not known yet) | text to | list
- *     answer        u8 version | id128 run | list
- *     list          after 0.3: u8 count | count × text address
+ *     hello         u8 1 | id128 run | text from ('': not known yet) | text to | end
+ *     answer        u8 (1, or 2: the dialling host is too old) | id128 run | end
+ *     end           u8 count | count × text address | after 0.10: u16 level of the build
  *   batch           frames, each: u8 type | bytes body. A host skips a type that it does not know,
  *                   and the rest of a body.
  *     1 ping        f64 the sender's clock
@@ -15,7 +15,7 @@
  *     6 use         id128 room | text name | u8 (0 idle, 1 recent, 2 held). The room is awake.
  *     7 peer        id128 room | varint channel | id128 peer | id128 cluster | bool isMember
  *                   | bool hasData | u16 level | u16 levelMax | varint count | count × id128 linked
- *                   | after 0.3: varint further features of its links
+ *                   | varint `peerFeatures`
  *     8 noPeer      id128 room
  *     9 closed      id128 room | text name | varint version | bool isSleep | f64 wakeAtMs
  *                   | bool isUnsent
@@ -25,23 +25,32 @@
  */
 import { ByteReader, ByteWriter } from '../../../base/byte-codec.ts'
 import { clusterId, type PeerId, peerId } from '../../../base/ids.ts'
+import { untoldLevel } from '../../../base/levels.ts'
 import type { Advert } from '../../../engine/mesh/types.ts'
 import type { SharedSettings } from '../backup/cell-settings.ts'
 import type { Use } from '../ports.ts'
 
-export const muxVersion = 1
+/**
+ * Hosts of 0.10 read two abilities from these bits. They tell no level in their greeting, so these
+ * bits are also what tells them from hosts up to 0.8.
+ */
+const peerFeatures = 8 | 64
 
 export interface Hello {
-  readonly version: number
+  /** The sender's `buildLevel`. */
+  readonly level: number
   /** Random for each process, so that a host notices when it has dialled itself. */
   readonly run: string
   readonly from: string
   readonly to: string
-  /** The sender's list of the cell. Empty from release 0.3. */
+  /** The sender's list of the cell. */
   readonly addresses: readonly string[]
 }
 
-export type Answer = Pick<Hello, 'version' | 'run' | 'addresses'>
+export interface Answer extends Pick<Hello, 'level' | 'run' | 'addresses'> {
+  /** Hosts up to 0.10 report this as another version of the protocol. */
+  readonly isRefusal: boolean
+}
 
 /**
  * The numbers of the receiver's and the sender's *channels*, one for each room's peer
@@ -59,8 +68,8 @@ export interface PeerNews {
   readonly peer: PeerId
   readonly advert: Advert
   readonly linked: readonly PeerId[]
-  /** The bits of `linkFeatures` that not every host has. */
-  readonly features?: number
+  /** The sender lacks `peerFeatures`. */
+  readonly isOutdated?: true
 }
 
 const uses = ['idle', 'recent', 'held'] as const
@@ -98,35 +107,39 @@ export type Frame =
 const types = ['ping', 'pong', 'data', 'chunk', 'taken', 'use', 'peer', 'noPeer', 'closed', 'versions', 'disk'] as const
 const textBytesMax = 2048
 
-export const encodeHello = ({ version, run, from, to, addresses }: Hello): Uint8Array =>
-  endWithList(new ByteWriter().u8(version).id128(run).text(from).text(to), addresses)
+export const encodeHello = (hello: Hello): Uint8Array =>
+  writeEnd(new ByteWriter().u8(1).id128(hello.run).text(hello.from).text(hello.to), hello)
 
 export function decodeHello(bytes: Uint8Array): Hello | undefined {
-  const reader = new ByteReader(bytes)
-  const hello = { ...readSender(reader), from: reader.text(textBytesMax), to: reader.text(textBytesMax) }
-  const addresses = readList(reader)
-  return reader.failed ? undefined : { ...hello, addresses }
+  const reader = new ByteReader(bytes, 1)
+  const start = { run: reader.id128(), from: reader.text(textBytesMax), to: reader.text(textBytesMax) }
+  const hello = { ...start, ...readEnd(reader) }
+  return reader.failed ? undefined : hello
 }
 
-export const encodeAnswer = ({ version, run, addresses }: Answer): Uint8Array =>
-  endWithList(new ByteWriter().u8(version).id128(run), addresses)
+export const encodeAnswer = (answer: Answer): Uint8Array =>
+  writeEnd(new ByteWriter().u8(answer.isRefusal ? 2 : 1).id128(answer.run), answer)
 
 export function decodeAnswer(bytes: Uint8Array): Answer | undefined {
   const reader = new ByteReader(bytes)
-  const answer = { ...readSender(reader), addresses: readList(reader) }
+  const answer = { isRefusal: reader.u8() !== 1, run: reader.id128(), ...readEnd(reader) }
   return reader.failed ? undefined : answer
 }
 
-const readSender = (reader: ByteReader) => ({ version: reader.u8(), run: reader.id128() })
+type End = Pick<Hello, 'addresses' | 'level'>
 
-function endWithList(writer: ByteWriter, addresses: readonly string[]): Uint8Array {
+function writeEnd(writer: ByteWriter, { addresses, level }: End): Uint8Array {
   writer.u8(addresses.length)
   for (const address of addresses) writer.text(address)
-  return writer.finish()
+  return writer.u16(level).finish()
 }
 
-const readList = (reader: ByteReader): string[] =>
-  Array.from({ length: reader.remaining > 0 ? reader.u8() : 0 }, () => reader.text(textBytesMax))
+/** A host of 0.3 sends none of it, and gets the level 0. */
+function readEnd(reader: ByteReader): End {
+  if (reader.remaining === 0) return { addresses: [], level: 0 }
+  const addresses = Array.from({ length: reader.u8() }, () => reader.text(textBytesMax))
+  return { addresses, level: reader.remaining > 0 ? reader.u16() : untoldLevel }
+}
 
 const head = new ByteWriter()
 
@@ -159,7 +172,7 @@ function writeHead(writer: ByteWriter, frame: Frame): ByteWriter {
       writer.bool(status === 'member').bool(hasData)
       writer.u16(level).u16(levelMax).varint(frame.linked.length)
       for (const id of frame.linked) writer.id128(id)
-      return frame.features === undefined ? writer : writer.varint(frame.features)
+      return writer.varint(peerFeatures)
     }
     case 'noPeer':
       return writer.id128(frame.room)
@@ -221,7 +234,7 @@ function readFrame(type: Frame['type'], reader: ByteReader): Frame {
           levelMax: reader.u16(),
         },
         linked: Array.from({ length: reader.count(16) }, () => peerId(reader.id128())),
-        ...(reader.remaining > 0 && { features: reader.varint() }),
+        ...((reader.remaining === 0 || (reader.varint() & peerFeatures) !== peerFeatures) && { isOutdated: true }),
       }
     case 'noPeer':
       return { type, room: reader.id128() }
