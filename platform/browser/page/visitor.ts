@@ -2,8 +2,8 @@
  * The seed of the visitor's identity. A copy and the drafts that were sent belong to one visitor,
  * so each database keeps the seed in its notes, and never changes it.
  *
- * A database without a seed takes that of the origin: from local storage, where tabs of 0.3 look
- * for it, or else from another database.
+ * A database without a seed takes that of the origin: from local storage, or else from another
+ * database.
  */
 import { base64UrlDecode, base64UrlEncode } from '../../../src/base/base64.ts'
 import { randomBytes } from '../../../src/base/random.ts'

@@ -113,8 +113,8 @@ export interface OpenedPeer {
 }
 
 /**
- * The page's first message, and its answer. They have the form of all earlier builds, which used
- * comlink, so that two versions recognise each other.
+ * The page's first message, and its answer. Their form never changes, so that two releases
+ * recognise each other.
  */
 export const openingCall = (id: number, request: unknown, room?: KnownRoom): object => ({
   id,

@@ -48,7 +48,6 @@ async function deviceWith(documents: number) {
   await db.collections.rows.insertMany(upTo(documents).map(id => ({ id, group: 0, rank: 0 })))
   const noteAttempt = outbox.noteAttempt.bind(outbox)
   let allowed = 0
-  outbox.hasOlderUser = async () => true
   outbox.noteAttempt = serial =>
     serial <= allowed ? noteAttempt(serial) : Promise.reject(new HarmonyError('TIMEOUT', 'not yet'))
   /** The next new draft wakes the sender. */

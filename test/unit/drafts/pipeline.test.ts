@@ -13,7 +13,7 @@ import { MemoryCore } from '../../conformance/memory-core.ts'
 
 const committed = { version: '00000000000001' }
 
-async function device(hasOlderUser = false) {
+async function device() {
   const batches: Batch[] = []
   const answers: ((answer: Outcome | Error) => void)[] = []
   const counts = { opened: 0 }
@@ -39,7 +39,6 @@ async function device(hasOlderUser = false) {
   const core = new MemoryCore()
   const db = createDatabase<object, { edit: number }>(core)
   const outbox = await openFileOutbox(createMemoryDirectory(), random)
-  outbox.hasOlderUser = async () => hasOlderUser
   await openDrafts(db, { core, outbox, mutators: {}, random, elsewhere })
   onTestFinished(() => db.close())
   const sent = (count: number) => expect.poll(() => answers.length, { interval: 2 }).toBe(count)
@@ -80,13 +79,4 @@ it('D19 only the drafts of a batch that are known not to have run can be withdra
   const withdrawn = Promise.allSettled(drafts.map(({ withdraw }) => withdraw()))
   for (const [i, answer] of answers.entries()) answer(new HarmonyError('QUOTA', 'full', { maybeCommitted: i < 2 }))
   expect((await withdrawn).map(({ status }) => status)).toEqual(['rejected', 'rejected', 'fulfilled'])
-})
-
-it('sends one draft at a time beside a tab of 0.3', async () => {
-  const { edit, batches, answers, sent } = await device(true)
-  for (const n of [0, 1, 2]) edit(n)
-  await sent(1)
-  answers[0]!(committed)
-  await sent(2)
-  expect(batches.map(({ predecessor }) => predecessor)).toEqual([0, 0])
 })

@@ -33,6 +33,8 @@ const serverOf = (world: World, holder: string | undefined): Tab | undefined =>
   world.tabs.find((tab, at) => tab.peer === 'serving' && holderName(world, at) === holder)
 const isRunning = ({ state: { role } }: Tab): boolean => role.is !== 'frozen' && role.is !== 'closed'
 
+const releaseOf = ({ state: { level, oldest } }: Tab) => ({ protocol: 16, level, oldest })
+
 function must(holds: boolean, rule: string): void {
   if (!holds) throw new Error(rule)
 }
@@ -46,8 +48,7 @@ function broadcast(world: World, notice: Notice, from?: number): void {
 }
 
 function announce(world: World, at: number): void {
-  const { protocol } = world.tabs[at]!.state
-  broadcast(world, { type: 'serving', holder: holderName(world, at), protocol }, at)
+  broadcast(world, { type: 'serving', holder: holderName(world, at), ...releaseOf(world.tabs[at]!) }, at)
 }
 
 function run(world: World, at: number, effect: TabEffect): void {
@@ -74,7 +75,7 @@ function run(world: World, at: number, effect: TabEffect): void {
       tab.link = undefined
       return
     case 'post':
-      return broadcast(world, { ...effect.notice, protocol: tab.state.protocol }, at)
+      return broadcast(world, { ...effect.notice, ...releaseOf(tab) }, at)
   }
 }
 
@@ -158,13 +159,16 @@ function explorer(machine: Machine) {
 
 function checkAlways(world: World): void {
   for (const [at, tab] of world.tabs.entries()) {
-    const { role, protocol, announcesFreeze, isVisible } = tab.state
+    const { role, level, announcesFreeze, isVisible } = tab.state
     must(tab.peer === undefined || world.queue[0] === at, 'SHARE1: only the tab with the lock runs a peer')
     const isIdle = tab.peer === undefined && tab.link === undefined && !world.queue.includes(at)
     must(isRunning(tab) || isIdle, 'SHARE2: a tab that does not run has nothing')
     const maySleep = role.is === 'client' && (announcesFreeze || !isVisible)
     must(!maySleep || !world.queue.includes(at), 'SHARE2: a client that may be frozen does not queue')
-    must((serverOf(world, tab.link)?.state.protocol ?? protocol) === protocol, 'SHARE4: a link has one protocol')
+    must(
+      Math.abs((serverOf(world, tab.link)?.state.level ?? level) - level) <= 1,
+      'SHARE4: linked releases are neighbours',
+    )
   }
 }
 
@@ -180,14 +184,15 @@ function checkAtRest(world: World): void {
   }
 }
 
-const inChromium = (protocol = 1): TabState => newTab({ protocol, announcesFreeze: true, isVisible: true })
-const inSafari = (isVisible: boolean): TabState => newTab({ protocol: 1, announcesFreeze: false, isVisible })
+const inChromium = (level = 5): TabState => newTab({ level, oldest: level - 1, announcesFreeze: true, isVisible: true })
+const inSafari = (isVisible: boolean): TabState => newTab({ level: 5, oldest: 4, announcesFreeze: false, isVisible })
 
 const setups = {
   'two tabs': [[inChromium(), inChromium()], 3],
   'three tabs': [[inChromium(), inChromium(), inChromium()], 1],
   'two tabs in Safari': [[inSafari(false), inSafari(true)], 2],
-  'two protocols': [[inChromium(1), inChromium(2)], 3],
+  'two releases in a row': [[inChromium(5), inChromium(6)], 3],
+  'a release and the one after next': [[inChromium(5), inChromium(7)], 3],
 } as const
 
 describe('the machine of a shared tab', () => {
@@ -208,7 +213,7 @@ describe('the machine of a shared tab', () => {
     ['unlinked', 'post', 'two tabs', 'SHARE3'],
     ['visibility', 'post', 'two tabs in Safari', 'SHARE3'],
     ['visibility', 'unqueue', 'two tabs in Safari', 'SHARE2'],
-    ['heard', 'stop', 'two protocols', 'SHARE1'],
+    ['heard', 'stop', 'a release and the one after next', 'SHARE1'],
   ] as const)('is found out if %s lacks the effect %s', (event, effect, setup, rule) => {
     const [tabs, budget] = setups[setup]
     expect(() => explorer(without(event, effect))(tabs, budget)).toThrow(rule)
