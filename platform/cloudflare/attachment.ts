@@ -13,7 +13,7 @@ import type { Arrival, Client } from '../network/server/connection.ts'
 import { attempt, type Socket } from './workerd.ts'
 
 /** A relayed pipe. `marks` counts the acks that each end and lane awaits. */
-export type SavedPipe = readonly [pipe: number, farTicket: string | undefined, farPipe: number, marks: number[]]
+export type SavedPipe = readonly [pipe: number, farTicket: string, farPipe: number, marks: number[]]
 
 export interface Saved extends Pick<Client, 'ticket' | 'retained' | 'nextPipe'> {
   readonly arrival: Arrival
@@ -26,7 +26,7 @@ export interface Saved extends Pick<Client, 'ticket' | 'retained' | 'nextPipe'> 
 }
 
 /** Raise it when `Saved` changes: a socket may outlast a deployment. */
-const format = 2
+const format = 3
 
 export function savedIn(socket: Socket): Saved | 'ended' | 'unknown' {
   const found = socket.deserializeAttachment() as (Saved & { readonly format: number }) | 'ended' | null

@@ -18,7 +18,7 @@ import { attempt, type Socket } from './workerd.ts'
 
 /** The answer to each probe is billed as a message. */
 const probeEveryBytes = 64 * 1024
-/** Above the largest write, because old clients that take no pipes answer no probe. */
+/** Above the largest write, which a client on a slow line reads long after it was sent. */
 const socketBytesMax = 12 * 1024 * 1024
 /** For the open sockets together, and again for the closing ones. */
 const objectBytesMax = 16 * 1024 * 1024
@@ -72,12 +72,12 @@ export class Outlet {
   }
 
   private probe(): void {
-    const { id, queryOptions } = this.arrival
+    const { id } = this.arrival
     // Even, as the server's numbers are, and above those of real pipes.
     const pipe = ((crypto.getRandomValues(new Uint32Array(1))[0]! | 0x8000_0000) & ~1) >>> 0
     this.probedBytes = this.sentBytes
     this.probes.push({ pipe, sentBytes: this.sentBytes })
-    if (queryOptions !== undefined) attempt(() => this.socket.send(encodePipeFrame({ type: 'open', pipe, peer: id })))
+    attempt(() => this.socket.send(encodePipeFrame({ type: 'open', pipe, peer: id })))
     this.onProbe()
   }
 }

@@ -4,11 +4,12 @@
 import { checksOf, type DiagnosisCheck } from '../../src/base/diagnosis.ts'
 import { messageOf } from '../../src/base/errors.ts'
 import { hexEncode } from '../../src/base/hex.ts'
+import { oldestLevel } from '../../src/base/levels.ts'
 import { randomBytes } from '../../src/base/random.ts'
 import type { Clock, Random } from '../../src/platform.ts'
 import { decodePipeFrame, encodePipeFrame, type Offer } from './pipe-wire.ts'
-import { encodeJoin, encodeQueryOptions, type ServerInfo } from './signal-wire.ts'
-import type { SocketLike } from './socket-rendezvous.ts'
+import { encodeJoin, type ServerInfo } from './signal-wire.ts'
+import { outdatedServer, type SocketLike } from './socket-rendezvous.ts'
 
 export const stepMsMax = 5_000
 /** The offer follows the upgrade at once. */
@@ -23,7 +24,7 @@ export type SocketTrial =
 /** An address on this server with a room in which no other peer is. */
 export function trialUrl(base: string, random: Random): string {
   const id = hexEncode(randomBytes(random, 16))
-  return `${base}?${encodeJoin(id, id)}${encodeQueryOptions({ pipes: false, replaces: undefined })}`
+  return `${base}?${encodeJoin(id, id)}`
 }
 
 /** Opens a socket, awaits the server's offer, and sends a ping. @param open May throw. */
@@ -71,10 +72,8 @@ export function checkOpenSocket(
   { offer, roundTripMs }: SocketTrial & { isOpen: true },
 ): DiagnosisCheck[] {
   const { ok, warning, failed } = checksOf(base)
-  if (offer === undefined) {
-    const message = 'the server offers no relay: it has an older version, or it is no signalling server'
-    return [ok('upgrade', 'the WebSocket opens'), warning('relay', message, 'Update it. Until then, peers need WebRTC')]
-  }
+  if (offer === undefined || offer.level < oldestLevel)
+    return [failed('upgrade', outdatedServer, 'Check the address, and update the server')]
   if (roundTripMs === undefined) {
     const advice = 'Let the proxy pass binary WebSocket frames in both directions, without buffering'
     return [failed('upgrade', 'the WebSocket opens, but the server gets no frame from it', advice)]

@@ -7,9 +7,18 @@
 import { text } from 'node:stream/consumers'
 import { WebSocket } from 'ws'
 import { isHandshakeTimeout } from '../../../src/base/error-text.ts'
+import { buildLevel } from '../../../src/base/levels.ts'
 import { type Core, connectCore, type DeclaredCollection, type ErrorCode, HarmonyError } from '../../../src/index.ts'
 import { nodeClock } from '../host.ts'
-import { decodeRefusal, frameBytesMax, portOf, refusedStatus, unknownFrameCode } from './port.ts'
+import {
+  decodeRefusal,
+  frameBytesMax,
+  levelHeader,
+  levelRefusalOf,
+  portOf,
+  refusedStatus,
+  unknownFrameCode,
+} from './port.ts'
 
 const connectTimeoutMs = 5_000
 /** A little longer than the default time limit of a call. */
@@ -72,7 +81,7 @@ function openSocket({ url, token }: ControlAddress): Promise<WebSocket | undefin
     let socket: WebSocket
     try {
       socket = new WebSocket(url, {
-        headers: { authorization: `Bearer ${token}` },
+        headers: { authorization: `Bearer ${token}`, [levelHeader]: buildLevel },
         handshakeTimeout: connectTimeoutMs,
         maxPayload: frameBytesMax,
         perMessageDeflate: false,
@@ -80,6 +89,12 @@ function openSocket({ url, token }: ControlAddress): Promise<WebSocket | undefin
     } catch {
       return resolve(undefined) // not a valid address
     }
+    socket.once('upgrade', response => {
+      const refusal = levelRefusalOf(response, 'peer')
+      if (refusal === undefined) return
+      reject(refusal)
+      socket.terminate()
+    })
     socket.once('open', () => resolve(socket))
     socket.once('unexpected-response', async (_, response) => {
       const refusal = response.statusCode === refusedStatus && decodeRefusal(await text(response).catch(() => ''))

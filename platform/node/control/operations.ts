@@ -5,10 +5,11 @@
  */
 import http from 'node:http'
 import { buffer } from 'node:stream/consumers'
+import { buildLevel } from '../../../src/base/levels.ts'
 import { decodeValue, encodeValue, HarmonyError } from '../../../src/index.ts'
 import { answerStatus, pathOf } from '../listener.ts'
 import type { ControlAddress } from './client.ts'
-import { decodeRefusal, encodeRefusal, frameBytesMax, refusedStatus } from './port.ts'
+import { decodeRefusal, encodeRefusal, frameBytesMax, levelHeader, levelRefusalOf, refusedStatus } from './port.ts'
 import { controlPath, isOperator } from './server.ts'
 
 const valueType = 'application/x-harmonydb-value'
@@ -32,6 +33,8 @@ export async function answerOperation(
   try {
     const name = pathOf(request).slice(controlPath.length + 1)
     const args = decodeValue(await buffer(request))
+    const refusal = levelRefusalOf(request, 'command')
+    if (refusal !== undefined) throw refusal
     if (!Object.hasOwn(operations, name) || !args.ok || !Array.isArray(args.value))
       throw new HarmonyError('VERSION_MISMATCH', 'the running host has another version of HarmonyDB than this command')
     const caller: Caller = { isGone: () => request.socket.destroyed }
@@ -55,7 +58,7 @@ export async function askControl(
 ): Promise<{ readonly value: unknown } | undefined> {
   const body = encodeValue(args, 'the arguments')
   const signal = timeoutMs === undefined ? undefined : AbortSignal.timeout(timeoutMs)
-  const headers = { authorization: `Bearer ${token}`, 'content-length': body.length }
+  const headers = { authorization: `Bearer ${token}`, [levelHeader]: buildLevel, 'content-length': body.length }
   let response: http.IncomingMessage
   let bytes: Buffer
   try {

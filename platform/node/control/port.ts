@@ -1,7 +1,8 @@
 /**
  * The connection between a command and a running `serve`, as a port for `src/kv/rpc`. Path
- * `/control`, header `authorization: Bearer <token>`. Both ends belong to one user, so the
- * arguments of calls are trusted as in a worker. Each binary WebSocket frame is one message:
+ * `/control`, headers `authorization: Bearer <token>` and `levelHeader`. Both ends belong to one
+ * user, so the arguments of calls are trusted as in a worker. Each binary WebSocket frame is one
+ * message:
  *
  *   bytes the message as a value | varint count, that many: bytes
  *
@@ -9,9 +10,11 @@
  * it has their numbers, each a varint in bytes. `node:v8` is of no use here: the two ends may run
  * in Node, Bun or Deno, whose formats differ.
  */
+import type { IncomingMessage } from 'node:http'
 import type { WebSocket } from 'ws'
 import { ByteReader, ByteWriter } from '../../../src/base/byte-codec.ts'
 import { errorCodes, messageOf } from '../../../src/base/errors.ts'
+import { oldestLevel, outdatedText, untoldLevel } from '../../../src/base/levels.ts'
 import {
   decodeValue,
   encodeValue,
@@ -24,8 +27,21 @@ import {
 /** More than the largest batch and the largest page (a value of 16 MiB after 1 MiB of others). */
 export const frameBytesMax = 24 * 1024 * 1024
 
-/** Closes the connection after a frame that is no message. Earlier builds use the same code. */
+/** Closes the connection after a frame that is no message. */
 export const unknownFrameCode = 4400
+
+/** The level of the sender's build (LEVEL9), in each request and in the answer to an upgrade. */
+export const levelHeader = 'harmonydb-level'
+
+/** Undefined if this build works beside the sender's. */
+export function levelRefusalOf({ headers }: IncomingMessage, sender: 'command' | 'peer'): HarmonyError | undefined {
+  if (Number(headers[levelHeader] ?? untoldLevel) >= oldestLevel) return undefined
+  const message =
+    sender === 'command'
+      ? `${outdatedText('this command')}: use the command of the running peer's version`
+      : `${outdatedText('the running peer')}: update it, and restart it`
+  return new HarmonyError('VERSION_MISMATCH', message)
+}
 
 /** The status of an answer whose body is from `encodeRefusal`. */
 export const refusedStatus = 409

@@ -15,6 +15,7 @@ import { virtualClock } from '../virtual-clock.ts'
 
 const [idA, idB] = [peerId('a'.repeat(32)), peerId('b'.repeat(32))]
 const offer = {
+  level: 5,
   relays: true,
   hasWitness: false,
   windowBytes: windowBytesMax,
@@ -25,10 +26,10 @@ const offer = {
 describe('frames', () => {
   it('keep their bytes', () => {
     const golden: [PipeFrame, string][] = [
-      [{ type: 'offer', ...offer, ownPeer: idA }, `01000000000300100000${offer.ticket}${idA}`],
-      [{ type: 'offer', ...offer, hasWitness: true }, `01000000000500100000${offer.ticket}${'0'.repeat(32)}`],
+      [{ type: 'offer', ...offer, ownPeer: idA }, `01000000000300100000${offer.ticket}${idA}0005`],
+      [{ type: 'offer', ...offer, hasWitness: true }, `01000000000500100000${offer.ticket}${'0'.repeat(32)}0005`],
       [{ type: 'witness', pipe: 3 }, '0600000003'],
-      [{ type: 'offer', ...offer, relays: false }, `01000000000000100000${offer.ticket}${'0'.repeat(32)}`],
+      [{ type: 'offer', ...offer, relays: false }, `01000000000000100000${offer.ticket}${'0'.repeat(32)}0005`],
       [{ type: 'ping' }, '0200000000'],
       [{ type: 'pong' }, '0300000000'],
       [{ type: 'open', pipe: 0xf102_0305, peer: idB }, `04f1020305${idB}`],
@@ -41,6 +42,11 @@ describe('frames', () => {
       expect(hexEncode(encodePipeFrame(frame))).toBe(hex)
       expect(decodePipeFrame(encodePipeFrame(frame))).toEqual(frame)
     }
+  })
+
+  it('an offer of 0.10 has no level, and counts as level 4', () => {
+    const told = encodePipeFrame({ type: 'offer', ...offer })
+    expect(decodePipeFrame(told.subarray(0, -2))).toEqual({ type: 'offer', ...offer, level: 4 })
   })
 
   it('of any bytes are decoded or skipped', () => {

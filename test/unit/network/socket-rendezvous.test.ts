@@ -4,6 +4,7 @@ import { decodePipeFrame, encodePipeFrame, type PipeFrame } from '../../../platf
 import { closeCodes } from '../../../platform/network/signal-wire.ts'
 import { createSocketRendezvous, type SocketLike } from '../../../platform/network/socket-rendezvous.ts'
 import { peerId } from '../../../src/base/ids.ts'
+import { buildLevel, oldestLevel } from '../../../src/base/levels.ts'
 import { seededRandom } from '../../../src/base/random.ts'
 import { virtualClock } from '../virtual-clock.ts'
 
@@ -28,18 +29,26 @@ class FakeSocket implements SocketLike {
     this.readyState = 3
   }
 
-  open(offers = true): void {
+  open(offers = true, level = buildLevel): void {
     this.onopen?.(undefined as never)
     if (offers)
-      this.receive({ type: 'offer', relays: true, hasWitness: false, windowBytes: 1e6, ticket, ownPeer: undefined })
+      this.receive({
+        type: 'offer',
+        level,
+        relays: true,
+        hasWitness: false,
+        windowBytes: 1e6,
+        ticket,
+        ownPeer: undefined,
+      })
   }
 
   receive(frame: PipeFrame | string): void {
     this.onmessage?.({ data: typeof frame === 'string' ? frame : encodePipeFrame(frame).buffer } as never)
   }
 
-  end(code?: number): void {
-    this.onclose?.({ code } as never)
+  end(code?: number, reason?: string): void {
+    this.onclose?.({ code, reason } as never)
   }
 }
 
@@ -80,11 +89,11 @@ function client({ offers = true, url = 'ws://server.test' } = {}) {
   return { clock, sockets, told, witnesses, session, network, change, pipe, probe: session.probe! }
 }
 
-it.each([true, false])('OFFER1: a connection reports once that it has no witness (server offers: %s)', offers => {
-  const { sockets, witnesses } = client({ offers })
+it('OFFER1: a connection reports once that it has no witness', () => {
+  const { sockets, witnesses } = client()
   for (let i = 0; i < 2; i++) {
     sockets[0]!.receive('{}')
-    if (offers) sockets[0]!.open()
+    sockets[0]!.open()
   }
   expect(witnesses).toEqual([undefined])
 })
@@ -103,12 +112,28 @@ it('a full room is reported once, also after an outage, and is never open', () =
   ])
 })
 
-it('a server that makes no offer has accepted the client after a second of silence', () => {
-  const { clock, told } = client({ offers: false })
-  clock.pass(990)
-  expect(told).toEqual([])
-  clock.pass(20)
-  expect(told).toEqual(['open: connected'])
+it.each<[string, (socket: FakeSocket) => void]>([
+  ['stays silent', () => {}],
+  ['begins with a signal', socket => socket.receive('{}')],
+  ['offers too low a level', socket => socket.open(true, oldestLevel - 1)],
+])('LEVEL9: a server that %s is down, until it is updated', (_, answer) => {
+  const { clock, sockets, told, witnesses } = client({ offers: false })
+  answer(sockets[0]!)
+  while (sockets.length === 1) clock.pass(50)
+  expect(told).toEqual([expect.stringMatching(/^down: .*older than.*update the server$/)])
+  expect([sockets[0]!.readyState, sockets[0]!.sent, witnesses]).toEqual([3, [], []])
+  sockets[1]!.open(true, oldestLevel)
+  expect(told.slice(1)).toEqual(['open: connected'])
+})
+
+it('LEVEL9: a client tells its level, and reports a refusal of it also after an outage', () => {
+  const { clock, sockets, told } = client()
+  expect(sockets[0]!.url).toContain(`&v=2&level=${buildLevel}`)
+  sockets[0]!.end()
+  while (sockets.length === 1) clock.pass(50)
+  sockets[1]!.open(false)
+  sockets[1]!.end(closeCodes.outdated, 'update this client')
+  expect(told.at(-1)).toBe('down: update this client')
 })
 
 it('a probe is one ping, however often it is asked for, and its answer ends it', () => {
@@ -182,16 +207,6 @@ it('says that the server does not answer if neither socket does', () => {
   clock.pass(12_010)
   expect(told).toEqual(['down: the server does not answer', 'pipe ended'])
   expect(session.relay?.mediumTo(other)).toBeUndefined()
-})
-
-it('RELAY1: a server without an offer gets no binary frame, and is replaced after a change of network', () => {
-  const { clock, sockets, probe, change, pipe } = client({ offers: false })
-  probe()
-  clock.pass(5_000)
-  expect([pipe, sockets.length]).toEqual([undefined, 1])
-  change()
-  clock.pass(2_100)
-  expect([sockets[0]!.sent, sockets.length]).toEqual([[], 2])
 })
 
 it('says that the device is offline, and connects at once when it is back', () => {
