@@ -89,7 +89,7 @@ export default defineConfig({
         extends: true,
         test: {
           name: 'node',
-          include: ['test/{node,released}/**/*.test.ts'],
+          include: ['test/node/**/*.test.ts'],
           globalSetup: 'test/node/bundles.ts',
           ...shared,
           // These tests wait for other processes more than they compute.

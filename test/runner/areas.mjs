@@ -30,7 +30,6 @@ export const areasOfPaths = {
   'test/golden/witness': 'witnesses',
   'test/package/examples': 'examples',
   'test/package/released': 'releases',
-  'test/released/': 'releases',
 }
 
 /** @param {string} path From the root. */

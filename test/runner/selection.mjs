@@ -18,7 +18,7 @@ const paths = {
   unit: /^(?:unit\/|(?=golden\/|fuzz\/))(.+)\.test\.ts$/,
   conformance: /^conformance\/(.+)\.test\.ts$/,
   simulation: /^simulation\/(.+)\.test\.ts$/,
-  node: /^(?:node\/|(?=released\/))(.+)\.test\.ts$/,
+  node: /^node\/(.+)\.test\.ts$/,
   package: /^package\/(.+)\.test\.ts$/,
   browser: /^browser\/(?!demo\/)(.+)\.spec\.ts$/,
   demo: /^browser\/(demo\/.+)\.spec\.ts$/,

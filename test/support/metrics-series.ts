@@ -4,7 +4,7 @@
 const scrapers = ['prometheus', 'python'] as const
 
 /** Each series is its name with its labels. */
-export function seriesIn(text: string, scraper: (typeof scrapers)[number]): string[] {
+function seriesIn(text: string, scraper: (typeof scrapers)[number]): string[] {
   const counters = new Set([...text.matchAll(/^# TYPE (\w+) counter$/gm)].map(([, name]) => name))
   return [...text.matchAll(/^(\w+)({.*})? \S+$/gm)].map(([, name = '', labels = '']) => {
     const isRenamed = scraper === 'python' && counters.has(name) && !name.endsWith('_total')

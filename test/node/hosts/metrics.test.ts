@@ -19,6 +19,8 @@ test('a host in a cell, with a backup, has no series twice', async () => {
   onTestFinished(folder.remove)
   await using host = await createHost({ dir: folder.path, key: generateSecret(), control: false })
   const text = metricsOfHost({ ...host.stats(), cell: zeros(), backup: zeros() }, zeros(), requests)
+  for (const name of ['jobs', 'actions', 'retries', 'failed'].map(one => `harmonydb_timers_${one}_total`))
+    expect(text).toContain(`# TYPE ${name} counter\n${name} 0\n`)
   expect(text).toContain('\nharmonydb_backup_bytes_total 0\n')
   expect(repeatedSeries(text)).toEqual([])
 })

@@ -1,4 +1,4 @@
-/** Correct rules without `strict`, which have to compile. */
+/** Correct rules without the option `strict`. They have to compile. */
 import {
   type Action,
   type ActionContext,

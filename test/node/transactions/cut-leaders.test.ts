@@ -1,15 +1,15 @@
-/** Programs of 0.8 with transactions at a leader, also at one that is cut off. */
-import { expect, onTestFinished } from 'vitest'
+/** Transactions at a leader, also at one that is cut off. */
+import { expect, onTestFinished, test } from 'vitest'
+import { type Database, generateSecret, openDatabase, startSignalingServer } from '../../../platform/node/entry.ts'
 import { until } from '../../support/waiting.ts'
-import { type Package, testProgram } from './program.ts'
 
-async function leaderOfThree(harmony: Package) {
-  const server = await harmony.startSignalingServer({ port: 0 })
+async function leaderOfThree() {
+  const server = await startSignalingServer({ port: 0 })
   onTestFinished(() => server.close())
-  const room = { room: 'hall', secret: harmony.generateSecret(), signaling: server.url }
-  const peers: Awaited<ReturnType<Package['open']>>[] = []
+  const room = { room: 'hall', secret: generateSecret(), signaling: server.url }
+  const peers: Database[] = []
   while (peers.length < 3) {
-    const db = await harmony.open({ name: 'hall', storage: 'memory' })
+    const db = await openDatabase({ name: 'hall', storage: 'memory' })
     onTestFinished(() => db.close())
     await db.cluster.join(room)
     peers.push(db)
@@ -20,8 +20,8 @@ async function leaderOfThree(harmony: Package) {
   return leader()!
 }
 
-testProgram('0.8', 'a leader that knows that it is cut off sells nothing', async ({ harmony }) => {
-  const db = await leaderOfThree(harmony)
+test('a leader that knows that it is cut off sells nothing', async () => {
+  const db = await leaderOfThree()
   const sell = (timeoutMs: number) =>
     db.transaction(async tx => tx.put('sold', ((await tx.get<number>('sold')) ?? 0) + 1), { timeoutMs })
   await sell(60_000)
@@ -32,8 +32,8 @@ testProgram('0.8', 'a leader that knows that it is cut off sells nothing', async
   expect(await db.get('sold', { timeoutMs: 60_000 })).toBe(1)
 })
 
-testProgram('0.8', 'each seat is sold once, and late callers get the error of the function', async ({ harmony }) => {
-  const db = await leaderOfThree(harmony)
+test('each seat is sold once, and late callers get the error of the function', async () => {
+  const db = await leaderOfThree()
   await db.put('free', 20)
   const book = () =>
     db.transaction(

@@ -1,27 +1,25 @@
-/** Pending drafts and operators that a release has stored correctly. */
+/** Drafts and operators that wait while the host is down, also over a migration. */
 import { expect } from 'vitest'
 import { z } from 'zod'
-import { openDatabase } from '../../../platform/node/entry.ts'
-import * as hosting from '../../../platform/node/hosting/entry.ts'
+import { arrayRemove, arrayUnion, collection, patch } from '../../../platform/node/entry.ts'
 import type { CollectionDefinitions, Database, Transaction } from '../../../src/api/types.ts'
-import { until } from '../board-content.ts'
-import { type HostBuild, hostBuildOf } from '../builds.ts'
-import { type Package, type Setting, testProgram } from './program.ts'
+import { until } from '../../released/board-content.ts'
+import type { Site } from '../../released/board-site.ts'
+import { current } from '../any-build.ts'
+import { test } from '../site-kit.ts'
 
 type Row = { id: string } & Record<string, unknown>
 type Rows = ReturnType<typeof rowsOf>
 type Tx = Transaction<Rows>
 type App = Database<Rows, Record<string, Row>>
 
-function rowsOf({ collection }: Package, fields: z.ZodRawShape, more: object = {}) {
+function rowsOf(fields: z.ZodRawShape, more: object = {}) {
   const schema = z.object({ id: z.string(), ...fields }) as unknown as z.ZodType<Row, Partial<Row>>
   return { rows: collection({ schema, key: 'id', ...more }) }
 }
 
 interface Trip {
   readonly access: 'member' | 'guest'
-  /** By default, the host has the build of the page. */
-  readonly host?: HostBuild
   readonly first: Rows
   /** The release that the host and the app have afterwards. */
   readonly second?: Rows
@@ -34,7 +32,7 @@ interface Trip {
 }
 
 /** A user makes drafts while the host is down, and sends them after a reload. */
-async function travel({ harmony, site }: Setting, trip: Trip) {
+async function travel(site: Site, trip: Trip) {
   const { access, first, second = first, mutators = {}, stored, meanwhile = [] } = trip
   const listener = await site.listen()
   const hostWith = (collections: CollectionDefinitions, version: number) => {
@@ -48,10 +46,10 @@ async function travel({ harmony, site }: Setting, trip: Trip) {
       ...(access === 'guest' && { read: () => ({ rows: true }) }),
       write: { rows: { collection: 'rows', allow: () => true } },
     }
-    return site.host(trip.host ?? harmony, 'host', { rules } as never, listener)
+    return site.host(current, 'host', { rules } as never, listener)
   }
   const open = (collections: Rows) =>
-    site.user<App>(harmony, 'ada', listener, { collections, mutators, offline: true, onEvent() {} })
+    site.user<App>(current, 'ada', listener, { collections, mutators, offline: true, onEvent() {} })
   let host = await hostWith(first, 1)
   const use = <T>(work: (rows: App['collections']['rows']) => Promise<T>) =>
     host.use('home', room => work((room as unknown as App).collections.rows))
@@ -79,11 +77,11 @@ async function travel({ harmony, site }: Setting, trip: Trip) {
 const text = z.string().default('')
 
 /** The mutator finds today's page, and the host draws another id for the line. */
-function jotting(harmony: Package): Trip {
+function jotting(): Trip {
   let count = 0
   return {
     access: 'member',
-    first: rowsOf(harmony, { id: z.string().default(() => `z${'x'.repeat(++count)}`), text }),
+    first: rowsOf({ id: z.string().default(() => `z${'x'.repeat(++count)}`), text }),
     mutators: {
       async jot({ collections: { rows } }, { id }) {
         if (!(await rows.get(id))) await rows.insert({ id })
@@ -100,28 +98,21 @@ function jotting(harmony: Package): Trip {
   }
 }
 
-for (const [name, host] of Object.entries({ '0.6': () => hostBuildOf('0.6'), 'this build': async () => hosting }))
-  testProgram('0.6', `a page agrees with a host of ${name} on the edit of a found page`, async setting => {
-    const { rows, refused } = await travel(setting, { ...jotting(setting.harmony), host: await host() })
-    const isReleased = setting.harmony.openDatabase !== openDatabase || name === '0.6'
-    expect([rows[1]!['text'], refused]).toEqual(isReleased ? ['', ['draft.rows.update']] : ['Fine', []])
-  })
-
 for (const access of ['member', 'guest'] as const) {
-  testProgram('0.5', `a ${access} edits a page that its mutator finds, beside a line with a new id`, async setting => {
-    const { rows, refused } = await travel(setting, { ...jotting(setting.harmony), access })
+  test(`a ${access} edits a page that its mutator finds, beside a line with a new id`, async ({ site }) => {
+    const { rows, refused } = await travel(site, { ...jotting(), access })
     expect([rows.map(row => row['text']), refused]).toEqual([['', 'Fine', 'Buy tea'], []])
   })
 
-  testProgram('0.5', `a ${access} updates a merged field after a refused mutator`, async setting => {
+  test(`a ${access} updates a merged field after a refused mutator`, async ({ site }) => {
     const migrate = ({ done, started, ...rest }: Row) => ({
       ...rest,
       state: done ? 'done' : started ? 'doing' : 'todo',
     })
-    const { rows, refused } = await travel(setting, {
+    const { rows, refused } = await travel(site, {
       access,
-      first: rowsOf(setting.harmony, { text, done: z.boolean(), started: z.boolean() }),
-      second: rowsOf(setting.harmony, { text, state: z.string() }, { version: 2, migrate }),
+      first: rowsOf({ text, done: z.boolean(), started: z.boolean() }),
+      second: rowsOf({ text, state: z.string() }, { version: 2, migrate }),
       mutators: {
         async claim({ collections: { rows } }, { id }) {
           await rows.update(id, { text: 'mine' })
@@ -142,10 +133,10 @@ for (const access of ['member', 'guest'] as const) {
   })
 }
 
-testProgram('0.6', 'an edit of a name that its mutator gives up is refused, beside a found folder', async setting => {
-  const { rows, refused } = await travel(setting, {
+test('an edit of a name that its mutator gives up is refused, beside a found folder', async ({ site }) => {
+  const { rows, refused } = await travel(site, {
     access: 'member',
-    first: rowsOf(setting.harmony, { text }),
+    first: rowsOf({ text }),
     mutators: {
       async add({ collections: { rows } }, { id }) {
         if (!(await rows.get('drinks'))) await rows.insert({ id: 'drinks' })
@@ -163,11 +154,11 @@ testProgram('0.6', 'an edit of a name that its mutator gives up is refused, besi
   expect([rows.map(({ id }) => id), refused]).toEqual([['drinks', 'start', 'tea', 'tea-2'], ['draft.rows.delete']])
 })
 
-testProgram('0.5', 'a pending mutator writes a field that a higher version has removed', async setting => {
-  const outcome = await travel(setting, {
+test('a pending mutator writes a field that a higher version has removed', async ({ site }) => {
+  const outcome = await travel(site, {
     access: 'member',
-    first: rowsOf(setting.harmony, { text, seen: z.boolean().optional() }),
-    second: rowsOf(setting.harmony, { text }, { version: 2 }),
+    first: rowsOf({ text, seen: z.boolean().optional() }),
+    second: rowsOf({ text }, { version: 2 }),
     mutators: { save: (tx, { id, ...fields }) => tx.collections.rows.update(id, fields) },
     stored: [{ id: 'a' }],
     offline: db => db.mutate.save!({ id: 'a', text: 'typed', seen: true }),
@@ -175,42 +166,40 @@ testProgram('0.5', 'a pending mutator writes a field that a higher version has r
   expect(outcome).toEqual({ rows: [{ id: 'a', text: 'typed' }], refused: [] })
 })
 
-testProgram('0.5', 'a double click removes a drafted day', async setting => {
-  const { harmony } = setting
+test('a double click removes a drafted day', async ({ site }) => {
   const [first, added] = [new Date(0), new Date(9)]
-  const outcome = await travel(setting, {
+  const outcome = await travel(site, {
     access: 'member',
-    first: rowsOf(harmony, { days: z.array(z.date()) }),
+    first: rowsOf({ days: z.array(z.date()) }),
     stored: [{ id: 'a', days: [first] }],
     async offline(db, shows) {
-      db.draft.rows.update('a', { days: harmony.arrayUnion(added) })
+      db.draft.rows.update('a', { days: arrayUnion(added) })
       await shows(([row]) => (row!['days'] as []).length > 1)
-      for (const _ of [1, 2]) db.draft.rows.update('a', { days: harmony.arrayRemove(added) })
+      for (const _ of [1, 2]) db.draft.rows.update('a', { days: arrayRemove(added) })
     },
   })
   expect(outcome).toEqual({ rows: [{ id: 'a', days: [first] }], refused: [] })
 })
 
-testProgram('0.5', 'two users remove one element, one of them over a migration', async setting => {
-  const { harmony } = setting
+test('two users remove one element, one of them over a migration', async ({ site }) => {
   const fields = { shares: z.array(z.object({ user: z.string() })) }
   const [ada, bob] = [{ user: 'ada' }, { user: 'bob' }]
-  const outcome = await travel(setting, {
+  const outcome = await travel(site, {
     access: 'member',
-    first: rowsOf(harmony, fields),
-    second: rowsOf(harmony, { ...fields, text }, { version: 2, migrate: (row: Row) => ({ ...row, text: '' }) }),
+    first: rowsOf(fields),
+    second: rowsOf({ ...fields, text }, { version: 2, migrate: (row: Row) => ({ ...row, text: '' }) }),
     stored: [{ id: 'a', shares: [ada, bob] }],
-    offline: db => db.draft.rows.update('a', { shares: harmony.arrayRemove(bob) }),
+    offline: db => db.draft.rows.update('a', { shares: arrayRemove(bob) }),
     meanwhile: [{ id: 'a', shares: [ada] }],
   })
   expect(outcome).toEqual({ rows: [{ id: 'a', shares: [ada], text: '' }], refused: [] })
 })
 
-const alone = ({ harmony, site }: Setting, fields: z.ZodRawShape) =>
-  site.peer<App>(harmony, 'alone', { collections: rowsOf(harmony, fields), offline: true })
+const alone = (site: Site, fields: z.ZodRawShape) =>
+  site.peer<App>(current, 'alone', { collections: rowsOf(fields), offline: true })
 
-testProgram('0.5', 'the function of an update awaits a draft while updateMany is called', async setting => {
-  const db = await alone(setting, { text })
+test('the function of an update awaits a draft while updateMany is called', async ({ site }) => {
+  const db = await alone(site, { text })
   const { rows } = db.collections
   await rows.putMany([{ id: 'a' }, { id: 'log' }])
   const logged = async (row: Row) => {
@@ -222,18 +211,17 @@ testProgram('0.5', 'the function of an update awaits a draft while updateMany is
   expect((await rows.find()).map(row => row['text'])).toEqual(['all', 'edited'])
 })
 
-testProgram('0.5', 'arrayRemove names no element of a list with generated ids', async setting => {
+test('arrayRemove names no element of a list with generated ids', async ({ site }) => {
   const list = z.array(z.object({ id: z.string().default(() => crypto.randomUUID()), text }))
-  const { rows } = (await alone(setting, { list })).collections
+  const { rows } = (await alone(site, { list })).collections
   const { document } = await rows.put({ id: 'a', list: [{ text: 'kept' }] })
-  expect((await rows.update('a', { list: setting.harmony.arrayRemove({ text: 'other' }) })).document).toEqual(document)
+  expect((await rows.update('a', { list: arrayRemove({ text: 'other' }) })).document).toEqual(document)
 })
 
-testProgram('0.5', 'drafted patches of maps whose schemas trim keys, and drop empty texts', async setting => {
-  const { patch } = setting.harmony
+test('drafted patches of maps whose schemas trim keys, and drop empty texts', async ({ site }) => {
   const filled = (map: Record<string, string>) =>
     Object.fromEntries(Object.entries(map).filter(([, one]) => one !== ''))
-  const db = await alone(setting, {
+  const db = await alone(site, {
     roles: z.record(z.string().trim(), z.string()).optional(),
     notes: z.record(z.string(), z.string()).overwrite(filled),
   })

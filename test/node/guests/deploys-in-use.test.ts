@@ -1,26 +1,26 @@
 /** Guests beside a new release of their app, and mutators beside direct writes that wait. */
 import { expect } from 'vitest'
 import type { Reader, Transaction } from '../../../src/api/types.ts'
-import { until } from '../board-content.ts'
-import { type App, ada, deployed } from '../deploy-site.ts'
-import { testProgram } from './program.ts'
+import { until } from '../../released/board-content.ts'
+import { test } from '../site-kit.ts'
+import { type App, ada, deployed } from './deploy-site.ts'
 
 /** A call with this limit outlasts the test if it waits for a quarter of its time. */
 const patient = { timeoutMs: 3_600_000 }
 
-testProgram('0.7', 'an old page shows another collection, and calls a function that is not kept', async setting => {
-  const app = await deployed(setting)
+test('an old page shows another collection, and calls a function that is not kept', async ({ site }) => {
+  const app = await deployed(site)
   await app.deploy()
   const db = await app.page(1)
   expect(await db.collections.news.live().ready).toEqual([])
   await db.call.write!('old')
   expect(await app.text()).toBe('old')
   expect(app.events).not.toContain('outdated')
-  expect(setting.site.errors).toEqual([])
+  expect(site.errors).toEqual([])
 })
 
-testProgram('0.7', 'a long migration delays no refusal, and opens no documents of others', async setting => {
-  const app = await deployed(setting)
+test('a long migration delays no refusal, and opens no documents of others', async ({ site }) => {
+  const app = await deployed(site)
   await app.use(db => db.collections.notes.put({ id: 'misfit', owner: ada, text: '' }))
   const finish = await app.deploySlowly()
   const [old, db] = [await app.page(1), await app.page(2)]
@@ -36,26 +36,26 @@ testProgram('0.7', 'a long migration delays no refusal, and opens no documents o
   await until('the query is forbidden', async () => (await codeOf()) === 'FORBIDDEN')
 })
 
-testProgram('0.7', 'a user for whom read throws joins a team behind a refused edit', async setting => {
+test('a user for whom read throws joins a team behind a refused edit', async ({ site }) => {
   const read = async (_: unknown, state: Reader) => ({ notes: (await state.get<string>('team'))!.length > 0 })
-  const db = await (await deployed(setting, { read })).page(1)
+  const db = await (await deployed(site, { read })).page(1)
   const edit = db.draft.notes.update('own', { text: 'a' })
   await db.mutate.join(undefined).committed
   await expect(edit.committed).rejects.toMatchObject({ cause: { code: 'FORBIDDEN' } })
 })
 
-testProgram('0.7', 'an operator knows a lookup by a missing value from the beginning of its error', async setting => {
+test('an operator knows a lookup by a missing value from the beginning of its error', async ({ site }) => {
   const run = ({ collections }: App) => collections.notes.find({ where: { owner: undefined } })
-  const app = await deployed(setting, { strict: true, access: 'guest', calls: { mine: { args: null, run } } })
+  const app = await deployed(site, { strict: true, access: 'guest', calls: { mine: { args: null, run } } })
   await expect((await app.page(1)).call.mine!()).rejects.toMatchObject({ code: 'REFUSED' })
-  const told = (setting.site.errors as Error[]).map(({ message, cause }) => `${message} ${cause}`).join()
+  const told = (site.errors as Error[]).map(({ message, cause }) => `${message} ${cause}`).join()
   expect(told).toContain('where.owner is undefined in a lookup of "notes"; check the value first, ')
 })
 
-testProgram('0.7', 'a mutator and an earlier write behind a draft may await each other', async setting => {
+test('a mutator and an earlier write behind a draft may await each other', async ({ site }) => {
   let writing: Promise<unknown> | undefined
   const mutators = { write: () => writing, join() {} }
-  const db = await (await deployed(setting)).page(1, { cluster: undefined, mutators })
+  const db = await (await deployed(site)).page(1, { cluster: undefined, mutators })
   const { notes } = db.collections
   await notes.put({ id: 'own', owner: ada, text: '' })
   db.draft.notes.update('own', { text: 'a' })
@@ -70,8 +70,8 @@ testProgram('0.7', 'a mutator and an earlier write behind a draft may await each
   expect(await notes.get('own')).toMatchObject({ text: 'd' })
 })
 
-testProgram('0.7', 'offline, a mutator is kept and shown behind a write that waits for a draft', async setting => {
-  const app = await deployed(setting, { access: () => 'member' })
+test('offline, a mutator is kept and shown behind a write that waits for a draft', async ({ site }) => {
+  const app = await deployed(site, { access: () => 'member' })
   const db = await app.page(1, { mutators: { join: (tx: Transaction) => tx.put('team', 'red') } })
   const team = db.live(['team'], state => state.get('team'))
   team.subscribe(() => {})
@@ -84,8 +84,8 @@ testProgram('0.7', 'offline, a mutator is kept and shown behind a write that wai
   await until('the mutator is shown', () => team.current === 'red')
 })
 
-testProgram('0.7', 'a forbidden query in a snapshot stays forbidden when a migration ends', async setting => {
-  const app = await deployed(setting)
+test('a forbidden query in a snapshot stays forbidden when a migration ends', async ({ site }) => {
+  const app = await deployed(site)
   const finish = await app.deploySlowly()
   const db = await app.page(2)
   const snapshot = await db.snapshot()

@@ -1,8 +1,10 @@
-/** Programs whose function writes over 10,000 keys, and also reaches the limit of 10,000 reads. */
+/** Functions that write over 10,000 keys, and also reach the limit of 10,000 reads. */
 import { expect } from 'vitest'
 import { z } from 'zod'
-import { app, deleteBook, fill, type Notebooks, type NotebookTransaction, rulesWith } from '../notebooks.ts'
-import { type Setting, testProgram } from './program.ts'
+import type { Site } from '../../released/board-site.ts'
+import { app, deleteBook, fill, type Notebooks, type NotebookTransaction, rulesWith } from '../../released/notebooks.ts'
+import { current } from '../any-build.ts'
+import { test } from '../site-kit.ts'
 
 const upTo = (length: number) => Array.from({ length }, (_, at) => at)
 
@@ -10,10 +12,10 @@ function ignoreTooLarge(error: { code?: string }): void {
   if (error.code !== 'TOO_LARGE') throw error
 }
 
-testProgram('0.7', 'a purge deletes as many documents as fit, and finds the rest', async ({ harmony, site }) => {
+test('a purge deletes as many documents as fit, and finds the rest', async ({ site }) => {
   const schema = z.object({ id: z.number(), book: z.string(), body: z.string() })
   const notes = { schema, key: 'id', indexes: { book: ['book'], body: ['body'] } }
-  const db = await site.peer<Notebooks>(harmony, 'laptop', { collections: { notes } })
+  const db = await site.peer<Notebooks>(current, 'laptop', { collections: { notes } })
   const all = upTo(10_500).map(id => ({ id, book: 'diary', body: 'text' }))
   while (all.length > 0) await db.collections.notes.putMany(all.splice(0, 3000))
   async function deleteAll({ collections }: NotebookTransaction): Promise<void> {
@@ -39,12 +41,12 @@ async function archive(tx: NotebookTransaction): Promise<void> {
   await tx.collections.books.insert({ id: 'to purge' }).catch(() => Promise.reject(new Error('cannot mark the book')))
 }
 
-async function openAs(role: string, { harmony, site }: Setting, mutators: object): Promise<Notebooks> {
+async function openAs(role: string, site: Site, mutators: object): Promise<Notebooks> {
   const options = { ...app, mutators }
-  if (role === 'peer') return site.peer<Notebooks>(harmony, role, options)
+  if (role === 'peer') return site.peer<Notebooks>(current, role, options)
   const listener = await site.listen()
-  await (await site.host(harmony, 'host', { rules: rulesWith(mutators) }, listener)).rooms.create('home')
-  return site.user<Notebooks>(harmony, role, listener, options)
+  await (await site.host(current, 'host', { rules: rulesWith(mutators) }, listener)).rooms.create('home')
+  return site.user<Notebooks>(current, role, listener, options)
 }
 
 const transact = (db: Notebooks) => db.transaction(archive, { timeoutMs: 120_000 })
@@ -53,25 +55,25 @@ const mutate = (db: Notebooks) =>
   (db.mutate as Record<string, () => { committed: Promise<unknown> }>)['archive']!().committed
 
 for (const [role, ways] of Object.entries({ peer: [transact, mutate], guest: [transact, mutate, call] }))
-  testProgram('0.7', `a ${role}'s function has reads left for its fallback`, async setting => {
-    const db = await openAs(role, setting, { archive })
+  test(`a ${role}'s function has reads left for its fallback`, async ({ site }) => {
+    const db = await openAs(role, site, { archive })
     await fill(db, 12_000, 1000)
     for (const way of ways) {
       await way(db)
       expect([await db.collections.books.count(), await db.collections.notes.count()], way.name).toEqual([2, 12])
       await db.collections.books.delete('to purge')
     }
-    expect(setting.site.errors).toEqual([])
+    expect(site.errors).toEqual([])
   })
 
-testProgram('0.8', 'a function that catches the limit of reads commits its large write', async setting => {
-  const db = await openAs('peer', setting, {})
+test('a function that catches the limit of reads commits its large write', async ({ site }) => {
+  const db = await openAs('peer', site, {})
   await fill(db, 12_000, 1000)
   await db.transaction(tx => deleteAndAudit(tx).catch(ignoreTooLarge), { timeoutMs: 120_000 })
   expect(await db.collections.notes.count()).toBe(0)
 })
 
-testProgram('0.8', 'a function without a fallback keeps its own error', async setting => {
+test('a function without a fallback keeps its own error', async ({ site }) => {
   async function audited(tx: NotebookTransaction, fail = (): never => tx.abort('too much to audit')): Promise<void> {
     await deleteBook(tx)
     await tx.collections.books.getMany(upTo(10_000).map(String)).catch(fail)
@@ -83,11 +85,11 @@ testProgram('0.8', 'a function without a fallback keeps its own error', async se
   const aborting = (tx: NotebookTransaction) => audited(tx)
   const ownError = { message: expect.stringContaining('too much to audit') }
 
-  const peer = await openAs('peer', setting, {})
+  const peer = await openAs('peer', site, {})
   await fill(peer, 12_000, 1000)
   for (const body of [throwing, aborting])
     await expect(peer.transaction(body, { timeoutMs: 120_000 })).rejects.toMatchObject(ownError)
-  const guest = await openAs('guest', setting, { throwing, aborting })
+  const guest = await openAs('guest', site, { throwing, aborting })
   await fill(guest, 12_000, 1000)
   for (const name of ['throwing', 'aborting']) await expect(guest.call[name]!()).rejects.toMatchObject(ownError)
 })

@@ -2,11 +2,12 @@
 import { setTimeout } from 'node:timers/promises'
 import { type } from 'arktype'
 import * as v from 'valibot'
-import { expect, onTestFinished } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
+import { collection } from '../../../platform/node/entry.ts'
+import { testHost } from '../../../platform/node/hosting/entry.ts'
 import type { Who } from '../../../src/api/types.ts'
 import type { Change, Rules } from '../../../src/hosting/sync/rules/rules.ts'
-import { type Package, testProgram } from './program.ts'
 
 const schema = z.object({
   id: z.string(),
@@ -29,7 +30,7 @@ interface State {
 
 type Allow = (who: Who, change: Change & { before?: Row; value?: Row }, read: State) => unknown
 
-async function start({ collection, testHost }: Package, more: object, stored: readonly Row[] = []) {
+async function start(more: object, stored: readonly Row[] = []) {
   const collections = { rows: collection({ schema, key: 'id', indexes: { byOrg: ['org'] } }) }
   const limits = { ruleMs: 60_000 }
   const rules = { version: 1, collections, read: () => [{ rows: true }], guests: { limits }, ...more }
@@ -53,7 +54,7 @@ const parsers: Record<string, (claims: Claims) => { org: string | null }> = {
 const callsWith = (code: (tx: State, parse: (typeof parsers)[string]) => unknown) =>
   Object.fromEntries(Object.entries(parsers).map(([name, parse]) => [name, (tx: State) => code(tx, parse)]))
 
-testProgram('0.5', 'a call does not run its guarded step for a user whom it refuses', async ({ harmony }) => {
+test('a call does not run its guarded step for a user whom it refuses', async () => {
   let steps = 0
   const calls = callsWith(async (tx, parse) => {
     const { org } = parse(tx.who.claims)
@@ -61,19 +62,19 @@ testProgram('0.5', 'a call does not run its guarded step for a user whom it refu
     if (!org) throw new Error('staff only')
     steps++
   })
-  const { call } = await (await start(harmony, { calls }))({ org: null })
+  const { call } = await (await start({ calls }))({ org: null })
   for (const name of Object.keys(calls)) await expect(call[name]!()).rejects.toThrow('staff only')
   expect(steps).toBe(0)
 })
 
-testProgram('0.5', 'a call gets the fallback of a parsed claim from a helper', async ({ harmony }) => {
+test('a call gets the fallback of a parsed claim from a helper', async () => {
   const calls = callsWith((tx, parse) => count(tx, { org: parse(tx.who.claims).org ?? null }))
   for (const call of Object.values(calls)) call.toString = () => 'tx => count(tx, { org: orgOf(tx.who) })'
-  const { call } = await (await start(harmony, { calls }, templates))({ org: null })
+  const { call } = await (await start({ calls }, templates))({ org: null })
   for (const name of Object.keys(calls)) expect(await call[name]!()).toBe(1)
 })
 
-testProgram('0.5', 'a user without an organisation gets the public documents beside their own', async ({ harmony }) => {
+test('a user without an organisation gets the public documents beside their own', async () => {
   const inOr = (state: State, { org }: Claims) => count(state, { or: [{ org: null }, { org }] })
   const inAnyOf = (state: State, { org }: Claims) => count(state, { org: { anyOf: [null, org] } })
   const rules = {
@@ -81,7 +82,7 @@ testProgram('0.5', 'a user without an organisation gets the public documents bes
     calls: { inOr: (tx: State) => inOr(tx, tx.who.claims), inAnyOf: (tx: State) => inAnyOf(tx, tx.who.claims) },
     ...writing(async ({ claims }, _, read) => (await inOr(read, claims)) + (await inAnyOf(read, claims)) === 2),
   }
-  const { call, collections } = await (await start(harmony, rules, templates))({ org: null })
+  const { call, collections } = await (await start(rules, templates))({ org: null })
   expect([await call.inOr!(), await call.inAnyOf!()]).toEqual([1, 1])
   expect([await collections.rows.get('public'), await collections.rows.get('private')]).toEqual([
     templates[0],
@@ -90,11 +91,11 @@ testProgram('0.5', 'a user without an organisation gets the public documents bes
   await collections.rows.insert({ id: 'new' })
 })
 
-testProgram('0.5', 'a customer without the claim of a role books a free seat', async ({ harmony }) => {
+test('a customer without the claim of a role books a free seat', async () => {
   const allow: Allow = async (who, { before, value }, read) =>
     who.claims.role === 'clerk' || (await count(read, { seat: value!.seat, id: { not: before?.id } })) === 0 || 'taken'
   for (const access of ['guest', 'member']) {
-    const as = await start(harmony, { access: () => access, ...writing(allow) })
+    const as = await start({ access: () => access, ...writing(allow) })
     const { rows } = (await as({ name: 'Eve' })).collections
     await rows.insert({ id: 'a', seat: 1 })
     await expect(rows.insert({ id: 'b', seat: 1 })).rejects.toMatchObject({ reason: 'taken' })
@@ -102,25 +103,25 @@ testProgram('0.5', 'a customer without the claim of a role books a free seat', a
   }
 })
 
-testProgram('0.5', 'the claims are instances of Array and Object, and can be stored', async ({ harmony }) => {
+test('the claims are instances of Array and Object, and can be stored', async () => {
   const claims = { groups: [], rights: { edit: true } }
-  // biome-ignore lint/suspicious/useIsArray: the program tests instanceof
+  // biome-ignore lint/suspicious/useIsArray: the rule tests instanceof
   const areInstances = ({ groups, rights }: Claims) => groups instanceof Array && rights instanceof Object
   const rules = {
     calls: { look: ({ who }: State) => [areInstances(who.claims), who.claims] },
     ...writing(who => areInstances(who.claims) && structuredClone(who.claims) && areInstances(who.claims)),
   }
-  const { call, collections } = await (await start(harmony, rules))(claims)
+  const { call, collections } = await (await start(rules))(claims)
   expect(await call.look!()).toEqual([true, claims])
   await collections.rows.insert({ id: 'a' })
 })
 
-testProgram('0.5', 'a rule clones its change', async ({ harmony }) => {
+test('a rule clones its change', async () => {
   const allow: Allow = (who, change) => {
     const [{ value }, { claims }] = [structuredClone(change), who.id === 'app:ada' ? structuredClone(who) : who]
     return value!.org === claims.org || 'not your org'
   }
-  const as = await start(harmony, writing(allow))
+  const as = await start(writing(allow))
   for (const id of ['app:ada', 'app:eve']) {
     const { rows } = (await as({ org: 'o1' }, id)).collections
     await rows.insert({ id, org: 'o1' })
@@ -128,16 +129,16 @@ testProgram('0.5', 'a rule clones its change', async ({ harmony }) => {
   }
 })
 
-testProgram('0.5', 'deleteMany removes a tree of folders, whatever its ids', async ({ harmony }) => {
+test('deleteMany removes a tree of folders, whatever its ids', async () => {
   const allow: Allow = async (_, { before }, read) => !before!.parent || (await count(read, { id: before!.parent })) > 0
   for (const ids of ['abc', 'cadbfe', 'abcdefghijklmnopqrstuvwxyz']) {
     const chain = [...ids].map((id, at) => (at === 0 ? { id } : { id, parent: ids[at - 1]! }))
-    const { rows } = (await (await start(harmony, writing(allow), chain))({})).collections
+    const { rows } = (await (await start(writing(allow), chain))({})).collections
     expect(await rows.deleteMany({})).toMatchObject({ count: ids.length })
   }
 })
 
-testProgram('0.6', 'a call looks up constants, whatever it does with an empty claim', async ({ harmony }) => {
+test('a call looks up constants, whatever it does with an empty claim', async () => {
   const orgOf = ({ claims }: Who) => (claims.org === null ? null : 'o1')
   const calls: Record<string, (tx: State) => unknown> = {
     choice: tx => count(tx, { org: orgOf(tx.who) }),
@@ -149,6 +150,6 @@ testProgram('0.6', 'a call looks up constants, whatever it does with an empty cl
       return all
     },
   }
-  const { call } = await (await start(harmony, { calls }, templates))({ org: null })
+  const { call } = await (await start({ calls }, templates))({ org: null })
   for (const name of Object.keys(calls)) expect(await call[name]!(), name).toBe(1)
 })

@@ -1,21 +1,24 @@
-/** A hosted app of any build, whose second release renames `owner` to `user`. */
+/** A hosted app whose second release renames `owner` to `user`. */
 import { onTestFinished, vi } from 'vitest'
 import { z } from 'zod'
-import type { Database, Transaction, Who } from '../../src/api/types.ts'
-import type { Package, Setting } from './programs/program.ts'
+import { collection, keepMutators, renameField } from '../../../platform/node/entry.ts'
+import type { Database, Transaction, Who } from '../../../src/api/types.ts'
+import type { Site } from '../../released/board-site.ts'
+import { current } from '../any-build.ts'
 
 const base = z.object({ id: z.string(), text: z.string() })
 /** Its type also fits the notes of both releases. */
-const newsOf = ({ collection }: Package) =>
-  collection({ schema: base.extend({ owner: z.string().optional(), user: z.string().optional() }), key: 'id' })
-type Collections = Record<'notes' | 'news', ReturnType<typeof newsOf>>
+const news = collection({
+  schema: base.extend({ owner: z.string().optional(), user: z.string().optional() }),
+  key: 'id',
+})
+type Collections = Record<'notes' | 'news', typeof news>
 export type App = Database<Collections, { write: string; join: undefined }>
 
 export const ada = 'token:ada'
 const write = (tx: Transaction<Collections>, text: string) => tx.collections.notes.update('own', { text })
 
-export async function deployed({ harmony, site }: Pick<Setting, 'harmony' | 'site'>, options: object = {}) {
-  const { collection, renameField, keepMutators } = harmony
+export async function deployed(site: Site, options: object = {}) {
   const warnings: string[] = []
   vi.spyOn(console, 'warn').mockImplementation(text => void warnings.push(text))
   onTestFinished(() => void vi.restoreAllMocks())
@@ -25,7 +28,7 @@ export async function deployed({ harmony, site }: Pick<Setting, 'harmony' | 'sit
     return id !== 'misfit'
   }
   const collectionsOf = (version: number) => ({
-    news: newsOf(harmony),
+    news,
     notes:
       version === 1
         ? collection({ schema: base.extend({ owner: z.string() }), key: 'id', indexes: { mine: ['owner'] } })
@@ -47,7 +50,7 @@ export async function deployed({ harmony, site }: Pick<Setting, 'harmony' | 'sit
     ...options,
   })
   const listener = await site.listen()
-  const start = (version: number) => site.host(harmony, 'host', { rules: rulesOf(version) } as never, listener)
+  const start = (version: number) => site.host(current, 'host', { rules: rulesOf(version) } as never, listener)
   let host = await start(1)
   const use = <T>(work: (db: App) => Promise<T>) => host.use('home', db => work(db as unknown as App))
   await host.rooms.create('home')
@@ -82,7 +85,7 @@ export async function deployed({ harmony, site }: Pick<Setting, 'harmony' | 'sit
   let pages = 0
   const events: string[] = []
   const page = (version: number, more: object = {}) =>
-    site.user<App>(harmony, `page ${pages++}`, listener, {
+    site.user<App>(current, `page ${pages++}`, listener, {
       cluster: { host: listener.url, room: 'home', token: () => 'ada' },
       collections: collectionsOf(version),
       mutators: {},

@@ -1,9 +1,9 @@
-/** Removals from lists, and values with a fallback, that a release has stored correctly. */
-import { expect, onTestFinished } from 'vitest'
+/** Removals from lists, and values with a fallback. */
+import { expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
-import { type Package, testProgram } from './program.ts'
+import { arrayRemove, collection, openDatabase } from '../../../platform/node/entry.ts'
 
-async function shopOf({ collection, openDatabase }: Package) {
+async function shopOf() {
   const schema = z.object({
     id: z.string(),
     lines: z.array(z.object({ id: z.string(), size: z.string() })).default([]),
@@ -15,20 +15,20 @@ async function shopOf({ collection, openDatabase }: Package) {
   return db
 }
 
-testProgram('0.6', 'a double click removes one of two sizes of a product', async ({ harmony }) => {
-  const { carts } = (await shopOf(harmony)).collections
+test('a double click removes one of two sizes of a product', async () => {
+  const { carts } = (await shopOf()).collections
   const [small, large] = [
     { id: 'shirt', size: 'S' },
     { id: 'shirt', size: 'L' },
   ]
   await carts.insert({ id: 'a', lines: [small, large] })
-  await carts.update('a', { lines: harmony.arrayRemove(small) })
-  await carts.update('a', { lines: harmony.arrayRemove(small) })
+  await carts.update('a', { lines: arrayRemove(small) })
+  await carts.update('a', { lines: arrayRemove(small) })
   expect((await carts.get('a'))!.lines).toEqual([large])
 })
 
-testProgram('0.6', 'a draft stores the fallback for an invalid input', async ({ harmony }) => {
-  const db = await shopOf(harmony)
+test('a draft stores the fallback for an invalid input', async () => {
+  const db = await shopOf()
   await db.collections.carts.insert({ id: 'a', count: 3 })
   await db.draft.carts.update('a', { count: Number('many') }).committed
   expect((await db.collections.carts.get('a'))!.count).toBe(1)

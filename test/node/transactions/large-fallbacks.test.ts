@@ -1,28 +1,38 @@
-/** Programs that rely on the limits of a commit, and on the defaults of `harmonydb import`. */
+/** Apps that rely on the limits of a commit, and on the defaults of `harmonydb import`. */
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect } from 'vitest'
-import { importInto } from '../../node/backups/import-kit.ts'
-import { run } from '../../node/cli-kit.ts'
-import { app, deleteBook, fill, type Notebooks, type NotebookTransaction, notesWith, rulesWith } from '../notebooks.ts'
-import { type Setting, testProgram } from './program.ts'
+import type { Site } from '../../released/board-site.ts'
+import {
+  app,
+  deleteBook,
+  fill,
+  type Notebooks,
+  type NotebookTransaction,
+  notesWith,
+  rulesWith,
+} from '../../released/notebooks.ts'
+import { current } from '../any-build.ts'
+import { importInto } from '../backups/import-kit.ts'
+import { bundle, run } from '../cli-kit.ts'
+import { test } from '../site-kit.ts'
 
 const tooLarge = { code: 'TOO_LARGE' }
 const upTo = (length: number) => Array.from({ length }, (_, at) => at)
 
-async function filledHost({ harmony, site }: Setting, rules = rulesWith()) {
+async function filledHost(site: Site, rules = rulesWith()) {
   const listener = await site.listen()
-  const host = await site.host(harmony, 'host', { rules }, listener)
+  const host = await site.host(current, 'host', { rules }, listener)
   await host.rooms.create('home')
   const use = (work: (db: Notebooks) => Promise<unknown>) => host.use('home', db => work(db as unknown as Notebooks))
   await use(db => fill(db, 12_000, 1000))
-  return { use, guest: (options: object = app) => site.user<Notebooks>(harmony, 'guest', listener, options) }
+  return { use, guest: (options: object = app) => site.user<Notebooks>(current, 'guest', listener, options) }
 }
 
 type FilledHost = Awaited<ReturnType<typeof filledHost>>
 
-const hosted = async (setting: Setting, rules = rulesWith()) => (await filledHost(setting, rules)).guest()
+const hosted = async (site: Site, rules = rulesWith()) => (await filledHost(site, rules)).guest()
 
 /** Deletes the book, or else marks it. @param afterwards Runs after a deletion that has fitted. */
 const archiveWith = (afterwards?: () => Promise<unknown>) => async (tx: NotebookTransaction) => {
@@ -46,8 +56,8 @@ const editNote = ({ collections }: Pick<Notebooks, 'collections'>) =>
 const committed = (db: Notebooks, mutator: string) =>
   (db.mutate as Record<string, () => { committed: Promise<unknown> }>)[mutator]!().committed
 
-testProgram('0.7', 'plain keys, bytes and reads keep their limits', async ({ harmony, site }) => {
-  const db = await site.peer<Notebooks>(harmony, 'laptop', app)
+test('plain keys, bytes and reads keep their limits', async ({ site }) => {
+  const db = await site.peer<Notebooks>(current, 'laptop', app)
   await fill(db, 500)
   const keys = upTo(10_001)
   await expect(db.batch(keys.map(key => ({ type: 'delete', key })))).rejects.toMatchObject(tooLarge)
@@ -61,65 +71,65 @@ testProgram('0.7', 'plain keys, bytes and reads keep their limits', async ({ har
   for (const body of bodies) await expect(db.transaction(body)).rejects.toMatchObject(tooLarge)
 })
 
-testProgram('0.7', 'atomic: false keeps its batches small, also on a host', async setting => {
-  const peer = await setting.site.peer<Notebooks>(setting.harmony, 'laptop', app)
+test('atomic: false keeps its batches small, also on a host', async ({ site }) => {
+  const peer = await site.peer<Notebooks>(current, 'laptop', app)
   await fill(peer, 12_000, 1000)
-  for (const db of [peer, await hosted(setting)]) {
+  for (const db of [peer, await hosted(site)]) {
     const counts: number[] = []
     await db.collections.notes.deleteMany({}, { atomic: false, onProgress: ({ count }) => counts.push(count) })
     expect([counts[0], counts.at(-1)]).toEqual([6, 12])
   }
 })
 
-testProgram('0.7', 'a large call that is too slow is refused, so the app can fall back', async setting => {
+test('a large call that is too slow is refused, so the app can fall back', async ({ site }) => {
   let largeRuns = 0
   const slow = async (tx: NotebookTransaction) => {
     await deleteBook(tx)
     largeRuns++
     await new Promise(() => {})
   }
-  const db = await hosted(setting, rulesWith({ slow }, 1000))
+  const db = await hosted(site, rulesWith({ slow }, 1000))
   await expect(db.call['slow']!()).rejects.toMatchObject({ code: 'REFUSED', retryable: false, cause: tooLarge })
   expect(await db.collections.notes.deleteMany({}, { atomic: false })).toEqual({ count: 12 })
   expect(largeRuns).toBeLessThanOrEqual(1)
-  expect(setting.site.errors).toEqual([])
+  expect(site.errors).toEqual([])
 })
 
-testProgram('0.7', 'a large call that is too slow falls back in its own catch', async setting => {
+test('a large call that is too slow falls back in its own catch', async ({ site }) => {
   const archive = archiveWith(() => new Promise(() => {}))
-  const db = await hosted(setting, rulesWith({ archive }, 3000))
+  const db = await hosted(site, rulesWith({ archive }, 3000))
   expect(await db.call['archive']!()).toBe('marked')
   expect([await db.collections.books.count(), await db.collections.notes.count()]).toEqual([2, 12])
-  expect(setting.site.errors).toEqual([])
+  expect(site.errors).toEqual([])
 })
 
-testProgram('0.7', 'a large call is refused even if it has used up the time of its guest', async setting => {
+test('a large call is refused even if it has used up the time of its guest', async ({ site }) => {
   async function busy(tx: NotebookTransaction): Promise<void> {
     await deleteBook(tx)
     await new Promise(() => {})
   }
   const limits = { ruleMs: 3000, busyMsPerSecond: 1, busyMsBurst: 20 }
-  const db = await hosted(setting, { ...rulesWith({ busy }), guests: { limits } })
+  const db = await hosted(site, { ...rulesWith({ busy }), guests: { limits } })
   await expect(db.call['busy']!()).rejects.toMatchObject({ code: 'REFUSED', cause: tooLarge })
 })
 
-testProgram('0.7', "a guest's own large write is refused on a slow host, before it can time out", async setting => {
+test("a guest's own large write is refused on a slow host, before it can time out", async ({ site }) => {
   const ruleMs = 500
   // Twelve documents take longer than `ruleMs`, also in an attempt that the host repeats.
   function allow(): boolean {
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ruleMs / 10)
     return true
   }
-  const db = await hosted(setting, { ...rulesWith({}, ruleMs), write: { notes: { collection: 'notes', allow } } })
+  const db = await hosted(site, { ...rulesWith({}, ruleMs), write: { notes: { collection: 'notes', allow } } })
   await expect(db.collections.notes.deleteMany({})).rejects.toMatchObject({ ...tooLarge, maybeCommitted: false })
   expect(await db.collections.notes.deleteMany({}, { atomic: false })).toEqual({ count: 12 })
-  expect(setting.site.errors).toEqual([])
+  expect(site.errors).toEqual([])
 })
 
-testProgram('0.7', "a peer's large write that keeps losing conflicts falls back", async ({ harmony, site }) => {
+test("a peer's large write that keeps losing conflicts falls back", async ({ site }) => {
   const archive = archiveWith(() => elsewhere(editNote, db))
   const next = ({ collections }: NotebookTransaction) => collections.books.put({ id: 'next' })
-  const db: Notebooks = await site.peer<Notebooks>(harmony, 'laptop', { ...app, mutators: { archive, next } })
+  const db: Notebooks = await site.peer<Notebooks>(current, 'laptop', { ...app, mutators: { archive, next } })
   await fill(db, 12_000, 1000)
   expect(await db.transaction(archive, { retries: 3 })).toBe('marked')
   await db.collections.books.delete('to purge')
@@ -127,8 +137,8 @@ testProgram('0.7', "a peer's large write that keeps losing conflicts falls back"
   expect([await db.collections.books.count(), await db.collections.notes.count()]).toEqual([3, 12])
 })
 
-testProgram('0.7', 'a contended large write that cannot be retried falls back', async ({ harmony, site }) => {
-  const db = await site.peer<Notebooks>(harmony, 'laptop', app)
+test('a contended large write that cannot be retried falls back', async ({ site }) => {
+  const db = await site.peer<Notebooks>(current, 'laptop', app)
   await fill(db, 12_000, 1000)
   const archive = archiveWith(() => elsewhere(editNote, db))
   expect(await db.transaction(archive, { retries: 0 })).toBe('marked')
@@ -137,14 +147,14 @@ testProgram('0.7', 'a contended large write that cannot be retried falls back', 
   await tx.commit()
 })
 
-testProgram('0.7', "a peer's large write that is too slow falls back", async ({ harmony, site }) => {
-  const db = await site.peer<Notebooks>(harmony, 'laptop', app)
+test("a peer's large write that is too slow falls back", async ({ site }) => {
+  const db = await site.peer<Notebooks>(current, 'laptop', app)
   await fill(db, 12_000, 1000)
   const archive = archiveWith(() => new Promise(() => {}))
   expect(await db.transaction(archive, { timeoutMs: 5000 })).toBe('marked')
 })
 
-testProgram('0.7', "a large write that exceeds its room's quota falls back", async ({ harmony, site }) => {
+test("a large write that exceeds its room's quota falls back", async ({ site }) => {
   async function importAll({ collections }: NotebookTransaction): Promise<string> {
     const error = await collections.notes.putMany(notesWith(12_000, 1000)).catch(error => error)
     if (error?.code !== 'TOO_LARGE') return 'imported'
@@ -152,18 +162,18 @@ testProgram('0.7', "a large write that exceeds its room's quota falls back", asy
     return 'marked'
   }
   const listener = await site.listen()
-  const host = await site.host(harmony, 'host', { rules: rulesWith({ importAll }) }, listener)
+  const host = await site.host(current, 'host', { rules: rulesWith({ importAll }) }, listener)
   await host.rooms.create('home', { limits: { bytes: 150_000 } })
   const use = <T>(work: (db: Notebooks) => Promise<T>) => host.use('home', db => work(db as unknown as Notebooks))
   await use(db => db.collections.books.put({ id: 'diary' }))
-  const guest = await site.user<Notebooks>(harmony, 'guest', listener, app)
+  const guest = await site.user<Notebooks>(current, 'guest', listener, app)
   expect(await guest.call['importAll']!()).toBe('marked')
   expect(await use(db => db.transaction(importAll))).toBe('marked')
   expect(await guest.transaction(importAll)).toBe('marked')
 })
 
-testProgram('0.7', 'putMany beside a busy writer is stored, or can fall back', async setting => {
-  const host = await filledHost(setting)
+test('putMany beside a busy writer is stored, or can fall back', async ({ site }) => {
+  const host = await filledHost(site)
   const db = await host.guest()
   const notes = notesWith(12_000, 1000).map(note => ({ ...note, body: note.body.replaceAll('w', 'v') }))
   let outcome: string | undefined
@@ -175,10 +185,10 @@ testProgram('0.7', 'putMany beside a busy writer is stored, or can fall back', a
   expect(['stored', 'TOO_LARGE']).toContain(outcome)
 })
 
-testProgram('0.7', 'a single document with many words commits after many conflicts', async ({ harmony, site }) => {
+test('a single document with many words commits after many conflicts', async ({ site }) => {
   const indexes = { body: { words: ['body'] }, book: { words: ['book'] } }
   const notes = { schema: app.collections.notes.schema, key: 'id', indexes }
-  const db = await site.peer<Notebooks>(harmony, 'laptop', { collections: { notes } })
+  const db = await site.peer<Notebooks>(current, 'laptop', { collections: { notes } })
   const [before, after] = ['w', 'v'].map(letter => notesWith(3000, 3000)[0]!.body.replaceAll('w', letter))
   await db.collections.notes.put({ id: 0, book: before!, body: before! })
   let runs = 0
@@ -191,41 +201,37 @@ testProgram('0.7', 'a single document with many words commits after many conflic
   expect([runs, (await db.collections.notes.get(0))!.body]).toEqual([18, after])
 })
 
-testProgram('0.7', "a guest's large call that keeps losing conflicts falls back", async setting => {
+test("a guest's large call that keeps losing conflicts falls back", async ({ site }) => {
   const archive = archiveWith(() => elsewhere(host.use, editNote))
-  const host: FilledHost = await filledHost(setting, rulesWith({ archive }))
+  const host: FilledHost = await filledHost(site, rulesWith({ archive }))
   const db = await host.guest()
   expect(await db.call['archive']!()).toBe('marked')
   expect([await db.collections.books.count(), await db.collections.notes.count()]).toEqual([2, 12])
-  expect(setting.site.errors).toEqual([])
+  expect(site.errors).toEqual([])
 })
 
-testProgram('0.7', "a large call falls back if its conflicts use up its guest's time", async setting => {
+test("a large call falls back if its conflicts use up its guest's time", async ({ site }) => {
   const archive = archiveWith(() => {
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 300)
     return elsewhere(host.use, editNote)
   })
   const limits = { ruleMs: 60_000, busyMsPerSecond: 1, busyMsBurst: 200 }
-  const host: FilledHost = await filledHost(setting, { ...rulesWith({ archive }), guests: { limits } })
+  const host: FilledHost = await filledHost(site, { ...rulesWith({ archive }), guests: { limits } })
   expect(await (await host.guest()).call['archive']!()).toBe('marked')
 })
 
-testProgram(
-  '0.7',
-  "a guest's transaction falls back in its own catch if the host has no room for it",
-  async setting => {
-    const rules = rulesWith()
-    const db = await hosted(setting, { ...rules, guests: { limits: { ...rules.guests!.limits, bytesPerDay: 50_000 } } })
-    expect(await db.transaction(archiveWith())).toBe('marked')
-    expect([await db.collections.books.count(), await db.collections.notes.count()]).toEqual([2, 12])
-  },
-)
+test("a guest's transaction falls back in its own catch if the host has no room for it", async ({ site }) => {
+  const rules = rulesWith()
+  const db = await hosted(site, { ...rules, guests: { limits: { ...rules.guests!.limits, bytesPerDay: 50_000 } } })
+  expect(await db.transaction(archiveWith())).toBe('marked')
+  expect([await db.collections.books.count(), await db.collections.notes.count()]).toEqual([2, 12])
+})
 
 for (const [which, bytesPerDay] of Object.entries({ 'a small': 50_000, 'the rest of a': 300_000 }))
-  testProgram('0.7', `a large draft that exceeds ${which} daily quota falls back`, async setting => {
+  test(`a large draft that exceeds ${which} daily quota falls back`, async ({ site }) => {
     const archive = archiveWith()
     const rules = rulesWith({ archive })
-    const host = await filledHost(setting, {
+    const host = await filledHost(site, {
       ...rules,
       guests: { limits: { ...rules.guests!.limits, bytesPerDay, valueBytes: bytesPerDay } },
     })
@@ -233,26 +239,26 @@ for (const [which, bytesPerDay] of Object.entries({ 'a small': 50_000, 'the rest
     await db.collections.notes.put({ id: -1, book: 'diary', body: ' '.repeat(bytesPerDay - 40_000) })
     await committed(db, 'archive')
     expect([await db.collections.books.count(), await db.collections.notes.count()]).toEqual([2, 13])
-    expect(setting.site.errors).toEqual([])
+    expect(site.errors).toEqual([])
   })
 
-testProgram('0.7', 'import keeps its batches small', async ({ harmony, site, entries }) => {
-  const before = await site.peer<Notebooks>(harmony, 'laptop', app)
+test('import keeps its batches small', async ({ site }) => {
+  const before = await site.peer<Notebooks>(current, 'laptop', app)
   await fill(before, 4, 4)
   const start = await before.put('mark', 1)
   await before.close()
   const file = join(site.folder, 'notes.json')
   writeFileSync(file, JSON.stringify(notesWith(12_000)))
-  await run((await entries()).cli, ['import', file, '--collection', 'notes', '--dir', join(site.folder, 'laptop')])
-  const after = await site.peer<Notebooks>(harmony, 'laptop', app)
+  await run((await bundle()).cli, ['import', file, '--collection', 'notes', '--dir', join(site.folder, 'laptop')])
+  const after = await site.peer<Notebooks>(current, 'laptop', app)
   const end = await after.put('mark', 2)
   expect(await after.collections.notes.count()).toBe(24)
   // Versions count the commits: two openings, at least two batches, and the mark.
   expect(Number.parseInt(end.version, 16) - Number.parseInt(start.version, 16)).toBeGreaterThanOrEqual(5)
 })
 
-testProgram('0.7', 'import keeps NA and 09.50, refuses a short row, and unwraps nothing', async ({ site, entries }) => {
-  const { cli } = await entries()
+test('import keeps NA and 09.50, refuses a short row, and unwraps nothing', async ({ site }) => {
+  const { cli } = await bundle()
   const load = (text: string) => importInto(site.folder, text, ['--key', 'id', '--typed'], args => run(cli, args))
   expect(await load('id,v,country\nNA,09.50,NA\nZA,12.25,ZA\nZM,3')).toMatchObject({ status: 1, values: [9.5, 12.25] })
   expect(await load('{"id":"ZW","v":[{"id":1}]}')).toMatchObject({ status: 0, values: [9.5, 12.25, [{ id: 1 }]] })

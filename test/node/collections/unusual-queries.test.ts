@@ -1,9 +1,9 @@
-/** Queries that were right in 0.5, and that a check against the schema must let pass. */
+/** Correct queries that the check against the schema must let pass. */
 import { type } from 'arktype'
 import * as v from 'valibot'
-import { expect, onTestFinished } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
-import { type Package, testProgram } from './program.ts'
+import { arrayRemove, arrayUnion, collection, openDatabase, patch } from '../../../platform/node/entry.ts'
 
 interface Rows {
   putMany(rows: readonly object[]): Promise<unknown>
@@ -13,9 +13,9 @@ interface Rows {
 }
 
 /** A collection with these rows for each schema. */
-async function filled(harmony: Package, schemas: readonly unknown[], rows: readonly object[], indexes = {}) {
-  const declared = schemas.map((schema, i) => [`c${i}`, harmony.collection({ schema, key: 'id', indexes } as never)])
-  const db = await harmony.open({ name: 'app', storage: 'memory', collections: Object.fromEntries(declared) })
+async function filled(schemas: readonly unknown[], rows: readonly object[], indexes = {}) {
+  const declared = schemas.map((schema, i) => [`c${i}`, collection({ schema, key: 'id', indexes } as never)])
+  const db = await openDatabase({ name: 'app', storage: 'memory', collections: Object.fromEntries(declared) })
   onTestFinished(() => db.close())
   const collections = Object.values(db.collections) as unknown as Rows[]
   for (const one of collections) await one.putMany(rows)
@@ -24,7 +24,7 @@ async function filled(harmony: Package, schemas: readonly unknown[], rows: reado
 
 const idsIn = async (rows: Rows, query: object) => (await rows.find(query)).map(({ id }) => id)
 
-testProgram('0.5', 'a search box asks all columns with startsWith', async ({ harmony }) => {
+test('a search box asks all columns with startsWith', async () => {
   const schemas = [
     z.object({ id: z.number(), name: z.string(), at: z.date(), done: z.boolean(), box: z.object({ kg: z.number() }) }),
     v.object({ id: v.number(), name: v.string(), at: v.date(), done: v.boolean(), box: v.object({ kg: v.number() }) }),
@@ -32,7 +32,7 @@ testProgram('0.5', 'a search box asks all columns with startsWith', async ({ har
   ]
   const rows = ['1 tea', 'milk'].map((name, id) => ({ id, name, at: new Date(1), done: true, box: { kg: 1 } }))
   const or = ['id', 'name', 'at', 'done', 'box', 'box.kg'].map(field => ({ [field]: { startsWith: '1' } }))
-  for (const items of await filled(harmony, schemas, rows, { name: ['name'], at: ['at'] })) {
+  for (const items of await filled(schemas, rows, { name: ['name'], at: ['at'] })) {
     expect(await idsIn(items, { where: { or } })).toEqual([0])
     expect(await idsIn(items, { where: { or: or.slice(0, 3) }, orderBy: 'at' })).toEqual([0])
     expect(await Promise.all(or.map(where => idsIn(items, { where })))).toEqual([[], [0], [], [], [], []])
@@ -41,38 +41,37 @@ testProgram('0.5', 'a search box asks all columns with startsWith', async ({ har
   }
 })
 
-testProgram('0.5', 'a key that the pattern of its map does not match has any type', async ({ harmony }) => {
+test('a key that the pattern of its map does not match has any type', async () => {
   const schemas = [
     z.object({ id: z.number(), facts: z.looseRecord(z.string().regex(/_cm$/), z.number()) }),
     type({ id: 'number', facts: { '[/_cm$/]': 'number' } }),
     type({ id: 'number', facts: { '[symbol]': 'number' } }),
   ]
   const rows = ['2025', '2026'].map((since, id) => ({ id, facts: { width_cm: 40, since } }))
-  for (const items of await filled(harmony, schemas, rows)) {
+  for (const items of await filled(schemas, rows)) {
     expect(await idsIn(items, { where: { 'facts.since': { gte: '2026' } } })).toEqual([1])
     expect(await idsIn(items, { orderBy: 'facts.since', after: rows[0] })).toEqual([1])
     expect(await items.deleteMany({ where: { 'facts.since': { not: '2026' } } })).toEqual({ count: 1 })
   }
 })
 
-testProgram('0.5', 'a range finds the optional and the last elements of a tuple', async ({ harmony }) => {
+test('a range finds the optional and the last elements of a tuple', async () => {
   const schemas = [
     type({ id: 'number', cells: ['...', 'string[]', 'number'] }),
     type({ id: 'number', cells: ['string', 'number?', '...', 'string[]'] }),
   ]
-  for (const items of await filled(harmony, schemas, [{ id: 0, cells: ['sum', 5] }]))
+  for (const items of await filled(schemas, [{ id: 0, cells: ['sum', 5] }]))
     expect(await idsIn(items, { where: { cells: { gt: 1 } } })).toEqual([0])
 })
 
-testProgram('0.5', 'a write sets a key that the pattern of its map does not match', async ({ harmony }) => {
+test('a write sets a key that the pattern of its map does not match', async () => {
   for (const schema of [
     z.object({ id: z.number(), facts: z.looseRecord(z.string().regex(/_cm$/), z.array(z.string().trim())) }),
     type({ id: 'number', facts: { '[/_cm$/]': 'string.trim[]' } }),
   ]) {
-    const items = harmony.collection({ schema: schema as z.ZodType<{ id: number; facts: object }>, key: 'id' })
-    const db = await harmony.open({ name: 'app', storage: 'memory', collections: { items }, offline: true })
+    const items = collection({ schema: schema as z.ZodType<{ id: number; facts: object }>, key: 'id' })
+    const db = await openDatabase({ name: 'app', storage: 'memory', collections: { items }, offline: true })
     onTestFinished(() => db.close())
-    const { arrayRemove, arrayUnion, patch } = harmony
     await db.collections.items.put({ id: 0, facts: { tags: [' a', ' b'] } })
     await db.collections.items.update(0, { facts: patch({ by: 'ada', tags: arrayUnion(' c') }) })
     await db.collections.items.update(0, { facts: patch({ tags: arrayRemove(' a') }) })

@@ -1,9 +1,9 @@
-/** A program of 0.9 with transactions across spaces beside writes of the keys that they lock. */
-import { expect } from 'vitest'
-import { testProgram } from './program.ts'
+/** Transactions across spaces beside writes of the keys that they lock. */
+import { expect, test } from 'vitest'
+import { openDatabase } from '../../../platform/node/entry.ts'
 
-testProgram('0.9', 'orders and deliveries of the same items all count', async ({ harmony }) => {
-  await using db = await harmony.open({ name: 'shop', storage: 'memory' })
+test('orders and deliveries of the same items all count', async () => {
+  await using db = await openDatabase({ name: 'shop', storage: 'memory' })
   const store = db.space('store')
   const items = ['lamp', 'desk', 'chair']
   await store.batch(items.map(key => ({ type: 'put', key, value: 100 })))

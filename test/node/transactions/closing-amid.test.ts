@@ -1,13 +1,13 @@
 /** Calls whose function is still running when their database closes. */
-import { expect } from 'vitest'
+import { expect, test } from 'vitest'
 import { z } from 'zod'
+import { collection, openDatabase } from '../../../platform/node/entry.ts'
 import { codeOf } from '../../support/outcomes.ts'
 import { nextTurn, until } from '../../support/waiting.ts'
-import { type Setting, testProgram } from './program.ts'
 
-async function closeAmid({ harmony }: Setting, outside: Promise<void>, timeoutMs: number) {
-  const notes = harmony.collection({ schema: z.object({ id: z.number(), text: z.string() }), key: 'id' })
-  const db = await harmony.openDatabase({ name: 'notes', storage: 'memory', collections: { notes } })
+async function closeAmid(outside: Promise<void>, timeoutMs: number) {
+  const notes = collection({ schema: z.object({ id: z.number(), text: z.string() }), key: 'id' })
+  const db = await openDatabase({ name: 'notes', storage: 'memory', collections: { notes } })
   await db.collections.notes.put({ id: 1, text: 'a' })
   let running = 0
   async function slow() {
@@ -29,20 +29,20 @@ async function closeAmid({ harmony }: Setting, outside: Promise<void>, timeoutMs
   return { codes, settled: Promise.all(settled) }
 }
 
-testProgram('0.7', 'a call fails only after its function has returned', async setting => {
+test('a call fails only after its function has returned', async () => {
   let answer = (): void => {}
   const outside = new Promise<void>(resolve => {
     answer = resolve
   })
-  const { codes, settled } = await closeAmid(setting, outside, 600_000)
+  const { codes, settled } = await closeAmid(outside, 600_000)
   expect(codes).toEqual({})
   answer()
   await settled
   expect(codes).toEqual({ transaction: 'CLOSED', update: 'CLOSED' })
 })
 
-testProgram('0.7', 'a function that never returns times out', async setting => {
-  const { codes, settled } = await closeAmid(setting, new Promise(() => {}), 300)
+test('a function that never returns times out', async () => {
+  const { codes, settled } = await closeAmid(new Promise(() => {}), 300)
   await settled
   expect(codes).toEqual({ transaction: 'TIMEOUT', update: 'TIMEOUT' })
 })

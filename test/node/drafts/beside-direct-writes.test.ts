@@ -1,23 +1,26 @@
-/** Direct writes beside pending drafts of their documents. Up to 0.6, neither waited. */
+/** Direct writes that wait for pending drafts of their documents cause no deadlock. */
 import { expect, onTestFinished, vi } from 'vitest'
 import { z } from 'zod'
+import { collection } from '../../../platform/node/entry.ts'
 import type { Database } from '../../../src/api/types.ts'
-import { until } from '../board-content.ts'
-import { type Package, type Setting, testProgram } from './program.ts'
+import { until } from '../../released/board-content.ts'
+import type { Site } from '../../released/board-site.ts'
+import { current } from '../any-build.ts'
+import { test } from '../site-kit.ts'
 
 const schema = z.object({ id: z.number(), text: z.string() })
 type Note = z.infer<typeof schema>
-const notesOf = ({ collection }: Package) => ({ notes: collection({ schema, key: 'id' }) })
-type App = Database<ReturnType<typeof notesOf>, { run: number }>
+const collections = { notes: collection({ schema, key: 'id' }) }
+type App = Database<typeof collections, { run: number }>
 
 const three = [1, 2, 3].map(id => ({ id, text: '' }))
 const textsOf = async (db: App) => (await db.collections.notes.find()).map(({ text }) => text)
 /** A call with this limit outlasts the test if it waits for half of its time. */
 const patient = { timeoutMs: 3_600_000 }
 
-async function alone({ harmony, site }: Setting, mutators: object = {}) {
-  const db = await site.peer<App>(harmony, 'alone', {
-    collections: notesOf(harmony),
+async function alone(site: Site, mutators: object = {}) {
+  const db = await site.peer<App>(current, 'alone', {
+    collections,
     mutators,
     offline: true,
     onEvent() {},
@@ -26,8 +29,8 @@ async function alone({ harmony, site }: Setting, mutators: object = {}) {
   return db
 }
 
-async function hosted({ harmony, site }: Setting, access: 'member' | 'guest', mutators: object = {}) {
-  const [listener, collections] = [await site.listen(), notesOf(harmony)]
+async function hosted(site: Site, access: 'member' | 'guest', mutators: object = {}) {
+  const listener = await site.listen()
   const rules = {
     version: 1,
     collections,
@@ -37,10 +40,10 @@ async function hosted({ harmony, site }: Setting, access: 'member' | 'guest', mu
     ...(access === 'guest' && { read: () => ({ notes: true }) }),
     write: { notes: { collection: 'notes', allow: () => true } },
   }
-  const start = () => site.host(harmony, 'host', { rules } as never, listener)
+  const start = () => site.host(current, 'host', { rules } as never, listener)
   const host = await start()
   await host.rooms.create('home')
-  const db = await site.user<App>(harmony, 'ada', listener, { collections, mutators, offline: true, onEvent() {} })
+  const db = await site.user<App>(current, 'ada', listener, { collections, mutators, offline: true, onEvent() {} })
   await db.collections.notes.putMany(three)
   async function disconnect(): Promise<void> {
     await host.close()
@@ -50,8 +53,8 @@ async function hosted({ harmony, site }: Setting, access: 'member' | 'guest', mu
 }
 
 for (const access of ['member', 'guest'] as const)
-  testProgram('0.6', `a ${access} falls back to drafts when its writes find no host`, async setting => {
-    const { db, disconnect, start } = await hosted(setting, access)
+  test(`a ${access} falls back to drafts when its writes find no host`, async ({ site }) => {
+    const { db, disconnect, start } = await hosted(site, access)
     const { notes } = db.collections
     await disconnect()
     const drafts = [db.draft.notes.update(1, { text: 'a' })]
@@ -69,20 +72,20 @@ for (const access of ['member', 'guest'] as const)
     expect(await textsOf(db)).toEqual(['3', '', ''])
   })
 
-testProgram('0.6', 'a mutator writes through db, ahead of a draft and a write of that document', async setting => {
+test('a mutator writes through db, ahead of a draft and a write of that document', async ({ site }) => {
   const warning = vi.spyOn(console, 'warn').mockImplementation(() => {})
   onTestFinished(() => warning.mockRestore())
   const run = () => db.collections.notes.put({ id: 1, text: 'inner' }, patient)
-  const db: App = await alone(setting, { run })
+  const db: App = await alone(site, { run })
   const mutating = db.mutate.run(0)
   await mutating.kept
   const draft = db.draft.notes.update(1, { text: 'a' })
   await Promise.all([mutating.committed, draft.committed, db.collections.notes.update(1, { text: 'a' }, patient)])
 })
 
-testProgram('0.6', 'a mutator awaits a direct write that has a draft behind the mutator', async setting => {
+test('a mutator awaits a direct write that has a draft behind the mutator', async ({ site }) => {
   let writing: Promise<unknown> | undefined
-  const db = await alone(setting, { run: () => writing })
+  const db = await alone(site, { run: () => writing })
   const drafts = [db.mutate.run(0), db.draft.notes.update(1, { text: 'a' })]
   writing = db.collections.notes.putMany(
     [1, 2].map(id => ({ id, text: 'a' })),
@@ -92,8 +95,8 @@ testProgram('0.6', 'a mutator awaits a direct write that has a draft behind the 
   expect(await textsOf(db)).toEqual(['a', 'a', ''])
 })
 
-testProgram('0.6', 'the function of an update awaits a draft, and a write behind a draft', async setting => {
-  const db = await alone(setting)
+test('the function of an update awaits a draft, and a write behind a draft', async ({ site }) => {
+  const db = await alone(site)
   const { notes } = db.collections
   const logged = async (note: Note) => {
     await db.draft.notes.update(2, { text: 'log' }).committed
@@ -105,10 +108,8 @@ testProgram('0.6', 'the function of an update awaits a draft, and a write behind
   expect(await textsOf(db)).toEqual(['a', 'log', 'log'])
 })
 
-testProgram('0.6', 'an app writes directly while a mutator of its former release is stuck', async setting => {
-  const { harmony, site } = setting
-  const open = (mutators: object) =>
-    site.peer<App>(harmony, 'alone', { collections: notesOf(harmony), mutators, onEvent() {} })
+test('an app writes directly while a mutator of its former release is stuck', async ({ site }) => {
+  const open = (mutators: object) => site.peer<App>(current, 'alone', { collections, mutators, onEvent() {} })
   const former = await open({ run: () => new Promise(() => {}) })
   await former.mutate.run(0).kept
   await former.close()
@@ -119,8 +120,8 @@ testProgram('0.6', 'an app writes directly while a mutator of its former release
   expect(await textsOf(db)).toEqual(['b', '', ''])
 })
 
-testProgram('0.6', 'a database is closed right after a draft and a write of one document', async setting => {
-  const db = await alone(setting)
+test('a database is closed right after a draft and a write of one document', async ({ site }) => {
+  const db = await alone(site)
   db.draft.notes.update(1, { text: 'a' })
   const writing = db.collections.notes.update(1, { text: 'a' }, patient).then(
     () => 'ok',

@@ -1,12 +1,14 @@
-/** Programs beside the checks of ranges, and of the operations of a batch. */
+/** Unusual but correct ranges and batches pass the checks of arguments. */
 import { runInNewContext } from 'node:vm'
 import { expect } from 'vitest'
 import type { Database, Op, Range } from '../../../src/api/types.ts'
+import type { Site } from '../../released/board-site.ts'
 import { codeOf } from '../../support/outcomes.ts'
-import { type Setting, testCorrection, testProgram } from './program.ts'
+import { current } from '../any-build.ts'
+import { test } from '../site-kit.ts'
 
-async function opened({ harmony, site }: Setting): Promise<Database> {
-  const db = await site.peer<Database>(harmony, 'laptop')
+async function opened(site: Site): Promise<Database> {
+  const db = await site.peer<Database>(current, 'laptop')
   await db.batch(['a', 'b'].map(key => ({ type: 'put', key, value: 1 })))
   return db
 }
@@ -23,8 +25,8 @@ class Letter extends EventTarget {
   }
 }
 
-testProgram('0.8', 'an object of any class or realm is a range', async setting => {
-  const db = await opened(setting)
+test('an object of any class or realm is a range', async ({ site }) => {
+  const db = await opened(site)
   const ranges: Range[] = [
     new Everything(),
     runInNewContext('({})'),
@@ -34,8 +36,8 @@ testProgram('0.8', 'an object of any class or realm is a range', async setting =
   expect(await Promise.all(ranges.map(async range => (await db.scan(range).toArray()).length))).toEqual([2, 2, 1, 1])
 })
 
-testProgram('0.8', 'entries are operations, and one list gives the operations and the checks', async setting => {
-  const db = await opened(setting)
+test('entries are operations, and one list gives the operations and the checks', async ({ site }) => {
+  const db = await opened(site)
   const entry = (await db.getEntry('a'))!
   await db.put('a', 2)
   await db.batch([{ type: 'put', ...entry }])
@@ -44,13 +46,13 @@ testProgram('0.8', 'entries are operations, and one list gives the operations an
   expect([await checked(), await checked(), await db.get('a')]).toEqual(['done', 'CONFLICT', 1])
 })
 
-testProgram('0.8', 'a batch of 10,000 operations fits with their conditions', async setting => {
+test('a batch of 10,000 operations fits with their conditions', async ({ site }) => {
   const ops = Array.from({ length: 10_000 }, (_, key): Op => ({ type: 'put', key, value: 1, ifVersion: null }))
-  expect(await codeOf((await opened(setting)).batch(ops))).toBe('done')
+  expect(await codeOf((await opened(site)).batch(ops))).toBe('done')
 })
 
-testProgram('0.8', 'a helper gives the same options to db and tx', async setting => {
-  const db = await opened(setting)
+test('a helper gives the same options to db and tx', async ({ site }) => {
+  const db = await opened(site)
   async function increment(writer: Pick<Database, 'getEntry'> & { put(...given: unknown[]): unknown }) {
     const { value, version } = (await writer.getEntry<number>('a'))!
     await writer.put('a', value + 1, { ifVersion: version })
@@ -60,21 +62,15 @@ testProgram('0.8', 'a helper gives the same options to db and tx', async setting
   expect(await db.get('a')).toBe(3)
 })
 
-testCorrection(
-  '0.8',
-  'watchAll obeys a prefix that a getter returns',
-  {
-    page: 'docs/reference/api.md',
-    promise: 'A range is `{ prefix }`, `{ start, end }` or both',
-    wrong: ['b'],
-    right: ['a'],
-  },
-  async setting => {
-    const db = await opened(setting)
-    const { version } = await db.put('c', 1)
-    await db.put('b', 2)
-    await db.put('a', 2)
-    for await (const { events } of db.watchAll([new Letter()], { since: [version] })) return events[0]?.key
-    return undefined
-  },
-)
+test('watchAll obeys a prefix that a getter returns', async ({ site }) => {
+  const db = await opened(site)
+  const { version } = await db.put('c', 1)
+  await db.put('b', 2)
+  await db.put('a', 2)
+  let first: unknown
+  for await (const { events } of db.watchAll([new Letter()], { since: [version] })) {
+    first = events[0]?.key
+    break
+  }
+  expect(first).toEqual(['a'])
+})

@@ -1,13 +1,12 @@
-/**
- * A slow large write with an `AbortSignal`. Release 0.7 refused it at once, so its function fell
- * back. Later ones cannot know when the signal fires, and these programs show what an app does.
- */
+/** A slow large write with an `AbortSignal`: when it is aborted, and when it falls back. */
 import { expect } from 'vitest'
-import { app, deleteBook, fill, type Notebooks, type NotebookTransaction } from '../notebooks.ts'
-import { type Setting, testProgram } from './program.ts'
+import type { Site } from '../../released/board-site.ts'
+import { app, deleteBook, fill, type Notebooks, type NotebookTransaction } from '../../released/notebooks.ts'
+import { current } from '../any-build.ts'
+import { test } from '../site-kit.ts'
 
-async function filled({ harmony, site }: Setting) {
-  const db = await site.peer<Notebooks>(harmony, 'laptop', app)
+async function filled(site: Site) {
+  const db = await site.peer<Notebooks>(current, 'laptop', app)
   await fill(db, 12_000, 1000)
   return { db, controller: new AbortController() }
 }
@@ -25,21 +24,21 @@ const archiveWith = (onSlow?: () => void) => async (tx: NotebookTransaction) => 
   }
 }
 
-testProgram('0.8', 'a signal ends a slow large write, which stores nothing', async setting => {
-  const { db, controller } = await filled(setting)
+test('a signal ends a slow large write, which stores nothing', async ({ site }) => {
+  const { db, controller } = await filled(site)
   const archive = archiveWith(() => controller.abort())
   const archiving = db.transaction(archive, { signal: controller.signal, timeoutMs: 120_000 })
   await expect(archiving).rejects.toMatchObject({ code: 'ABORTED', maybeCommitted: false })
   expect([await db.collections.books.count(), await db.collections.notes.count()]).toEqual([1, 12])
 })
 
-testProgram('0.7', 'with retries: 0, it falls back before its signal fires', async setting => {
-  const { db, controller } = await filled(setting)
+test('with retries: 0, it falls back before its signal fires', async ({ site }) => {
+  const { db, controller } = await filled(site)
   const archive = archiveWith(() => controller.abort())
   expect(await db.transaction(archive, { signal: controller.signal, retries: 0 })).toBe('marked')
 })
 
-testProgram('0.7', 'it falls back if timeoutMs passes before its signal fires', async setting => {
-  const { db, controller } = await filled(setting)
+test('it falls back if timeoutMs passes before its signal fires', async ({ site }) => {
+  const { db, controller } = await filled(site)
   expect(await db.transaction(archiveWith(), { signal: controller.signal, timeoutMs: 5000 })).toBe('marked')
 })

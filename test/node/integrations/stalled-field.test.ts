@@ -3,12 +3,14 @@ import { setTimeout } from 'node:timers/promises'
 import { expect } from 'vitest'
 import { z } from 'zod'
 import { FieldDriver } from '../../../integrations/bindings/field.ts'
+import { collection } from '../../../platform/node/entry.ts'
 import type { Database, Draft } from '../../../src/api/types.ts'
-import { testProgram } from './program.ts'
+import { current } from '../any-build.ts'
+import { test } from '../site-kit.ts'
 
-testProgram('0.7', 'behind a stalled line, the last text that a rule allows is stored', async ({ harmony, site }) => {
+test('behind a stalled line, the last text that a rule allows is stored', async ({ site }) => {
   const schema = z.object({ id: z.number(), text: z.string() })
-  const collections = { notes: harmony.collection({ schema, key: 'id' }) }
+  const collections = { notes: collection({ schema, key: 'id' }) }
   const allow = (_: unknown, { value }: { value: { text: string } }) => value.text.length <= 6
   const rules = {
     version: 1,
@@ -19,11 +21,11 @@ testProgram('0.7', 'behind a stalled line, the last text that a rule allows is s
     write: { notes: { collection: 'notes', allow } },
   }
   const listener = await site.listen()
-  await (await site.host(harmony, 'host', { rules } as never, listener)).rooms.create('home')
+  await (await site.host(current, 'host', { rules } as never, listener)).rooms.create('home')
   const line = await site.line(listener, 0)
   const options = { collections, offline: true, onEvent() {} }
   const db = await site.user<Database<typeof collections>>(
-    harmony,
+    current,
     'ada',
     { url: `http://${line.address}/db` },
     options,
@@ -34,7 +36,6 @@ testProgram('0.7', 'behind a stalled line, the last text that a rule allows is s
     drafts.push(db.draft.notes.update(1, { text }))
     return drafts.at(-1)!
   }
-  // On a connected device, the hook of 0.7 did nothing with its drafts that this one does not.
   const field = new FieldDriver('', save, {})
   field.subscribe(() => {})
   line.hold()

@@ -1,8 +1,8 @@
-/** Files and commands of `harmonydb import` that a release has stored as they were meant. */
+/** Files that `harmonydb import` stores as they were meant, although they resemble a mistake. */
 import { expect } from 'vitest'
-import { csvOf, importInto, jsonOf, rulesIn } from '../../node/backups/import-kit.ts'
-import { run } from '../../node/cli-kit.ts'
-import { testProgram } from './program.ts'
+import { bundle, run } from '../cli-kit.ts'
+import { test } from '../site-kit.ts'
+import { csvOf, importInto, jsonOf, rulesIn } from './import-kit.ts'
 
 interface Import {
   /** Of the field `v`. Without it, the command has `--typed`. */
@@ -14,11 +14,13 @@ interface Import {
 }
 
 function testImport(title: string, { schema, files, flags = [], values }: Import): void {
-  testProgram('0.5', `import ${title}`, async ({ site: { folder }, entries }) => {
-    const { cli } = await entries()
-    const rules = schema ? rulesIn(folder, `z.object({ id: z.number(), v: ${schema} })`) : ['--key', 'id', '--typed']
+  test(`import ${title}`, async ({ site }) => {
+    const { cli } = await bundle()
+    const rules = schema
+      ? rulesIn(site.folder, `z.object({ id: z.number(), v: ${schema} })`)
+      : ['--key', 'id', '--typed']
     let result: unknown
-    for (const file of files) result = await importInto(folder, file, [...rules, ...flags], args => run(cli, args))
+    for (const file of files) result = await importInto(site.folder, file, [...rules, ...flags], args => run(cli, args))
     expect(result).toMatchObject({ status: 0, values })
   })
 }

@@ -1,19 +1,20 @@
-/** A program of 0.8 whose new version changes the times that its schema computes. */
+/** A new version of a collection changes the times that its schema computes. */
 import { expect } from 'vitest'
 import { z } from 'zod'
-import { testProgram } from './program.ts'
+import { collection, openDatabase } from '../../../platform/node/entry.ts'
+import { test } from '../site-kit.ts'
 
 const dayMs = 86_400_000
 
-testProgram('0.8', 'a migration adds a time, changes its unit, and derives a date anew', async ({ harmony, site }) => {
+test('a migration adds a time, changes its unit, and derives a date anew', async ({ site }) => {
   const fields = z.object({ id: z.string(), lentMs: z.number(), due: z.any(), seen: z.any(), checked: z.any() })
   const open = (times: (lentMs: number) => object, migrations?: { 2: [] }) => {
     const schema = fields
       .partial()
       .required({ id: true })
       .transform(loan => ({ ...loan, ...times(loan.lentMs!) }))
-    const loans = harmony.collection({ schema, key: 'id', ...(migrations && { migrations }) })
-    return harmony.open({ name: 'library', storage: { dir: site.folder }, collections: { loans } })
+    const loans = collection({ schema, key: 'id', ...(migrations && { migrations }) })
+    return openDatabase({ name: 'library', storage: { dir: site.folder }, collections: { loans } })
   }
   const startMs = Date.now()
   const first = await open(lentMs => ({ due: lentMs + 14 * dayMs, seen: Math.floor(Date.now() / 1000) }))

@@ -1,13 +1,13 @@
-/** Programs of 0.8 that write without awaiting each call, beside large writes and locks. */
-import { expect, onTestFinished } from 'vitest'
-import { type Package, testProgram } from './program.ts'
+/** Writes that are not awaited one by one, beside large writes and locks. */
+import { expect, onTestFinished, test } from 'vitest'
+import { generateSecret, openDatabase, startSignalingServer } from '../../../platform/node/entry.ts'
 
-async function followerOf(harmony: Package) {
-  const server = await harmony.startSignalingServer({ port: 0 })
+async function followerOf() {
+  const server = await startSignalingServer({ port: 0 })
   onTestFinished(() => server.close())
-  const room = { room: 'shop', secret: harmony.generateSecret(), signaling: server.url }
+  const room = { room: 'shop', secret: generateSecret(), signaling: server.url }
   async function join() {
-    const db = await harmony.open({ name: 'shop', storage: 'memory' })
+    const db = await openDatabase({ name: 'shop', storage: 'memory' })
     onTestFinished(() => db.close())
     await db.cluster.join(room)
     return db
@@ -16,8 +16,8 @@ async function followerOf(harmony: Package) {
   return join()
 }
 
-testProgram('0.8', 'small and large writes all commit, beside transactions across spaces', async ({ harmony }) => {
-  const db = await followerOf(harmony)
+test('small and large writes all commit, beside transactions across spaces', async () => {
+  const db = await followerOf()
   const hall = db.space('hall')
   await hall.put('sold', 0)
   const sales = Array.from({ length: 4 }, (_, at) =>

@@ -4,37 +4,40 @@ import { setTimeout } from 'node:timers/promises'
 import { expect, onTestFinished } from 'vitest'
 import { effectScope } from 'vue'
 import { z } from 'zod'
+import { useField, useLive } from '../../../integrations/bindings/vue.ts'
+import { collection } from '../../../platform/node/entry.ts'
 import type { Database, Draft } from '../../../src/api/types.ts'
-import { until } from '../board-content.ts'
-import { untilWitnessIs } from '../board-site.ts'
-import { type Package, type Setting, testCorrection, testProgram } from './program.ts'
+import { until } from '../../released/board-content.ts'
+import { type Site, untilWitnessIs } from '../../released/board-site.ts'
+import { current } from '../any-build.ts'
+import { test } from '../site-kit.ts'
 
 const schema = z.object({ id: z.string(), name: z.string() })
-const itemsOf = ({ collection }: Package) => ({
+const collections = {
   items: collection({ schema, key: 'id', indexes: { byName: { on: ['name'], unique: true } } }),
-})
-type App = Database<ReturnType<typeof itemsOf>>
+}
+type App = Database<typeof collections>
 
-const optionsOf = (harmony: Package) => ({ collections: itemsOf(harmony), mutators: {}, offline: true, onEvent() {} })
+const options = { collections, mutators: {}, offline: true, onEvent() {} }
 
 /** Longer than the second for which an input keeps a confirmed text, or a key waits. */
 const pause = () => setTimeout(1200)
 
-async function hosted({ harmony, site }: Setting, access: 'member' | 'guest') {
+async function hosted(site: Site, access: 'member' | 'guest') {
   const listener = await site.listen()
   const rules = {
     version: 1,
-    collections: itemsOf(harmony),
+    collections,
     authenticate: (sub: string) => ({ sub, expiresMs: Date.now() + 3_600_000 }),
     access: () => access,
     members: { write: 'deny' },
     ...(access === 'guest' && { read: () => ({ items: true }) }),
     write: { items: { collection: 'items', allow: () => true } },
   }
-  const host = await site.host(harmony, 'host', { rules } as never, listener)
+  const host = await site.host(current, 'host', { rules } as never, listener)
   await host.rooms.create('home')
   const line = await site.line(listener, 0)
-  const db = await site.user<App>(harmony, 'ada', { url: `http://${line.address}/db` }, optionsOf(harmony))
+  const db = await site.user<App>(current, 'ada', { url: `http://${line.address}/db` }, options)
   await db.collections.items.put({ id: 'a', name: 'Tea' })
   await db.collections.items.put({ id: 'b', name: 'Milk' })
   return {
@@ -53,8 +56,7 @@ interface Input {
   clean?(text: string): string
 }
 
-async function inputOf({ vue }: Setting, db: App, { value, clean = text => text }: Input = {}) {
-  const { useField, useLive } = await vue()
+async function inputOf(db: App, { value, clean = text => text }: Input = {}) {
   const scope = effectScope()
   onTestFinished(() => scope.stop())
   const drafts: Draft[] = []
@@ -78,40 +80,30 @@ async function inputOf({ vue }: Setting, db: App, { value, clean = text => text 
   }
 }
 
-testProgram('0.7', 'offline, a user types through a name that is taken', async setting => {
-  const { db, goOffline } = await hosted(setting, 'member')
-  const { field, item, type } = await inputOf(setting, db)
+test('offline, a user types through a name that is taken', async ({ site }) => {
+  const { db, goOffline } = await hosted(site, 'member')
+  const { field, item, type } = await inputOf(db)
   await goOffline()
   await type('Milk tea')
   await until('the name is shown', () => item.value?.name === 'Milk tea')
   expect([field.input.value, field.error]).toEqual(['Milk tea', undefined])
 })
 
-testCorrection(
-  '0.7',
-  'offline, an input that the user has left shows a later edit',
-  {
-    page: 'docs/guides/text-fields.md',
-    promise: 'The input shows the edits of other users and tabs',
-    wrong: 'Oat, rye',
-    right: 'Barley',
-  },
-  async setting => {
-    const { db, goOffline } = await hosted(setting, 'member')
-    const { field, item, type } = await inputOf(setting, db, { clean: text => text.replaceAll(',', '') })
-    await goOffline()
-    await type('Oat, rye')
-    await db.draft.items.update('a', { name: 'Barley' }).kept
-    await until('the edit is shown', () => item.value?.name === 'Barley')
-    await db.live(['all previews'], () => null).ready
-    await pause()
-    return field.input.value
-  },
-)
+test('offline, an input that the user has left shows a later edit', async ({ site }) => {
+  const { db, goOffline } = await hosted(site, 'member')
+  const { field, item, type } = await inputOf(db, { clean: text => text.replaceAll(',', '') })
+  await goOffline()
+  await type('Oat, rye')
+  await db.draft.items.update('a', { name: 'Barley' }).kept
+  await until('the edit is shown', () => item.value?.name === 'Barley')
+  await db.live(['all previews'], () => null).ready
+  await pause()
+  expect(field.input.value).toBe('Barley')
+})
 
-testProgram('0.7', 'offline, an input keeps its text over a value that lacks drafts', async setting => {
-  const { db, goOffline } = await hosted(setting, 'member')
-  const { field, drafts, type } = await inputOf(setting, db, { value: 'Tea' })
+test('offline, an input keeps its text over a value that lacks drafts', async ({ site }) => {
+  const { db, goOffline } = await hosted(site, 'member')
+  const { field, drafts, type } = await inputOf(db, { value: 'Tea' })
   await goOffline()
   await type('Rye')
   await expect(drafts[0]!.committed).rejects.toThrow()
@@ -119,9 +111,9 @@ testProgram('0.7', 'offline, an input keeps its text over a value that lacks dra
   expect([field.input.value, field.error, drafts[0]!.code]).toEqual(['Rye', undefined, 'ABORTED'])
 })
 
-testProgram('0.7', "each of a guest's keys commits behind a stalled line", async setting => {
-  const { db, line } = await hosted(setting, 'guest')
-  const { drafts, type } = await inputOf(setting, db)
+test("each of a guest's keys commits behind a stalled line", async ({ site }) => {
+  const { db, line } = await hosted(site, 'guest')
+  const { drafts, type } = await inputOf(db)
   line.hold()
   await type('Camomile tea')
   await pause()
@@ -130,19 +122,18 @@ testProgram('0.7', "each of a guest's keys commits behind a stalled line", async
   expect((await db.collections.items.get('a'))?.name).toBe('Camomile tea')
 })
 
-testProgram('0.7', 'an app recovers the text of a document that a join has replaced', async setting => {
-  const { harmony, site } = setting
-  const line = await site.line(await site.witness(harmony, 'witness', 0), 0)
-  const laptop = await site.peer<App>(harmony, 'laptop', optionsOf(harmony))
+test('an app recovers the text of a document that a join has replaced', async ({ site }) => {
+  const line = await site.line(await site.witness(current, 'witness', 0), 0)
+  const laptop = await site.peer<App>(current, 'laptop', options)
   await laptop.collections.items.put({ id: 'a', name: 'Coffee' })
   for (let at = 0; at < 10; at++) await laptop.put(['photo', at], new Uint8Array(randomBytes(100_000)))
   const link = await laptop.cluster.share({ via: `ws://${line.address}/signal`, witness: true })
   await untilWitnessIs(laptop, 'ok')
   await laptop.close()
 
-  const db = await site.peer<App>(harmony, 'phone', optionsOf(harmony))
+  const db = await site.peer<App>(current, 'phone', options)
   await db.collections.items.put({ id: 'a', name: 'Tea' })
-  const { field, drafts, type } = await inputOf(setting, db)
+  const { field, drafts, type } = await inputOf(db)
   line.holdAfter(300_000)
   const joining = db.cluster.join(link, { onConflict: 'merge' })
   await until('the download has begun', line.isHolding)
