@@ -18,6 +18,8 @@ export type BoardHost = Host<typeof collections>
 
 export type WitnessBuild = Pick<typeof node, 'startSignalingServer'>
 
+export type RoomBuild = Pick<typeof node, 'openRoom'>
+
 export const hostKey = 'hs1_releasedreleasedhostkeyone'
 export const secondHostKey = 'hs1_releasedreleasedhostkeytwo'
 
@@ -36,6 +38,8 @@ export const storedPorts = {
   steps: 21_310,
   texts: 21_311,
   merges: 21_312,
+  rooms: 21_313,
+  objects: 21_314,
 }
 
 export interface Listener {
@@ -142,6 +146,22 @@ export class Site {
     options: object = {},
   ): Promise<NoInfer<App>> {
     return this.device(build, name, { cluster: { host: url, room: 'home', token: () => name }, ...options })
+  }
+
+  /** A device with `openRoom`. Its folder gets a subfolder for each room. */
+  async room(
+    { openRoom }: RoomBuild,
+    name: string,
+    options: Pick<node.RoomOptions, 'link' | 'via' | 'witness' | 'create'>,
+  ) {
+    const db = await openRoom({
+      storage: { dir: join(this.folder, name) },
+      ...board,
+      ...timerCode,
+      ...(options as object),
+    })
+    this.closers.push(() => db.close())
+    return db as unknown as Board & { readonly name: string }
   }
 
   async close(): Promise<void> {

@@ -6,6 +6,7 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync 
 import { dirname, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type * as vue from '../../integrations/bindings/vue.ts'
+import type * as locks from '../../integrations/locks/entry.ts'
 import type * as hosting from '../../platform/node/hosting/entry.ts'
 import type * as simulation from '../../platform/simulation/entry.ts'
 import { bundlesOf } from '../node/bundles.ts'
@@ -48,6 +49,10 @@ export type VueBuild = typeof vue
 
 /** `harmonydb/vue`, from 0.7 on. */
 export const vueBuildOf = (release: string): Promise<VueBuild> => importFrom(release, 'bindings', 'vue.js')
+
+export type LocksBuild = typeof locks
+
+export const locksBuildOf = (release: string): Promise<LocksBuild> => importFrom(release, 'locks', 'index.js')
 
 export type SimulationBuild = typeof simulation
 

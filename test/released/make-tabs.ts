@@ -5,11 +5,12 @@
  *   own   a database that was shared by a link
  *   ada   a member's copy, with waiting drafts
  *
- * From 0.4 on, the member `cyd` and `guest` also have waiting drafts of `shop.ts`.
+ * From 0.4 on, the member `cyd` and `guest` also have waiting drafts of `shop.ts`. From 0.10 on,
+ * a second profile has a room of `openRoom`.
  */
 import type { Page } from 'playwright-core'
 import { fillBoard } from './board-content.ts'
-import { Site, storedPorts } from './board-site.ts'
+import { Site, storedPorts, type WitnessBuild } from './board-site.ts'
 import type { TabOptions } from './board-tab.ts'
 import type { StoredProfile } from './browser-stores.ts'
 import type { HostBuild } from './builds.ts'
@@ -30,7 +31,7 @@ export interface StoredTabs {
 const call = <T>(page: Page, module: string, name: string, ...args: unknown[]): Promise<T> =>
   page.evaluate(`import('/${module}.js').then(found => found.${name}(...${JSON.stringify(args)}))`)
 
-const open = (page: Page, options: TabOptions, module = 'board-tab', name = 'openBoard'): Promise<unknown> =>
+const open = <T>(page: Page, options: object, module = 'board-tab', name = 'openBoard'): Promise<T> =>
   page.evaluate(
     `import('/${module}.js').then(async tab => tab.${name}(await import('/index.js'), ${JSON.stringify(options)}))`,
   )
@@ -74,4 +75,33 @@ export async function makeTabs(
   }
   await site.close()
   return { profile: await call(holder, 'browser-stores', 'copyProfile'), files: filesIn(folder), link, self, screens }
+}
+
+export interface StoredRoomTabs {
+  readonly profile: StoredProfile
+  /** Of the witness. */
+  readonly files: Files
+  readonly link: string
+  /** Of the database. It is that of the first room, so only the page's note leads to it. */
+  readonly name: string
+}
+
+/** A tab creates a room with `openRoom` and a witness, moves it, and leaves waiting drafts. */
+export async function makeRoomTab(
+  build: WitnessBuild,
+  folder: string,
+  page: Page,
+  storage: TabOptions['storage'],
+): Promise<StoredRoomTabs> {
+  const site = new Site(folder)
+  const server = await site.witness(build, 'witness', storedPorts.browser)
+  const name = await open<string>(page, { storage, via: server.url, witness: true }, 'room-tab', 'openBoardRoom')
+  await call(page, 'room-tab', 'run', 'fillBoard')
+  const link = await call<string>(page, 'room-tab', 'move')
+  await call(page, 'room-tab', 'untilWitnessIsOk')
+  await call(page, 'room-tab', 'run', 'decideEdits', 'tab')
+  await site.close()
+  await call(page, 'room-tab', 'run', 'leaveEdits', 'tab')
+  await page.reload()
+  return { profile: await call(page, 'browser-stores', 'copyProfile'), files: filesIn(folder), link, name }
 }

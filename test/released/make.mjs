@@ -28,8 +28,13 @@
  *   merges.br      a device of `album.ts` whose drafts wait over a merge and a move (`make-merges.ts`)
  *   order.br       logs of bursts of writes, some of which have waited at a lock (`make-order.ts`)
  *   votes.br       a log in which the only voter has taken a promotion back (`make-votes.ts`)
+ *   rooms.br       a room of `openRoom` that has moved, and its witness (`make-rooms.ts`)
+ *   *-rooms.br     such a room in a browser profile (`make-tabs.ts`)
+ *   tickets.br     held locks and their waiters at a kill (`make-tickets.ts`)
+ *   objects.br     the rows of a witness and a ledger in Durable Objects (`make-objects.ts`)
  *   manual.br      the pages of the manual, with their samples and promises
  *   package.br     the code for Node, without comments and indentation
+ *   locks.br       the same for `harmonydb/locks`
  *   bindings.br    the same for React and Vue
  *   simulation.br  the same for the simulator, which imports most of its code from `package.br`
  *   browser.br     the code for browsers
@@ -94,6 +99,11 @@ async function makeAll() {
     merges: async folder => writeAlbum('merges', (await import('./make-merges.ts')).makeMerges, folder),
     order: async folder => writePeers('order', (await import('./make-order.ts')).makeOrder, folder),
     votes: async folder => writePeers('votes', (await import('./make-votes.ts')).makeVotes, folder),
+    rooms: async folder => writePeers('rooms', (await import('./make-rooms.ts')).makeRooms, folder),
+    tickets: writeTickets,
+    objects: writeObjects,
+    'indexeddb-rooms': writeRoomTabs,
+    locks: async () => writeFixture(join(target, 'locks'), await codeIn('locks')),
     manual: writeManual,
     'indexeddb-tabs': writeTabs,
     bindings: async () => writeFixture(join(target, 'bindings'), await codeIn('bindings')),
@@ -174,6 +184,27 @@ async function writeTabs(folder) {
   })
 }
 
+async function writeRoomTabs(folder) {
+  const { makeRoomTab } = await import('./make-tabs.ts')
+  await inChromium(async (browser, url) => {
+    for (const storage of ['opfs', 'indexeddb']) {
+      const page = await tab(await browser.newContext(), url)
+      writeFixture(join(target, `${storage}-rooms`), await makeRoomTab(released, join(folder, storage), page, storage))
+    }
+  })
+}
+
+async function writeTickets(folder) {
+  const { makeTickets } = await import('./make-tickets.ts')
+  const locks = await import(pathToFileURL(join(dist, 'locks/index.js')).href)
+  writeFixture(join(target, 'tickets'), await makeTickets({ ...released, ...locks }, folder))
+}
+
+async function writeObjects(folder) {
+  const { makeObjects } = await import('./make-objects.ts')
+  writeFixture(join(target, 'objects'), await makeObjects(released, join(dist, 'cloudflare/index.js'), folder))
+}
+
 async function writeManual() {
   const { readManual } = await import('../manual/markdown.ts')
   writeFixture(join(target, 'manual'), readManual(packageFolder))
@@ -252,7 +283,7 @@ async function makeRoom(folder) {
 
 async function inChromium(run) {
   const own = new Map()
-  for (const name of ['content', 'browser-stores', 'profile', 'board-tab', 'shop-tab'])
+  for (const name of ['content', 'browser-stores', 'profile', 'board-tab', 'shop-tab', 'room-tab'])
     own.set(`/${name}.js`, await bundled(`${name}.ts`))
   const server = http.createServer(({ url }, response) => {
     const isPage = url === '/'
