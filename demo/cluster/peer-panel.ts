@@ -61,8 +61,8 @@ export function createPeerPanel(): PeerPanel {
       leader.title = leaderId ?? 'No leader is known here'
     },
     updateStorage(status) {
-      const { kind, durability, logBytes } = status.storage
-      setText(storage, `Stored in ${storageName(kind)}, ${durability} durability, log ${formatBytes(logBytes)}.`)
+      const { kind, logBytes } = status.storage
+      setText(storage, `Stored in ${storageName(kind)}, log ${formatBytes(logBytes)}.`)
     },
   }
 }

@@ -85,8 +85,6 @@ export function mountDevtools(database: OpenDatabase, options?: DevtoolsOptions)
   return unmount
 }
 
-export { mountDevtools as mount }
-
 function checked(options: DevtoolsOptions | undefined) {
   const all = Object.keys(panels) as PanelName[]
   const given = optionsOf(options, { open: 1, target: 1, panels: 1, pageRows: 1 })

@@ -8,9 +8,9 @@
  * - `linearizable` (default): sees every write that was acknowledged anywhere before the call.
  * - `bounded`: at most `maxStalenessMs` old.
  * - `local`: the data on this peer, possibly stale. Works without a connection. It sees the writes
- *   of this handle, and never an older state than it has seen before. `session` is the same.
+ *   of this handle, and never an older state than it has seen before.
  */
-export type Consistency = 'linearizable' | 'bounded' | 'session' | 'local'
+export type Consistency = 'linearizable' | 'bounded' | 'local'
 
 /** The part of `AbortSignal` that is used. Any `AbortSignal` fits. */
 export interface AbortSignalLike {

@@ -21,8 +21,6 @@ export interface Status {
     usedBytes: number
     /** Completed checkpoints. Opening the database replays the log from the last one. */
     checkpoints: number
-    /** The option of that name, which has no effect; `relaxed` in memory. */
-    durability: 'strict' | 'relaxed'
   }
   /**
    * The page cache. `bytesMax` is `OpenOptions.cacheBytes` rounded to whole pages; `dirtyBytes` are

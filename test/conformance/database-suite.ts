@@ -67,9 +67,22 @@ export function databaseSuite(name: string, open: Opening): void {
     test('DB1 every consistency reads what was just written here', async () => {
       const db = await fresh()
       await db.put('k', 1)
-      for (const consistency of ['linearizable', 'bounded', 'session', 'local'] as const) {
+      for (const consistency of ['linearizable', 'bounded', 'local'] as const) {
         expect(await db.get('k', { consistency })).toBe(1)
       }
+    })
+
+    test('DB1 a read that asks for the consistency "session" is told to use "local"', async () => {
+      const db = await fresh()
+      const options = { consistency: 'session' as never }
+      const refusal = { code: 'VALIDATION', message: expect.stringContaining('use "local"') }
+      const reads = [
+        async () => db.get('k', options),
+        async () => db.getMany(['k'], options),
+        async () => db.scan({}, options).toArray(),
+        async () => db.snapshot(options),
+      ]
+      for (const read of reads) await expect(read()).rejects.toMatchObject(refusal)
     })
 
     test('DB2 versions grow and are those that the write returned', async () => {

@@ -13,7 +13,6 @@ export const noStatus: CoreStatus = {
     fileBytes: 0,
     usedBytes: 0,
     checkpoints: 0,
-    durability: 'strict',
   },
   cache: noCache,
   readers: { threads: 0, answered: 0, declined: 0 },

@@ -11,6 +11,7 @@ import {
   isHarmonyError,
   type OpenOptions,
   openDatabase,
+  openRoom,
 } from '../../../platform/node/entry.ts'
 import { type Bundle, bundle, runText, type TemporaryFolder, temporaryFolder, Watched } from '../cli-kit.ts'
 
@@ -74,9 +75,15 @@ test('the warning says if a key in the second argument leaves the data unencrypt
   expect(warn.mock.calls.map(([text]) => text.includes('the data are not encrypted'))).toEqual([true, false])
 })
 
-test('the status repeats the option durability', async () => {
-  const db = await openIn('db', { durability: 'relaxed' })
-  expect(db.status().storage.durability).toBe('relaxed')
+test.each([
+  ['openDatabase', () => openIn('db', { durability: 'strict' } as never)],
+  ['a guest', () => openIn('db', { durability: 'relaxed', cluster: { host: 'ws://127.0.0.1:1', room: 'a' } } as never)],
+  ['openRoom', () => openRoom({ storage: 'memory', durability: 'relaxed' } as never)],
+])('%s refuses the option durability, and says how writes get faster', async (_, opening) => {
+  await expect(opening()).rejects.toMatchObject({
+    code: 'VALIDATION',
+    message: expect.stringMatching(/no option "durability".*db\.batch/),
+  })
 })
 
 test('a path in place of a name is refused with the option that takes one', async () => {
@@ -364,7 +371,7 @@ describe('options', () => {
     const db = await openDatabase({ name: 'test', storage: 'memory' })
     await db.put('a', 1)
     expect(await db.get('a')).toBe(1)
-    expect(db.status().storage).toMatchObject({ kind: 'memory', durability: 'relaxed' })
+    expect(db.status().storage).toMatchObject({ kind: 'memory' })
     await db.close()
     const again = await openDatabase({ name: 'test', storage: 'memory' })
     opened.push(again)

@@ -92,6 +92,7 @@ describe('help and usage', () => {
     { args: ['get', 'a', 'b'], about: 'arguments' },
     { args: ['get', 'a', '--nonsense'], about: '--nonsense' },
     { args: ['get', 'a', '--consistency', 'hopeful'], about: 'linearizable' },
+    { args: ['get', 'a', '--consistency', 'session'], about: 'local' },
     { args: ['scan', '--limit', '0'], about: 'limit' },
     { args: ['scan', '--limit', '1e3'], about: 'limit' },
     { args: ['serve', '--port', '65536'], about: '65535' },
@@ -359,7 +360,7 @@ describe('status', () => {
       through: 'directory',
       cluster: { health: 'solo', role: 'leader', leader: shown.cluster.self },
       members: [{ id: shown.cluster.self, self: true, leader: true, kind: 'node' }],
-      status: { storage: { kind: dir, keys: 1, durability: 'strict' } },
+      status: { storage: { kind: dir, keys: 1 } },
     })
     const { usedBytes, fileBytes } = shown.status.storage
     expect(usedBytes).toBeLessThanOrEqual(fileBytes)

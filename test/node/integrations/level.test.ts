@@ -42,6 +42,11 @@ test('the suite of abstract-level passes on a directory', async () => {
 }, 600_000)
 
 describe('databases', () => {
+  test('a wrong consistency is refused at once, and not at the first read', () => {
+    const opens = () => openDatabase({ name: 'level', storage: 'memory' })
+    expect(() => new HarmonyLevel(opens, { consistency: 'session' as never })).toThrow(/use "local"/)
+  })
+
   test('what a function opens is closed and opened again, and keeps its data', async () => {
     const level = new HarmonyLevel<string, object>(
       async () => {

@@ -79,7 +79,6 @@ describe('what every host checks when it opens', () => {
     ['an unknown storage', { name: 'a', storage: 'cloud' }],
     ['a storage without a directory', { name: 'a', storage: { dir: '' } }],
     ['an unknown mode for tabs', { name: 'a', tabs: 'all' }],
-    ['an unknown durability', { name: 'a', durability: 'eventual' }],
     ['a room without a secret', { name: 'a', cluster: { room: 'r' } }],
     ['onEvent that cannot be called', { name: 'a', onEvent: 1 }],
   ])('%s is VALIDATION', (_, options) => {

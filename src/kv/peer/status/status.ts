@@ -9,14 +9,13 @@ import type { HeldSnapshots } from '../reads/held-snapshots.ts'
 
 export interface About extends Pick<CoreStatus, 'readers' | 'adopted'> {
   readonly storageKind: string
-  readonly durability: 'strict' | 'relaxed'
   readonly snapshots: HeldSnapshots
 }
 
 export function coreStatus(
   store: Store,
   status: PeerStatus,
-  { storageKind, durability, readers, snapshots, adopted }: About,
+  { storageKind, readers, snapshots, adopted }: About,
 ): CoreStatus {
   const { wal, engine } = store
   const { cache, pages, writers, held, history } = engine.status()
@@ -32,7 +31,6 @@ export function coreStatus(
       fileBytes: pages.fileBytes,
       usedBytes: pages.usedBytes,
       checkpoints: pages.checkpoints,
-      durability: storageKind === 'memory' ? 'relaxed' : durability,
     },
     cache,
     readers,
