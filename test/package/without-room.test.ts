@@ -56,7 +56,8 @@ it('opening, writing and reading run no code of links, signalling, their ciphers
   expect(modules).toContain('src/engine/storage/btree.ts')
   const ofNetwork =
     /^src\/(engine\/(mesh|witness)|hosting|base\/compression)\/|^platform\/.*network\/|node_modules\/(fflate|@noble|ws|node-datachannel)\//
-  expect(modules.filter(module => ofNetwork.test(module))).toEqual([])
+  const writesHex = (module: string) => module.endsWith('@noble/hashes/utils.js')
+  expect(modules.filter(module => ofNetwork.test(module) && !writesHex(module))).toEqual([])
 })
 
 it('the worker sets up compression and key exchange at their first use', () => {
