@@ -26,7 +26,7 @@ import { schemaOperations } from './schemas.ts'
 const operationsOf = (host: HostCore, stats: () => HostStats) => ({
   ...host.rooms,
   async list(options?: ListRoomsOptions) {
-    const listed: (RoomInfo & { readonly diskBytes?: number })[] = []
+    const listed: (RoomInfo & { readonly diskBytes: number })[] = []
     for (const room of await host.rooms.list(options)) {
       listed.push({ ...room, diskBytes: storedBytes(host.platform.disk.pathOf(room.id)) ?? 0 })
       // Users must not wait while a whole page of rooms is measured.
