@@ -176,13 +176,8 @@ describe('lines of an import', () => {
     )
   })
 
-  it('too long or no UTF-8: named, and the next ones are read', async () => {
-    const bytes = Buffer.concat([
-      Buffer.from('a\n'),
-      Buffer.alloc(50, 120),
-      Buffer.from([10, 0xff, 10]),
-      Buffer.from('b'),
-    ])
+  it('too long: named, and the next ones are read', async () => {
+    const bytes = Buffer.concat([Buffer.from('a\n'), Buffer.alloc(50, 120), Buffer.from('\nb')])
     for (const chunk of [1, 7, 100]) {
       const chunks = Array.from({ length: Math.ceil(bytes.length / chunk) }, (_, i) =>
         bytes.subarray(i * chunk, (i + 1) * chunk),
@@ -190,8 +185,7 @@ describe('lines of an import', () => {
       expect(await collect(chunks, 20)).toEqual([
         { number: 1, text: 'a' },
         { number: 2, problem: 'longer than 20 bytes' },
-        { number: 3, problem: 'not valid UTF-8' },
-        { number: 4, text: 'b' },
+        { number: 3, text: 'b' },
       ])
     }
   })

@@ -34,7 +34,7 @@ export async function check(file: string, options: CheckCommandOptions, output: 
   const say = atTimes(output)
   const history = new History()
   try {
-    for await (const line of linesOf(asUtf8(source.stream()), lineBytesMax)) {
+    for await (const line of linesOf(asUtf8(source.stream(), { file }), lineBytesMax)) {
       const problem = 'problem' in line ? line.problem : (inexact(line.text) ?? history.add(line.number, line.text))
       if (problem !== undefined) throw usage(`${file}, line ${line.number}: ${problem}`)
       say(() => `${line.number} lines read`)

@@ -3,8 +3,9 @@ import { writeFileSync } from 'node:fs'
 import { nodeRandom } from '../../platform/node/host.ts'
 import { isGeneratedSecret } from '../../src/base/secret.ts'
 import { secretFrom } from '../../src/index.ts'
-import { readNamedFile, systemFailure, usage } from './exit-status.ts'
+import { systemFailure, usage } from './exit-status.ts'
 import type { Output } from './output.ts'
+import { readTextFile } from './text-input.ts'
 
 export async function makeHostKey(file: string | undefined, output: Output): Promise<void> {
   const key = secretFrom(nodeRandom)
@@ -20,7 +21,7 @@ export async function makeHostKey(file: string | undefined, output: Output): Pro
 
 /** The file wins over the environment. @throws CommandExit, HarmonyError VALIDATION */
 export function hostKeysIn(file: string | undefined): string[] {
-  const text = file === undefined ? (process.env.HARMONYDB_HOST_KEY ?? '') : readNamedFile(file).toString()
+  const text = file === undefined ? (process.env.HARMONYDB_HOST_KEY ?? '') : readTextFile(file)
   const keys = text.split(/[\s,]+/).filter(key => key !== '')
   // The message must not show a key, which may have only a typo.
   if (!keys.every(isGeneratedSecret))

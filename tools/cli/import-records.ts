@@ -25,6 +25,7 @@ const plainRecords: RecordOptions = { format: 'auto', keyFields: [], prefix: [],
 /** `scan --json` prints the version, which a new entry cannot have. */
 const knownFields = ['key', 'value', 'space', 'version']
 const otherFieldsMax = 20
+const encodingAdvice = 'save it as UTF-8, or name its encoding, as in --encoding windows-1252 or --encoding utf-16le'
 
 /** @param again Gives the same bytes once more. Undefined for a pipe. */
 export async function* recordsOf(
@@ -35,19 +36,18 @@ export async function* recordsOf(
   note: Note,
   destination?: Destination,
 ): AsyncGenerator<Input> {
-  const { head, all } = await withHead(asUtf8(chunks, options.encoding), head => /\S\s?\n/.test(head.toString()))
+  const source = { file, encoding: options.encoding, advice: encodingAdvice }
+  const { head, all } = await withHead(asUtf8(chunks, source), head => /\S\s?\n/.test(head.toString()))
   const format = options.format === 'auto' ? formatOf(file, destination && head) : options.format
   if (format === 'csv') {
     const { inputsOfTable } = await import('./csv/table.ts')
-    return yield* inputsOfTable(all, again && (() => asUtf8(again(), options.encoding)), options, note, destination)
+    return yield* inputsOfTable(all, again && (() => asUtf8(again(), source)), options, note, destination)
   }
   const linesIn = (text: AsyncIterable<Uint8Array>) =>
     documentsOf(head.includes('\r') && !head.includes('\n') ? withLineFeeds(text) : text, textBytesMax)
   if (destination !== undefined) {
     const lines = filled(linesIn(all))
-    const survey = again
-      ? surveyOfFile(lines, () => filled(linesIn(asUtf8(again(), options.encoding))))
-      : surveyOfPipe(lines)
+    const survey = again ? surveyOfFile(lines, () => filled(linesIn(asUtf8(again(), source)))) : surveyOfPipe(lines)
     return yield* documentsFor(destination, survey, note)
   }
   const others = new Set<string>()

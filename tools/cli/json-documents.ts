@@ -5,7 +5,7 @@
  * In JSON lines an invalid line is reported and the next one is read. The other forms have no such
  * landmark, so there a record ends where its brackets do.
  */
-import { decodeLine, type Line, linesOf, tooLong } from './lines.ts'
+import { joinLine, type Line, linesOf, tooLong } from './lines.ts'
 
 const newline = 0x0a
 const comma = 0x2c
@@ -105,7 +105,7 @@ async function* valuesOf(chunks: AsyncIterable<Uint8Array>, bytesMax: number): A
     else parts = []
   }
   const finish = (): Line => {
-    const text = bytes > bytesMax ? tooLong(firstLine, bytesMax) : decodeLine(firstLine, parts)
+    const text = bytes > bytesMax ? tooLong(firstLine, bytesMax) : joinLine(firstLine, parts)
     scanner = undefined
     parts = []
     bytes = 0

@@ -12,10 +12,11 @@ import {
 } from '../runs/lifetime/plan.ts'
 import { type LifetimeRun, runLifetime } from '../runs/lifetime/run.ts'
 import { runShrunk } from '../runs/shrink.ts'
-import { CommandExit, exitStatus, readNamedFile, usage } from './exit-status.ts'
+import { CommandExit, exitStatus, usage } from './exit-status.ts'
 import { evenUnread, type Output } from './output.ts'
 import { isOneRun, printCounts, type SimulateOptions, seconds, shapeArguments } from './simulate-command.ts'
 import { addCounts, type Counts, runSeeds } from './simulation-seeds.ts'
+import { readTextFile } from './text-input.ts'
 
 interface LifetimeOptions extends SimulateOptions {
   readonly isolation: string
@@ -54,7 +55,7 @@ function kindsOf(text: string | undefined): readonly EventKind[] | undefined {
 }
 
 function readPlan(path: string): LifetimePlan {
-  const text = readNamedFile(path).toString()
+  const text = readTextFile(path)
   try {
     const plan: unknown = JSON.parse(text)
     if (isLifetimePlan(plan)) return plan

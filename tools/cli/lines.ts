@@ -3,8 +3,6 @@
  * reported and skipped.
  */
 
-import { TextDecoder } from 'node:util'
-
 export type Line =
   | { readonly number: number; readonly text: string }
   | { readonly number: number; readonly problem: string }
@@ -13,15 +11,15 @@ const newline = 0x0a
 const carriageReturn = 0x0d
 
 /**
- * The lines of a UTF-8 stream, numbered from 1, without `\n` or `\r\n`. The last line needs no line
- * end.
+ * The lines of a stream from `asUtf8`, numbered from 1, without `\n` or `\r\n`. The last line needs
+ * no line end.
  */
 export async function* linesOf(chunks: AsyncIterable<Uint8Array>, lineBytesMax: number): AsyncGenerator<Line> {
   let parts: Uint8Array[] = []
   let bytes = 0
   let number = 1
   const finish = (): Line => {
-    const line = bytes > lineBytesMax ? tooLong(number, lineBytesMax) : decodeLine(number, parts)
+    const line = bytes > lineBytesMax ? tooLong(number, lineBytesMax) : joinLine(number, parts)
     parts = []
     bytes = 0
     number++
@@ -42,16 +40,11 @@ export async function* linesOf(chunks: AsyncIterable<Uint8Array>, lineBytesMax: 
   if (bytes > 0) yield finish()
 }
 
-const decoder = new TextDecoder('utf-8', { fatal: true })
-
-export function decodeLine(number: number, parts: readonly Uint8Array[]): Line {
+export function joinLine(number: number, parts: readonly Uint8Array[]): Line {
   const whole = Buffer.concat(parts)
-  const end = whole.at(-1) === carriageReturn ? whole.length - 1 : whole.length
-  try {
-    return { number, text: decoder.decode(whole.subarray(0, end)) }
-  } catch {
-    return { number, problem: 'not valid UTF-8' }
-  }
+  const text = whole.toString('utf8', 0, whole.at(-1) === carriageReturn ? whole.length - 1 : whole.length)
+  // Files that were joined by `cat` have a byte-order mark each.
+  return { number, text: text.replace(/^\ufeff/, '') }
 }
 
 export const tooLong = (number: number, lineBytesMax: number): Line => ({

@@ -7,6 +7,7 @@ import { isBuiltin } from 'node:module'
 import { dirname, sep } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import type { Jiti } from 'jiti'
+import { decodeModule } from './text-input.ts'
 
 export const isTypeScript = (path: string): boolean => /\.[cm]?ts$/.test(path)
 const isCode = (path: string): boolean => /\.[cm]?[jt]s$/.test(path)
@@ -22,7 +23,7 @@ export function ownModules(entry: string, jiti: Jiti): ReadonlyMap<string, Uint8
   const visit = (path: string): void => {
     const content = readFileSync(path)
     modules.set(path, content)
-    for (const name of isCode(path) ? importsOf(path, content.toString(), jiti) : []) {
+    for (const name of isCode(path) ? importsOf(path, decodeModule(path, content), jiti) : []) {
       const found = fileOf(name, path, jiti)
       if (found === undefined || modules.has(found) || found.startsWith(ownFolder)) continue
       // The app itself may be deployed as a package.

@@ -2,9 +2,10 @@
 import { resolve } from 'node:path'
 import { rebuildRegistryIn } from '../../platform/node/hosting/rebuild.ts'
 import { messageOf } from '../../src/base/errors.ts'
-import { readNamedFile, usage } from './exit-status.ts'
+import { usage } from './exit-status.ts'
 import { hostKeysIn } from './host-keys.ts'
 import type { Output } from './output.ts'
+import { readTextFile } from './text-input.ts'
 
 export interface RebuildCommandOptions {
   readonly dir: string
@@ -29,7 +30,7 @@ export async function rebuild(options: RebuildCommandOptions, output: Output): P
 
 function namesIn(file: string): Map<string, string> {
   const names = new Map<string, string>()
-  for (const [at, line] of readNamedFile(file).toString().split('\n').entries()) {
+  for (const [at, line] of readTextFile(file).split('\n').entries()) {
     const [id, name, more] = line.trim().split(/\s+/)
     if (!id) continue
     if (name === undefined || more !== undefined || names.has(id))

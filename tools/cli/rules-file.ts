@@ -4,7 +4,7 @@
  */
 
 import { createHash } from 'node:crypto'
-import { realpathSync } from 'node:fs'
+import { readFileSync, realpathSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { createJiti, type Jiti } from 'jiti'
@@ -12,10 +12,11 @@ import { rulesOf } from '../../platform/node/guests/server.ts'
 import { messageOf } from '../../src/base/errors.ts'
 import { HarmonyError, type Rules } from '../../src/index.ts'
 import { isTypeScript, ownModules } from './own-modules.ts'
+import { decodeModule } from './text-input.ts'
 
 export interface LoadedRules {
   readonly rules: Rules
-  /** The hash of the file alone, as 0.2 computes it. */
+  /** The hash of the file alone. */
   readonly rulesHash: string
   /**
    * The hash of the imported modules of the app, without their paths: hosts may differ in those.
@@ -46,6 +47,7 @@ async function load<T>(file: string, run: (path: string, jiti: Jiti) => Promise<
   const given = resolve(file)
   try {
     const path = realpathSync(given)
+    decodeModule(path, readFileSync(path)) // Node would replace malformed bytes
     const options = { fsCache: false, interopDefault: false, tsconfigPaths: isTypeScript(path) }
     return await run(path, createJiti(pathToFileURL(path).href, options))
   } catch (cause) {

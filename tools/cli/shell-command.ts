@@ -2,7 +2,6 @@
 import { once } from 'node:events'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
-import { createInterface } from 'node:readline'
 import { type REPLEval, type REPLServer, Recoverable, start, writer } from 'node:repl'
 import { PassThrough } from 'node:stream'
 import { inspect } from 'node:util'
@@ -19,8 +18,10 @@ import {
 } from '../../src/index.ts'
 import { withTarget } from './data-commands.ts'
 import { CommandExit, exitStatus } from './exit-status.ts'
+import { linesOf } from './lines.ts'
 import { harmless, type Output } from './output.ts'
 import type { TargetLocation } from './target.ts'
+import { asUtf8 } from './text-input.ts'
 
 export interface ShellOptions extends TargetLocation {
   readonly collection?: string | undefined
@@ -134,7 +135,7 @@ async function runScript(names: Names): Promise<void> {
   Object.assign(repl, { displayPrompt: () => finished() })
   const isUnfinished = watchStatements(repl)
   let number = 0
-  for await (const line of createInterface({ input: process.stdin })) {
+  for await (const line of linesOfScript()) {
     number++
     const word = /^\s*\.([^\s\d.]\S*)/.exec(line)?.[1]
     // The statement before it has run without it, so what follows would work on wrong values.
@@ -155,6 +156,12 @@ async function runScript(names: Names): Promise<void> {
   if (isUnfinished()) throw new CommandExit(exitStatus.failed, 'the input ends within a statement, which was not run')
   // The interpreter keeps the last error there, as it does for users.
   if (repl.context._error !== undefined) throw new CommandExit(exitStatus.failed, 'a statement failed')
+}
+
+/** The interpreter also ends a line at a carriage return alone. */
+async function* linesOfScript(): AsyncGenerator<string> {
+  for await (const line of linesOf(asUtf8(process.stdin, { file: '-' }), Number.POSITIVE_INFINITY))
+    if ('text' in line) yield* line.text.split('\r')
 }
 
 /** Returns a function that tells whether the interpreter waits for the rest of a statement. */

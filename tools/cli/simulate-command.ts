@@ -9,9 +9,10 @@ import { decodePlan, drawPlan, type Plan } from '../runs/plan.ts'
 import { type ClusterRun, runPlan } from '../runs/run.ts'
 import { runShrunk } from '../runs/shrink.ts'
 import { Story } from '../runs/words.ts'
-import { CommandExit, exitStatus, readNamedFile, systemFailure, usage } from './exit-status.ts'
+import { CommandExit, exitStatus, systemFailure, usage } from './exit-status.ts'
 import { evenUnread, type Output } from './output.ts'
 import { addCounts, type Counts, runSeeds, type SeedsOptions } from './simulation-seeds.ts'
+import { readTextFile } from './text-input.ts'
 
 export interface SimulateOptions extends SeedsOptions {
   readonly seed?: number
@@ -192,7 +193,7 @@ export const shapeArguments = ({ peers, duration }: Pick<SimulateOptions, 'peers
 ]
 
 export function readPlan(path: string): Plan {
-  const text = readNamedFile(path).toString()
+  const text = readTextFile(path)
   let value: unknown
   try {
     value = JSON.parse(text)

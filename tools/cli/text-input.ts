@@ -1,56 +1,80 @@
 /**
- * Reads text from files and pipes in the encodings that people have: UTF-8, and UTF-16 as Windows
- * writes it, with or without a byte-order mark. Other encodings cannot be told apart, so they are
- * refused as invalid UTF-8 unless the user names them.
+ * Decodes all text that commands read from files and pipes. The encoding is the one that a
+ * byte-order mark names, else that of `--encoding`, else UTF-8. Nothing is guessed, and no byte is
+ * replaced: text that is not valid in that encoding ends the command.
  */
 import { TextDecoder } from 'node:util'
-import { usage } from './exit-status.ts'
+import { readNamedFile, usage } from './exit-status.ts'
 
 /** The largest value in base64, plus its key. */
 export const textBytesMax = 32 * 1024 * 1024
 const headBytesMax = 1024 * 1024
+const newline = 0x0a
 
-/**
- * @param named The encoding, unless the first bytes show another.
- * @throws CommandExit if text in another encoding than UTF-8 is malformed.
- */
-export async function* asUtf8(chunks: AsyncIterable<Uint8Array>, named?: string): AsyncGenerator<Uint8Array> {
-  let head: Uint8Array | undefined = new Uint8Array()
-  let convert: ReturnType<typeof converterFrom> | undefined
-  for await (const given of chunks) {
-    let chunk = given
-    if (head !== undefined) {
-      chunk = Buffer.concat([head, given])
-      head = chunk.length < 2 ? chunk : undefined
-      if (head !== undefined) continue
-      const encoding =
-        utf16Of(chunk) ?? (named === 'utf-8' || (chunk[0] === 0xef && chunk[1] === 0xbb) ? undefined : named)
-      if (encoding !== undefined) convert = converterFrom(encoding)
-    }
-    yield convert?.(chunk) ?? chunk
-  }
-  if (head !== undefined && head.length > 0) yield head
-  if (convert !== undefined) yield convert()
+export interface TextSource {
+  /** The path of the file, or `-` for standard input. */
+  readonly file: string
+  /** Of a text without a byte-order mark. Default: UTF-8. */
+  readonly encoding?: string | undefined
+  /** What to do about a text in another encoding. */
+  readonly advice?: string
 }
 
-/** The result takes each chunk, and then nothing. */
-function converterFrom(encoding: string): (chunk?: Uint8Array) => Uint8Array {
-  // The strict decoder tells that the text is malformed, and the lenient one where.
-  const [strict, lenient] = [new TextDecoder(encoding, { fatal: true }), new TextDecoder(encoding)]
-  const lineEnds = (text: string): number => text.split('\n').length - 1
+const nameOf = (file: string): string => (file === '-' ? 'standard input' : file)
+
+const marks = { 'utf-8': [0xef, 0xbb, 0xbf], 'utf-16le': [0xff, 0xfe], 'utf-16be': [0xfe, 0xff] }
+
+/** The encoding that the byte-order mark names, if the text has one. */
+const markedIn = (head: Uint8Array): string | undefined =>
+  Object.entries(marks).find(([, mark]) => mark.every((byte, at) => head[at] === byte))?.[0]
+
+/**
+ * The result takes each chunk of the text, and drops its byte-order mark. It throws CommandExit.
+ */
+function decoderFor({ file, advice = 'save it as UTF-8' }: TextSource, encoding = 'utf-8') {
+  const decoder = new TextDecoder(encoding, { fatal: true })
   let line = 1
-  return chunk => {
-    const options = { stream: chunk !== undefined }
-    const text = lenient.decode(chunk, options)
+  const name = decoder.encoding.startsWith('utf') ? decoder.encoding.toUpperCase() : decoder.encoding
+  const refusal = (rest: string) => usage(`${nameOf(file)} is not valid ${name} in line ${line}${rest}`)
+  function decode(bytes?: Uint8Array): string {
+    let text: string
     try {
-      strict.decode(chunk, options)
+      // Without `stream`, Node 20 turns the euro sign of windows-1252 into U+0080.
+      text = decoder.decode(bytes, { stream: bytes !== undefined })
     } catch {
-      line += lineEnds(text.split('\ufffd', 1)[0]!)
-      throw usage(`the input is not valid ${strict.encoding.replace(/^utf-16.*/, 'UTF-16')} in line ${line}`)
+      throw refusal(`; ${advice}`)
     }
-    line += lineEnds(text)
-    return Buffer.from(text)
+    if (text.includes('\0'))
+      throw refusal(`: it has a NUL character. Remove that, or if the text is UTF-16 without a mark, ${advice}`)
+    if (text.includes('\n')) line++
+    return text
   }
+  const afterNewline = decoder.encoding === 'utf-16le' ? 2 : 1
+  return (chunk: Uint8Array, isLast: boolean): string => {
+    let text = ''
+    // Line by line, because the decoder does not tell where it has failed.
+    for (let from = 0, to = 0; from < chunk.length; from = to) {
+      const at = chunk.indexOf(newline, from)
+      to = at < 0 ? chunk.length : at + afterNewline
+      text += decode(chunk.subarray(from, to))
+    }
+    return isLast ? text + decode() : text
+  }
+}
+
+/**
+ * The text of a stream as valid UTF-8 without a byte-order mark, for parsers that work on bytes.
+ * @throws CommandExit
+ */
+export async function* asUtf8(chunks: AsyncIterable<Uint8Array>, source: TextSource): AsyncGenerator<Uint8Array> {
+  const given = (async function* () {
+    yield* chunks
+  })()
+  // A script's first line may be shorter than a mark, and its writer may wait for the answer.
+  const { head, all } = await withHead(given, head => head.length >= 3 || head.includes(newline))
+  const decode = decoderFor(source, markedIn(head) ?? source.encoding)
+  for await (const chunk of all) yield Buffer.from(decode(chunk, false))
+  yield Buffer.from(decode(new Uint8Array(), true))
 }
 
 /** The first bytes of a stream, and the whole stream again. */
@@ -72,28 +96,55 @@ export async function withHead(chunks: AsyncGenerator<Uint8Array>, isEnough: (he
   return { head, all: all() }
 }
 
-/** Without a mark, the zero byte beside the first character gives UTF-16 away. */
-function utf16Of([first, second]: Uint8Array): 'utf-16le' | 'utf-16be' | undefined {
-  if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0)) return 'utf-16le'
-  if ((first === 0xfe && second === 0xff) || (first === 0 && second !== 0)) return 'utf-16be'
-  return undefined
-}
-
 /**
- * All of a stream as text, without its last line end. It waits for a slow writer.
+ * All of standard input as text, without its last line end. It waits for a slow writer.
  * @throws CommandExit if the text is too long or malformed.
  */
-export async function readText(chunks: AsyncIterable<Uint8Array>, name: string): Promise<string> {
+export async function readStandardInput(): Promise<string> {
   const parts: Uint8Array[] = []
   let bytes = 0
-  for await (const chunk of asUtf8(chunks)) {
+  for await (const chunk of asUtf8(process.stdin, { file: '-' })) {
     bytes += chunk.length
-    if (bytes > textBytesMax) throw usage(`${name} is longer than ${textBytesMax} bytes`)
+    if (bytes > textBytesMax) throw usage(`standard input is longer than ${textBytesMax} bytes`)
     parts.push(chunk)
   }
-  try {
-    return new TextDecoder('utf-8', { fatal: true }).decode(Buffer.concat(parts)).replace(/\r?\n$/, '')
-  } catch {
-    throw usage(`${name} is not valid UTF-8`)
-  }
+  return Buffer.concat(parts)
+    .toString()
+    .replace(/\r?\n$/, '')
+}
+
+/** @throws CommandExit, HarmonyError */
+export function readTextFile(file: string): string {
+  const bytes = readNamedFile(file)
+  return decoderFor({ file }, markedIn(bytes))(bytes, true)
+}
+
+/** The code of a module. Node reads it as UTF-8, whatever its mark says. @throws CommandExit */
+export const decodeModule = (file: string, bytes: Uint8Array): string => decoderFor({ file })(bytes, true)
+
+/**
+ * The first line of a file, where every character counts. So a byte-order mark is refused: a room
+ * may have it in its secret, and a peer that dropped it would be locked out.
+ * @throws CommandExit, HarmonyError
+ */
+export function readSecretFile(file: string): string {
+  const bytes = readNamedFile(file)
+  const advice =
+    'save it as UTF-8 without a mark. If a room already uses this file, pass the same text in HARMONYDB_SECRET'
+  const marked = markedIn(bytes)
+  if (marked !== undefined)
+    throw usage(
+      `${file} begins with the byte-order mark of ${marked.toUpperCase()}, which would be a part of the secret; ${advice}, with the mark`,
+    )
+  return firstLineOf(
+    file,
+    decoderFor({ file, advice })(bytes.subarray(0, bytes.indexOf(newline) + 1 || undefined), true),
+  )
+}
+
+/** @throws CommandExit if that line is empty. */
+export function firstLineOf(file: string, text: string): string {
+  const [line = ''] = text.split(/\r?\n/, 1)
+  if (line === '') throw usage(`${file} is empty`)
+  return line
 }

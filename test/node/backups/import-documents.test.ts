@@ -399,9 +399,8 @@ test.each([
   ['id,a,a', 'two columns'],
   ['id,ID,a', 'two columns'],
   ['x,y,z', 'no column "id"'],
-  ['id,größe,a', '--encoding'],
 ])('the header %s stores nothing', async (header, cause) => {
-  const content = Buffer.from(`${header}\n1,2,3\n4,5,6`, 'latin1')
+  const content = `${header}\n1,2,3\n4,5,6`
   expect(await imported(content, ...withoutRules)).toEqual({ status: 1, stored: [], reports: { 1: has(cause) } })
 })
 

@@ -37,7 +37,6 @@ describe('JSON', () => {
     'JSON lines': lines,
     'a byte-order mark and CRLF': `\ufeff${lines.replaceAll('\n', '\r\n')}`,
     'UTF-16 with a mark': utf16(`\ufeff${lines}`),
-    'UTF-16 without one': utf16(lines),
     'big-endian UTF-16': utf16(`\ufeff${lines}`).swap16(),
     'an array': JSON.stringify(cities),
     'an indented array': JSON.stringify(cities, null, 2),
@@ -102,7 +101,6 @@ describe('a file of another form gets one message, with the cause', () => {
   const forms: Readonly<Record<string, [name: string, content: string | Uint8Array, cause: RegExp]>> = {
     'records without a key': ['a.jsonl', json(rows), /line 1: .*"key".*--key id/],
     'three of them': ['a.jsonl', json(rows.slice(0, 3)), /^line 1: .*"key".*--key id/],
-    'a code page': ['a.jsonl', Buffer.from(json(rows), 'latin1'), /line 1: not valid UTF-8/],
     'CSV without a key': ['a.csv', 'id,name\n1,a\n2,b\n', /line 2: .*--key id.*header \(line 1\) has: id, name/],
     'a truncated array': ['a.json', `[${first.slice(0, -5)}`, /line 1: .*no end.*truncated/],
   }

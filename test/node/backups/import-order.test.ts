@@ -61,6 +61,6 @@ test('stored numbers take no leading zero from a later file', async () => {
 })
 
 test('malformed UTF-16 is reported with its line', async () => {
-  const { err } = await imported('db', Buffer.from(tableOf(',', 'a', '\ud800', 'last'), 'utf16le'))
+  const { err } = await imported('db', Buffer.from(`\ufeff${tableOf(',', 'a', '\ud800', 'last')}`, 'utf16le'))
   expect(err).toContain('line 42')
 })

@@ -223,15 +223,14 @@ describe('lines', () => {
     )
   })
 
-  test('a line that is too long or not UTF-8 is reported by number, and the next one is read', async () => {
+  test('a line that is too long is reported by number, and the next one is read', async () => {
     const chunks = ['a\n', 'x'.repeat(700), 'x'.repeat(700), '\nb\n'].map(text => Buffer.from(text))
-    const lines = await linesIn([...chunks, Buffer.from([0xff, 0x0a]), Buffer.from('c')])
+    const lines = await linesIn([...chunks, Buffer.from('c')])
     expect(lines).toEqual([
       { number: 1, text: 'a' },
       { number: 2, problem: 'longer than 1000 bytes' },
       { number: 3, text: 'b' },
-      { number: 4, problem: 'not valid UTF-8' },
-      { number: 5, text: 'c' },
+      { number: 4, text: 'c' },
     ])
   })
 })

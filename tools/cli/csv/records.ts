@@ -3,7 +3,6 @@
  * error, and an import goes on. So it gets one block of whole lines at a time, and starts again on
  * the line after a malformed record. Memory is one block and one record.
  */
-import { isUtf8 } from 'node:buffer'
 import { CsvError, type Options, parse } from 'csv-parse/sync'
 
 export interface Dialect {
@@ -29,7 +28,6 @@ const carriageReturn = 0x0d
 const space = 0x20
 const isLineEnd = (byte: number | undefined): boolean => byte === newline || byte === carriageReturn
 
-const notUtf8 = 'not valid UTF-8; name the encoding, as in --encoding windows-1252'
 const quotesOff = 'if quotation marks are plain text in this file, add --quotes off'
 const notClosed = `a quoted cell in this row has no closing quote; ${quotesOff}`
 const notDoubled = `a quoted cell in this row goes on after a quotation mark, which must be doubled (""); ${quotesOff}`
@@ -81,8 +79,7 @@ export class RecordReader {
       const before = this.pending.length
       this.skipEmptyLines()
       const source = block.subarray(taken + before - this.pending.length, bytes)
-      const number = this.line
-      records.push(isUtf8(source) ? { number, cells, source } : { number, problem: notUtf8 })
+      records.push({ number: this.line, cells, source })
       this.advance(source.length)
       taken = bytes
       return null

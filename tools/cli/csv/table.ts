@@ -27,7 +27,6 @@ import { blocksOf, mayBeUnquoted, type Survey, surveyOf } from './survey.ts'
 
 /** The header is looked for in this many bytes, however they arrive. */
 const headBytes = 256 * 1024
-const byteOrderMark = Buffer.from('\ufeff')
 
 /** @param again Gives the same bytes once more. Undefined for a pipe. */
 export async function* inputsOfTable(
@@ -39,14 +38,14 @@ export async function* inputsOfTable(
 ): AsyncGenerator<Input> {
   const { keyFields, quotes, typed } = options
   const wanted = destination ? [destination.key] : keyFields.length > 0 ? keyFields : ['key', 'value']
-  const { head, all } = await withHead(withoutMark(chunks), ({ length }) => length > headBytes)
+  const { head, all } = await withHead(chunks, ({ length }) => length > headBytes)
   const layout = layoutOf({ bytes: head.subarray(0, headBytes), isWhole: head.length <= headBytes }, wanted, quotes)
   if (!destination && !typed && keyFields.length > 0 && !mayBeUnquoted(layout, quotes))
     return yield* inputsOf(all, { ...layout, columns: [] }, options, note, destination)
   const spool = new Spool()
   try {
     if (again === undefined) await spool.fill(all)
-    const survey = await surveyOf(() => (again ? withoutMark(again()) : spool.read()), layout, options)
+    const survey = await surveyOf(() => again?.() ?? spool.read(), layout, options)
     yield* inputsOf(again ? all : spool.read(), { ...layout, ...survey }, options, note, destination)
   } finally {
     await Promise.all([spool.close(), chunks.return(undefined)])
@@ -94,13 +93,6 @@ async function* inputsOf(
     }
   }
   noteTotal(last, note)
-}
-
-async function* withoutMark(chunks: AsyncGenerator<Uint8Array>): AsyncGenerator<Uint8Array> {
-  const { length } = byteOrderMark
-  const { head } = await withHead(chunks, head => head.length >= length)
-  yield head.subarray(byteOrderMark.equals(head.subarray(0, length)) ? length : 0)
-  yield* chunks
 }
 
 /** A title fills fewer cells than the table has columns. */
