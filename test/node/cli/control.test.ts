@@ -1,10 +1,13 @@
 /** Commands that use a running peer, and may wait for their user. */
 import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
+import { text } from 'node:stream/consumers'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { WebSocket, WebSocketServer } from 'ws'
 import { connectControl } from '../../../platform/node/control/client.ts'
+import { decodeRefusal, levelHeader } from '../../../platform/node/control/port.ts'
 import { createDatabase } from '../../../src/app/assembly/create-database.ts'
+import { buildLevel, oldestLevel } from '../../../src/base/levels.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 import { prepareOrder } from '../../support/prepared-order.ts'
 import { serveControl } from '../../support/served-control.ts'
@@ -31,6 +34,29 @@ it('an idle command keeps its connection as long as it answers', async () => {
   client.pause()
   await until(() => sockets[0]?.destroyed === true, 'the end of a client that does not answer')
   client.terminate()
+})
+
+it('LEVEL9: a command that is too old is told so, and one of 0.10, which tells no level, is served', async () => {
+  const { url } = await serve()
+  const headers = { authorization: 'Bearer token' }
+  const old = new WebSocket(url, { headers: { ...headers, [levelHeader]: oldestLevel - 1 } })
+  const [, response] = await once(old, 'unexpected-response')
+  const refusal = { code: 'VERSION_MISMATCH', message: expect.stringContaining('this command is older') }
+  expect(decodeRefusal(await text(response))).toMatchObject(refusal)
+  const last = new WebSocket(url, { headers })
+  onTestFinished(() => last.terminate())
+  const [upgrade] = await once(last, 'upgrade')
+  expect(upgrade.headers[levelHeader]).toBe(`${buildLevel}`)
+})
+
+it('LEVEL9: a command refuses a running peer that is too old', async () => {
+  const server = new WebSocketServer({ host: '127.0.0.1', port: 0 })
+  onTestFinished(() => server.close())
+  server.on('headers', headers => headers.push(`${levelHeader}: ${oldestLevel - 1}`))
+  await once(server, 'listening')
+  const url = `ws://127.0.0.1:${(server.address() as AddressInfo).port}/control`
+  const refusal = { code: 'VERSION_MISMATCH', message: expect.stringMatching(/running peer is older.*update it/) }
+  await expect(connectControl({ url, token: 'token' })).rejects.toMatchObject(refusal)
 })
 
 it('a command that replaces a space sees a prepared transaction that another space decides', async () => {

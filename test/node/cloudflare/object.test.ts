@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { expect, test } from 'vitest'
 import { WebSocket } from 'ws'
+import { closeCodes } from '../../../platform/network/signal-wire.ts'
 import { RawClient } from './raw-client.ts'
 import { countsOf, source, storedIn } from './watched-worker.ts'
 import { describeOnWorkerd, startCloud } from './workerd.ts'
@@ -132,6 +133,13 @@ describeOnWorkerd('the object of a room', () => {
     await RawClient.connect(cloud, 'plain')
     expect(await cloud.json('/alarm?plain')).toBeGreaterThan(Date.now())
     expect(cloud.log).toBe('')
+  })
+
+  test('LEVEL9: a client that is too old is told to update, and takes no place in the room', async () => {
+    const cloud = await startCloud({ source: withRoutes })
+    const [code, reason] = await once(new WebSocket(`${cloud.via}?room=r&id=${'a'.repeat(32)}`), 'close')
+    expect([code, String(reason)]).toEqual([closeCodes.outdated, expect.stringContaining('update it')])
+    expect(await cloud.json('/sockets?r')).toBe(0)
   })
 
   test('connections that fail while the account may not write take no place in the room', async () => {

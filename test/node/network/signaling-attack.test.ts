@@ -9,7 +9,7 @@ import { closeAll, member, open, raw, server, toClose, upgradeStatus } from './s
 
 afterEach(closeAll)
 
-const handshake = `GET /signal?room=r&id=${idA} HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n`
+const handshake = `GET /signal?room=r&id=${idA}&v=2 HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n`
 
 describe('server, under attack', () => {
   const good = async (url: string): Promise<void> => {
@@ -39,8 +39,6 @@ describe('server, under attack', () => {
       '{"__proto__":{"to":"*"},"message":1}',
       `{"to":"*","message":${'['.repeat(20_000)}${']'.repeat(20_000)}`,
       `{"to":"*","message":${'['.repeat(20_000)}${']'.repeat(20_000)}}`,
-      Buffer.from([0, 255, 1]),
-      Buffer.from('{"to":"*","message":1}'),
     ]
     for (const frame of garbage) {
       const socket = await raw(url)
@@ -179,8 +177,7 @@ describe('server, under attack', () => {
       '?room=r&id=x',
       `?room=r&id=${idA.toUpperCase()}`,
       `?room=r&room=r&id=${idA}`,
-      `?room=%&id=${idA}`,
-      `?room=%ff&id=${idA}`,
+      `?room=r&id=${idA}&id=${idB}`,
     ]
     for (const query of bad) expect(await upgradeStatus(`${url}/signal${query}`)).toBe(400)
     for (const path of ['/', '/signal/', '/other', '/signalx']) {

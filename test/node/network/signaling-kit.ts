@@ -52,7 +52,7 @@ export function member(url: string, room: string, id: PeerId, on: Clock = clock)
 export const open = (...members: Member[]): Promise<void> =>
   until(() => members.every(({ states }) => states.at(-1) === 'open'), 'open')
 
-/** A raw socket of the protocol, for frames that no client sends. */
+/** A raw socket of the protocol, for frames that no client sends. `frames` has its text frames. */
 export async function raw(
   url: string,
   room = 'r',
@@ -63,7 +63,7 @@ export async function raw(
   const socket = new WebSocket(`${url}/signal?${encodeJoin(room, id)}`)
   socket.on('error', () => {})
   socket.on('close', code => codes.push(code))
-  socket.on('message', data => frames.push(String(data)))
+  socket.on('message', (data, isBinary) => isBinary || frames.push(String(data)))
   toClose.push(() => socket.terminate())
   await until(() => socket.readyState === WebSocket.OPEN, 'open')
   return Object.assign(socket, { codes, frames })
