@@ -1,5 +1,5 @@
 /**
- * Reads from the source of an app which options it gives to `open` and `openDatabase`. Only an
+ * Reads from the source of an app which options it gives to `openDatabase`. Only an
  * object literal in the call counts. For any other use the options are unknown, so the build starts
  * nothing early, and leaves nothing out of its service worker.
  */
@@ -27,8 +27,6 @@ interface Node {
   readonly properties?: readonly Node[]
   readonly specifiers?: readonly Node[]
 }
-
-const openers: readonly unknown[] = ['open', 'openDatabase']
 
 /** A cluster that is no literal may have any of these. */
 const anyCluster = ['cluster.unknown']
@@ -71,7 +69,7 @@ async function callsIn(context: Rollup.PluginContext, module: string): Promise<O
     if (!resolved || partOf(resolved.id) !== 'index') continue
     if (type !== 'ImportDeclaration' || specifiers.some(one => one.imported === undefined)) return [undefined]
     isImported = true
-    names.push(...specifiers.filter(one => openers.includes(nameOf(one.imported))).map(one => one.local!.name))
+    names.push(...specifiers.filter(one => nameOf(one.imported) === 'openDatabase').map(one => one.local!.name))
   }
   return isImported ? usesIn(program, names) : [undefined]
 }

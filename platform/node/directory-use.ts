@@ -1,6 +1,7 @@
 /**
- * Orders `open` and `deleteDatabase` of one directory within this process. A deletion ends the
- * databases that were opened before it was called. A later `open` waits for the deletion.
+ * Orders `openDatabase` and `deleteDatabase` of one directory within this process. A deletion ends
+ * the databases that were opened before it was called. A later `openDatabase` waits for the
+ * deletion.
  */
 import { realpathSync } from 'node:fs'
 
@@ -10,7 +11,7 @@ type End = () => Promise<void>
 const uses = new Set<DirectoryUse>()
 const deletions = new Set<{ readonly dir: string; readonly done: Promise<unknown> }>()
 
-/** Lasts from the call of `open` until the database has closed, or has failed to open. */
+/** Lasts from the call of `openDatabase` until the database has closed, or has failed to open. */
 export class DirectoryUse {
   /** Undefined for a database that stores nothing. No deletion ends it. */
   dir: string | undefined

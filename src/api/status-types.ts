@@ -179,7 +179,7 @@ export type DatabaseEvent =
   | { type: 'link'; id: string; message: string }
   /**
    * A new `unique` index could not be completed: these two documents have the same values. Change
-   * one of them. The next `open` tries again.
+   * one of them. The next `openDatabase` tries again.
    */
   | { type: 'duplicate'; collection: string; index: string; ids: readonly [unknown, unknown] }
   /**

@@ -82,8 +82,8 @@ export async function reportMigration(options: SuiteOptions, sizes: readonly num
   return { lines, text: tables.join('\n\n'), failures: 0 }
 }
 
-async function load({ open, collection }: Build, dir: string, records: number): Promise<void> {
-  const db = await open({
+async function load({ openDatabase, collection }: Build, dir: string, records: number): Promise<void> {
+  const db = await openDatabase({
     name: 'orders',
     storage: { dir },
     collections: { orders: collection({ schema: former, key: 'id', totals }) },
@@ -98,7 +98,7 @@ async function load({ open, collection }: Build, dir: string, records: number): 
 async function takeTurn(build: Build, dir: string, records: number, engine: string, name: string) {
   const release = engine === 'migrate' ? { version: 2, migrate } : { migrations: { 2: stepsOf(build) } }
   const orders = build.collection({ schema, key: 'id', totals, ...release })
-  const db = await build.open({ name: 'orders', storage: { dir }, collections: { orders } })
+  const db = await build.openDatabase({ name: 'orders', storage: { dir }, collections: { orders } })
   try {
     const [start, cpu] = [performance.now(), process.cpuUsage()]
     if (name === 'read') await db.collections.orders.find()

@@ -11,7 +11,7 @@ export const queryCaseNames: readonly string[] = Object.keys(queryCases)
 
 /** The sizes take turns in one process, so that they share the machine's noise. */
 export async function reportQueries(options: SuiteOptions, sizes: readonly number[]): Promise<Report> {
-  const { open } = (await import(pathToFileURL(options.modulePath).href)) as typeof harmonydb
+  const { openDatabase } = (await import(pathToFileURL(options.modulePath).href)) as typeof harmonydb
   const opened = []
   const lines: object[] = []
   const rows = [['median ms', ...sizes.map(size => `${size} documents`), 'growth']]
@@ -19,7 +19,7 @@ export async function reportQueries(options: SuiteOptions, sizes: readonly numbe
   try {
     for (const size of sizes) {
       options.progress(`loading ${size} documents`)
-      const db = await open({ name: 'notes', storage: { dir: join(options.dir, `${size}`) }, collections })
+      const db = await openDatabase({ name: 'notes', storage: { dir: join(options.dir, `${size}`) }, collections })
       opened.push({ size, db })
       await loadNotes(db, size)
     }

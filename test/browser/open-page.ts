@@ -1,6 +1,6 @@
 /** Runs in the page: the functions that `open.spec.ts` calls there, through the public entry. */
 
-import { isHarmonyError, open } from '../../platform/browser/page/entry.ts'
+import { isHarmonyError, openDatabase } from '../../platform/browser/page/entry.ts'
 import { openSharedOutbox } from '../../platform/browser/page/shared-outbox.ts'
 import type { Database, DatabaseEvent, OpenOptions, Signaling } from '../../src/api/types.ts'
 import { secret } from '../support/room-secret.ts'
@@ -34,7 +34,7 @@ export async function start(options: Omit<OpenOptions, 'worker'>, choice: Choice
     silent: () => new Worker(URL.createObjectURL(new Blob([''], { type: 'text/javascript' }))),
   }
   const worker = typeof choice === 'object' ? () => patchedWorker(choice.patch) : workers[choice]
-  const db = await open({ ...options, worker, onEvent: event => events.push(event) })
+  const db = await openDatabase({ tabs: 'separate', ...options, worker, onEvent: event => events.push(event) })
   databases.push(db)
   return db.cluster.status().self
 }
@@ -51,7 +51,9 @@ export async function startFailing(options: Omit<OpenOptions, 'worker'>, choice:
 
 /** As an effect in React's strict mode, whose first database is closed as soon as it is open. */
 export async function startTwice(options: Omit<OpenOptions, 'worker'>, patch: string): Promise<string> {
-  const first = open({ ...options, worker: () => patchedWorker(patch) }).then(db => db.close())
+  const first = openDatabase({ tabs: 'separate', ...options, worker: () => patchedWorker(patch) }).then(db =>
+    db.close(),
+  )
   const self = await start(options)
   await first
   return self
@@ -169,7 +171,7 @@ export async function filled(): Promise<number> {
 /** Begins to open, and ends the worker after a while, at whatever point it has reached. */
 export async function startAndKill(options: Omit<OpenOptions, 'worker'>, afterMs: number): Promise<void> {
   // Before the worker's first message, the page notices its end only after half a minute.
-  open({ ...options, worker: ownWorker }).then(
+  openDatabase({ tabs: 'separate', ...options, worker: ownWorker }).then(
     db => db.close(),
     () => {},
   )
@@ -195,7 +197,7 @@ function openUntilWorkerSpeaks(
 ): Promise<Database> {
   const worker = patchedWorker(patch)
   worker.addEventListener('message', () => then(worker), { once: true })
-  return open({ ...options, worker: () => worker })
+  return openDatabase({ tabs: 'separate', ...options, worker: () => worker })
 }
 
 /**

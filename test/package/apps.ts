@@ -7,7 +7,7 @@ export interface App {
 }
 
 const storeOnServer = `
-  const db = await open({ name: 'server' })
+  const db = await openDatabase({ name: 'server' })
   await db.put('a', 1)
   const value = await db.get('a')
   await db.close()
@@ -15,12 +15,12 @@ const storeOnServer = `
 
 export const plain: App['files'] = {
   'page.js': `
-import { open } from 'harmonydb'
-export const render = () => (typeof open === 'function' ? 'rendered' : 'broken')
-export const start = () => open('app')
+import { openDatabase } from 'harmonydb'
+export const render = () => (typeof openDatabase === 'function' ? 'rendered' : 'broken')
+export const start = () => openDatabase('app')
 `,
   'server.js': `
-import { open } from 'harmonydb'
+import { openDatabase } from 'harmonydb'
 async function run() {${storeOnServer}
   console.log(JSON.stringify({ value }))
 }
@@ -57,11 +57,11 @@ export default { plugins: [sveltekit()] }
     'src/routes/+page.js': 'export const prerender = true\n',
     'src/routes/+page.svelte': `
 <script>
-  import { open } from 'harmonydb'
+  import { openDatabase } from 'harmonydb'
   import { onMount } from 'svelte'
   let visits = $state('')
   onMount(async () => {
-    const db = await open('app')
+    const db = await openDatabase('app')
     await db.put('visits', ((await db.get('visits')) ?? 0) + 1)
     visits = await db.get('visits')
   })
@@ -83,12 +83,12 @@ export default function Layout({ children }) {
 `,
     'app/page.js': `
 'use client'
-import { open } from 'harmonydb'
+import { openDatabase } from 'harmonydb'
 import { useEffect, useState } from 'react'
 export default function Page() {
   const [visits, setVisits] = useState('')
   useEffect(() => {
-    open('app').then(async db => {
+    openDatabase('app').then(async db => {
       await db.put('visits', ((await db.get('visits')) ?? 0) + 1)
       setVisits(await db.get('visits'))
     })
@@ -97,7 +97,7 @@ export default function Page() {
 }
 `,
     'app/api/server/route.js': `
-import { open } from 'harmonydb'
+import { openDatabase } from 'harmonydb'
 export const dynamic = 'force-dynamic'
 export async function GET() {${storeOnServer}
   return Response.json({ value })

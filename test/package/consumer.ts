@@ -5,9 +5,9 @@ export const manifest = JSON.stringify({ name: 'consumer', private: true, type: 
 
 /** Opens, writes, reads, closes and reopens a durable database through the public API. */
 export const nodeProgram = `
-import { isHarmonyError, open } from 'harmonydb'
+import { isHarmonyError, openDatabase } from 'harmonydb'
 
-const db = await open({ name: 'shop' })
+const db = await openDatabase({ name: 'shop' })
 const { version } = await db.put(['stock', 'lamp'], { count: 3, at: new Date(0), tags: new Set(['a']) })
 try {
   await db.put(['stock', 'lamp'], 0, { ifVersion: null })
@@ -17,7 +17,7 @@ try {
 await db.batch([{ type: 'put', key: ['stock', 'desk'], value: 1n }], { check: [{ key: ['stock', 'lamp'], version }] })
 await db.close()
 
-const again = await open('shop')
+const again = await openDatabase('shop')
 const lamp = await again.get(['stock', 'lamp'])
 const entries = await again.scan({ prefix: 'stock' }).toArray()
 await again.close()
@@ -49,15 +49,15 @@ console.log(JSON.stringify({ ...first, again: hash === second.hash }))
 
 /** The entry of locks, with a database of the main entry. */
 export const locksProgram = `
-import { open } from 'harmonydb'
+import { openDatabase } from 'harmonydb'
 import * as locks from 'harmonydb/locks'
 
-const db = await open('clock')
+const db = await openDatabase('clock')
 const ended = await locks.locksOf(db).request('clock', async lock => {
   await lock.transaction(tx => tx.add('ticks', 1))
   await db.close()
 }).catch(error => error.code)
-const again = await open('clock')
+const again = await openDatabase('clock')
 const ticks = await again.get('ticks')
 const left = (await again.scan({ prefix: 'harmonydb/locks' }).toArray()).length
 await again.close()
@@ -191,17 +191,17 @@ const { untilMs } = await db.call.hold({ seat: 1 })
 
 /** Neither a database in memory nor a lock by the command flock needs a native package. */
 export const withoutNativePackages = `
-import { open } from 'harmonydb'
+import { openDatabase } from 'harmonydb'
 
-const db = await open({ name: 'fleeting', storage: 'memory' })
+const db = await openDatabase({ name: 'fleeting', storage: 'memory' })
 await db.put('a', 1)
 const value = await db.get('a')
 const joined = await db.cluster.join({ room: 'r', secret: 's'.repeat(32), signaling: 'ws://127.0.0.1:1', tcp: false }).catch(e => e)
 await db.close()
-const locked = await open('locked')
+const locked = await openDatabase('locked')
 await locked.close()
 process.env.PATH = ''
-const durable = await open('durable').catch(e => e)
+const durable = await openDatabase('durable').catch(e => e)
 console.log(JSON.stringify({
   value, joining: [joined.code, joined.message], opening: [durable.code, durable.message],
 }))
@@ -210,13 +210,13 @@ process.exit()
 
 export const typedProgram = `
 import {
-  type Database, type Entry, type HarmonyError, isHarmonyError, type Key, open, type OpenOptions, type Prepared, type PreparedTransaction,
+  type Database, type Entry, type HarmonyError, isHarmonyError, type Key, openDatabase, type OpenOptions, type Prepared, type PreparedTransaction,
 } from 'harmonydb'
 
 interface User { readonly name: string }
 
 export async function main(options: OpenOptions): Promise<User | undefined> {
-  await using db: Database = await open(options)
+  await using db: Database = await openDatabase(options)
   const key: Key = ['user', 1]
   await db.put(key, { name: 'Ada' } satisfies User)
   const entry: Entry<User> | undefined = await db.getEntry<User>(key)
@@ -267,10 +267,10 @@ const strictPage = page.replace(
 )
 
 const browserProgram = (imports: string, options: string): string => `
-import { isHarmonyError, open } from 'harmonydb'
+import { isHarmonyError, openDatabase } from 'harmonydb'
 ${imports}
 async function run() {
-  const db = await open(${options})
+  const db = await openDatabase(${options})
   const before = await db.get(['visits'])
   await db.put(['visits'], (before ?? 0) + 1)
   const after = await db.get(['visits'])

@@ -9,8 +9,8 @@ import { root } from './packing.ts'
 
 /** The caller's thread refuses the key. Only the store can tell that it keeps no history. */
 const failures = (entry: string, options = ''): string => `(async () => {
-  const { open } = await import('${entry}')
-  const db = await open({ name: 'traces', ${options} })
+  const { openDatabase } = await import('${entry}')
+  const db = await openDatabase({ name: 'traces', ${options} })
   const stackOf = call => call.then(() => 'no error', error => error.stack)
   const { version } = await db.put('a', 1)
   await db.put('a', 2)

@@ -42,12 +42,12 @@ it('opening, writing and reading run no code of links, signalling, their ciphers
   onTestFinished(() => rmSync(dir, { recursive: true }))
   const [, used] = coverageOf(
     'dist/node/index.js',
-    `const { open } = await import(script)
+    `const { openDatabase } = await import(script)
     const options = { name: 'app', storage: { dir: ${JSON.stringify(dir)} } }
     // A new store derives its id from a key pair, once.
-    await (await open(options)).close()
+    await (await openDatabase(options)).close()
     await note()
-    const db = await open(options)
+    const db = await openDatabase(options)
     await db.put('a', 'a'.repeat(10_000))
     await db.get('a')
     await note()`,

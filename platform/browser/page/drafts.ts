@@ -1,4 +1,4 @@
-/** Drafts in browsers. `open` loads this module only if there are mutators. */
+/** Drafts in browsers. `openDatabase` loads this module only if there are mutators. */
 
 import type { EncryptionKey } from '../../../src/api/types.ts'
 import { type DraftsDeps, openDrafts } from '../../../src/app/drafts/open-drafts.ts'

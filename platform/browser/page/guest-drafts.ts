@@ -1,4 +1,6 @@
-/** The drafts of a guest in a page. `open` loads this module only for guests with mutators. */
+/**
+ * The drafts of a guest in a page. `openDatabase` loads this module only for guests with mutators.
+ */
 import type { EncryptionKey } from '../../../src/api/types.ts'
 import type { GuestCore } from '../../../src/hosting/sync/client/guest-core.ts'
 import { draftsOf, formerDraftsOf } from '../../../src/hosting/sync/client/guest-drafts.ts'

@@ -1,8 +1,9 @@
 /**
- * One call of `open`, from its start until its database has closed. A shared tab has another one
- * for each peer that it starts.
+ * One call of `openDatabase`, from its start until its database has closed. A shared tab has
+ * another one for each peer that it starts.
  *
- * OPEN5  `open` settles. It is always at one `Wait`, and fails with that wait's error if it stays
+ * OPEN5  `openDatabase` settles. It is always at one `Wait`, and fails with that wait's error if it
+ *        stays
  *       there for too long. Each step, and each report of the core, starts the time anew. So
  *       nothing limits the time of an opening that makes progress.
  *

@@ -1,4 +1,4 @@
-/** What `open` can wait for, how long, and what it says then (`opening.ts`). */
+/** What `openDatabase` can wait for, how long, and what it says then (`opening.ts`). */
 
 import { openBridge } from '../../../src/kv/rpc/bridge.ts'
 import type { RpcPort } from '../../../src/kv/rpc/protocol.ts'

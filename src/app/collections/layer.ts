@@ -1,7 +1,7 @@
 /**
  * Connects the collections that an app declares to its database. It checks their definitions, and
  * makes `db.collections` and `tx.collections` for each space, and the functions through which
- * drafts (optimistic writes) handle documents. `open` loads this file only if the app has
+ * drafts (optimistic writes) handle documents. `openDatabase` loads this file only if the app has
  * collections.
  */
 

@@ -2,8 +2,8 @@
  * The operators of `update`, such as `increment(1)`, as an app creates them. They describe a change
  * relative to the stored value, so the caller need not read that first.
  *
- * A page loads this file before `open`, so it imports no code, and `update` checks the operands
- * (`schema/operators.ts`).
+ * A page loads this file before `openDatabase`, so it imports no code, and `update` checks the
+ * operands (`schema/operators.ts`).
  */
 import type { ArrayOperator, Increment, Operand, Patch, TextEdit } from '../../api/operator-types.ts'
 import type { OperatorKind } from '../../kv/encoding/operator.ts'

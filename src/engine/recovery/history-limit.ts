@@ -1,6 +1,6 @@
 /**
  * Decides how much space a store gives to past versions. Its superblock records the last limit that
- * it was given, so that an `open` or a command without the option deletes nothing.
+ * it was given, so that an `openDatabase` or a command without the option deletes nothing.
  */
 import type { Completion } from '../../platform.ts'
 import type { SuperblockStore } from '../storage/page-file/superblock.ts'

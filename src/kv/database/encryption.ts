@@ -1,8 +1,8 @@
 /**
- * Keys and cipher of encrypted databases. `open` loads this module only if there is an
+ * Keys and cipher of encrypted databases. `openDatabase` loads this module only if there is an
  * `encryptionKey`.
  *
- *   master     HKDF-SHA-256 of the user's key, by WebCrypto, once for each `open`
+ *   master     HKDF-SHA-256 of the user's key, by WebCrypto, once for each `openDatabase`
  *   store key  XChaCha20 of `master`, with the store's salt as nonce; its next bytes are the check
  *              value
  *   use key    XChaCha20 of the store key, with the name of the use as nonce

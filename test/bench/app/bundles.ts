@@ -37,9 +37,9 @@ function engineOf({ root, modulePath, otherModulePath = '' }: SuiteOptions, name
   const build = name === 'harmonydb-other' ? otherModulePath : modulePath
   const hasAddress = name === 'harmonydb-url'
   const worker = hasAddress ? `new URL('worker.js', import.meta.url)` : 'undefined'
-  const main = `import { collection, open } from ${JSON.stringify(build)}
+  const main = `import { collection, openDatabase } from ${JSON.stringify(build)}
     import { openHarmonyNotes } from ${source('harmonydb.ts')}
-    export const start = options => openHarmonyNotes({ collection, open }, { ...options, worker: ${worker} })`
+    export const start = options => openHarmonyNotes({ collection, openDatabase }, { ...options, worker: ${worker} })`
   return { needs: [build, 'npm run build'], entries: { main }, assets: hasAddress ? [join(build, '../worker.js')] : [] }
 }
 

@@ -4,7 +4,7 @@ import { type Notes, pageLength, sortedLength } from './notes.ts'
 import { noteSchema } from './schema.ts'
 
 export async function openHarmonyNotes(
-  { collection, open }: Pick<typeof harmonydb, 'collection' | 'open'>,
+  { collection, openDatabase }: Pick<typeof harmonydb, 'collection' | 'openDatabase'>,
   {
     offline,
     ...options
@@ -12,7 +12,13 @@ export async function openHarmonyNotes(
 ): Promise<Notes & { close(): Promise<void> }> {
   const indexes = { byList: ['list', 'at'], byAt: ['at'] } as const
   const collections = { notes: collection({ schema: noteSchema, key: 'id', indexes }) }
-  const db = await open({ name: 'app', collections, ...options, ...(offline && { offline: true }) })
+  const db = await openDatabase({
+    tabs: 'separate',
+    name: 'app',
+    collections,
+    ...options,
+    ...(offline && { offline: true }),
+  })
   const { notes } = db.collections
   const since05: Pick<Notes, 'plannedPage' | 'firstByTitle' | 'deleteBetween'> = {
     plannedPage: list => notes.find({ where: { list }, orderBy: 'at', limit: pageLength }),

@@ -24,7 +24,7 @@ export async function harmonyMember({
   joins,
 }: Extract<Opening, { engine: 'harmonydb' }>): Promise<Replica> {
   const links = joins === undefined ? undefined : ownLinks()
-  const { open } = (await import(pathToFileURL(modulePath).href)) as typeof Package
+  const { openDatabase } = (await import(pathToFileURL(modulePath).href)) as typeof Package
   const joining: { -readonly [K in keyof Joining]: Joining[K] } & { problems: string[] } = {
     receivedBytes: 0,
     restarts: 0,
@@ -47,7 +47,7 @@ export async function harmonyMember({
     if (event.type === 'error') joining.problems.push(String(event.error))
     if (event.type === 'snapshotRefused' || event.type === 'paused') joining.problems.push(event.message)
   }
-  const db = await open({
+  const db = await openDatabase({
     name: 'bench',
     storage: { dir },
     ...(joins === undefined && { cluster: join }),

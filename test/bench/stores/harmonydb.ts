@@ -14,7 +14,11 @@ export async function openHarmony(
   transactions?: TransactionOptions,
 ): Promise<Store> {
   if (!existsSync(modulePath)) throw new NotInstalled(`${modulePath} does not exist; run npm run build`)
-  const { open } = (await import(pathToFileURL(modulePath).href)) as typeof Package
-  const db = await open({ name: 'bench', storage: { dir }, ...(cacheBytes === undefined ? {} : { cacheBytes }) })
+  const { openDatabase } = (await import(pathToFileURL(modulePath).href)) as typeof Package
+  const db = await openDatabase({
+    name: 'bench',
+    storage: { dir },
+    ...(cacheBytes === undefined ? {} : { cacheBytes }),
+  })
   return harmonyStore(db, transactions)
 }

@@ -1,12 +1,12 @@
 /** The page of `closing.spec.ts`. */
-import { open } from '../../../platform/browser/page/entry.ts'
+import { openDatabase } from '../../../platform/browser/page/entry.ts'
 import type { Database, OpenOptions } from '../../../src/api/types.ts'
 import { codeOf } from '../../support/outcomes.ts'
 
 let db: Database
 
 export async function start(options: Pick<OpenOptions, 'tabs'> & { readonly worker?: false }): Promise<void> {
-  db = await open({ name: 'closing', offline: true, ...options })
+  db = await openDatabase({ tabs: 'separate', name: 'closing', offline: true, ...options })
   await use()
 }
 

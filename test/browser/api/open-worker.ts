@@ -1,9 +1,9 @@
 /** An application's own worker, which opens a database as pages do. */
-import { open } from '../../../platform/browser/page/entry.ts'
+import { openDatabase } from '../../../platform/browser/page/entry.ts'
 
 addEventListener('message', async ({ data }) => {
   try {
-    const db = await open({ name: data, persist: false })
+    const db = await openDatabase({ tabs: 'separate', name: data, persist: false })
     await db.put('lamp', 1)
     const found = await db.get('lamp')
     await db.close()

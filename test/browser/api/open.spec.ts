@@ -1,6 +1,6 @@
 /**
- * `open` in a real Chromium: storage slots, the life of workers, and the database rules through the
- * public entry.
+ * `openDatabase` in a real Chromium: storage slots, the life of workers, and the database rules
+ * through the public entry.
  */
 import { expect, test } from '@playwright/test'
 import { call, type Here, serveTabs, tab } from '../open-tabs.ts'

@@ -1,5 +1,5 @@
 /** Runs the conformance suites of the database in a page, through the public entry. */
-import { open } from '../../../platform/browser/page/entry.ts'
+import { openDatabase } from '../../../platform/browser/page/entry.ts'
 import type { Database } from '../../../src/api/types.ts'
 import { databaseSuite } from '../../conformance/database-suite.ts'
 import type { Opening } from '../../conformance/fresh-databases.ts'
@@ -56,7 +56,15 @@ export async function suite(
 ): Promise<Outcome[]> {
   const worker = where === 'worker' ? 'auto' : false
   const history = what === 'past versions' ? { history: {} } : {}
-  const fresh = () => open({ name: `suite ${suites++}`, storage, worker, cacheBytes: smallCacheBytes, ...history })
+  const fresh = () =>
+    openDatabase({
+      tabs: 'separate',
+      name: `suite ${suites++}`,
+      storage,
+      worker,
+      cacheBytes: smallCacheBytes,
+      ...history,
+    })
   const again = reused(fresh)
   rules[what](`${what}: ${storage}, in the ${where}`, what === 'past versions' ? fresh : again)
   const outcomes = await runAll()

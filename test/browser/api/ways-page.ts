@@ -1,5 +1,5 @@
 /** Runs the suite of the public `Database` over the ways in that a page has. */
-import { open, openDatabase } from '../../../platform/browser/page/entry.ts'
+import { openDatabase } from '../../../platform/browser/page/entry.ts'
 import { postsApp } from '../../conformance/queries/app.ts'
 import { randomQueries } from '../../conformance/queries/random-queries.ts'
 import { tasksApp } from '../../conformance/ways/app.ts'
@@ -17,7 +17,14 @@ let opened = 0
 
 async function alone(name: WayName, { scopes: _, ...app } = tasksApp): Promise<Way> {
   const where = name === 'worker' ? ({ worker: 'auto', storage: 'opfs' } as const) : ({ worker: false } as const)
-  const db = await open({ name: `way ${opened++}`, cacheBytes: 4 * 1024 * 1024, history: {}, ...where, ...app })
+  const db = await openDatabase({
+    tabs: 'separate',
+    name: `way ${opened++}`,
+    cacheBytes: 4 * 1024 * 1024,
+    history: {},
+    ...where,
+    ...app,
+  })
   return { name, db, elsewhere: db, ...inRealTime, close: () => db.close() }
 }
 
@@ -31,9 +38,9 @@ async function client(name: WayName, { scopes: _, ...app } = tasksApp): Promise<
 
 async function guest(name: WayName, { scopes: _, ...app } = tasksApp): Promise<Way> {
   const { narrow, wide } = await globalThis.newHost()
-  const db = await open({ name: `way ${opened++}`, cluster: { guest: narrow }, ...app })
+  const db = await openDatabase({ name: `way ${opened++}`, cluster: { guest: narrow }, ...app })
   // It also changes documents that are closed to `db`.
-  const elsewhere = await open({ name: `way ${opened++}`, cluster: { guest: wide }, ...app })
+  const elsewhere = await openDatabase({ name: `way ${opened++}`, cluster: { guest: wide }, ...app })
   return {
     name,
     db,

@@ -1,6 +1,6 @@
 /** Runs in the page: two releases of an app. `drafts.spec.ts` calls these functions. */
 import { z } from 'zod'
-import { collection, open } from '../../../platform/browser/page/entry.ts'
+import { collection, openDatabase } from '../../../platform/browser/page/entry.ts'
 import type { Transaction } from '../../../src/api/types.ts'
 
 const schema = z.object({ id: z.number(), tag: z.string().optional() })
@@ -15,7 +15,8 @@ const mutators = {
   },
 }
 
-const openNotes = (collections: typeof current) => open({ name: 'notes', tabs: 'shared', collections, mutators })
+const openNotes = (collections: typeof current) =>
+  openDatabase({ name: 'notes', tabs: 'shared', collections, mutators })
 let db: Awaited<ReturnType<typeof openNotes>>
 
 export async function start(release: 'old' | 'new'): Promise<void> {

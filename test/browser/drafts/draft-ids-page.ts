@@ -1,6 +1,6 @@
 /** Runs in the page: an app whose schema draws the ids. `drafts.spec.ts` calls these functions. */
 import { z } from 'zod'
-import { collection, open } from '../../../platform/browser/page/entry.ts'
+import { collection, openDatabase } from '../../../platform/browser/page/entry.ts'
 import type { Transaction } from '../../../src/api/types.ts'
 import { secret } from '../../support/room-secret.ts'
 
@@ -13,7 +13,13 @@ const mutators = {
 }
 
 const openTasks = (bootstrap: boolean) =>
-  open({ name: 'tasks', cluster: { room: 'tasks', secret, bootstrap }, collections, mutators })
+  openDatabase({
+    tabs: 'separate',
+    name: 'tasks',
+    cluster: { room: 'tasks', secret, bootstrap },
+    collections,
+    mutators,
+  })
 let db: Awaited<ReturnType<typeof openTasks>>
 
 export async function start(bootstrap: boolean): Promise<void> {

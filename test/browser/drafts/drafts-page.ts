@@ -2,7 +2,7 @@
  * Runs in the page: an app that books seats with drafts. `drafts.spec.ts` calls these functions.
  */
 
-import { isHarmonyError, open } from '../../../platform/browser/page/entry.ts'
+import { isHarmonyError, openDatabase } from '../../../platform/browser/page/entry.ts'
 import { openSharedOutbox } from '../../../platform/browser/page/shared-outbox.ts'
 import type { Mutator } from '../../../src/api/types.ts'
 import type { StoredDraft } from '../../../src/app/drafts/outbox/outbox.ts'
@@ -16,7 +16,8 @@ const book: Mutator<{ seat: number; by: string }> = async (tx, { seat, by }) => 
   tx.put(['seat', seat], by)
 }
 
-const openHall = (tabs?: 'shared') => open({ name: 'hall', tabs, cluster, mutators: { book } })
+const openHall = (tabs: 'shared' | 'separate' = 'separate') =>
+  openDatabase({ name: 'hall', tabs, cluster, mutators: { book } })
 let db: Awaited<ReturnType<typeof openHall>>
 
 /** Returns the error's code of a plain write: the room has not been found yet. */
@@ -30,7 +31,7 @@ export async function start(tabs?: 'shared'): Promise<string> {
 
 /** Another device, which has sold a seat and now creates the room. */
 export async function found(seat: number): Promise<void> {
-  const office = await open('box office')
+  const office = await openDatabase({ tabs: 'separate', name: 'box office' })
   await office.put(['seat', seat], 'ada')
   await office.cluster.join({ ...cluster, bootstrap: true })
 }

@@ -1,5 +1,5 @@
 /** Runs in the page: encrypted databases, and a search through all that the site has stored. */
-import { isHarmonyError, open } from '../../../platform/browser/page/entry.ts'
+import { isHarmonyError, openDatabase } from '../../../platform/browser/page/entry.ts'
 import type { OpenOptions } from '../../../src/api/types.ts'
 import { filesIn, valuesInDatabases } from '../stored-data.ts'
 
@@ -7,7 +7,8 @@ const keyFrom = (fill: number): Promise<CryptoKey> =>
   crypto.subtle.importKey('raw', new Uint8Array(32).fill(fill), 'HKDF', false, ['deriveBits'])
 
 const openWith = async (fill: number, options: Pick<OpenOptions, 'storage' | 'worker'>) =>
-  open({
+  openDatabase({
+    tabs: 'separate',
     name: 'safe',
     ...options,
     ...(fill > 0 && { encryptionKey: await keyFrom(fill) }),

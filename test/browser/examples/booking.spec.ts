@@ -15,9 +15,9 @@ const seats = 6
 
 /** The whole application. `book` returns the holder of the seat. */
 const app = `
-import { isHarmonyError, open } from 'harmonydb'
+import { isHarmonyError, openDatabase } from 'harmonydb'
 const settings = new URLSearchParams(location.search)
-const db = await open('cinema')
+const db = await openDatabase({ tabs: 'separate', name: 'cinema' })
 await db.cluster.join({
   room: settings.get('room'), secret: settings.get('secret'), signaling: settings.get('signaling'),
   // The server has created the room.

@@ -54,14 +54,14 @@ export default defineRules({
 })
 `
 const app = `
-import { open } from 'harmonydb'
+import { openDatabase } from 'harmonydb'
 import { book, giveBack } from '/booking.js'
 const say = text => { document.querySelector('[role=status]').textContent = text }
 const settings = new URLSearchParams(location.hash.slice(1))
 const token = settings.get('token')
 const cluster = { guest: settings.get('guest'), ...(token && { token: () => token }) }
 const onEvent = event => { if (event.type === 'error') say(event.error.message) }
-const db = await open({ name: 'cinema', cluster, mutators: { book, giveBack }, onEvent }).catch(error => say(error.message))
+const db = await openDatabase({ tabs: 'separate', name: 'cinema', cluster, mutators: { book, giveBack }, onEvent }).catch(error => say(error.message))
 if (db) {
   const me = db.cluster.status().guest.id
   const ask = draft => draft.committed.then(() => say('Done.'), () => say(draft.reason ?? 'Please wait.'))

@@ -9,11 +9,11 @@ import {
   useLive as liveRef,
   useValue as valueRef,
 } from '../../../integrations/bindings/vue.ts'
-import { open } from '../../../platform/browser/page/entry.ts'
+import { openDatabase } from '../../../platform/browser/page/entry.ts'
 import type { Live } from '../../../src/api/types.ts'
 import { sleep } from '../../support/waiting.ts'
 
-export const db = await open({ name: 'bindings', storage: 'memory', worker: false })
+export const db = await openDatabase({ name: 'bindings', storage: 'memory', worker: false })
 
 /** How many listeners a result has. */
 export const listenersOf = (live: Live<unknown>): number =>

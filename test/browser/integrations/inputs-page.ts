@@ -4,7 +4,7 @@ import { createRoot } from 'react-dom/client'
 import { createApp, h as element, ref } from 'vue'
 import * as react from '../../../integrations/bindings/react.ts'
 import * as vue from '../../../integrations/bindings/vue.ts'
-import { open } from '../../../platform/browser/page/entry.ts'
+import { openDatabase } from '../../../platform/browser/page/entry.ts'
 import { collections, mutators } from './inputs-app.ts'
 
 /** It stays undefined while the document is loading. */
@@ -13,7 +13,7 @@ const orElse = <T>(note: T | null, absent: T): T => (note === null ? absent : no
 /** Returns the ids of the inputs. Each shows the document with its id. */
 export async function mount(host?: string): Promise<string[]> {
   const where = host === undefined ? { offline: true } : { cluster: { host, room: 'hall', create: true } }
-  const db = await open({ name: 'inputs', ...where, collections, mutators })
+  const db = await openDatabase({ tabs: 'separate', name: 'inputs', ...where, collections, mutators })
   const { notes } = db.collections
   const ids = ['one', 'put', 'mutator', 'row', 'function', 'index', 'vue']
   for (const id of ids) await notes.put({ id, text: '<>', parent: 'one' })

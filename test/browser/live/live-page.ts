@@ -1,6 +1,6 @@
 /** Runs in the page: 100 live queries over 10,000 documents. */
 import { z } from 'zod'
-import { open } from '../../../platform/browser/page/entry.ts'
+import { openDatabase } from '../../../platform/browser/page/entry.ts'
 import type { Live } from '../../../src/api/types.ts'
 import { collection } from '../../../src/app/collections/define.ts'
 import { callsIn } from '../../../src/kv/rpc/protocol.ts'
@@ -22,7 +22,7 @@ const worker = () => {
   }
   return made
 }
-const db = await open({ name: 'live', storage: 'memory', worker, collections: { items } })
+const db = await openDatabase({ name: 'live', storage: 'memory', worker, collections: { items } })
 const list = db.collections.items
 const shown: Live<unknown>[] = []
 let calls = 0

@@ -1,4 +1,4 @@
-/** The built package's own worker, and the scripts that `open` loads. */
+/** The built package's own worker, and the scripts that `openDatabase` loads. */
 import { expect, type Page, test } from '@playwright/test'
 import { serveProgram } from '../program-site.ts'
 
@@ -14,7 +14,7 @@ async function runs(page: Page, program: string) {
 }
 
 const opening = `
-  import { open } from 'harmonydb'
+  import { openDatabase } from 'harmonydb'
   const equal = (found, wanted) => {
     if (JSON.stringify(found) !== JSON.stringify(wanted)) throw new Error(JSON.stringify(found))
   }
@@ -31,7 +31,7 @@ test('an open database needs no further script for transactions, spaces, past ve
   await runs(
     page,
     `${opening}
-    const db = await open({ name: 'app', history: {} })
+    const db = await openDatabase({ tabs: 'separate', name: 'app', history: {} })
     await disconnect()
     const { version } = await db.put('a', 1)
     await db.transaction(async tx => tx.put('a', (await tx.get('a')) + 1))
@@ -57,7 +57,7 @@ test('only an app with drafts and a version without steps loads the code for mig
       [true, { migrations: { 2: [], 3: [] } }],
       [true, { migrate: old => old, migrations: { 3: [] } }],
     ]) {
-      const db = await open({ name: 'app', offline, collections: { notes: { schema, key: 'id', ...versions } } })
+      const db = await openDatabase({ tabs: 'separate', name: 'app', offline, collections: { notes: { schema, key: 'id', ...versions } } })
       loaded.push(performance.getEntriesByType('resource').some(({ name }) => name.includes('/over-migrate-')))
       await db.close()
     }
@@ -69,12 +69,12 @@ test('past versions stay without the option, also in another storage, until it i
   await runs(
     page,
     `${opening}
-    const db = await open({ name: 'app', storage: 'opfs', history: {} })
+    const db = await openDatabase({ tabs: 'separate', name: 'app', storage: 'opfs', history: {} })
     const { version } = await db.put('a', 1)
     await db.put('a', 2)
     await db.close()
     const pastWith = async options => {
-      const db = await open({ name: 'app', ...options })
+      const db = await openDatabase({ tabs: 'separate', name: 'app', ...options })
       const past = await db.at(version).then(state => state.get('a')).catch(error => error.code)
       await db.close()
       return past
@@ -89,7 +89,7 @@ test('a stolen lock stops the database', async ({ page }) => {
   await runs(
     page,
     `${opening}
-    const db = await open('app')
+    const db = await openDatabase({ tabs: 'separate', name: 'app' })
     await db.put('a', 1)
     await new Promise(resolve => {
       const hold = () => new Promise(() => resolve())
@@ -111,7 +111,7 @@ test('the worker runs under a policy that lets it load no scripts, and requires 
   await runs(
     page,
     `${opening}
-    const db = await open('app')
+    const db = await openDatabase({ tabs: 'separate', name: 'app' })
     await db.put('a', 1)
     await db.cluster.join({ room: 'strict', secret: 'a secret for this test' })
     equal([await db.get('a'), db.status().storage.kind], [1, 'opfs'])
@@ -124,7 +124,7 @@ test('the worker starts before the rest of the page has arrived', async ({ page 
   await page.route(/\/open-\w+\.js$/, route => started.then(() => route.continue()))
   let workers = 0
   page.on('worker', () => workers++)
-  await runs(page, `${opening} await (await open('app')).put('a', 1)`)
+  await runs(page, `${opening} await (await openDatabase({ tabs: 'separate', name: 'app' })).put('a', 1)`)
   expect(workers).toBe(1)
 })
 
@@ -134,7 +134,7 @@ test('a worker that was started for wrong options is ended', async ({ page }) =>
   await page.route(/\/open-\w+\.js$/, route => started.then(() => route.continue()))
   await runs(
     page,
-    `${opening} equal(await open({ name: 'app', cacheBytes: -1 }).catch(error => error.code), 'VALIDATION')`,
+    `${opening} equal(await openDatabase({ tabs: 'separate', name: 'app', cacheBytes: -1 }).catch(error => error.code), 'VALIDATION')`,
   )
   await ended
 })
@@ -157,7 +157,7 @@ for (const tabs of ['shared', 'separate']) {
         if (type === 'prerenderingchange') console.log('waits')
         EventTarget.prototype.addEventListener.call(document, type, ...rest)
       }
-      await (await open({ name: 'app', tabs: '${tabs}' })).put('a', 1)`,
+      await (await openDatabase({ name: 'app', tabs: '${tabs}' })).put('a', 1)`,
     )
     await waits
     await page.waitForLoadState('networkidle')
@@ -181,7 +181,7 @@ test('the copy of the script is freed if no worker can be created', async ({ pag
       made.push(url)
       throw new Error('refused')
     }
-    equal(await open('app').catch(error => error.code), 'VALIDATION')
+    equal(await openDatabase({ tabs: 'separate', name: 'app' }).catch(error => error.code), 'VALIDATION')
     equal([made.length > 0, freed], [true, made])`,
   )
 })
@@ -202,7 +202,7 @@ for (const [script, lastStep] of Object.entries({ open: undefined, 'inlined-work
         return getItem.call(this, key)
       }
       navigator.storage.persist = async () => console.log('persist')
-      const error = await open({ name: 'app', mutators: {} }).catch(error => error)
+      const error = await openDatabase({ tabs: 'separate', name: 'app', mutators: {} }).catch(error => error)
       equal([error.code, error.message.split(';')[0]], ['TIMEOUT', 'a script of HarmonyDB has not arrived'])`,
     )
     await Promise.all([requested, needed])

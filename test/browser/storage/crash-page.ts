@@ -2,7 +2,7 @@
  * Runs in the page: opens a database and continues a script of writes until its worker or its tab
  * is killed.
  */
-import { open } from '../../../platform/browser/page/entry.ts'
+import { openDatabase } from '../../../platform/browser/page/entry.ts'
 import { fingerprint, inFlightMax, makeScript, stateText, writesIn } from '../../simulation/storage/crash-script.ts'
 
 export interface Life {
@@ -34,7 +34,8 @@ declare global {
 export async function live({ storage, seed, count, killAfter, ...before }: Life): Promise<Lived> {
   const script = makeScript(seed, count)
   let worker: Worker | undefined
-  const db = await open({
+  const db = await openDatabase({
+    tabs: 'separate',
     name: `crash ${seed}`,
     storage,
     worker: () => {

@@ -428,8 +428,8 @@ describe('processes', () => {
 
   test('a script that forgets to close ends by itself and loses no acknowledged write', async () => {
     const script = `
-      const { open } = await import(${JSON.stringify(built.index)})
-      const db = await open({ name: 'x', storage: { dir: ${JSON.stringify(folder.in('db'))} } })
+      const { openDatabase } = await import(${JSON.stringify(built.index)})
+      const db = await openDatabase({ name: 'x', storage: { dir: ${JSON.stringify(folder.in('db'))} } })
       for (let n = 0; n < 10; n++) await db.put(['n', n], n)
       console.log((await db.scan().toArray()).length)`
     expect(await runText(script)).toEqual({ status: 0, out: '10\n', err: '' })
@@ -438,8 +438,8 @@ describe('processes', () => {
 
   test('a pending call keeps the process running', async () => {
     const script = `
-      const { open } = await import(${JSON.stringify(built.index)})
-      const db = await open({ name: 'x', storage: 'memory' })
+      const { openDatabase } = await import(${JSON.stringify(built.index)})
+      const db = await openDatabase({ name: 'x', storage: 'memory' })
       const room = { room: 'r', secret: 'correct horse battery', bootstrap: false, signaling: 'ws://127.0.0.1:9' }
       setTimeout(() => db.close(), 1500).unref()
       await db.cluster.join(room).catch(error => console.log(error.code))`
@@ -448,8 +448,8 @@ describe('processes', () => {
 
   test('a watch that waits keeps the process running', async () => {
     const script = `
-      const { open } = await import(${JSON.stringify(built.index)})
-      const db = await open({ name: 'x', storage: 'memory' })
+      const { openDatabase } = await import(${JSON.stringify(built.index)})
+      const db = await openDatabase({ name: 'x', storage: 'memory' })
       setTimeout(() => db.put('late', 7), 300).unref()
       console.log((await db.watch({}).next()).value.events[0].value + '')`
     expect(await runText(script)).toEqual({ status: 0, out: '7\n', err: '' })

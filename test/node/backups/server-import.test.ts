@@ -19,12 +19,15 @@ const browserGlobals = [
 
 describe('the browser build on a server', () => {
   test('refuses to open, with a reason', async () => {
-    const { open } = await import('../../../platform/browser/page/entry.ts')
-    await expect(open('x')).rejects.toMatchObject({ code: 'VALIDATION', message: expect.stringContaining('browsers') })
+    const { openDatabase } = await import('../../../platform/browser/page/entry.ts')
+    await expect(openDatabase('x')).rejects.toMatchObject({
+      code: 'VALIDATION',
+      message: expect.stringContaining('browsers'),
+    })
   })
 
   test('in a test environment with some browser globals, says what to do', async () => {
-    const { open } = await import('../../../platform/browser/page/entry.ts')
+    const { openDatabase } = await import('../../../platform/browser/page/entry.ts')
     const before = new Map(
       ['addEventListener', 'MessageChannel', 'Worker'].map(name => [name, Reflect.get(globalThis, name)]),
     )
@@ -34,7 +37,10 @@ describe('the browser build on a server', () => {
       for (const missing of ['Worker', 'MessageChannel']) {
         set(missing, undefined)
         const message = expect.stringMatching(`no ${missing} here.*customExportConditions`)
-        await expect(open({ name: 'x', storage: 'memory' })).rejects.toMatchObject({ code: 'VALIDATION', message })
+        await expect(openDatabase({ name: 'x', storage: 'memory' })).rejects.toMatchObject({
+          code: 'VALIDATION',
+          message,
+        })
       }
     } finally {
       for (const [name, value] of before)
@@ -44,14 +50,14 @@ describe('the browser build on a server', () => {
   })
 
   test('in a service worker, sends its user to a page', async () => {
-    const { open } = await import('../../../platform/browser/page/entry.ts')
+    const { openDatabase } = await import('../../../platform/browser/page/entry.ts')
     vi.stubGlobal('addEventListener', () => {})
     vi.stubGlobal('ServiceWorkerGlobalScope', class {})
     vi.stubGlobal('Worker', undefined)
     try {
       const message = expect.stringContaining('open the database in a page')
       for (const worker of ['auto', () => undefined] as const)
-        await expect(open({ name: 'x', worker })).rejects.toMatchObject({ code: 'VALIDATION', message })
+        await expect(openDatabase({ name: 'x', worker })).rejects.toMatchObject({ code: 'VALIDATION', message })
     } finally {
       vi.unstubAllGlobals()
     }
@@ -72,7 +78,7 @@ describe('the browser build on a server', () => {
     }
     try {
       const harmony = await import('../../../platform/browser/page/entry.ts')
-      expect(typeof harmony.open).toBe('function')
+      expect(typeof harmony.openDatabase).toBe('function')
       expect(harmony.isHarmonyError(new Error('x'))).toBe(false)
       expect(touched).toEqual([])
     } finally {

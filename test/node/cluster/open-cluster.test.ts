@@ -269,9 +269,9 @@ describe('a process', () => {
 
   test('in a room keeps running until it leaves', async () => {
     const script = `
-        const { open } = await import(${JSON.stringify(built.index)})
+        const { openDatabase } = await import(${JSON.stringify(built.index)})
         const room = { room: 'r6', secret: ${JSON.stringify(secret)}, bootstrap: true }
-        const db = await open({ name: 'x', storage: 'memory', cluster: room })
+        const db = await openDatabase({ name: 'x', storage: 'memory', cluster: room })
         setTimeout(() => { console.log('still up'); db.cluster.leave().then(() => console.log('left')) }, 1000).unref()`
     expect(await runText(script)).toEqual({ status: 0, out: 'still up\nleft\n', err: '' })
   })

@@ -2,7 +2,7 @@
 // @vitest-environment-options { "isolated": "guests/page-guest" }
 import { afterEach, expect, it, vi } from 'vitest'
 import { WebSocket } from 'ws'
-import { open } from '../../../platform/browser/page/entry.ts'
+import { openDatabase } from '../../../platform/browser/page/entry.ts'
 import type { Transaction } from '../../../src/api/types.ts'
 import { strict, withAnyArgs } from '../../support/rule-modes.ts'
 import { startHost } from './guest-kit.ts'
@@ -32,7 +32,7 @@ it('a guest whose outbox does not open leaves its host', async () => {
   const host = await startHost({ ...strict, version: 1, read: () => [['shop']] })
   try {
     const mutators = { order: () => {} }
-    const opening = open({ name: 'app', cluster: { guest: host.address }, mutators })
+    const opening = openDatabase({ name: 'app', cluster: { guest: host.address }, mutators })
     await expect(opening).rejects.toThrow('indexedDB')
     expect(sockets.length).toBeGreaterThan(0)
     expect(sockets.map(({ readyState }) => readyState >= WebSocket.CLOSING)).toEqual(sockets.map(() => true))
@@ -50,7 +50,7 @@ it('a page without TLS, which has no locks, sends drafts, too', async () => {
     calls: withAnyArgs({ order: (tx: Transaction) => tx.put('shop', 1) }),
   })
   try {
-    const db = await open({ name: 'app', cluster: { guest: host.address }, mutators: { order: () => {} } })
+    const db = await openDatabase({ name: 'app', cluster: { guest: host.address }, mutators: { order: () => {} } })
     await db.mutate.order().committed
     expect(await db.get('shop')).toBe(1)
     await db.close()

@@ -7,7 +7,8 @@ import { expect, onTestFinished, test } from 'vitest'
 import { openCallsOf } from '../../../integrations/vite/open-calls.ts'
 import { browserFile } from '../../../integrations/vite/package-files.ts'
 
-const using = (code: string): string => `import { collection, open as own, openDatabase } from 'harmonydb'\n${code}`
+const using = (code: string): string =>
+  `import { collection, openDatabase as own, openDatabase } from 'harmonydb'\n${code}`
 const unknown = [undefined]
 
 const modules: Readonly<Record<string, readonly [code: string, options: readonly (string[] | undefined)[]]>> = {
@@ -26,9 +27,9 @@ const modules: Readonly<Record<string, readonly [code: string, options: readonly
   computed: [using('openDatabase({ [option]: false })'), unknown],
   passed: [using('window.app = { openDatabase }'), unknown],
   exported: [using('export { own as start }'), unknown],
-  namespace: ["import * as harmony from 'harmonydb'; harmony.open('a')", unknown],
+  namespace: ["import * as harmony from 'harmonydb'; harmony.openDatabase('a')", unknown],
   barrel: ["export * from 'harmonydb'", unknown],
-  dynamic: ["import('harmonydb').then(({ open }) => open('a'))", unknown],
+  dynamic: ["import('harmonydb').then(({ openDatabase }) => openDatabase('a'))", unknown],
 }
 
 test('only a literal in the call is known', async () => {

@@ -45,9 +45,9 @@ test.each([
   const script = `
     const { createRequire } = await import('node:module')
     const require = createRequire(${index})
-    const { open } = await import(${index})
+    const { openDatabase } = await import(${index})
     ${connect}
-    const [ada, bob] = [await open({ name: 'a', storage: 'memory' }), await open({ name: 'b', storage: 'memory' })]
+    const [ada, bob] = [await openDatabase({ name: 'a', storage: 'memory' }), await openDatabase({ name: 'b', storage: 'memory' })]
     const [adaId, bobId] = [ada, bob].map(db => db.cluster.status().self)
     await ada.cluster.adopt(bobId, a)
     await bob.cluster.adopt(adaId, b)

@@ -11,37 +11,37 @@ import { app, encryptionKey, room } from '../../released/app.ts'
 import { appDifferences, changeDocuments, fillApp, pastDifferences } from '../../released/app-content.ts'
 import { differences, fill, goOn } from '../../released/content.ts'
 
-const { open } = harmonydb
+const { openDatabase } = harmonydb
 const at = (dir: string) => ({ name: 'db', storage: { dir } })
 const forEver = (): Promise<never> => new Promise(() => setInterval(() => {}, 1_000))
 
 const steps: Readonly<Record<string, (...args: string[]) => Promise<unknown>>> = {
   /** Has the directory open until it is killed. */
   async hold(dir) {
-    await fill(await open(at(dir)))
+    await fill(await openDatabase(at(dir)))
     console.log('"written"')
     return forEver()
   },
 
   async reopen(dir) {
     // Bun 1.3 crashes when a thread is terminated.
-    const db = await open({ ...at(dir), readers: process.versions.bun?.startsWith('1.3.') ? 0 : 1 })
+    const db = await openDatabase({ ...at(dir), readers: process.versions.bun?.startsWith('1.3.') ? 0 : 1 })
     const found = [...(await differences(db)), ...(await goOn(db))]
-    const second = await open(at(dir)).catch(error => error.code)
+    const second = await openDatabase(at(dir)).catch(error => error.code)
     await db.close()
-    await (await open(at(dir))).close()
+    await (await openDatabase(at(dir))).close()
     return { found, second }
   },
 
   async documents(dir) {
     const options = { ...at(join(dir, 'data')), history: {}, encryptionKey: await encryptionKey(), ...app }
-    const first = await open(options)
+    const first = await openDatabase(options)
     await fillApp(first)
     await first.mutate.book({ seat: 1 }).committed
     await first.close()
-    const db = await open(options)
+    const db = await openDatabase(options)
     await db.export().pipeTo(Writable.toWeb(createWriteStream(join(dir, 'backup'))))
-    const copy = await open({ ...at(join(dir, 'copy')), ...app })
+    const copy = await openDatabase({ ...at(join(dir, 'copy')), ...app })
     await copy.import(createReadStream(join(dir, 'backup')), { replace: true })
     const found = [...(await pastDifferences(db)), ...(await appDifferences(copy)), ...(await changeDocuments(db))]
     await Promise.all([db.close(), copy.close()])
@@ -51,7 +51,7 @@ const steps: Readonly<Record<string, (...args: string[]) => Promise<unknown>>> =
   async mistakes(dir) {
     let warnings = 0
     console.warn = () => warnings++
-    const db = await open(at(dir))
+    const db = await openDatabase(at(dir))
     await Promise.all([db.transaction(tx => tx.get('runs')), db.put('runs', 0)])
     const atFirst = warnings
     const slip = await db
@@ -66,7 +66,7 @@ const steps: Readonly<Record<string, (...args: string[]) => Promise<unknown>>> =
   },
 
   async member(dir, signaling) {
-    const db = await open({ ...at(dir), cluster: { ...room, signaling, bootstrap: false } })
+    const db = await openDatabase({ ...at(dir), cluster: { ...room, signaling, bootstrap: false } })
     await db.put(['notes', 'member'], ['written'])
     const members = db.cluster.members().length
     await db.close()
@@ -74,7 +74,7 @@ const steps: Readonly<Record<string, (...args: string[]) => Promise<unknown>>> =
   },
 
   async guest(guest) {
-    const db = await open({ name: 'guest', cluster: { guest }, ...app })
+    const db = await openDatabase({ name: 'guest', cluster: { guest }, ...app })
     await db.mutate.note({ list: 'member', text: 'called' }).committed
     const notes = await db.get(['notes', 'member'])
     await db.close()

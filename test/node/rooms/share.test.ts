@@ -192,9 +192,9 @@ test.runIf(isDeep)(
     const script = folder.in('phone.mjs')
     writeFileSync(
       script,
-      `import { open } from ${JSON.stringify(pathToFileURL((await bundle()).index).href)}
+      `import { openDatabase } from ${JSON.stringify(pathToFileURL((await bundle()).index).href)}
       const [dir, link] = process.argv.slice(2)
-      const db = await open({ name: 'phone', storage: { dir } })
+      const db = await openDatabase({ name: 'phone', storage: { dir } })
       db.cluster.subscribe(({ merge }) => merge && console.log(merge))
       await db.cluster.join(link, { onConflict: 'merge' })
       console.log('done')`,

@@ -65,8 +65,8 @@ describe.each([
 test('the limit is on disk when open resolves', async () => {
   await write(openDatabase(options()), [1], true)
   const script = `
-    const { open } = await import(${JSON.stringify((await bundle()).index)})
-    const db = await open(${JSON.stringify(options({ history: { bytes } }))})
+    const { openDatabase } = await import(${JSON.stringify((await bundle()).index)})
+    const db = await openDatabase(${JSON.stringify(options({ history: { bytes } }))})
     for (const value of [2, 3]) await db.put('lamp', value)
     process.exit(0)`
   expect(await runText(script)).toMatchObject({ status: 0 })
@@ -95,8 +95,8 @@ test('commands keep the limit that serve was given', async () => {
 test('a command that reads past versions does not make a store keep them', async () => {
   // Enough log for a checkpoint when the command closes the store.
   const script = `
-    const { open } = await import(${JSON.stringify((await bundle()).index)})
-    const db = await open(${JSON.stringify(options())})
+    const { openDatabase } = await import(${JSON.stringify((await bundle()).index)})
+    const db = await openDatabase(${JSON.stringify(options())})
     for (const letter of 'ab') await db.put('lamp', letter.repeat(50_000))
     process.exit(0)`
   await runText(script)

@@ -159,8 +159,8 @@ describe('reader threads', () => {
     const { build } = await import('esbuild')
     const script = join(import.meta.dirname, `../../../node_modules/.cache/readers-${process.pid}.mjs`)
     const code = (closing: string) => `
-      import { open } from './platform/node/entry.ts'
-      const db = await open({ name: 'x', storage: 'memory', readers: 2, writers: 1 })
+      import { openDatabase } from './platform/node/entry.ts'
+      const db = await openDatabase({ name: 'x', storage: 'memory', readers: 2, writers: 1 })
       for (let round = 0; round < 2; round++) await db.batch(Array.from({ length: 5000 }, (_, i) => ({ type: 'put', key: ['k', i], value: i })))
       const values = await db.getMany(Array.from({ length: 500 }, (_, i) => ['k', i]))
       console.log(values.length, db.status().readers.threads)

@@ -18,9 +18,9 @@ afterAll(() => folder.remove())
 
 test('a timer keeps the process running, and the wait for new ones does not', async () => {
   const script = `
-    const { open } = await import(${JSON.stringify((await bundle()).index)})
+    const { openDatabase } = await import(${JSON.stringify((await bundle()).index)})
     const actions = { say: (text, { signal }) => console.log(text, signal instanceof AbortSignal) }
-    const db = await open({ name: 'x', storage: 'memory', actions })
+    const db = await openDatabase({ name: 'x', storage: 'memory', actions })
     await db.transaction(tx => [tx.schedule('say', 'late', { afterMs: 300 }), tx.schedule('unknown')])`
   expect(await runText(script)).toEqual({ status: 0, out: 'late true\n', err: '' })
 })

@@ -1,5 +1,5 @@
 /** Runs in the page: opens databases while the browser fails, stalls or leaves the page. */
-import { isHarmonyError, open } from '../../../platform/browser/page/entry.ts'
+import { isHarmonyError, openDatabase } from '../../../platform/browser/page/entry.ts'
 import type { Mutator, OpenOptions } from '../../../src/api/types.ts'
 import { patchedWorker } from '../../browser/patched-worker.ts'
 
@@ -16,9 +16,10 @@ const count: Mutator<undefined> = async tx => tx.put('drafts', ((await tx.get<nu
 const makeKey = () => crypto.subtle.importKey('raw', new Uint8Array(32).fill(7), 'HKDF', false, ['deriveBits'])
 
 const openWith = async ({ patch, onPage, isEncrypted, ...options }: Setup) =>
-  open({
+  openDatabase({
+    tabs: 'separate',
     ...options,
-    // With them, `open` would not wait for a room.
+    // With them, `openDatabase` would not wait for a room.
     ...(options.cluster === undefined && { mutators: { count } }),
     worker: patch === undefined ? !onPage && 'auto' : () => patchedWorker(patch),
     ...(isEncrypted && { encryptionKey: await makeKey() }),

@@ -1,4 +1,4 @@
-/** `open` settles: with a database, or with an error that names the cause. */
+/** `openDatabase` settles: with a database, or with an error that names the cause. */
 import { startPageServer } from '../../browser/page-server.ts'
 import { secret } from '../../support/room-secret.ts'
 import { expect, test } from '../fixtures.ts'

@@ -1,5 +1,5 @@
 /** Runs in the page: one input over a document, and a typist who edits as the keyboard does. */
-import { open } from '../../../platform/browser/page/entry.ts'
+import { openDatabase } from '../../../platform/browser/page/entry.ts'
 import { sleep } from '../../support/waiting.ts'
 import { collections, mutators } from './fields-app.ts'
 import type * as Views from './fields-views.ts'
@@ -7,7 +7,13 @@ import type * as Views from './fields-views.ts'
 export type Way = 'a draft' | 'a mutator' | 'a direct write' | 'a draft, read by a join'
 
 const opened = (host?: string) =>
-  open({ name: 'fields', collections, mutators, offline: true, ...(host && { cluster: { host, room: 'shop' } }) })
+  openDatabase({
+    name: 'fields',
+    collections,
+    mutators,
+    offline: true,
+    ...(host && { cluster: { host, room: 'shop' } }),
+  })
 
 let db: Awaited<ReturnType<typeof opened>>
 let showItem: (id: string) => void

@@ -1,6 +1,6 @@
 // @vitest-environment-options { "isolated": "api/page-options" }
 import { afterEach, expect, it, vi } from 'vitest'
-import { open } from '../../../platform/browser/page/open-on-demand.ts'
+import { openDatabase } from '../../../platform/browser/page/open-on-demand.ts'
 
 afterEach(() => {
   vi.unstubAllGlobals()
@@ -9,10 +9,10 @@ afterEach(() => {
 it('a page that passes something other than options for a room gets a validation error', async () => {
   vi.stubGlobal('addEventListener', () => {})
   for (const cluster of [7, null, true]) {
-    const opening = open({ name: 'app', cluster: cluster as never })
+    const opening = openDatabase({ name: 'app', cluster: cluster as never })
     const refusal = { code: 'VALIDATION', message: expect.stringContaining('the argument of join') as string }
     await expect(opening, String(cluster)).rejects.toMatchObject(refusal)
   }
   const noLink = { code: 'VALIDATION', message: expect.stringContaining('no link of a room') as string }
-  await expect(open({ name: 'app', cluster: 'room' })).rejects.toMatchObject(noLink)
+  await expect(openDatabase({ name: 'app', cluster: 'room' })).rejects.toMatchObject(noLink)
 })

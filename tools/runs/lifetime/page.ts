@@ -21,10 +21,12 @@ export interface Surroundings {
   readonly onConflict: string | undefined
   /** Nothing that it does now can take effect. */
   readonly isCutOff: boolean
-  /** `open` waits for a hosted merge that makes progress, and the line makes that take long. */
+  /**
+   * `openDatabase` waits for a hosted merge that makes progress, and the line makes that take long.
+   */
   readonly isMergingSlowly: boolean
   readonly isMergingIntoHost: boolean
-  /** `open` waits for a token while the host answers, because it may name another user. */
+  /** `openDatabase` waits for a token while the host answers, because it may name another user. */
   awaitsToken(page: Page): boolean
   readonly delays: ReadonlyMap<Excuse, number>
   isEndedByLeave(error: unknown): boolean

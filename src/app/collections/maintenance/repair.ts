@@ -8,7 +8,8 @@
  *     copy.
  *
  * So an index of an earlier build is taken over and repaired once. A copy shows that such a build
- * still writes. Queries then check each entry against its document, and each `open` repairs again.
+ * still writes. Queries then check each entry against its document, and each `openDatabase` repairs
+ * again.
  */
 import { equalBytes } from '../../../base/bytes.ts'
 import type { WriteCheck } from '../../../engine/raft-group/state-machine/command.ts'

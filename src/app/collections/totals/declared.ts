@@ -1,6 +1,6 @@
 /**
- * Checks the option `totals` at `open`. A *total* is a stored count or sum for each group of
- * documents, such as the tickets of each event, and may have a `min` and a `max`. This file also
+ * Checks the option `totals` at `openDatabase`. A *total* is a stored count or sum for each group
+ * of documents, such as the tickets of each event, and may have a `min` and a `max`. This file also
  * decides which bounds a write has to keep, if the app and the catalog have different ones.
  */
 

@@ -1,7 +1,7 @@
 /**
- * Loads the large Unicode tables only when they are needed: at `open` if the app declares an index
- * with `words` or `fold`, and otherwise before the first write to a collection that has one in the
- * catalog, or the first query with `alphabetical`.
+ * Loads the large Unicode tables only when they are needed: at `openDatabase` if the app declares
+ * an index with `words` or `fold`, and otherwise before the first write to a collection that has
+ * one in the catalog, or the first query with `alphabetical`.
  */
 import { assert } from '../../../base/assert.ts'
 import { lazyExport } from '../../../kv/database/layers/load-part.ts'

@@ -190,7 +190,7 @@ export class OtherSlots {
   constructor(deps: OtherSlotsDeps) {
     this.deps = deps
     this.clock = deps.clock
-    // By then, `open` has joined its room if it has one.
+    // By then, `openDatabase` has joined its room if it has one.
     if (deps.mode === 'sole') this.lookAfter(lookMs)
   }
 

@@ -1,7 +1,7 @@
 /**
  * Tracks what each guest has used of its limits on this host. All connections with one `who.id`
  * share a quota, and it outlives them until it has refilled. So neither another tab nor another
- * `open` gives a guest more.
+ * `openDatabase` gives a guest more.
  */
 import { Budget } from '../../../base/budget.ts'
 import type { Clock } from '../../../platform.ts'
@@ -10,7 +10,7 @@ import { SnapshotPlaces } from './snapshot-places.ts'
 
 /** A connection, as its quota sees it. */
 export interface Spender {
-  /** The same for all connections of one `open`. */
+  /** The same for all connections of one `openDatabase`. */
   readonly tab: string
   /** Its open watches and unanswered requests. */
   held(): { readonly watches: number; readonly requests: number }

@@ -60,7 +60,7 @@ function openOrFallBack(
   const { cluster, holding } = core.statusSnapshot()
   const local: CoreReadOptions = { ...named, consistency: 'local' }
   const isCutOff = fallback.optionsOf(named).consistency === 'local'
-  // An election is no sign of being cut off, because one follows each `open`.
+  // An election is no sign of being cut off, because one follows each `openDatabase`.
   if (isCutOff && cluster.health !== 'electing') return open(local)
   // Without `holding`, the local data may be none at all.
   if (!isCutOff && holding === undefined) return open(named)

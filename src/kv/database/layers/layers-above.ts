@@ -1,7 +1,7 @@
 /**
- * What `open` injects into a database and all its spaces: the features of higher tiers, such as
- * collections, live results and drafts, and a few services of the platform. `kv/` must not import
- * those tiers, so it knows them only through this interface.
+ * What `openDatabase` injects into a database and all its spaces: the features of higher tiers,
+ * such as collections, live results and drafts, and a few services of the platform. `kv/` must not
+ * import those tiers, so it knows them only through this interface.
  */
 
 import type { DatabaseEvent } from '../../../api/types.ts'

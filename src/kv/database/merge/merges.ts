@@ -10,7 +10,7 @@
  *   goingOn  the status shows a merge and a quorum, so `goOn` adds batches, with backoff
  *   closed   the database has closed
  *
- * Callers that wait for the merge, such as `join` and `open`, share the same run.
+ * Callers that wait for the merge, such as `join` and `openDatabase`, share the same run.
  */
 
 import type { Database, MergeConflict, Merged } from '../../../api/types.ts'
@@ -31,7 +31,7 @@ import type { MergeWork } from './hosted.ts'
 const retryPolicy = { minMs: 200, maxMs: 30_000 }
 /** How long the caller of a join waits while no batch can be added. */
 const patienceMs = 60_000
-/** The same for `open`, which does not fail. */
+/** The same for `openDatabase`, which does not fail. */
 const openPatienceMs = 5_000
 /**
  * The time limit for asking the drafts whether they free space. They may be waiting for the merge.
@@ -145,7 +145,10 @@ export class Merges {
     }
   }
 
-  /** For a peer that gets its data back (STAGE6). That needs no network, so `open` waits for it. */
+  /**
+   * For a peer that gets its data back (STAGE6). That needs no network, so `openDatabase` waits for
+   * it.
+   */
   async whileRestoring(): Promise<void> {
     const statusSnapshot = this.core.statusSnapshot()
     if (statusSnapshot.cluster.merge !== 'adding' || statusSnapshot.members.length > 1) return

@@ -28,8 +28,8 @@
  *       enters it without meeting a member.
  * INVITE4  A peer that is in the room of a link may join by that link again, any number of times.
  * INVITE5  With `merge` or `discard-local`, such a join ends a conflict in the room, or is rejected
- *       (ROOM15). `open` does so only for a peer without other members, because all devices of an
- *       app pass the same options.
+ *       (ROOM15). `openDatabase` does so only for a peer without other members, because all devices
+ *       of an app pass the same options.
  * INVITE7  A device that has none of the room's data yet commits no write and confirms no read by
  *       itself, from the call of `join` on. Only a join with `merge` allows it, because its writes
  *       then come along.
@@ -143,7 +143,7 @@ export class RoomSessions {
 
   /**
    * Applies this join's `onConflict` if the peer turns out to be forked before it is a member
-   * (FORK5). The join by the stored link has begun without the options of `open`.
+   * (FORK5). The join by the stored link has begun without the options of `openDatabase`.
    */
   private decideFork(join: CoreJoin, isWanted: () => boolean): void {
     const { lifecycle } = this.deps

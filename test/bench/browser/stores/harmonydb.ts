@@ -9,7 +9,7 @@ import type { Engine } from './engine.ts'
 
 export async function createHarmonyEngine(place: Place): Promise<Engine> {
   const path = '/harmonydb/index.js'
-  const { open } = (await import(path)) as typeof Package
+  const { openDatabase } = (await import(path)) as typeof Package
   const worker = place === 'page' ? 'auto' : false
-  return { open: async name => harmonyStore(await open({ name, worker })) }
+  return { open: async name => harmonyStore(await openDatabase({ tabs: 'separate', name, worker })) }
 }

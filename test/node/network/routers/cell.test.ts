@@ -195,12 +195,12 @@ describe.skipIf(!isDeep || !canRun())('a cell behind nginx', () => {
     const banks = Array.from({ length: roomCount }, (_, n) => new Bank(`bank.${n}`, folder.in('front.sock')))
     await timed(`${roomCount} rooms are created over WebSockets`, async () => {
       const program = `
-        const { open } = await import(${JSON.stringify(index)})
+        const { openDatabase } = await import(${JSON.stringify(index)})
         const names = ${JSON.stringify(banks.map(({ name }) => name))}
         await Promise.all(Array.from({ length: 8 }, async () => {
           for (let room; (room = names.pop()); ) {
             const cluster = { host: 'http://127.0.0.1:8080', room, token: '${token}', create: true }
-            const db = await open({ name: room, cluster })
+            const db = await openDatabase({ name: room, cluster })
             while (!(await db.get(['account', 0]).catch(error => { if (!error.retryable) throw error })));
             await db.close()
           }

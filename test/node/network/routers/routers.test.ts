@@ -28,8 +28,8 @@ async function start(machine: Machine, command: 'serve' | 'signal'): Promise<str
 /** Joins the room. @returns A function that evaluates an expression about `db` there. */
 async function member(machine: Machine, signaling: string): Promise<(expression: string) => Promise<unknown>> {
   const program = `
-    const { open } = await import(${JSON.stringify((await bundle()).index)})
-    const db = await open({ name: 'hall', storage: 'memory' })
+    const { openDatabase } = await import(${JSON.stringify((await bundle()).index)})
+    const db = await openDatabase({ name: 'hall', storage: 'memory' })
     for await (const line of (await import('node:readline')).createInterface({ input: process.stdin }))
       console.log(JSON.stringify(await eval('(async () => ' + line + ')()').then(value => ({ value }), ({ message }) => ({ message }))))
     process.exit()`

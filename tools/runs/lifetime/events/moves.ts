@@ -38,7 +38,8 @@ async function move(scene: Scene, force: boolean): Promise<string | undefined> {
 
 /**
  * The user opens the new link until the device is in that room, and answers a conflict on the way.
- * The app passes the old link to `open` until then, unless the user has opened it with the new one.
+ * The app passes the old link to `openDatabase` until then, unless the user has opened it with the
+ * new one.
  */
 async function follow(scene: Scene, link: string, movedMs: number): Promise<void> {
   const { context, device, random, forMs } = scene
