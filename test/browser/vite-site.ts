@@ -1,5 +1,5 @@
 /**
- * An app with two pages, which Vite builds with a release or with the built package. Its site and
+ * An app with two pages, which Vite builds with the built package. Its site and
  * its CDN each have only a part of the files, and let the browser cache nothing.
  */
 import { cpSync, existsSync, readFileSync } from 'node:fs'
@@ -10,9 +10,8 @@ import { test } from '@playwright/test'
 import { build, type InlineConfig, mergeConfig } from 'vite'
 import type * as plugin from '../../integrations/vite/entry.ts'
 import { listen } from '../../platform/node/listener.ts'
-import { type Files, putFiles, readFixture } from '../released/fixture.ts'
+import { putFiles } from '../released/fixture.ts'
 
-export const thisBuild = 'this build'
 export const pages = ['index.html', 'sub/index.html']
 
 export interface App {
@@ -30,24 +29,14 @@ export function stopSites(): void {
   for (const close of closers.splice(0)) close()
 }
 
-export async function install(release: string, folder: string): Promise<typeof plugin> {
+export async function install(folder: string): Promise<typeof plugin> {
   cpSync('package.json', join(folder, 'package.json'))
-  if (release === thisBuild)
-    for (const part of ['dist/node', 'dist/browser']) cpSync(part, join(folder, part), { recursive: true })
-  else {
-    const browser = readFixture<Files>(release, 'browser')
-    putFiles(join(folder, 'dist/node'), readFixture<Files>(release, 'package'))
-    putFiles(join(folder, 'dist/browser'), browser)
-    // The fixture has the worker only as a string.
-    const inlined = Object.keys(browser).find(name => name.startsWith('inlined-worker'))!
-    const { workerScript } = await import(pathToFileURL(join(folder, 'dist/browser', inlined)).href)
-    putFiles(join(folder, 'dist/browser'), { 'worker.js': Buffer.from(`${workerScript}\nexport {}\n`) })
-  }
+  for (const part of ['dist/node', 'dist/browser']) cpSync(part, join(folder, part), { recursive: true })
   return import(pathToFileURL(join(folder, 'dist/node/vite.js')).href)
 }
 
 /** A page's `visits()` opens the database, and returns how often that was done. */
-export async function publish(release: string, app: App, options: plugin.HarmonyPluginOptions = {}) {
+export async function publish(app: App, options: plugin.HarmonyPluginOptions = {}) {
   const root = test.info().outputPath('app')
   const missed: string[] = []
   async function serve(place: 'site' | 'cdn', prefix: string): Promise<string> {
@@ -83,7 +72,7 @@ export async function publish(release: string, app: App, options: plugin.Harmony
       }`,
   }
   putFiles(root, Object.fromEntries(Object.entries(sources).map(([name, text]) => [name, Buffer.from(text)])))
-  const { harmonydb } = await install(release, join(root, 'node_modules/harmonydb'))
+  const { harmonydb } = await install(join(root, 'node_modules/harmonydb'))
   const usual: InlineConfig = {
     ...{ root, base: '/app/', configFile: false, logLevel: 'error', plugins: [harmonydb(options)] },
     build: { reportCompressedSize: false, rollupOptions: { input: pages.map(page => join(root, page)) } },

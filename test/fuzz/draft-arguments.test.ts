@@ -1,4 +1,5 @@
 /** The decoder of drafts, on the arguments of the releases and on damaged copies of them. */
+
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { draftedEdit } from '../../src/app/collections/drafted/edit.ts'
@@ -14,10 +15,11 @@ import { formatTags, noNotes, textsOf } from '../../src/kv/database/draft-format
 import { goldenArguments } from '../golden/drafts/arguments.ts'
 import { cases, storedOf } from '../golden/drafts/cases.ts'
 import { collectionsOf, upgrades } from '../golden/drafts/play.ts'
+import { releases } from '../released/fixture.ts'
 
 const samples = goldenArguments().map(one => ({ ...one, write: parseBuiltIn(one.mutator)!.write }))
 
-test.each(['0.7', '0.8', '0.9'])('a stored argument of %s is decoded without a loss', by => {
+test.each(releases.slice(releases.indexOf('0.7')))('a stored argument of %s is decoded without a loss', by => {
   const stored = samples.filter(({ release, title }) => release === by && title in cases)
   expect(stored.length).toBeGreaterThan(20)
   for (const { title, write, bytes } of stored) {

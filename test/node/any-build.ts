@@ -1,4 +1,4 @@
-/** The functions of `harmonydb` and `harmonydb/host`, of this build or of a release from 0.3 on. */
+/** The functions of `harmonydb` and `harmonydb/host`, of this build or of a release. */
 import * as node from '../../platform/node/entry.ts'
 import * as hosting from '../../platform/node/hosting/entry.ts'
 import { buildOf, hostBuildOf } from '../released/builds.ts'

@@ -12,7 +12,7 @@ import { Site, storedPorts, untilWitnessIs, type WitnessBuild } from './board-si
 import type { HostBuild } from './builds.ts'
 import type { MarketBuild } from './market.ts'
 
-export type AlbumFixture = 'moves' | 'uploads' | 'imports' | 'operators' | 'passages' | 'steps' | 'texts' | 'merges'
+export type AlbumFixture = Exclude<keyof typeof storedPorts, 'node' | 'browser' | 'rooms' | 'objects'>
 
 type AlbumBuild = Build & HostBuild & WitnessBuild & Operators & MarketBuild & Pick<typeof node, 'editText'>
 

@@ -40,6 +40,7 @@ export const storedPorts = {
   merges: 21_312,
   rooms: 21_313,
   objects: 21_314,
+  replicas: 21_315,
 }
 
 export interface Listener {

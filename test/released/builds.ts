@@ -5,7 +5,6 @@
 import { existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import type * as vue from '../../integrations/bindings/vue.ts'
 import type * as locks from '../../integrations/locks/entry.ts'
 import type * as hosting from '../../platform/node/hosting/entry.ts'
 import type * as simulation from '../../platform/simulation/entry.ts'
@@ -44,11 +43,6 @@ export type HostBuild = Pick<typeof hosting, 'createHost'>
 /** `harmonydb/host`, from 0.3 on. */
 export const hostBuildOf = (release: string): Promise<HostBuild> =>
   import(pathToFileURL(join(dirname(entriesOf(release).index), 'host.js')).href)
-
-export type VueBuild = typeof vue
-
-/** `harmonydb/vue`, from 0.7 on. */
-export const vueBuildOf = (release: string): Promise<VueBuild> => importFrom(release, 'bindings', 'vue.js')
 
 export type LocksBuild = typeof locks
 

@@ -15,7 +15,7 @@ import { listen } from '../../../platform/node/listener.ts'
 import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
 import { putFiles } from '../../released/fixture.ts'
 import { secret } from '../../support/room-secret.ts'
-import { install, thisBuild } from '../vite-site.ts'
+import { install } from '../vite-site.ts'
 import { releaseOf } from './migrations-app.ts'
 
 const built = <T>(file: string): Promise<T> => import(pathToFileURL(resolve('dist/node', file)).href)
@@ -46,7 +46,7 @@ async function buildRelease(number: 1 | 3): Promise<{ folder: string; legacy: st
     'index.html': Buffer.from('<link rel="icon" href="data:,"><script type="module" src="/main.js"></script>'),
     'main.js': Buffer.from(main),
   })
-  const { harmonydb } = await install(thisBuild, join(root, 'node_modules/harmonydb'))
+  const { harmonydb } = await install(join(root, 'node_modules/harmonydb'))
   const { output } = (await build({
     ...{ root, configFile: false, logLevel: 'error', plugins: [harmonydb()] },
     build: { target: 'es2017', minify: true, reportCompressedSize: false },

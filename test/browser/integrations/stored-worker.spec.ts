@@ -3,14 +3,14 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import type { ServerResponse } from 'node:http'
 import { expect, type Page, test } from '@playwright/test'
 import type { Plugin } from 'vite'
-import { type App, pages, publish, stopSites, thisBuild } from '../vite-site.ts'
+import { type App, pages, publish, stopSites } from '../vite-site.ts'
 
 test.afterEach(stopSites)
 
 const workerName = /\/worker-[\w-]+\.js$/
 
 async function visit(page: Page, app: Partial<App> = {}): Promise<void> {
-  const { url } = await publish(thisBuild, { config: () => ({}), ...app }, { serviceWorker: true })
+  const { url } = await publish({ config: () => ({}), ...app }, { serviceWorker: true })
   await page.goto(url + pages[0])
   await expect.poll(() => page.evaluate('navigator.serviceWorker.controller?.state')).toBe('activated')
 }

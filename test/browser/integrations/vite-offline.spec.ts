@@ -1,6 +1,6 @@
 /** With the plugin's service worker, an app opens without its servers, wherever its files are. */
 import { expect, type Page, test } from '@playwright/test'
-import { type App, pages, publish, stopSites, thisBuild } from '../vite-site.ts'
+import { type App, pages, publish, stopSites } from '../vite-site.ts'
 
 test.afterEach(stopSites)
 
@@ -49,7 +49,7 @@ async function storedWorkers(): Promise<string[]> {
 
 for (const [title, app] of Object.entries(apps))
   test(`an app with ${title} stores one worker, and opens offline`, async ({ page, context }) => {
-    const { url, missed } = await publish(thisBuild, app, { serviceWorker: true })
+    const { url, missed } = await publish(app, { serviceWorker: true })
     await page.goto(url + pages[1])
     await untilActivated(page)
     expect(await page.evaluate(storedWorkers)).toEqual([expect.stringMatching(/\/worker-/)])
@@ -67,7 +67,7 @@ test('a file that cannot be fetched from its CDN is stored from the site', async
   const app: App = {
     config: cdn => ({ experimental: { renderBuiltUrl: file => (/\.css$/.test(file) ? cdn + file : undefined) } }),
   }
-  const { url, missed } = await publish(thisBuild, app, { serviceWorker: true })
+  const { url, missed } = await publish(app, { serviceWorker: true })
   await page.goto(url + pages[0])
   await untilActivated(page)
   expect(missed).toContainEqual(expect.stringMatching(/^cdn .*\.css$/))

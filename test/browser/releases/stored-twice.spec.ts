@@ -1,40 +1,27 @@
-/** Profiles in which the real code of 0.3 has left a store in OPFS and another in IndexedDB. */
-import { expect, type Page, test } from '@playwright/test'
-import { serveReleasedTab } from '../../released/browser-build.ts'
+/** Profiles in which 0.3 has left a store in OPFS and another in IndexedDB. */
+
+import { type BrowserContext, expect, type Page, test } from '@playwright/test'
+import type { StoredProfile } from '../../released/browser-stores.ts'
+import { readFixture } from '../../released/fixture.ts'
+import { serveTabs, tab } from '../open-tabs.ts'
 import { callsTo } from '../page-calls.ts'
-import type { PageServer } from '../page-server.ts'
 
 const call = callsTo<typeof import('../tabs/slots-page.ts')>('./tabs/slots-page.ts')
 
-let server: PageServer
-test.beforeAll(async () => {
-  server = await serveReleasedTab('0.3')
-})
-test.afterAll(() => server.stop())
+serveTabs()
 
-/** 0.3 opens the database in each of these ways, and writes the way as the note. */
-async function write(page: Page, ...ways: ('indexeddb' | 'opfs' | 'outage')[]): Promise<void> {
-  await page.goto(server.url)
-  await page.evaluate(async ways => {
-    const { openDatabase } = await import(`${location.origin}/released/index.js`)
-    for (const way of ways) {
-      if (way === 'outage') navigator.storage.getDirectory = () => Promise.reject(new DOMException('', 'UnknownError'))
-      const db = await openDatabase({ name: 'shop', ...(way === 'outage' ? { worker: false } : { storage: way }) })
-      await db.put('note', way)
-      await db.close()
-    }
-  }, ways)
-  await page.reload()
+/**
+ * 0.3 has opened the database in each of these ways, and has written the way as the note. In an
+ * outage, OPFS failed.
+ */
+async function putBack(context: BrowserContext, ...ways: ('indexeddb' | 'opfs' | 'outage')[]): Promise<Page> {
+  const page = await tab(context)
+  await call(page, 'putBackProfile', readFixture<Record<string, StoredProfile>>('0.3', 'two-stores')[ways.join(' ')])
+  return page
 }
 
-const listedSlots = (page: Page): Promise<number[]> =>
-  page.evaluate(async () => {
-    const { listDatabases } = await import(`${location.origin}/released/index.js`)
-    return (await listDatabases()).map(({ slot = 0 }) => slot)
-  })
-
-test('the writes of an outage get a slot of their own', async ({ page }) => {
-  await write(page, 'opfs', 'outage')
+test('the writes of an outage get a slot of their own', async ({ context }) => {
+  const page = await putBack(context, 'opfs', 'outage')
   await call(page, 'start', 'shared')
   expect(await call(page, 'get', 'note')).toBe('opfs')
   await expect.poll(() => call(page, 'otherData')).toEqual([1])
@@ -42,15 +29,15 @@ test('the writes of an outage get a slot of their own', async ({ page }) => {
   expect(await call(page, 'get', 'note')).toBe('outage')
 })
 
-test('the source of a move is deleted', async ({ page }) => {
-  await write(page, 'indexeddb', 'opfs')
+test('the source of a move is deleted', async ({ context }) => {
+  const page = await putBack(context, 'indexeddb', 'opfs')
   await call(page, 'start', 'shared')
-  expect([await call(page, 'get', 'note'), await listedSlots(page)]).toEqual(['opfs', [0]])
+  expect([await call(page, 'get', 'note'), await call(page, 'listedSlots')]).toEqual(['opfs', [0]])
   expect(await page.evaluate(() => indexedDB.databases())).not.toContainEqual({ name: 'harmonydb/shop/0', version: 1 })
 })
 
-test('both stores stay if the source of a move was written during an outage', async ({ page }) => {
-  await write(page, 'indexeddb', 'opfs', 'outage', 'outage')
+test('both stores stay if the source of a move was written during an outage', async ({ context }) => {
+  const page = await putBack(context, 'indexeddb', 'opfs', 'outage', 'outage')
   await call(page, 'start', 'shared')
-  expect([await call(page, 'get', 'note'), await listedSlots(page)]).toEqual(['outage', [0, 256]])
+  expect([await call(page, 'get', 'note'), await call(page, 'listedSlots')]).toEqual(['outage', [0, 256]])
 })

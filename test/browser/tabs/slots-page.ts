@@ -1,9 +1,14 @@
-/** Runs in the page: opens the database `shop` with this build, or with 0.2. */
+/**
+ * Runs in the page: opens the database `shop` with this build, or with the release that the site
+ * serves.
+ */
 import * as current from '../../../platform/browser/page/entry.ts'
 import { readEntries } from '../../../platform/browser/tabs/list.ts'
 import { slotsWithStore } from '../../../platform/browser/tabs/slots.ts'
 import type { Database, DatabaseEvent } from '../../../src/api/types.ts'
 import { secret } from '../../support/room-secret.ts'
+
+export { putBackProfile } from '../../released/browser-stores.ts'
 
 export type Build = 'released' | 'separate' | 'shared'
 
@@ -15,8 +20,8 @@ export async function start(build: Build, storage: 'opfs' | 'indexeddb' = 'opfs'
   const options = { name: 'shop', storage, onEvent: (event: DatabaseEvent) => void events.push(event) }
   if (build === 'released') {
     const released = (await import(`${location.origin}/released/index.js`)) as typeof current
-    db = await released.open(options)
-  } else db = await current.open({ ...options, tabs: build })
+    db = await released.openDatabase({ ...options, tabs: 'separate' })
+  } else db = await current.openDatabase({ ...options, tabs: build })
   return db.cluster.status().self
 }
 
@@ -33,3 +38,4 @@ export const stores = async () => ({
   slots: await slotsWithStore('shop'),
   entries: [...(await readEntries('shop')).keys()],
 })
+export const listedSlots = async () => (await current.listDatabases()).map(({ slot = 0 }) => slot)

@@ -1,6 +1,8 @@
-/** The list of slots in a real Chromium, and the slots and tabs of release 0.2 beside ours. */
+/** The list of slots in a real Chromium, and the slots and tabs of the last release beside ours. */
+
 import { type BrowserContext, expect, type Page, test } from '@playwright/test'
 import { serveReleasedTab } from '../../released/browser-build.ts'
+import { lastRelease } from '../../released/fixture.ts'
 import { callsTo } from '../page-calls.ts'
 import type { PageServer } from '../page-server.ts'
 import type { Build } from './slots-page.ts'
@@ -9,7 +11,7 @@ const call = callsTo<typeof import('./slots-page.ts')>('./tabs/slots-page.ts')
 
 let server: PageServer
 test.beforeAll(async () => {
-  server = await serveReleasedTab('0.2')
+  server = await serveReleasedTab(lastRelease)
 })
 test.afterAll(() => server.stop())
 
@@ -18,14 +20,14 @@ interface Tab {
   readonly id: unknown
 }
 
-async function opened(context: BrowserContext, build: Build, storage?: string): Promise<Tab> {
+async function opened(context: BrowserContext, build: Build): Promise<Tab> {
   const page = await context.newPage()
   await page.goto(server.url)
-  return { page, id: await call(page, 'start', build, storage) }
+  return { page, id: await call(page, 'start', build) }
 }
 
-async function member(context: BrowserContext, build: Build, storage?: string): Promise<Tab> {
-  const tab = await opened(context, build, storage)
+async function member(context: BrowserContext, build: Build): Promise<Tab> {
+  const tab = await opened(context, build)
   await call(tab.page, 'join')
   return tab
 }
@@ -81,38 +83,3 @@ for (const [owner, adopter] of [
     expect([again.id, await call(next.page, 'adopted')]).toEqual([old.id, []])
   })
 }
-
-for (const storage of ['opfs', 'indexeddb']) {
-  test(`ADOPT12, ${storage}: three voting tabs of 0.2 become one slot, and other data stay`, async ({ context }) => {
-    const tabs: Tab[] = []
-    for (let n = 0; n < 3; n++) tabs.push(await member(context, 'released', storage))
-    const apart = await opened(context, 'released', storage)
-    await call(apart.page, 'put', 'own', 1)
-    await expect.poll(() => call(tabs[0]!.page, 'roles')).toEqual(['voter', 'voter', 'voter'])
-    for (const [n, { page }] of tabs.entries()) await call(page, 'put', `key ${n}`, n)
-    await Promise.all([...tabs, apart].map(kill))
-
-    const { page, id } = await member(context, 'shared', storage)
-    const main = tabs.findIndex(tab => tab.id === id)
-    await expect.poll(() => call(page, 'stores')).toEqual({ slots: [main, 3], entries: [main, 3] })
-    for (let n = 0; n < 3; n++) expect(await call(page, 'get', `key ${n}`)).toBe(n)
-    await call(page, 'put', 'alone', 1)
-    expect(await Promise.all([call(page, 'roles'), call(page, 'otherData')])).toEqual([['voter'], [3]])
-    const separate = await opened(context, 'separate', storage)
-    expect([separate.id, await call(separate.page, 'get', 'own')]).toEqual([apart.id, 1])
-  })
-}
-
-test('a tab of 0.2 leaves a draft of db.draft to a newer one, and its own wait behind it', async ({ context }) => {
-  const notes = callsTo<typeof import('../releases/released-drafts-page.ts')>('./releases/released-drafts-page.ts')
-  const [newer, old] = [await context.newPage(), await context.newPage()]
-  for (const page of [newer, old]) await page.goto(server.url)
-  await notes(newer, 'leaveDraft')
-  await notes(old, 'foundAsReleased')
-  await notes(old, 'rename', 'old')
-  expect(await notes(old, 'stored')).toEqual([])
-  expect(await notes(old, 'drafts')).toEqual(['draft.notes.insert kept', 'rename kept'])
-  await notes(newer, 'join')
-  await expect.poll(() => notes(old, 'drafts')).toEqual([])
-  expect(await notes(old, 'stored')).toEqual([{ id: 'a', title: 'old' }])
-})

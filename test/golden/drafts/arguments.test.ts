@@ -2,7 +2,9 @@
  * An argument of `db.draft` may wait in an outbox for ever. If a test here fails, the build is
  * wrong.
  */
+
 import { describe, expect, test } from 'vitest'
+import { releases as allReleases, lastRelease } from '../../released/fixture.ts'
 import { preload } from '../../simulation/laws/site.ts'
 import { type Build, releasedBuild, thisBuild } from '../../simulation/releases/mixed-builds.ts'
 import { goldenArguments, goldenDrafts, partsOf, withNumberedIds } from './arguments.ts'
@@ -14,18 +16,18 @@ async function loadAll(build: Build): Promise<void> {
   await build.collectionLayer(collectionsOf(undefined, upgrades['a rename by a step']) as never).load?.(true)
 }
 
-const released = { '0.7': await releasedBuild('0.7', loadAll), '0.8': await releasedBuild('0.8', loadAll) }
+const released = await releasedBuild(lastRelease, loadAll)
 await loadAll(thisBuild)
 
 const golden = goldenDrafts()
 const draftsOf = (release: string, title: string) =>
   golden.filter(one => one.release === release && one.title === title)
 
-test.each(casesOf('0.9'))('this build writes the bytes of 0.9: %s', async (title, one) => {
-  expect(withNumberedIds(await writtenBy(thisBuild, one))).toEqual(withNumberedIds(draftsOf('0.9', title)))
+test.each(casesOf(lastRelease))('this build writes the bytes of the last release: %s', async (title, one) => {
+  expect(withNumberedIds(await writtenBy(thisBuild, one))).toEqual(withNumberedIds(draftsOf(lastRelease, title)))
 })
 
-const releases = ['0.3', '0.4', '0.5', '0.6', '0.7', '0.8', '0.9']
+const releases = allReleases.filter(release => casesOf(release).length > 0)
 
 /** The cases whose bytes no earlier release has written. The others would only repeat a run. */
 function newTitlesOf(release: string): string[] {
@@ -40,28 +42,28 @@ const isRefused = (release: string, title: string): boolean =>
   title === 'value that the stored variant refuses' || (release === '0.3' && title === 'undeclared field')
 
 describe.each(releases)('the arguments of %s', release => {
-  // 0.7 cannot run `editText`.
-  const model = releases.indexOf(release) > releases.indexOf('0.7') ? '0.8' : '0.7'
-
   test('are recorded for each case', () => {
     for (const [title, { writes }] of casesOf(release))
       expect(draftsOf(release, title), title).toHaveLength(writes.length)
   })
 
-  test.each(Object.entries(upgrades))(`show and store what they do in ${model}, with %s`, async (_, upgrade) => {
-    for (const title of newTitlesOf(release)) {
-      const drafts = draftsOf(release, title)
-      const outcomeIn = (build: Build) => outcomeOf(build, cases[title] ?? { writes: [] }, drafts, upgrade)
-      const outcome = await outcomeIn(thisBuild)
-      expect(outcome, title).toEqual(await outcomeIn(released[model]))
-      expect(outcome.args, title).toHaveLength(drafts.length)
-      if (upgrade === undefined)
-        expect(
-          outcome.ends.some(end => end !== 'committed'),
-          title,
-        ).toBe(isRefused(release, title))
-    }
-  })
+  test.each(Object.entries(upgrades))(
+    'show and store what they do in the last release, with %s',
+    async (_, upgrade) => {
+      for (const title of newTitlesOf(release)) {
+        const drafts = draftsOf(release, title)
+        const outcomeIn = (build: Build) => outcomeOf(build, cases[title] ?? { writes: [] }, drafts, upgrade)
+        const outcome = await outcomeIn(thisBuild)
+        expect(outcome, title).toEqual(await outcomeIn(released))
+        expect(outcome.args, title).toHaveLength(drafts.length)
+        if (upgrade === undefined)
+          expect(
+            outcome.ends.some(end => end !== 'committed'),
+            title,
+          ).toBe(isRefused(release, title))
+      }
+    },
+  )
 })
 
 test('the cases have each field and note, from the release that first wrote it', () => {

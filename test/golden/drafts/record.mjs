@@ -1,6 +1,6 @@
 /**
- * Appends to `arguments.txt` what it lacks: the cases of a new release in `test/released`, and new
- * cases of all releases. It changes no recorded line.
+ * Appends to `arguments.txt` what it lacks: the cases of the last release in `test/released`.
+ * It changes no recorded line.
  *
  *   node test/golden/drafts/record.mjs
  */
@@ -10,7 +10,7 @@ import '../../runner/typescript-loader.mjs'
 const { decodeArgument } = await import('../../../src/app/drafts/format/arguments.ts')
 const { bundlesOf } = await import('../../node/bundles.ts')
 const { buildOf, hostBuildOf } = await import('../../released/builds.ts')
-const { releases } = await import('../../released/fixture.ts')
+const { lastRelease: release } = await import('../../released/fixture.ts')
 const { preload } = await import('../../simulation/laws/site.ts')
 const { releasedBuild } = await import('../../simulation/releases/mixed-builds.ts')
 const { goldenDrafts, goldenFile } = await import('./arguments.ts')
@@ -20,7 +20,7 @@ const { textOf, writtenBy } = await import('./play.ts')
 
 const recorded = goldenDrafts()
 
-function append(release, title, drafts) {
+function append(title, drafts) {
   const lines = drafts.flatMap(({ id, mutator, bytes }) => [
     [release, title, id, mutator, Buffer.from(bytes).toString('hex')].join(' | '),
     `    ${textOf(decodeArgument(bytes))}`,
@@ -29,12 +29,11 @@ function append(release, title, drafts) {
   console.log(release, title)
 }
 
-for (const release of releases.filter(one => casesOf(one).length > 0)) {
-  const has = title => recorded.some(one => one.release === release && one.title === title)
-  const build = await releasedBuild(release, preload)
-  for (const [title, one] of casesOf(release)) if (!has(title)) append(release, title, await writtenBy(build, one))
-  if (has('message 1 of a guest')) continue
+const has = title => recorded.some(one => one.release === release && one.title === title)
+const build = await releasedBuild(release, preload)
+for (const [title, one] of casesOf(release)) if (!has(title)) append(title, await writtenBy(build, one))
+if (!has('message 1 of a guest')) {
   const sent = await sentBy({ ...(await buildOf(release)), ...(await hostBuildOf(release)) })
-  for (const [at, one] of sent.entries()) append(release, `message ${at + 1} of a guest`, [one])
+  for (const [at, one] of sent.entries()) append(`message ${at + 1} of a guest`, [one])
 }
 rmSync(bundlesOf(process.ppid), { recursive: true, force: true })

@@ -1,13 +1,13 @@
-/** Upserts and text edits of members and guests on a host, also beside the code of releases. */
+/** Upserts of members and guests on a host. */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { z } from 'zod'
 import type { Database, Transaction } from '../../../src/api/types.ts'
 import { collection } from '../../../src/app/collections/define.ts'
-import { editText, increment } from '../../../src/app/collections/operators.ts'
+import { increment } from '../../../src/app/collections/operators.ts'
 import type { Change, Rules } from '../../../src/hosting/sync/rules/rules.ts'
 import { Site } from '../../released/board-site.ts'
 import { startProxy, type TcpProxy } from '../../support/tcp-proxy.ts'
-import { current, load } from '../any-build.ts'
+import { current } from '../any-build.ts'
 import { type TemporaryFolder, temporaryFolder } from '../cli-kit.ts'
 
 const schema = z.object({
@@ -61,22 +61,17 @@ afterEach(async () => {
   expect(site.errors).toEqual([])
 })
 
-async function start(build = current) {
+async function start() {
   const listener = await site.listen()
-  const startHost = (of = current) => site.host(of, 'host', { rules }, listener)
-  let host = await startHost(build)
+  const host = await site.host(current, 'host', { rules }, listener)
   await host.rooms.create('home')
   line = await startProxy(Number(new URL(listener.url).port))
   const use = <T>(run: (db: App) => Promise<T>) => host.use('home', db => run(db as unknown as App))
   return {
     use,
     stored: () => use(db => db.collections.settings.get('a')),
-    user: (name: string, of = current) =>
-      site.user<App>(of, name, { url: `http://${line.address}/db` }, { collections, mutators }),
-    async upgrade() {
-      await host.close()
-      host = await startHost()
-    },
+    user: (name: string) =>
+      site.user<App>(current, name, { url: `http://${line.address}/db` }, { collections, mutators }),
   }
 }
 
@@ -116,63 +111,6 @@ describe.each(['member', 'guest'])('a %s', role => {
     await db.draft.settings.upsert('a', { theme: 'dark' }).committed
     expect(judged.at(-1)).toEqual({ before: { ...fresh, home: 'Bern' }, value: await stored() })
     expect(refused.code).toBe('FORBIDDEN')
-  })
-
-  test('D37 has its upsert wait for a host of 0.6, which a page of 0.6 then sends to a newer one', async () => {
-    const released = await load('0.6')
-    const { user, use, stored, upgrade } = await start(released)
-    const author = await user(role)
-    // A direct upsert needs nothing of the host.
-    for (const theme of ['grey', 'dark']) await author.collections.settings.upsert('a', { theme, visits: increment(0) })
-    judged = []
-    const drafts = [
-      author.draft.settings.upsert('new', { home: 'Rome' }),
-      author.draft.settings.upsert('a', { home: 'Bern', visits: increment(1) }),
-    ]
-    const states = new Set<string>()
-    author.drafts.subscribe(all => states.add(`${all?.[0]?.state}${states.has('sending') ? ' again' : ''}`))
-    await expect.poll(() => states.has('kept again'), patient).toBe(true)
-    await drafts[1]!.kept
-    await author.close()
-    expect([await stored(), judged]).toEqual([{ ...fresh, theme: 'dark' }, []])
-
-    const sender = await user(role, released)
-    expect(sender.drafts.current!.map(({ id }) => id)).toEqual(drafts.map(({ id }) => id))
-    await upgrade()
-    await Promise.all(sender.drafts.current!.map(draft => draft.committed))
-    expect(await use(db => db.collections.settings.find())).toEqual([
-      { ...fresh, theme: 'dark', home: 'Bern', visits: 1 },
-      { ...fresh, id: 'new', home: 'Rome' },
-    ])
-  })
-
-  test('D28 has its text edits wait beside a host and a page of 0.7, which sends them to a newer host', async () => {
-    const released = await load('0.7')
-    const { user, use, stored, upgrade } = await start(released)
-    await use(db => db.collections.settings.insert({ id: 'a', home: 'Bern\nOslo' }))
-    const add = (city: string) => ({ home: editText('Bern', `Bern\n${city}`) })
-    const author = await user(role)
-    // K32: that host declines, and the page merges.
-    await author.collections.settings.update('a', add('Rome'))
-    await author.collections.settings.updateMany({ index: 'byTeam', eq: ['red'] }, add('Riga'))
-    judged = []
-    author.draft.settings.update('a', add('Graz'))
-    await author.draft.settings.upsert('a', add('Linz')).kept
-    const untilSentBack = async (db: App) => {
-      const states = new Set<string>()
-      db.drafts.subscribe(all => states.add(`${all?.[0]?.state}${states.has('sending') ? ' again' : ''}`))
-      await expect.poll(() => states.has('kept again'), patient).toBe(true)
-    }
-    await untilSentBack(author)
-    await author.close()
-
-    const sender = await user(role, released)
-    sender.collections.settings.liveOne('a').subscribe(() => {})
-    await untilSentBack(sender)
-    expect([(await stored())?.home, judged]).toEqual(['Bern\nOslo\nRome\nRiga', []])
-    await upgrade()
-    await Promise.all(sender.drafts.current!.map(draft => draft.committed))
-    expect((await stored())?.home).toBe('Bern\nOslo\nRome\nRiga\nGraz\nLinz')
   })
 })
 

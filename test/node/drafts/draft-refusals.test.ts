@@ -1,4 +1,5 @@
 /** What an app learns of a draft that is refused, or would be: as a peer, a guest and a member. */
+
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -7,9 +8,8 @@ import { z } from 'zod'
 import { openDatabase } from '../../../platform/node/entry.ts'
 import { collection, type Draft, defineRules, type HarmonyError, type Transaction } from '../../../src/index.ts'
 import { encryptionKey } from '../../released/app.ts'
-import { buildOf } from '../../released/builds.ts'
+import { type Files, putFiles, readFixture } from '../../released/fixture.ts'
 import { shownBy } from '../../unit/drafts/device.ts'
-import { startHost } from '../guests/guest-kit.ts'
 import { authenticate, startHosted } from '../hosts/hosted-kit.ts'
 
 const people = collection({
@@ -86,32 +86,15 @@ test.each(['peer', 'encrypted peer', 'guest', 'member'] as const)(
   },
 )
 
-test('0.2 opens an outbox that has codes, and its refusals have the code REFUSED here', async () => {
-  const old = await buildOf('0.2')
-  const app = { name: 'till', storage: { dir: folder() }, collections, mutators }
-  let reason: string | undefined
-  {
-    await using db = await openDatabase(app)
-    await db.mutate.hire('ada').committed
-    await codesOf([db.mutate.hire('bob')])
-    reason = db.drafts.current![0]!.reason
-  }
-  {
-    await using db = await old.openDatabase(app)
-    expect(db.drafts.current).toMatchObject([{ state: 'refused', reason }])
-    await codesOf([db.mutate.hire('eve')])
-  }
-  await using db = await openDatabase(app)
-  expect(db.drafts.current!.map(({ code }) => code)).toEqual(['UNIQUE', 'REFUSED'])
-})
-
-test('a guest of 0.2 is told a refusal without the code behind it', async () => {
-  const host = await startHost(defineRules({ version: 1, calls: { sell: tx => void tx.add('stock', -1, { min: 0 }) } }))
-  onTestFinished(() => host.close())
-  const old = await buildOf('0.2')
-  const cluster = { guest: host.address }
-  await using db = await old.openDatabase({ name: 'old', storage: 'memory', cluster, mutators: { sell() {} } })
-  await expect(db.mutate.sell().committed).rejects.toMatchObject({ code: 'REFUSED', cause: { code: 'REFUSED' } })
+// A later build has refused to hire "bob", and then 0.2 has refused to hire "eve".
+test('in one outbox, a refusal of 0.2 has the code REFUSED, and another keeps its code', async () => {
+  const dir = folder()
+  putFiles(dir, readFixture<Files>('0.2', 'refusals'))
+  await using db = await openDatabase({ name: 'till', storage: { dir }, collections, mutators })
+  expect(db.drafts.current).toMatchObject([
+    { args: 'bob', code: 'UNIQUE' },
+    { args: 'eve', code: 'REFUSED' },
+  ])
 })
 
 test('D14 a member without its host sees in the list alone which drafts would be refused', async () => {

@@ -1,13 +1,10 @@
 /** Guests and members whose host has another schema (D11, D17, D18, K15). */
 import { type } from 'arktype'
 import * as v from 'valibot'
-import { describe, expect, onTestFinished, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { z } from 'zod'
-import { openDatabase } from '../../../platform/node/entry.ts'
 import { type Database, defineRules } from '../../../src/index.ts'
-import { buildOf } from '../../released/builds.ts'
 import { declaring, type Old, type Row, type Rows, rowsWith } from '../../unit/drafts/migrations.ts'
-import { temporaryFolder } from '../cli-kit.ts'
 import { authenticate, startHosted } from '../hosts/hosted-kit.ts'
 
 describe.each(['member', 'guest'] as const)('a %s', access => {
@@ -154,34 +151,4 @@ describe.each(['member', 'guest'] as const)('a %s', access => {
     await using app = await site(rowsWith(declaring().extend({ due: z.number().default(1) })), rowsWith(declaring()))
     expect((await app.db.collections.rows.put({ id: 'a' })).document).toEqual({ id: 'a', due: 1 })
   })
-})
-
-test.each(['sends', 'only shows'])('D18 release 0.3 %s a draft that has a base', async way => {
-  const first = rowsWith(declaring('first', 'last').extend({ list: z.array(z.object({ n: z.number().default(1) })) }))
-  const migrate = (old: Old) => ({ ...old, name: `${old.first} ${old.last}` })
-  const second = rowsWith(declaring('name'), { version: 2, migrate })
-  const rules = defineRules({ version: 1, collections: first, authenticate, access: () => 'member' })
-  await using hosted = await startHosted(rules)
-  await hosted.host.rooms.create('app')
-  const folder = temporaryFolder()
-  onTestFinished(() => folder.remove())
-  const cluster = { host: hosted.url, room: 'app', token: 'good:ada' }
-  const app = { name: 'app', storage: { dir: folder.path }, cluster, collections: first, offline: true }
-  const released = await buildOf('0.3')
-  const author = await openDatabase(app)
-  await author.collections.rows.put({ id: 'a', first: 'A', last: 'B', list: [] })
-  await hosted.restart(
-    async () => {
-      await author.draft.rows.update('a', { first: 'C', list: [{}] }).kept
-      await author.close()
-      // Its preview stores defaults beside the base.
-      await using db = await released.openDatabase(app)
-      expect(await db.collections.rows.liveOne('a').ready).toMatchObject({ first: 'C' })
-    },
-    way === 'sends' ? rules : { ...rules, version: 2, collections: second },
-  )
-  await hosted.host.use('app', room => (room as unknown as Database<Rows>).collections.rows.update('a', {}))
-  await using db = await (way === 'sends' ? released.openDatabase(app) : openDatabase({ ...app, collections: second }))
-  await Promise.all(db.drafts.current!.map(({ committed }) => committed))
-  expect(await db.collections.rows.get('a')).toMatchObject(way === 'sends' ? { first: 'C' } : { name: 'C B' })
 })

@@ -1,4 +1,5 @@
 /** U24: what guests get of a document that fails to migrate. */
+
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -8,6 +9,7 @@ import type { Database, Who } from '../../../src/api/types.ts'
 import { keyText } from '../../../src/base/key-map.ts'
 import { GuestReads } from '../../../src/hosting/sync/server/guest-reads.ts'
 import { Site } from '../../released/board-site.ts'
+import { lastRelease } from '../../released/fixture.ts'
 import { current, load, thisBuild } from '../any-build.ts'
 
 const ada = 'token:ada'
@@ -80,7 +82,7 @@ async function start(build: string, documents: readonly object[], steps: Steps, 
 const failure = { code: 'VALIDATION', message: expect.stringContaining('"bad"') }
 const linked = (db: App) => db.collections.links.get('link', { include: { post: true } } as never)
 
-describe.for([thisBuild, '0.8'])('a guest of %s', build => {
+describe.for([thisBuild, lastRelease])('a guest of %s', build => {
   const failing: Steps = ({ convertField, dropField }) => [convertField('year', refuse), dropField('pay')]
   const bad = { id: 'bad', owner: ada, year: '?', pay: secret }
 

@@ -12,7 +12,6 @@ import type { ReadScope } from '../../../src/hosting/sync/rules/rules.ts'
 import { spaceRefOf } from '../../../src/kv/database/space-ref.ts'
 import { encodeKey } from '../../../src/kv/encoding/key.ts'
 import { readDefaults } from '../../../src/kv/options/options.ts'
-import { buildOf } from '../../released/builds.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 import { resultOrCode } from '../../support/outcomes.ts'
 import { type Mode, modes, strict } from '../../support/rule-modes.ts'
@@ -136,21 +135,6 @@ it.each(modes)('SUM8 a refusal names only a group that the guest has sent, or ma
   const hidden = await refusalOf(db.call['follow']!(3))
   expect(hidden).toContain('the total "taken" of "bookings"')
   expect(hidden).not.toMatch(/secret|adding/)
-})
-
-it('a guest of 0.2 reads and writes the collection, and keeps its bounds', async () => {
-  const { member } = await start({ bookings: true })
-  const old = await buildOf('0.2')
-  const options = { name: 'old', storage: 'memory', cluster: { guest: host.address } } as const
-  await using db = await old.openDatabase({
-    ...options,
-    collections: { bookings: collection({ schema, key: 'id', indexes }) },
-  })
-  const guest = db.collections.bookings
-  await guest.insert({ id: 2, event: 'gig', user: 'me' })
-  await expect(guest.insert({ id: 3, event: 'gig', user: 'me' })).rejects.toThrow('the total "taken"')
-  expect(await guest.live({ index: 'taken', eq: ['gig'] }).ready).toHaveLength(2)
-  expect(await member.total('revenue', ['gig'])).toBe(8)
 })
 
 it('a live total of a guest outlasts an import that builds it again, and a bound refuses its draft', async () => {

@@ -12,7 +12,7 @@ import {
   notesWith,
   rulesWith,
 } from '../../released/notebooks.ts'
-import { current, load } from '../any-build.ts'
+import { current } from '../any-build.ts'
 import { temporaryFolder } from '../cli-kit.ts'
 
 let site: Site
@@ -30,10 +30,10 @@ const found = ({ collections }: Pick<Notebooks, 'collections'>) =>
 const mutate = (db: Notebooks, name = 'deleteBook') =>
   (db.mutate as Record<string, () => { committed: Promise<unknown> }>)[name]!().committed
 
-async function open(role: string, rules = rulesWith(), build = current): Promise<Notebooks> {
+async function open(role: string, rules = rulesWith()): Promise<Notebooks> {
   if (role === 'peer') return site.peer<Notebooks>(current, role, app)
   const listener = await site.listen()
-  await (await site.host(build, 'host', { rules }, listener)).rooms.create('home')
+  await (await site.host(current, 'host', { rules }, listener)).rooms.create('home')
   return site.user<Notebooks>(current, role, listener, app)
 }
 
@@ -169,12 +169,4 @@ test('a large draft with others behind it commits after a few conflicts', async 
   await fill(db, 12_000)
   await Promise.all([mutate(db), mutate(db, 'next')])
   expect([losses > 3, await db.collections.notes.count()]).toEqual([true, 0])
-})
-
-test('a host of 0.7 refuses them, and takes batches', async () => {
-  const db = await open('member', rulesWith(), await load('0.7'))
-  await fill(db, keys)
-  for (const deleteAll of deletions)
-    await expect(deleteAll(db)).rejects.toMatchObject(deleteAll === mutate ? { cause: tooLarge } : tooLarge)
-  expect(await db.collections.notes.deleteMany({}, { atomic: false })).toEqual({ count: 21 })
 })

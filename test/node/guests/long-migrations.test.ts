@@ -1,4 +1,5 @@
 /** U24: what guests get from a host that admits them amid a migration. */
+
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -9,6 +10,7 @@ import { keyText } from '../../../src/base/key-map.ts'
 import { GuestReads } from '../../../src/hosting/sync/server/guest-reads.ts'
 import { until } from '../../released/board-content.ts'
 import { Site } from '../../released/board-site.ts'
+import { lastRelease } from '../../released/fixture.ts'
 import { current, load, thisBuild } from '../any-build.ts'
 
 const ada = 'token:ada'
@@ -116,7 +118,7 @@ async function start(build: string) {
 
 const own = (id: string) => ({ id, owner: ada })
 
-describe.for([thisBuild, '0.8'])('a guest of %s', build => {
+describe.for([thisBuild, lastRelease])('a guest of %s', build => {
   it('reads by the migrated fields, and gets no dropped one', async () => {
     const { db, sent } = await (await start(build)).deploy()
     const ids = ['kept', 'lost', 'won', 'g69']

@@ -3,6 +3,7 @@
  * step. Each ends with a restore into an empty directory. The bucket is a mock, and with `--deep`
  * SeaweedFS.
  */
+
 import fs, { cpSync, readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
@@ -10,6 +11,7 @@ import { z } from 'zod'
 import { collection } from '../../../src/app/collections/define.ts'
 import { nameOf, newestFirst, registryFolder, roomFolder } from '../../../src/hosting/host/backup/names.ts'
 import { hostBuildOf } from '../../released/builds.ts'
+import { lastRelease } from '../../released/fixture.ts'
 import { startS3Mock } from '../backups/s3-mock.ts'
 import { startSeaweed, usesSeaweed } from '../backups/seaweed.ts'
 import { runHere } from '../cli-kit.ts'
@@ -88,11 +90,17 @@ procedure('Three hosts: grow from one, and move a host to another address', asyn
 for (const count of [1, 3] as const) {
   const hosts = all.slice(0, count)
 
-  procedure(`Upgrade: HarmonyDB from 0.3, on ${count}`, async operator => {
-    operator.build = await hostBuildOf('0.3')
+  procedure(`Upgrade: HarmonyDB from the last release, on ${count}`, async operator => {
+    operator.build = await hostBuildOf(lastRelease)
     await operator.setUp(count)
     operator.build = current
     await operator.restartInTurn()
+    await operator.expectUserToEnter()
+  })
+
+  procedure(`Upgrade: HarmonyDB from 0.3, with all hosts stopped, on ${count}`, async operator => {
+    await operator.putBack('0.3', count)
+    await operator.expectRooms()
     await operator.expectUserToEnter()
   })
 

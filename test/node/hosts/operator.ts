@@ -1,4 +1,5 @@
 /** Runs hosts as the manual's operator does, and remembers what each room must contain. */
+
 import { rmSync, writeFileSync } from 'node:fs'
 import { expect } from 'vitest'
 import { openDatabase } from '../../../platform/node/entry.ts'
@@ -7,6 +8,7 @@ import { createHost, type HostOptions } from '../../../platform/node/hosting/ent
 import type { Rules } from '../../../src/index.ts'
 import { type BoardHost, hostKey, type Listener, Site } from '../../released/board-site.ts'
 import type { HostBuild } from '../../released/builds.ts'
+import { type Files, putFiles, readFixture } from '../../released/fixture.ts'
 import { s3Keys } from '../backups/s3-mock.ts'
 import { runHere, temporaryFolder } from '../cli-kit.ts'
 
@@ -63,14 +65,29 @@ export class Operator {
 
   /** The room `idle` gets no further write, so only the procedure itself can save it again. */
   async setUp(count: 1 | 3): Promise<void> {
-    for (let at = 0; at < 3; at++) this.listeners.push(await this.site.listen())
-    if (count === 3) this.useCell()
-    await this.start([0, 1, 2].slice(0, count))
+    await this.startFirst(count)
     for (const room of ['hall', 'idle']) {
       await this.host.rooms.create(room)
       await this.write(room)
     }
     await this.untilSaved()
+  }
+
+  /** Starts on the directories and the bucket that `setUp` has left with hosts of this release. */
+  async putBack(release: string, count: 1 | 3): Promise<void> {
+    const { files, objects } = readFixture<Record<1 | 3, { files: Files; objects: Files }>>(release, 'hosts')[count]
+    putFiles(this.folder.path, files)
+    // A host stores the name of its bucket.
+    this.backup = { ...this.backup, url: `s3://bucket/stored-${count}` }
+    for (const [name, bytes] of Object.entries(objects)) await this.bucket.put(name, bytes)
+    for (const room of ['hall', 'idle']) this.expected.set(room, [++this.steps])
+    await this.startFirst(count)
+  }
+
+  private async startFirst(count: 1 | 3): Promise<void> {
+    for (let at = 0; at < 3; at++) this.listeners.push(await this.site.listen())
+    if (count === 3) this.useCell()
+    await this.start([0, 1, 2].slice(0, count))
   }
 
   /** Resolves when `/ready` of each answers with this state. */

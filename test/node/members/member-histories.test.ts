@@ -8,7 +8,6 @@ import { openDatabase } from '../../../platform/node/entry.ts'
 import type { Database, DatabaseEvent, HostedOptions, Transaction } from '../../../src/api/types.ts'
 import { collection } from '../../../src/app/collections/define.ts'
 import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
-import { buildOf } from '../../released/builds.ts'
 import { authenticate, type Hosted, startHosted } from '../hosts/hosted-kit.ts'
 
 const schema = z.object({ id: z.string(), text: z.string() })
@@ -254,52 +253,6 @@ describe('a room that was restored', () => {
       await db.close()
     }
     expect((await enter()).drafts.current).toEqual([])
-  })
-})
-
-describe('a device of 0.3', () => {
-  async function openOld(hosted: Hosted, storage: { dir: string }) {
-    const cluster = { host: hosted.url, room: 'a', token: 'good:ada' }
-    return (await buildOf('0.3')).openDatabase({ name: 'guest', storage, collections, mutators, cluster })
-  }
-
-  it('takes turns with this build on one replica, and follows a rollback', async () => {
-    await using hosted = await start({ backup: folder() })
-    const { enter, events, storage } = deviceOf(hosted)
-    await (await enter()).close()
-    await hosted.restart()
-    let old = await openOld(hosted, storage)
-    await old.put('seat', 'old')
-    await old.close()
-    const db = await enter()
-    expect([await db.get('seat'), events]).toEqual(['old', []])
-    await db.close()
-    old = await openOld(hosted, storage)
-    await hosted.host.rooms.restore('a', { replace: true })
-    await old.mutate.up('count').committed
-    await old.close()
-  })
-
-  it('keeps its replica from a host that was behind, also when that has passed it', async () => {
-    await using hosted = await start()
-    const { enter, storage } = deviceOf(hosted)
-    const putBack = await saved(hosted)
-    await writeOn(hosted, 10)
-    await (await openOld(hosted, storage)).close()
-    await putBack()
-    for (const commits of [0, 30]) {
-      await writeOn(hosted, commits)
-      await expect((await enter()).get('seat')).rejects.toMatchObject(conflict)
-    }
-  })
-
-  it('lists the drafts of a deleted room after its upgrade', async () => {
-    await using hosted = await start()
-    const { enter, storage } = deviceOf(hosted)
-    const old = await openOld(hosted, storage)
-    await hosted.restart(() => old.mutate.up('count').kept.then(() => old.close()))
-    await hosted.host.rooms.delete('a')
-    expect((await enter({ create: true })).drafts.current).toMatchObject([{ code: 'ABSENT', args: 'count' }])
   })
 })
 

@@ -4,11 +4,11 @@
  */
 import { type } from 'arktype'
 import * as v from 'valibot'
-import { beforeAll, describe, expect, test } from 'vitest'
+import { beforeAll, expect, test } from 'vitest'
 import { z } from 'zod'
 import { z as z3 } from 'zod/v3'
 import type { CollectionDefinitions } from '../../../src/api/types.ts'
-import { releasesWith } from '../../released/fixture.ts'
+import { lastRelease } from '../../released/fixture.ts'
 import { type Build, releasedBuild, thisBuild } from '../../simulation/releases/mixed-builds.ts'
 
 const copied = (input: unknown) => ({ ...(input as object) })
@@ -55,15 +55,13 @@ function findings({ collectionLayer }: Build, schema: unknown) {
   }
 }
 
-describe.each(releasesWith('shop'))('release %s finds the same fields', release => {
-  let released: Build
-  beforeAll(async () => {
-    released = await releasedBuild(release)
-  })
+let released: Build
+beforeAll(async () => {
+  released = await releasedBuild(lastRelease)
+})
 
-  test.each(Object.entries(schemas))('%s', (_, schema) => {
-    const found = findings(thisBuild, schema)
-    expect(found.put).toMatchObject({ '[]': expect.arrayContaining(['id', 'part']) })
-    expect(found).toEqual(findings(released, schema))
-  })
+test.each(Object.entries(schemas))('the last release finds the same fields: %s', (_, schema) => {
+  const found = findings(thisBuild, schema)
+  expect(found.put).toMatchObject({ '[]': expect.arrayContaining(['id', 'part']) })
+  expect(found).toEqual(findings(released, schema))
 })

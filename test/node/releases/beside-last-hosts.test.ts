@@ -1,5 +1,5 @@
 /**
- * The real code of releases from 0.3 on beside this build: as a host, in a cell, as a member, and
+ * The real code of the last release beside this build: as a host, in a cell, as a member, and
  * as a peer by link. Each build also opens what the other has stored, as after a rollback.
  */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
@@ -17,14 +17,14 @@ import {
   waitingDifferences,
 } from '../../released/board-content.ts'
 import { Site, untilCaughtUp, untilLed, untilSaved } from '../../released/board-site.ts'
-import { releasesWith } from '../../released/fixture.ts'
+import { lastRelease } from '../../released/fixture.ts'
 import { current, load, thisBuild } from '../any-build.ts'
 import { type TemporaryFolder, temporaryFolder } from '../cli-kit.ts'
 
-const pairs = releasesWith('board').flatMap(release => [
-  [release, thisBuild],
-  [thisBuild, release],
-])
+const pairs = [
+  [lastRelease, thisBuild],
+  [thisBuild, lastRelease],
+]
 
 async function expectPresence(sender: Board, receiver: Board): Promise<void> {
   const present = receiver.presence.live()

@@ -1,12 +1,14 @@
-/** Commits of `commitKeysMax` keys reach released peers, members and witnesses, and backups. */
+/**
+ * Commits of `commitKeysMax` keys reach peers, members and witnesses of the last release, and
+ * backups.
+ */
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { z } from 'zod'
 import type { Database } from '../../../src/api/types.ts'
 import { commitKeysMax } from '../../../src/kv/options/limits.ts'
 import { until } from '../../released/board-content.ts'
 import { Site, untilSaved, untilWitnessIs } from '../../released/board-site.ts'
-import { buildOf } from '../../released/builds.ts'
-import { releasesWith } from '../../released/fixture.ts'
+import { lastRelease } from '../../released/fixture.ts'
 import { localSignaling } from '../../released/make-app.ts'
 import { rulesWith } from '../../released/notebooks.ts'
 import { current, load } from '../any-build.ts'
@@ -22,7 +24,6 @@ beforeEach(() => {
 })
 afterEach(() => site.close())
 
-// An index of words would raise the level, and so lock out the oldest releases.
 const schema = z.object({ id: z.number(), tags: z.array(z.number()) })
 const collections = { notes: current.collection({ schema, key: 'id', indexes: { byTag: ['tags'] } }) }
 const app = { collections, mutators: {} }
@@ -47,9 +48,9 @@ const untilHas = ({ collections }: Space, count: number) =>
     async () => (await collections.notes.count(lastTag, { consistency: 'local' })) === count,
   )
 
-test.each(releasesWith('package'))('a peer of %s leads them, and another follows', async release => {
+test('a peer of the last release leads them, and another follows', async () => {
   const cluster = { room: 'notes', secret: 'the secret of the notes', signaling: localSignaling() }
-  const released = (await buildOf(release)) as typeof current
+  const released = await load(lastRelease)
   const peers: App[] = []
   try {
     for (const build of [released, released, current]) {
@@ -73,11 +74,11 @@ test.each(releasesWith('package'))('a peer of %s leads them, and another follows
   }
 })
 
-test.each(releasesWith('board'))('a member of %s follows them', async release => {
+test('a member of the last release follows them', async () => {
   const listener = await site.listen()
   const host = await site.host(current, 'host', { rules }, listener)
   await host.rooms.create('home')
-  const member = await site.user<App>(await load(release), 'ada', listener, app)
+  const member = await site.user<App>(await load(lastRelease), 'ada', listener, app)
   await untilHas(member, 0)
   await host.use('home', db => insert(db as unknown as App))
   await untilHas(member, notes.length)
@@ -86,8 +87,8 @@ test.each(releasesWith('board'))('a member of %s follows them', async release =>
   expect(site.errors).toEqual([])
 })
 
-test.each(releasesWith('witness'))('a witness of %s passes one to a device of that release', async release => {
-  const released = await load(release)
+test('a witness of the last release passes one to a device of that release', async () => {
+  const released = await load(lastRelease)
   const { url } = await site.witness(released, 'witness', 0)
   const phone = await site.peer<App>(released, 'phone', app)
   const link = await phone.cluster.share({ via: url, witness: true })
@@ -101,7 +102,7 @@ test.each(releasesWith('witness'))('a witness of %s passes one to a device of th
   expect(site.errors).toEqual([])
 })
 
-test("this build and 0.7 restore one from a host's backup, and from a file", async () => {
+test("this build and the last release restore one from a host's backup, and from a file", async () => {
   const { backup, objects } = await site.bucket()
   const host = await site.host(current, 'host', { rules, backup })
   await host.rooms.create('home')
@@ -111,7 +112,7 @@ test("this build and 0.7 restore one from a host's backup, and from a file", asy
   const file = await host.use('home', db => new Response(db.export() as ReadableStream).blob())
   await untilSaved(host)
   await host.close()
-  for (const [at, build] of [current, await load('0.7')].entries()) {
+  for (const [at, build] of [current, await load(lastRelease)].entries()) {
     const copy = await site.bucket(Object.fromEntries(objects))
     const restored = await site.host(build, `restored-${at}`, { rules, backup: copy.backup, restore: true })
     await restored.use('home', db => untilHas(db as unknown as App, notes.length))

@@ -1,4 +1,4 @@
-/** Pages and hosts of the releases from 0.3 on and of this build, in all pairs, under load. */
+/** Pages and hosts of the last release and of this build, in all pairs, under load. */
 import { randomBytes } from 'node:crypto'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { z } from 'zod'
@@ -11,7 +11,7 @@ import { rules } from '../../released/board.ts'
 import { until } from '../../released/board-content.ts'
 import { Site } from '../../released/board-site.ts'
 import { burstOfDrafts, linesOfBurst, outcomesOfBurst } from '../../released/bursts.ts'
-import { releasesWith } from '../../released/fixture.ts'
+import { lastRelease } from '../../released/fixture.ts'
 import {
   committedRows,
   goShopping,
@@ -26,16 +26,11 @@ import { startProxy, type TcpProxy } from '../../support/tcp-proxy.ts'
 import { current, load, thisBuild } from '../any-build.ts'
 import { type TemporaryFolder, temporaryFolder } from '../cli-kit.ts'
 
-const pairs = releasesWith('board').flatMap(release => [
-  [release, thisBuild],
-  [thisBuild, release],
-])
-
-const isAfter04 = (build: string): boolean => build !== '0.3' && build !== '0.4'
-const isAfter05 = (build: string): boolean => isAfter04(build) && build !== '0.5'
-
-/** A release beside itself runs none of our code. The newest one is the control for the others. */
-const equalPairs = [releasesWith('board').at(-1)!, thisBuild].map(build => [build, build])
+const pairs = [
+  [lastRelease, thisBuild],
+  [thisBuild, lastRelease],
+  [thisBuild, thisBuild],
+]
 
 const planned = {
   tasks: collection({
@@ -45,7 +40,7 @@ const planned = {
   }),
 }
 
-describe.each([...pairs, ...equalPairs])('a page of %s, a host of %s', (ofPage, ofHost) => {
+describe.each(pairs)('a page of %s, a host of %s', (ofPage, ofHost) => {
   let folder: TemporaryFolder
   let site: Site
   let proxy: TcpProxy
@@ -104,7 +99,6 @@ describe.each([...pairs, ...equalPairs])('a page of %s, a host of %s', (ofPage, 
         const lines = [...linesOfBurst, 'of the host']
         await host.use('home', own => own.put(key, lines))
         await expect.poll(() => live.current).toEqual(lines)
-        if (!isAfter04(ofPage)) continue
         // No frame has a draft twice, or lacks one that an earlier frame had.
         const lengths = frames.map(({ length }) => length).sort((a, b) => a - b)
         expect(frames).toEqual(lengths.map(length => lines.slice(0, length)))
@@ -113,133 +107,123 @@ describe.each([...pairs, ...equalPairs])('a page of %s, a host of %s', (ofPage, 
     },
   )
 
-  if (isAfter04(ofPage) && isAfter04(ofHost))
-    test.each([false, true])('the planned queries of a guest find the same (it reads all: %s)', async readsAll => {
-      const read = () => ({ tasks: readsAll || { byOwner: ['ada'], byReader: ['ada'] } })
-      const { host, planner } = await start({
-        collections: planned,
-        read,
-        write: {},
-        calls: {},
-      } as Partial<Rules>)
-      const put = (...some: [number, string, string[], string?][]) =>
-        host.use('home', own =>
-          (own as unknown as Database<typeof planned>).collections.tasks.putMany(
-            some.map(([id, owner, readers, due]) => ({ id, owner, readers, due })),
-          ),
-        )
-      await put([1, 'ada', [], 'c'], [2, 'ada', []], [3, 'bob', ['ada'], 'b'], [4, 'bob', []], [5, 'ada', [], 'a'])
-      const { tasks } = (await planner()).collections
-      const idsOf = (found: readonly { id: number }[] = []) => found.map(({ id }) => id)
-      const mine = { where: { owner: 'ada' }, orderBy: 'due', limit: 2 } as const
-      const { documents, cursor } = await tasks.page(mine)
-      expect(idsOf([...documents, ...(await tasks.find({ ...mine, after: cursor }))])).toEqual([2, 5, 1])
-      const isNew = isAfter05(ofPage) && isAfter05(ofHost)
-      expect((await tasks.explain(mine)).sorts).toBe(!readsAll && !isNew)
-      if (readsAll) expect(idsOf(await tasks.find({ where: { due: { gte: 'b' } }, orderBy: 'due' }))).toEqual([3, 1])
-      const either = tasks.find({ where: { or: [{ owner: 'ada' }, { readers: 'ada' }] }, orderBy: 'due' })
-      if (readsAll || isAfter05(ofPage)) expect(idsOf(await either)).toEqual([2, 5, 3, 1])
-      else await expect(either).rejects.toMatchObject({ code: 'FORBIDDEN' })
-      const live = tasks.live(mine)
-      live.subscribe(() => {})
-      await live.ready
-      await put([2, 'bob', []], [4, 'ada', [], 'b'])
-      await expect.poll(() => idsOf(live.current)).toEqual([5, 4])
-    })
+  test.each([false, true])('the planned queries of a guest find the same (it reads all: %s)', async readsAll => {
+    const read = () => ({ tasks: readsAll || { byOwner: ['ada'], byReader: ['ada'] } })
+    const { host, planner } = await start({
+      collections: planned,
+      read,
+      write: {},
+      calls: {},
+    } as Partial<Rules>)
+    const put = (...some: [number, string, string[], string?][]) =>
+      host.use('home', own =>
+        (own as unknown as Database<typeof planned>).collections.tasks.putMany(
+          some.map(([id, owner, readers, due]) => ({ id, owner, readers, due })),
+        ),
+      )
+    await put([1, 'ada', [], 'c'], [2, 'ada', []], [3, 'bob', ['ada'], 'b'], [4, 'bob', []], [5, 'ada', [], 'a'])
+    const { tasks } = (await planner()).collections
+    const idsOf = (found: readonly { id: number }[] = []) => found.map(({ id }) => id)
+    const mine = { where: { owner: 'ada' }, orderBy: 'due', limit: 2 } as const
+    const { documents, cursor } = await tasks.page(mine)
+    expect(idsOf([...documents, ...(await tasks.find({ ...mine, after: cursor }))])).toEqual([2, 5, 1])
+    expect((await tasks.explain(mine)).sorts).toBe(false)
+    if (readsAll) expect(idsOf(await tasks.find({ where: { due: { gte: 'b' } }, orderBy: 'due' }))).toEqual([3, 1])
+    const either = tasks.find({ where: { or: [{ owner: 'ada' }, { readers: 'ada' }] }, orderBy: 'due' })
+    expect(idsOf(await either)).toEqual([2, 5, 3, 1])
+    const live = tasks.live(mine)
+    live.subscribe(() => {})
+    await live.ready
+    await put([2, 'bob', []], [4, 'ada', [], 'b'])
+    await expect.poll(() => idsOf(live.current)).toEqual([5, 4])
+  })
 
-  // A guest of 0.3 does not see its drafts at once.
-  if (ofPage !== '0.3')
-    test.each(['member', 'guest'])('the drafts of a %s reach the ids on its screen, also over a cut', async name => {
-      const db = await (await start(shopRules)).shopper(name)
-      for (const answers of [Infinity, 0, 1, 3]) {
-        const owner = `${answers}`
-        const screen = await openScreen(db, owner)
-        proxy.cutAfter(answers)
-        const meant = meantRows(await goShopping(db, owner, screen), owner)
-        expect(await refusals(db)).toEqual([])
-        expect(await committedRows(db, owner)).toEqual(meant)
-        await expect.poll(screen).toEqual(meant)
-      }
-      expect(proxy.connections()).toBeGreaterThan(2)
-    })
+  test.each(['member', 'guest'])('the drafts of a %s reach the ids on its screen, also over a cut', async name => {
+    const db = await (await start(shopRules)).shopper(name)
+    for (const answers of [Infinity, 0, 1, 3]) {
+      const owner = `${answers}`
+      const screen = await openScreen(db, owner)
+      proxy.cutAfter(answers)
+      const meant = meantRows(await goShopping(db, owner, screen), owner)
+      expect(await refusals(db)).toEqual([])
+      expect(await committedRows(db, owner)).toEqual(meant)
+      await expect.poll(screen).toEqual(meant)
+    }
+    expect(proxy.connections()).toBeGreaterThan(2)
+  })
 
-  if (isAfter04(ofPage))
-    test('D24 an update is refused with its insert', async () => {
-      const { shopper } = await start(shopRules)
-      const [db, other] = [await shopper('guest'), await shopper('member')]
-      const { document } = await other.collections.lists.insert({ owner: 'bob', text: 'his' })
-      const refused = [expect.stringContaining('insert'), 'draft.lists.update: ABSENT']
-      // The second time, the page must not take its own drafts for the committed document.
-      for (const expected of [refused, [...refused, ...refused]]) {
-        db.draft.lists.insert({ ...document, owner: 'ada' })
-        db.draft.lists.update(document.id, { text: 'hers' })
-        await db.draft.lists.insert({ owner: 'ada', text: 'later' }).committed
-        expect(await refusals(db)).toEqual(expected)
-      }
-      expect(await other.collections.lists.get(document.id)).toEqual(document)
-    })
+  test('D24 an update is refused with its insert', async () => {
+    const { shopper } = await start(shopRules)
+    const [db, other] = [await shopper('guest'), await shopper('member')]
+    const { document } = await other.collections.lists.insert({ owner: 'bob', text: 'his' })
+    const refused = [expect.stringContaining('insert'), 'draft.lists.update: ABSENT']
+    // The second time, the page must not take its own drafts for the committed document.
+    for (const expected of [refused, [...refused, ...refused]]) {
+      db.draft.lists.insert({ ...document, owner: 'ada' })
+      db.draft.lists.update(document.id, { text: 'hers' })
+      await db.draft.lists.insert({ owner: 'ada', text: 'later' }).committed
+      expect(await refusals(db)).toEqual(expected)
+    }
+    expect(await other.collections.lists.get(document.id)).toEqual(document)
+  })
 
-  // A host of 0.3 gets one draft at a time.
-  if (ofHost !== '0.3')
-    test.each(['member', 'guest'])('a %s takes over a batch of this build whose answers were lost', async name => {
-      const { host, user } = await start({ guests: { limits: { writesBurst: 1000, requestsBurst: 1000 } } })
-      const lines = () => host.use('home', own => own.get(['log', 'burst']))
-      const patient = { timeout: 20_000 }
-      const first = await user(name, undefined, current)
-      await first.mutate.log({ list: 'before', text: '' }).committed
-      proxy.dropAnswers()
-      void burstOfDrafts(first, 'burst')
-      await expect.poll(lines, patient).toEqual(linesOfBurst.slice(0, outcomesOfBurst.indexOf('ABSENT')))
-      expect(first.drafts.current).toHaveLength(outcomesOfBurst.length)
-      await first.close()
-      const second = await user(name)
-      await second.mutate.log({ list: 'after', text: '' }).committed
-      expect(await lines()).toEqual(linesOfBurst)
-      await expect
-        .poll(() => second.drafts.current, patient)
-        .toMatchObject([{ reason: expect.stringContaining('missing') }])
-    })
+  test.each(['member', 'guest'])('a %s takes over a batch of this build whose answers were lost', async name => {
+    const { host, user } = await start({ guests: { limits: { writesBurst: 1000, requestsBurst: 1000 } } })
+    const lines = () => host.use('home', own => own.get(['log', 'burst']))
+    const patient = { timeout: 20_000 }
+    const first = await user(name, undefined, current)
+    await first.mutate.log({ list: 'before', text: '' }).committed
+    proxy.dropAnswers()
+    void burstOfDrafts(first, 'burst')
+    await expect.poll(lines, patient).toEqual(linesOfBurst.slice(0, outcomesOfBurst.indexOf('ABSENT')))
+    expect(first.drafts.current).toHaveLength(outcomesOfBurst.length)
+    await first.close()
+    const second = await user(name)
+    await second.mutate.log({ list: 'after', text: '' }).committed
+    expect(await lines()).toEqual(linesOfBurst)
+    await expect
+      .poll(() => second.drafts.current, patient)
+      .toMatchObject([{ reason: expect.stringContaining('missing') }])
+  })
 
-  if (ofPage !== '0.3')
-    test.each(['member', 'guest'])('a %s stores many documents, or none if a rule refuses one', async name => {
-      const { user } = await start({
-        write: { cards: { collection: 'cards', allow: (_, { key }) => key[0] !== 'secret' } },
-      })
-      const { cards } = (await user(name)).collections
-      const card = (id: string, title = id) => ({ id, title, list: id, price: 1 })
-      await cards.insertMany([card('a'), card('b')])
-      await cards.putMany([card('a', 'spare'), card('b', 'a'), card('a', 'b')])
-      await expect(cards.insertMany([card('c'), card('a', 'd')])).rejects.toMatchObject({
-        code: 'EXISTS',
-        issues: [{ path: [1, 'id'] }],
-      })
-      await expect(cards.putMany([card('c'), card('secret')])).rejects.toMatchObject({ code: 'FORBIDDEN' })
-      expect(await cards.find()).toMatchObject([card('a', 'b'), card('b', 'a')])
+  test.each(['member', 'guest'])('a %s stores many documents, or none if a rule refuses one', async name => {
+    const { user } = await start({
+      write: { cards: { collection: 'cards', allow: (_, { key }) => key[0] !== 'secret' } },
     })
+    const { cards } = (await user(name)).collections
+    const card = (id: string, title = id) => ({ id, title, list: id, price: 1 })
+    await cards.insertMany([card('a'), card('b')])
+    await cards.putMany([card('a', 'spare'), card('b', 'a'), card('a', 'b')])
+    await expect(cards.insertMany([card('c'), card('a', 'd')])).rejects.toMatchObject({
+      code: 'EXISTS',
+      issues: [{ path: [1, 'id'] }],
+    })
+    await expect(cards.putMany([card('c'), card('secret')])).rejects.toMatchObject({ code: 'FORBIDDEN' })
+    expect(await cards.find()).toMatchObject([card('a', 'b'), card('b', 'a')])
+  })
 
-  if (isAfter04(ofPage))
-    test.each(['member', 'guest'])('a %s uses operators and writes by query, also over a cut', async name => {
-      const { host, user } = await start({ guests: { limits: { writesBurst: 1000, requestsBurst: 1000 } } })
-      const { cards } = (await user(name)).collections
-      await cards.insertMany(['a', 'b', 'c'].map(id => ({ id, title: id, list: id, price: 0 })))
-      const raise = { price: increment(1) }
-      let price = 0
-      for (const answers of [Infinity, 0, 1]) {
-        proxy.cutAfter(answers)
-        const results = await Promise.all([1, 2, 3].map(() => cards.update('a', raise)))
-        expect(results.map(({ document }) => document.price)).toEqual([++price, ++price, ++price])
-        proxy.cutAfter(answers)
-        expect(await cards.updateMany({ where: { price: { gt: 0 } } }, raise)).toEqual({ count: 1 })
-        price++
-      }
-      for (const _ of [1, 2]) await cards.update('a', raise, { idempotencyKey: 'once' })
-      await expect(cards.update('z', raise)).rejects.toMatchObject({ code: 'ABSENT' })
-      await expect(cards.update('b', { ...raise, title: 'a' })).rejects.toMatchObject({ code: 'UNIQUE' })
-      expect(await cards.deleteMany({ where: { price: 0 } }, { atomic: false })).toEqual({ count: 2 })
-      expect(await cards.deleteMany({ where: { price: 0 } })).toEqual({ count: 0 })
-      expect(await host.use('home', own => own.collections.cards!.find())).toMatchObject([{ price: price + 1 }])
-      expect(proxy.connections()).toBeGreaterThan(2)
-    })
+  test.each(['member', 'guest'])('a %s uses operators and writes by query, also over a cut', async name => {
+    const { host, user } = await start({ guests: { limits: { writesBurst: 1000, requestsBurst: 1000 } } })
+    const { cards } = (await user(name)).collections
+    await cards.insertMany(['a', 'b', 'c'].map(id => ({ id, title: id, list: id, price: 0 })))
+    const raise = { price: increment(1) }
+    let price = 0
+    for (const answers of [Infinity, 0, 1]) {
+      proxy.cutAfter(answers)
+      const results = await Promise.all([1, 2, 3].map(() => cards.update('a', raise)))
+      expect(results.map(({ document }) => document.price)).toEqual([++price, ++price, ++price])
+      proxy.cutAfter(answers)
+      expect(await cards.updateMany({ where: { price: { gt: 0 } } }, raise)).toEqual({ count: 1 })
+      price++
+    }
+    for (const _ of [1, 2]) await cards.update('a', raise, { idempotencyKey: 'once' })
+    await expect(cards.update('z', raise)).rejects.toMatchObject({ code: 'ABSENT' })
+    await expect(cards.update('b', { ...raise, title: 'a' })).rejects.toMatchObject({ code: 'UNIQUE' })
+    expect(await cards.deleteMany({ where: { price: 0 } }, { atomic: false })).toEqual({ count: 2 })
+    expect(await cards.deleteMany({ where: { price: 0 } })).toEqual({ count: 0 })
+    expect(await host.use('home', own => own.collections.cards!.find())).toMatchObject([{ price: price + 1 }])
+    expect(proxy.connections()).toBeGreaterThan(2)
+  })
 
   test('writes at once take effect once and in order around a refusal, also over a cut', async () => {
     const db = await (await start()).user('ada')
@@ -272,7 +256,7 @@ describe.each([...pairs, ...equalPairs])('a page of %s, a host of %s', (ofPage, 
     expect(proxy.connections()).toBeGreaterThan(3)
   })
 
-  test('edits of a long text reach another member, as deltas if both ends have them', async () => {
+  test('edits of a long text reach another member as deltas', async () => {
     const { user } = await start()
     const [ada, bob] = [await user('ada'), await user('bob')]
     const text = randomBytes(10_000).toString('hex')
@@ -280,7 +264,7 @@ describe.each([...pairs, ...equalPairs])('a page of %s, a host of %s', (ofPage, 
       await ada.put('text', text.slice(at))
       expect(await bob.get('text')).toBe(text.slice(at))
     }
-    expect(proxy.bytes() < 5 * text.length).toBe(isAfter04(ofPage) && isAfter04(ofHost))
+    expect(proxy.bytes()).toBeLessThan(5 * text.length)
   })
 
   test('drafts go on while a token is renewed', async () => {
@@ -301,7 +285,7 @@ describe.each([...pairs, ...equalPairs])('a page of %s, a host of %s', (ofPage, 
       return isRenewed
     })
     expect(await db.get(['log', 'ada'])).toEqual(lines)
-    expect(proxy.connections()).toBe([ofPage, ofHost].includes('0.3') ? 2 : 1)
+    expect(proxy.connections()).toBe(1)
   })
 
   test('a guest learns which limit it has met', async () => {
@@ -314,7 +298,7 @@ describe.each([...pairs, ...equalPairs])('a page of %s, a host of %s', (ofPage, 
     await insert('a')
     const error = await insert('b').catch(error => error)
     expect(error).toMatchObject({ code: 'TIMEOUT', message: expect.stringContaining('(limit bytesPerDay)') })
-    if (isAfter04(ofPage)) expect(limitOf(error)).toBe('bytesPerDay')
+    expect(limitOf(error)).toBe('bytesPerDay')
   })
 
   test('a member learns of its removal', async () => {

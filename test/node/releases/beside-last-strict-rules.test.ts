@@ -1,10 +1,12 @@
-/** Pages of the releases, and of this build, use a host with strict rules. */
+/** Pages of the last release, and of this build, use a host with strict rules. */
+
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { z } from 'zod'
 import { type DatabaseEvent, defineRules } from '../../../platform/node/entry.ts'
 import { board, collections } from '../../released/board.ts'
 import { until } from '../../released/board-content.ts'
 import { Site } from '../../released/board-site.ts'
+import { lastRelease } from '../../released/fixture.ts'
 import { startProxy, type TcpProxy } from '../../support/tcp-proxy.ts'
 import { current, load, thisBuild } from '../any-build.ts'
 import { type TemporaryFolder, temporaryFolder } from '../cli-kit.ts'
@@ -25,7 +27,7 @@ const rules = defineRules({
   },
 })
 
-describe.each(['0.5', '0.6', thisBuild])('a page of %s', ofPage => {
+describe.each([lastRelease, thisBuild])('a page of %s', ofPage => {
   let folder: TemporaryFolder
   let site: Site
   let proxy: TcpProxy

@@ -1,15 +1,16 @@
-/** Releases and this build keep one index with words, and this build finds all spellings in it. */
+/**
+ * The last release and this build keep one index with words, and this build finds all spellings in
+ * it.
+ */
+
 import { expect, onTestFinished, test } from 'vitest'
-import { openDatabase } from '../../../platform/node/entry.ts'
-import { createHost } from '../../../platform/node/hosting/entry.ts'
 import { spellingSamples } from '../../conformance/spelling-samples.ts'
 import { type Board, rules } from '../../released/board.ts'
 import { Site } from '../../released/board-site.ts'
-import { buildOf, hostBuildOf } from '../../released/builds.ts'
-import { releasesWith } from '../../released/fixture.ts'
+import { lastRelease } from '../../released/fixture.ts'
+import { current, load } from '../any-build.ts'
 import { temporaryFolder } from '../cli-kit.ts'
 
-const current = { openDatabase, createHost }
 const cardOf = (title: string) => ({ id: title, title, list: title, price: 1 })
 const titlesOf = (cards: readonly { title: string }[] | undefined) => cards?.map(({ title }) => title)
 const found = async (db: Board, match: string) => titlesOf(await db.collections.cards.find({ index: 'text', match }))
@@ -40,26 +41,23 @@ async function expectOneIndex(old: Board, ours: Board): Promise<void> {
 
 const setUps = ['link', 'guest of a released host', 'member of a released host', 'released guest']
 
-test.each(releasesWith('board').flatMap(release => setUps.map(setUp => [release, setUp] as const)))(
-  '%s: %s',
-  async (release, setUp) => {
-    const old = { ...(await buildOf(release)), ...(await hostBuildOf(release)) }
-    const folder = temporaryFolder()
-    const site = new Site(folder.path)
-    onTestFinished(() => site.close().then(() => folder.remove()))
-    const listener = await site.listen()
-    if (setUp === 'link') {
-      const [laptop, phone] = [await site.peer(old, 'laptop'), await site.peer(current, 'phone')]
-      await phone.cluster.join(await laptop.cluster.share({ via: site.signal(listener) }), { role: 'learner' })
-      return expectOneIndex(laptop, phone)
-    }
-    const isOurHost = setUp === 'released guest'
-    const guests = { limits: { requestsBurst: 5000, writesBurst: 200 } }
-    const host = await site.host(isOurHost ? current : old, 'host', { rules: { ...rules, guests } }, listener)
-    await host.rooms.create('home')
-    await expectOneIndex(
-      await site.user(old, isOurHost ? 'guest' : 'ada', listener),
-      await site.user(current, setUp.startsWith('guest') ? 'guest' : 'bob', listener),
-    )
-  },
-)
+test.each(setUps)('%s', async setUp => {
+  const old = await load(lastRelease)
+  const folder = temporaryFolder()
+  const site = new Site(folder.path)
+  onTestFinished(() => site.close().then(() => folder.remove()))
+  const listener = await site.listen()
+  if (setUp === 'link') {
+    const [laptop, phone] = [await site.peer(old, 'laptop'), await site.peer(current, 'phone')]
+    await phone.cluster.join(await laptop.cluster.share({ via: site.signal(listener) }), { role: 'learner' })
+    return expectOneIndex(laptop, phone)
+  }
+  const isOurHost = setUp === 'released guest'
+  const guests = { limits: { requestsBurst: 5000, writesBurst: 200 } }
+  const host = await site.host(isOurHost ? current : old, 'host', { rules: { ...rules, guests } }, listener)
+  await host.rooms.create('home')
+  await expectOneIndex(
+    await site.user(old, isOurHost ? 'guest' : 'ada', listener),
+    await site.user(current, setUp.startsWith('guest') ? 'guest' : 'bob', listener),
+  )
+})

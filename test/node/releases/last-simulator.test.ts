@@ -1,10 +1,12 @@
-/** The recorded simulator of a release runs its peers, so tests can compare builds by seed. */
+/**
+ * The recorded simulator of the last release runs its peers, so tests can compare builds by seed.
+ */
 import { expect, test } from 'vitest'
 import { simulationOf } from '../../released/builds.ts'
-import { releasesWith } from '../../released/fixture.ts'
+import { lastRelease } from '../../released/fixture.ts'
 
-test.each(releasesWith('simulation'))('the simulator of release %s repeats a run from its seed', async release => {
-  const { simulate } = await simulationOf(release)
+test('the simulator of the last release repeats a run from its seed', async () => {
+  const { simulate } = await simulationOf(lastRelease)
 
   async function run(seed: number) {
     const cluster = simulate(seed)

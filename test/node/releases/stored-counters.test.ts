@@ -1,18 +1,22 @@
 /**
- * Three `serve` processes roll from release 0.6 to this build, while a fourth peer hands out the
- * numbers of the tutorial's counter. Then one gets a new disk while it is cut off.
+ * Three `serve` processes of 0.6, or of 0.7, have counted to 3 and have stopped. All start on this
+ * build, while a learner hands out the numbers of the tutorial's counter. Then they lose disks.
  */
 import { readFileSync, rmSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { type Database, openDatabase, startSignalingServer } from '../../../platform/node/entry.ts'
 import type { ClusterStatus } from '../../../src/index.ts'
 import { room } from '../../released/app.ts'
 import { entriesOf } from '../../released/builds.ts'
+import { type Files, lastRelease, putFiles, readFixture } from '../../released/fixture.ts'
 import { startProxy } from '../../support/tcp-proxy.ts'
 import { bundle, eventOf, type Listening, runHere, startServe, temporaryFolder, type Watched } from '../cli-kit.ts'
 
+vi.setConfig({ testTimeout: 600_000 })
+
 const patiently = { timeout: 120_000 }
+const names = ['a', 'b', 'c']
 
 const nextTicket = (db: Database): Promise<number> =>
   db.transaction(async tx => {
@@ -21,52 +25,43 @@ const nextTicket = (db: Database): Promise<number> =>
     return next
   })
 
-test('no ticket is given twice, and no backup is empty', { timeout: 600_000 }, async () => {
+function ignore(): void {}
+
+async function restarted(release: string, flags: readonly string[]) {
+  const { files, clusterId } = readFixture<{ files: Files; clusterId: string }>(release, 'counter')
   const folder = temporaryFolder()
+  putFiles(folder.path, files)
   const signal = await startSignalingServer({ host: '127.0.0.1', port: 0 })
-  const line = await startProxy(Number(new URL(signal.url).port))
+  const direct = `ws://127.0.0.1:${signal.port}/signal`
   const servers = new Map<string, Watched & Listening>()
-  const tickets: number[] = []
+  const tickets = [1, 2, 3]
   let isOver = false
   let counting: Promise<void> | undefined
   onTestFinished(async () => {
     isOver = true
     await Promise.all([...servers.values()].map(server => server.stop('SIGKILL')))
     await counting
-    line.close()
     await signal.close()
     folder.remove()
   })
-  const [old, now] = [entriesOf('0.6').cli, (await bundle()).cli]
-  const direct = `ws://127.0.0.1:${new URL(signal.url).port}/signal`
+  const now = (await bundle()).cli
 
-  const start = async (name: string, cli: string, ...flags: string[]): Promise<void> => {
-    const via = flags.includes('--signaling') ? [] : ['--signaling', direct]
-    const args = ['--dir', folder.in(name), '--room', room.room, ...via, ...flags]
+  async function start(name: string, { cli = now, signaling = direct } = {}): Promise<void> {
+    const args = ['--dir', folder.in(name), '--room', room.room, '--signaling', signaling, ...flags]
     servers.set(name, await startServe(cli, args, { env: { HARMONYDB_SECRET: room.secret } }))
   }
-  const statusOf = async (name: string) =>
-    (await (await fetch(`${servers.get(name)!.url}health`)).json()) as ClusterStatus
+  async function loseDisk(name: string): Promise<void> {
+    await servers.get(name)!.stop('SIGKILL')
+    rmSync(folder.in(name), { recursive: true })
+  }
+  const ask = async (name: string, path: string) => (await fetch(`${servers.get(name)!.url}${path}`)).json()
+  const statusOf = (name: string) => ask(name, 'health') as Promise<ClusterStatus>
   const untilOk = (name: string) => expect.poll(async () => (await statusOf(name)).health, patiently).toBe('ok')
-  const goOn = () => expect.poll(() => tickets.length, patiently).toBeGreaterThan(tickets.length + 2)
   const command = (name: string, ...args: string[]) => runHere([...args, '--dir', folder.in(name)])
-  /** The counter in a new backup. Undefined if the backup fails. */
-  const backUp = async (name: string, ...flags: string[]): Promise<number | undefined> => {
-    const file = folder.in('backup.jsonl')
-    if ((await command(name, 'backup', file, ...flags)).status !== 0) return undefined
-    const rows = readFileSync(file, 'utf8').trim().split('\n')
-    return rows.map(row => JSON.parse(row) as { value?: number }).find(row => 'value' in row)?.value ?? 0
-  }
-  const expectWholeBackup = async (name: string): Promise<void> => {
-    const given = Math.max(...tickets)
-    let saved: number | undefined
-    await expect.poll(async () => (saved = await backUp(name)), patiently).toBeDefined()
-    expect(saved).toBeGreaterThanOrEqual(given)
-  }
+  const goOn = () => expect.poll(() => tickets.length, patiently).toBeGreaterThan(tickets.length + 2)
 
-  await start('a', old)
-  await servers.get('a')!.line(text => eventOf(text, 'joined'), 'the join')
-  await Promise.all(['b', 'c'].map(name => start(name, old, '--no-bootstrap')))
+  await Promise.all(names.map(name => start(name)))
+  for (const name of names) await untilOk(name)
   const cluster = { ...room, signaling: direct, role: 'learner', bootstrap: false } as const
   const teller = await openDatabase({ name: 'teller', storage: 'memory', cluster })
   counting = (async () => {
@@ -77,20 +72,51 @@ test('no ticket is given twice, and no backup is empty', { timeout: 600_000 }, a
   await expect.poll(voters, patiently).toBe(3)
   await goOn()
 
-  for (const name of ['a', 'b', 'c']) {
-    await servers.get(name)!.stop()
-    await start(name, now, '--no-bootstrap')
-    await untilOk(name)
-    await goOn()
-    await expectWholeBackup(name)
+  async function expectOneCount(): Promise<void> {
+    for (const name of names) expect((await statusOf(name)).clusterId).toBe(clusterId)
+    expect(tickets).toEqual([...new Set(tickets)].sort((a, b) => a - b))
   }
+  return {
+    folder,
+    signal,
+    servers,
+    tickets,
+    start,
+    loseDisk,
+    ask,
+    statusOf,
+    untilOk,
+    command,
+    goOn,
+    voters,
+    expectOneCount,
+  }
+}
 
-  await expect.poll(voters, patiently).toBe(3)
-  await servers.get('c')!.stop('SIGKILL')
-  rmSync(folder.in('c'), { recursive: true })
+test('servers of 0.6 give no ticket twice, and make no empty backup while a new disk is cut off', async () => {
+  const site = await restarted('0.6', ['--no-bootstrap'])
+  const { command, goOn } = site
+  /** The counter in a new backup. Undefined if the backup fails. */
+  const backUp = async (name: string, ...flags: string[]): Promise<number | undefined> => {
+    const file = site.folder.in('backup.jsonl')
+    if ((await command(name, 'backup', file, ...flags)).status !== 0) return undefined
+    const rows = readFileSync(file, 'utf8').trim().split('\n')
+    return rows.map(row => JSON.parse(row) as { value?: number }).find(row => 'value' in row)?.value ?? 0
+  }
+  const expectWholeBackup = async (name: string): Promise<void> => {
+    const given = Math.max(...site.tickets)
+    let saved: number | undefined
+    await expect.poll(async () => (saved = await backUp(name)), patiently).toBeDefined()
+    expect(saved).toBeGreaterThanOrEqual(given)
+  }
+  for (const name of names) await expectWholeBackup(name)
+
+  const line = await startProxy(site.signal.port)
+  onTestFinished(() => line.close())
+  await site.loseDisk('c')
   line.hold()
-  await start('c', now, '--no-bootstrap', '--signaling', `ws://${line.address}/signal`)
-  const { health, role } = await statusOf('c')
+  await site.start('c', { signaling: `ws://${line.address}/signal` })
+  const { health, role } = await site.statusOf('c')
   expect(['electing', 'no-quorum']).toContain(health)
   expect(role).not.toBe('leader')
   const added = await command('c', 'add', 'last', '1')
@@ -99,11 +125,38 @@ test('no ticket is given twice, and no backup is empty', { timeout: 600_000 }, a
   await goOn()
 
   line.release()
-  await untilOk('c')
-  expect((await statusOf('c')).clusterId).toBe(teller.cluster.status().clusterId)
+  await site.untilOk('c')
   await expectWholeBackup('c')
   await goOn()
-  expect(tickets).toEqual([...new Set(tickets)].sort((a, b) => a - b))
+  await site.expectOneCount()
 })
 
-function ignore(): void {}
+test('servers of 0.7 gain --servers, lose each disk as soon as /ready allows it, and roll back to the last release', async () => {
+  const site = await restarted('0.7', ['--servers', '3'])
+  const { servers, goOn } = site
+  const untilReady = (some: readonly string[]) =>
+    expect
+      .poll(() => Promise.all(some.map(name => site.ask(name, 'ready'))), patiently)
+      .toEqual(some.map(() => ({ ready: true })))
+
+  for (const name of names) {
+    await untilReady(names.filter(other => other !== name))
+    await site.loseDisk(name)
+    await goOn()
+    await site.start(name)
+  }
+  await untilReady(names)
+  for (const name of names) {
+    const given = Math.max(...site.tickets)
+    expect(Number((await site.command(name, 'get', 'last')).out)).toBeGreaterThanOrEqual(given)
+  }
+
+  for (const name of names) {
+    await servers.get(name)!.stop()
+    await site.start(name, { cli: entriesOf(lastRelease).cli })
+    await servers.get(name)!.line(text => eventOf(text, 'joined'), 'the join')
+    await goOn()
+  }
+  expect(site.voters()).toBe(3)
+  await site.expectOneCount()
+})

@@ -5,7 +5,7 @@
 // @vitest-environment-options { "isolated": "releases/stored-ids" }
 import { afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { type Listener, Site, storedPorts } from '../../released/board-site.ts'
-import { putFiles, readFixture, releasesWith } from '../../released/fixture.ts'
+import { lastRelease, putFiles, readFixture, releasesWith } from '../../released/fixture.ts'
 import { users } from '../../released/make-board.ts'
 import type { StoredShop } from '../../released/make-shop.ts'
 import {
@@ -75,20 +75,24 @@ describe.each(releasesWith('shop'))('the drafts of release %s', release => {
     await expectSent(await site.peer<Shop>(current, 'phone', shop), 'phone', kitchen)
   })
 
-  describe.each([
-    [thisBuild, thisBuild],
+  const mixed = [
     [thisBuild, release],
     [release, thisBuild],
-  ])('pages of %s, a host of %s', (ofPage, ofHost) => {
-    test.each(kitchens)('members and a guest send them to a room with %j', async kitchen => {
-      const listener = await site.listen(storedPorts.node)
-      const host = await site.host(await load(ofHost), 'host', { rules: shopRules }, listener)
-      await host.use('home', db => db.put('kitchen', kitchen))
-      for (const name of users)
-        await expectSent(await site.user<Shop>(await load(ofPage), name, listener, shop), name, kitchen)
-      expect(site.errors).toEqual([])
-    })
-  })
+  ]
+
+  describe.each([[thisBuild, thisBuild], ...(release === lastRelease ? mixed : [])])(
+    'pages of %s, a host of %s',
+    (ofPage, ofHost) => {
+      test.each(kitchens)('members and a guest send them to a room with %j', async kitchen => {
+        const listener = await site.listen(storedPorts.node)
+        const host = await site.host(await load(ofHost), 'host', { rules: shopRules }, listener)
+        await host.use('home', db => db.put('kitchen', kitchen))
+        for (const name of users)
+          await expectSent(await site.user<Shop>(await load(ofPage), name, listener, shop), name, kitchen)
+        expect(site.errors).toEqual([])
+      })
+    },
+  )
 
   test.each(['phone', 'ada', 'guest'])('no id of %s moves on if the mutator leaves a document out', async name => {
     const listener = await site.listen(storedPorts.node)
@@ -105,42 +109,41 @@ describe.each(releasesWith('shop'))('the drafts of release %s', release => {
     expect(await committedRows(db, name)).toEqual(meantRows(stored.screens[name]!, name))
   })
 
-  test.each(['cyd', 'guest'])('D23 %s edits no document to which a host of the release moves an id', async name => {
-    const [listener, released] = [await site.listen(), await load(release)]
-    const options = { ...shop, storage: { dir: folder.in('new device') } }
-    const first = await site.host(released, 'host', { rules: shopRules }, listener)
-    const offline = await site.user<Shop>(current, name, listener, options)
-    const screen = await openScreen(offline, name)
-    await first.close()
-    const shown = await goShopping(offline, name, screen)
-    await offline.close()
-    const host = await site.host(released, 'host', { rules: shopRules }, listener)
-    await host.use('home', db => db.put('kitchen', { inStock: ['eggs'] }))
-    const db = await site.user<Shop>(current, name, listener, options)
-    if (release !== '0.4') {
-      // Later hosts move no id, so only the draft for the missing document is refused.
+  if (release === lastRelease) {
+    test.each(['cyd', 'guest'])('D23 a host of the release moves no id of %s', async name => {
+      const [listener, released] = [await site.listen(), await load(release)]
+      const options = { ...shop, storage: { dir: folder.in('new device') } }
+      const first = await site.host(released, 'host', { rules: shopRules }, listener)
+      const offline = await site.user<Shop>(current, name, listener, options)
+      const screen = await openScreen(offline, name)
+      await first.close()
+      const shown = await goShopping(offline, name, screen)
+      await offline.close()
+      const host = await site.host(released, 'host', { rules: shopRules }, listener)
+      await host.use('home', db => db.put('kitchen', { inStock: ['eggs'] }))
+      const db = await site.user<Shop>(current, name, listener, options)
+      // Only the draft for the missing document is refused.
       const { eggs, ...meant } = meantRows(shown, name)
       expect(await refusals(db)).toEqual(['draft.items.update: ABSENT'])
       expect(await committedRows(db, name)).toEqual(meant)
-      return
-    }
-    expect(await refusals(db)).toEqual(['draft.items.update: ABSENT', 'buy: ABSENT', 'draft.items.put: ABSENT'])
-    const { flour, milk, sugar } = await committedRows(db, name)
-    expect([flour, milk?.notes, sugar?.isBought]).toEqual([undefined, [], false])
-  })
+    })
 
-  test.each(['cyd', 'guest'])('after a rollback, the release sends what %s has drafted with this build', async name => {
-    const [listener, released] = [await site.listen(), await load(release)]
-    const options = { ...shop, storage: { dir: folder.in('new device') } }
-    const host = await site.host(released, 'host', { rules: shopRules }, listener)
-    const db = await site.user<Shop>(current, name, listener, options)
-    const screen = await openScreen(db, name)
-    await host.close()
-    const shown = await goShopping(db, name, screen)
-    await db.close()
-    await site.host(released, 'host', { rules: shopRules }, listener)
-    await expectSent(await site.user<Shop>(released, name, listener, options), name, {}, shown)
-  })
+    test.each(['cyd', 'guest'])(
+      'after a rollback, the release sends what %s has drafted with this build',
+      async name => {
+        const [listener, released] = [await site.listen(), await load(release)]
+        const options = { ...shop, storage: { dir: folder.in('new device') } }
+        const host = await site.host(released, 'host', { rules: shopRules }, listener)
+        const db = await site.user<Shop>(current, name, listener, options)
+        const screen = await openScreen(db, name)
+        await host.close()
+        const shown = await goShopping(db, name, screen)
+        await db.close()
+        await site.host(released, 'host', { rules: shopRules }, listener)
+        await expectSent(await site.user<Shop>(released, name, listener, options), name, {}, shown)
+      },
+    )
+  }
 
   test('stored epochs show a member that its host has lost commits, and its drafts wait', async () => {
     const listener = await site.listen(storedPorts.node)

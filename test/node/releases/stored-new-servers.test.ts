@@ -1,7 +1,9 @@
 /** The directory of a `serve --no-bootstrap` that has never reached its cluster (WHOLE5). */
+
 import { cpSync, existsSync } from 'node:fs'
+import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
-import { entriesOf } from '../../released/builds.ts'
+import { type Files, putFiles, readFixture } from '../../released/fixture.ts'
 import { secret } from '../../support/room-secret.ts'
 import { bundle, eventOf, run, runHere, startServe, temporaryFolder } from '../cli-kit.ts'
 
@@ -10,9 +12,7 @@ const room = ['--room', 'shop', '--secret', secret]
 const refusal = 'has not received the data of its room'
 let copies = 0
 
-const cliOf = async (build: string) => (build === '0.6' ? entriesOf(build) : await bundle()).cli
-const serve = async (build: string, dir: string, ...flags: string[]) =>
-  startServe(await cliOf(build), ['--dir', dir, ...flags])
+const serve = async (dir: string, ...flags: string[]) => startServe((await bundle()).cli, ['--dir', dir, ...flags])
 const backUp = (dir: string, ...flags: string[]) => runHere(['backup', `${dir}.jsonl`, '--dir', dir, ...flags])
 
 function killedServer(): string {
@@ -22,7 +22,7 @@ function killedServer(): string {
 }
 
 beforeAll(async () => {
-  await (await serve('this build', folder.in('killed'), ...room, '--no-bootstrap')).stop('SIGKILL')
+  await (await serve(folder.in('killed'), ...room, '--no-bootstrap')).stop('SIGKILL')
 }, 120_000)
 afterAll(() => folder.remove())
 
@@ -36,9 +36,9 @@ describe('WHOLE5 a server that has never reached its cluster', { timeout: 120_00
 
   test('has none after a stop, until it is served without a room', async () => {
     const dir = folder.in('stopped')
-    await (await serve('this build', dir, ...room, '--no-bootstrap')).stop()
+    await (await serve(dir, ...room, '--no-bootstrap')).stop()
     expect((await backUp(dir)).err).toContain(refusal)
-    await (await serve('this build', dir)).stop()
+    await (await serve(dir)).stop()
     expect(await backUp(dir)).toMatchObject({ status: 0 })
   })
 
@@ -50,10 +50,10 @@ describe('WHOLE5 a server that has never reached its cluster', { timeout: 120_00
     expect(await backUp(dir)).toMatchObject({ status: 0 })
   })
 
-  describe.each(['this build', '0.6'])('has one after %s', build => {
+  describe('has one after it', () => {
     test('has founded the room', async () => {
       const dir = killedServer()
-      const server = await serve(build, dir, ...room)
+      const server = await serve(dir, ...room)
       onTestFinished(() => void server.process.kill('SIGKILL'))
       await server.line(line => eventOf(line, 'joined'), 'joined', 60_000)
       await server.stop('SIGKILL')
@@ -62,8 +62,8 @@ describe('WHOLE5 a server that has never reached its cluster', { timeout: 120_00
 
     test('was killed with a write in its log', async () => {
       const dir = killedServer()
-      const server = await serve(build, dir)
-      await run(await cliOf(build), ['put', 'a', '1', '--dir', dir]).finally(() => server.stop('SIGKILL'))
+      const server = await serve(dir)
+      await run((await bundle()).cli, ['put', 'a', '1', '--dir', dir]).finally(() => server.stop('SIGKILL'))
       expect(await backUp(dir)).toMatchObject({ status: 0 })
     })
 
@@ -73,8 +73,20 @@ describe('WHOLE5 a server that has never reached its cluster', { timeout: 120_00
     ])('%s', async (_, commands) => {
       const dir = killedServer()
       for (const command of commands)
-        expect(await run(await cliOf(build), [...command.split(' '), '--dir', dir])).toMatchObject({ status: 0 })
+        expect(await run((await bundle()).cli, [...command.split(' '), '--dir', dir])).toMatchObject({ status: 0 })
       expect(await backUp(dir)).toMatchObject({ status: 0 })
     })
+  })
+
+  // Each directory began as that of `killedServer`. Then 0.6 ran on it.
+  test.each([
+    ['has founded the room', 'founded'],
+    ['was killed with a write in its log', 'killed'],
+    ['has written to a space', 'space'],
+    ['has written a key and deleted it', 'deleted'],
+  ])('has one after 0.6 %s', async (_, name) => {
+    const copy = folder.in(`copy-${++copies}`)
+    putFiles(copy, readFixture<Files>('0.6', 'new-servers'))
+    expect(await backUp(join(copy, name))).toMatchObject({ status: 0 })
   })
 })

@@ -1,95 +1,77 @@
 /**
- * A room by link of 0.3 gets a witness and loses it again, over real sockets and files. The
- * witnesses and devices of later releases continue with this build, and beside it.
+ * A stored room by link gets a witness and loses it again, over real sockets and files. Stored
+ * witnesses and their devices continue with this build.
  */
+
 import { describe, expect, onTestFinished, test } from 'vitest'
 import * as current from '../../../platform/node/entry.ts'
 import {
   boardDifferences,
   continueBoard,
-  decideEdits,
-  fillBoard,
-  leaveEdits,
   sentDifferences,
   until,
   waitingDifferences,
 } from '../../released/board-content.ts'
 import { Site, storedPorts, untilWitnessIs } from '../../released/board-site.ts'
-import { buildOf } from '../../released/builds.ts'
-import { putFiles, readFixture, releasesWith } from '../../released/fixture.ts'
+import { type Files, putFiles, readFixture, releasesWith } from '../../released/fixture.ts'
+import type { StoredBoard } from '../../released/make-board.ts'
 import type { StoredWitness } from '../../released/make-witness.ts'
-import { load, thisBuild } from '../any-build.ts'
 import { temporaryFolder } from '../cli-kit.ts'
 
-/** The signalling server is that of 0.3 until `updateServer`. */
-async function started() {
-  const released = (await buildOf('0.3')) as typeof current
+function siteWith(files: Files): Site {
   const folder = temporaryFolder()
+  putFiles(folder.path, files)
   const site = new Site(folder.path)
-  let server = await released.startSignalingServer({ port: 0 })
-  onTestFinished(async () => {
-    await site.close()
-    await server.close()
-    folder.remove()
-  })
-  async function updateServer() {
-    await server.close()
-    server = await current.startSignalingServer({ port: server.port, witness: { dir: folder.in('witness') } })
-    return server
-  }
-  return { released, site, via: server.url, updateServer }
+  onTestFinished(() => site.close().then(() => folder.remove()))
+  return site
 }
 
-test('the link stays, and a device of 0.3 keeps its data and drafts until its update', async () => {
-  const { released, site, via, updateServer } = await started()
-  let laptop = await site.peer(released, 'laptop')
-  await fillBoard(laptop)
-  const link = await laptop.cluster.share({ via })
-  const events: current.DatabaseEvent[] = []
-  let phone = await site.peer(released, 'phone', { onEvent: (event: current.DatabaseEvent) => void events.push(event) })
-  await phone.cluster.join(link)
-  await decideEdits(phone, 'phone')
-  await laptop.close()
-
-  laptop = await site.peer(current, 'laptop')
+test('the link of 0.3 stays, and a device that has slept meanwhile sends its drafts', async () => {
+  const { files, link } = readFixture<StoredBoard>('0.3', 'board')
+  const site = siteWith(files)
+  const bare = new Site(site.folder)
+  onTestFinished(() => bare.close())
+  bare.signal(await bare.listen(storedPorts.node))
+  const laptop = await site.peer(current, 'laptop', { jobs: undefined, actions: undefined })
   await expect(laptop.cluster.setWitness(true)).rejects.toThrow('--witness-dir')
   expect(laptop.cluster.status().level).toBe(2)
-  const server = await updateServer()
+  await bare.close()
+  const server = await site.witness(current, 'witness', storedPorts.node)
   await laptop.cluster.setWitness(true)
-  expect(await laptop.cluster.share({ via })).toBe(link)
-  await until('the phone is told', () => events.some(event => event.type === 'peerOutdated' && event.side === 'self'))
-  await leaveEdits(phone, 'phone')
-  expect(await waitingDifferences(phone, 'phone')).toEqual([])
-  await Promise.all([laptop.close(), phone.close()])
+  expect(await laptop.cluster.share()).toBe(link)
+  await laptop.close()
 
-  phone = await site.peer(current, 'phone')
+  const phone = await site.peer(current, 'encrypted-phone')
   expect(await sentDifferences(phone, 'phone')).toEqual([])
   await phone.close()
-  const tablet = await site.peer(current, 'tablet')
-  await tablet.cluster.join(link)
-  expect(await boardDifferences(tablet)).toEqual([])
+  const newcomer = await site.peer(current, 'newcomer')
+  await newcomer.cluster.join(link)
+  expect(await boardDifferences(newcomer)).toEqual([])
 
-  await tablet.cluster.setWitness(false)
+  await newcomer.cluster.setWitness(false)
   expect(server.stats().witness?.rooms).toBe(0)
   const visitor = await site.peer(current, 'visitor')
   await visitor.cluster.join(link)
   for (const db of [visitor, await site.peer(current, 'laptop')]) {
-    await until('it has met the tablet', () => db.cluster.status().health === 'ok')
+    await until('it has met the newcomer', () => db.cluster.status().health === 'ok')
     expect(await db.get(['log', 'phone'])).toEqual(['sent', 'waited', 'new'])
     expect([db.cluster.status().witness, db.cluster.status().level]).toEqual([undefined, 3])
   }
 })
 
-test('a new room works on a server of 0.3, and gets its witness with the update', async () => {
-  const { site, via, updateServer } = await started()
+test('a new room works on a server without a witness, and gets one when the server does', async () => {
+  const site = siteWith({})
+  const bare = await current.startSignalingServer({ port: 0 })
+  onTestFinished(() => bare.close())
   const laptop = await site.peer(current, 'laptop')
-  const link = await laptop.cluster.share({ via, witness: true })
+  const link = await laptop.cluster.share({ via: bare.url, witness: true })
   await untilWitnessIs(laptop, 'refused')
   const phone = await site.peer(current, 'phone')
   await phone.cluster.join(link)
   await phone.put('note', 'milk')
   await phone.close()
-  await updateServer()
+  await bare.close()
+  await site.witness(current, 'witness', bare.port)
   await untilWitnessIs(laptop, 'ok')
   await laptop.close()
   expect(await (await site.peer(current, 'phone')).get('note')).toBe('milk')
@@ -98,11 +80,7 @@ test('a new room works on a server of 0.3, and gets its witness with the update'
 describe.each(releasesWith('witness'))('a room with a witness of release %s', release => {
   function putBack() {
     const { files, link } = readFixture<StoredWitness>(release, 'witness')
-    const folder = temporaryFolder()
-    putFiles(folder.path, files)
-    const site = new Site(folder.path)
-    onTestFinished(() => site.close().then(() => folder.remove()))
-    return { site, link }
+    return { site: siteWith(files), link }
   }
 
   test('a device shows its data and drafts without it', async () => {
@@ -114,14 +92,10 @@ describe.each(releasesWith('witness'))('a room with a witness of release %s', re
     expect(phone.cluster.status().level).toBe(release === '0.4' ? 3 : 4)
   })
 
-  test.each([
-    ['witness', thisBuild, thisBuild],
-    ['running', thisBuild, release],
-    ['witness', release, thisBuild],
-  ])('the directory "%s" under %s serves one device at a time, first one of %s', async (name, ofServer, ofPhone) => {
+  test.each(['witness', 'running'])('the directory "%s" serves one device at a time', async name => {
     const { site, link } = putBack()
-    await site.witness(await load(ofServer), name, storedPorts.node)
-    const phone = await site.peer(await load(ofPhone), 'encrypted-phone')
+    await site.witness(current, name, storedPorts.node)
+    const phone = await site.peer(current, 'encrypted-phone')
     expect(await sentDifferences(phone, 'phone')).toEqual([])
     expect(await phone.get('missed')).toBe(true)
     await phone.close()
@@ -129,7 +103,7 @@ describe.each(releasesWith('witness'))('a room with a witness of release %s', re
     await tablet.cluster.join(link)
     expect(await continueBoard(tablet)).toEqual([])
     await tablet.close()
-    const laptop = await site.peer(await load(release), 'laptop')
+    const laptop = await site.peer(current, 'laptop')
     expect(await laptop.get('stock', { consistency: 'linearizable' })).toBe(4)
     expect(site.errors).toEqual([])
   })

@@ -1,4 +1,5 @@
 /** `openRoom` with real directories and sockets. */
+
 import { existsSync, readdirSync, rmSync } from 'node:fs'
 import { afterEach, beforeEach, describe, expect, expectTypeOf, onTestFinished, test } from 'vitest'
 import * as z from 'zod'
@@ -15,6 +16,7 @@ import {
 } from '../../../platform/node/entry.ts'
 import { encodeLink } from '../../../src/kv/encoding/link.ts'
 import { buildOf } from '../../released/builds.ts'
+import { lastRelease } from '../../released/fixture.ts'
 import { codeOf } from '../../support/outcomes.ts'
 import { patiently } from '../../support/patiently.ts'
 import { refusal } from '../../support/refusal.ts'
@@ -320,8 +322,8 @@ test.each<[string, unknown, string]>([
   expect(existsSync(folder.in('ada'))).toBe(false)
 })
 
-test('a peer of 0.9 joins such a room, and opens its folder', async () => {
-  const released = await buildOf('0.9')
+test('a peer of the last release joins such a room, and opens its folder', async () => {
+  const released = await buildOf(lastRelease)
   const ada = await openRoom({ ...device('ada'), via, witness: true, create })
   await using bob = await released.openDatabase({ name: 'bob', storage: 'memory' })
   await bob.cluster.join(await ada.cluster.share())

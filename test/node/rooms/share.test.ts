@@ -1,10 +1,12 @@
 /** Links and merges with real directories, sockets and processes. */
+
 import { existsSync, readdirSync, writeFileSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { deleteDatabase, type MergeConflict, openDatabase, startSignalingServer } from '../../../platform/node/entry.ts'
 import { seededRandom } from '../../../src/base/random.ts'
 import { buildOf } from '../../released/builds.ts'
+import { type Files, lastRelease, putFiles, readFixture } from '../../released/fixture.ts'
 import { secret } from '../../support/room-secret.ts'
 import { firstSeed, isDeep } from '../../support/seeds.ts'
 import { sleep } from '../../support/waiting.ts'
@@ -24,7 +26,7 @@ afterEach(() => folder.remove())
 
 const device = (name: string) => ({ name, storage: { dir: folder.in(name) } })
 
-test('a store with a link and conflicts rejoins by itself, opens in 0.2, and is deleted whole', async () => {
+test('a store with a link and conflicts rejoins by itself, opens in the last release, and is deleted whole', async () => {
   await using laptop = await openDatabase(device('laptop'))
   await laptop.put('title', 'Groceries')
   const link = await laptop.cluster.share({ via })
@@ -35,7 +37,7 @@ test('a store with a link and conflicts rejoins by itself, opens in 0.2, and is 
     expect(conflicts).toMatchObject([{ key: ['title'], value: 'Shopping', code: 'EXISTS' }])
   }
   {
-    await using released = await (await buildOf('0.2')).openDatabase(device('phone'))
+    await using released = await (await buildOf(lastRelease)).openDatabase(device('phone'))
     expect(await released.scan({}, { consistency: 'local' }).toArray()).toMatchObject([{ value: 'Groceries' }])
   }
   {
@@ -64,10 +66,8 @@ test.each(['listener', 'console'])('deleting the only voter warns its %s', async
 
 test('a merge heals a second room that 0.2 has made', async () => {
   const room = { room: 'list', secret, bootstrap: true }
-  {
-    await using released = await (await buildOf('0.2')).openDatabase({ ...device('phone'), cluster: room })
-    await released.put('milk', 2)
-  }
+  // The phone has founded that room alone, and has written the key `milk`.
+  putFiles(folder.path, readFixture<Files>('0.2', 'second-room'))
   await using laptop = await openDatabase({ ...device('laptop'), cluster: { ...room, signaling: via } })
   await laptop.put('tea', 1)
   await using phone = await openDatabase(device('phone'))

@@ -3,7 +3,6 @@ import { expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
 import { collection, type DatabaseOf, defineRules, type HarmonyError } from '../../../platform/node/entry.ts'
 import { errorFromRecord, errorToRecord } from '../../../src/base/errors.ts'
-import { buildOf } from '../../released/builds.ts'
 import { authenticate, post, startHosted } from '../hosts/hosted-kit.ts'
 
 const reason = 'Closed today (sorry).'
@@ -89,14 +88,7 @@ test('a long reason is cut between characters', async () => {
   expect((await errorOf(db.put('echo', '🙂'.repeat(9_000)))).reason).toBe(`${'🙂'.repeat(249)}…`)
 })
 
-test('the message is that of 0.3, also for its pages', async () => {
-  const { hosted, db } = await enter('guest')
-  const { openDatabase } = await buildOf('0.3')
-  await using old = await openDatabase({
-    name: 'old',
-    storage: 'memory',
-    cluster: { host: hosted.url, room: 'guest', token },
-  })
-  for (const page of [db, old])
-    expect((await errorOf(page.put(['key', 1], 1))).message).toBe(`rule "keys": ${reason} (["key", 1])`)
+test('the message names the rule, its reason and the key', async () => {
+  const { db } = await enter('guest')
+  expect((await errorOf(db.put(['key', 1], 1))).message).toBe(`rule "keys": ${reason} (["key", 1])`)
 })

@@ -1,4 +1,5 @@
 /** The order in which strict rules get the operations of each kind of write, from each release. */
+
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -10,6 +11,7 @@ import type { Database } from '../../../src/api/types.ts'
 import type { Change } from '../../../src/hosting/sync/rules/rules.ts'
 import { Site } from '../../released/board-site.ts'
 import { buildOf } from '../../released/builds.ts'
+import { lastRelease } from '../../released/fixture.ts'
 
 const schema = z.object({ id: z.number(), n: z.number().default(0), text: z.string().optional() })
 const collectionsOf = ({ collection }: typeof node) => ({
@@ -17,7 +19,7 @@ const collectionsOf = ({ collection }: typeof node) => ({
 })
 type App = Database<ReturnType<typeof collectionsOf>>
 
-const cases = ['0.5', '0.6', 'this build'].flatMap(build => ['guest', 'member'].map(access => ({ build, access })))
+const cases = [lastRelease, 'this build'].flatMap(build => ['guest', 'member'].map(access => ({ build, access })))
 
 test.each(cases)('U20 the order of a $access of $build', async ({ build, access }) => {
   const site = new Site(mkdtempSync(join(tmpdir(), 'harmonydb-order-')))

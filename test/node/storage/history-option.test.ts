@@ -1,8 +1,9 @@
 /** A store keeps past versions as it was last told, whichever program opens it. */
+
 import { randomBytes, webcrypto } from 'node:crypto'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { type Database, type OpenOptions, openDatabase, startSignalingServer } from '../../../platform/node/entry.ts'
-import { buildOf } from '../../released/builds.ts'
+import { type Files, putFiles, readFixture } from '../../released/fixture.ts'
 import { secret } from '../../support/room-secret.ts'
 import { bundle, runHere, runText, type TemporaryFolder, temporaryFolder } from '../cli-kit.ts'
 
@@ -127,13 +128,12 @@ test('a peer that gives up its data for another room keeps the limit', async () 
   }
 })
 
-test('a store of 0.2 keeps all past versions until it gets a limit, and still opens there', async () => {
-  const released = await buildOf('0.2')
-  const openReleased = (): Promise<Database> => released.openDatabase(options({ history: {} }))
-  await write(openReleased(), [1, 2], true)
+test('a store of 0.2 keeps all past versions until it gets a limit', async () => {
+  // It has the values 1 and 2 of `lamp` in a checkpoint.
+  putFiles(folder.path, readFixture<Files>('0.2', 'history'))
   await write(openDatabase(options()), [3], true)
   expect(await serve()).toContain('past versions are kept without a limit')
   expect(await serve('--history', '3')).not.toContain('without a limit')
-  await using db = await openReleased()
+  await using db = await openDatabase(options())
   expect(await changesIn(db)).toEqual([3, 2, 1])
 })

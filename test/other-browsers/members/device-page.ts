@@ -1,7 +1,8 @@
-/** Runs in a page, or in its worker: a member of `released/board.ts`, with either build. */
+/** Runs in a page, or in its worker: a member of `released/board.ts`. */
 import { board } from '../../released/board.ts'
 import { openBoard, run } from '../../released/board-tab.ts'
 
+export { putBackDatabases } from '../../released/browser-stores.ts'
 export { run }
 
 type Package = Parameters<typeof openBoard>[0] & {
@@ -9,13 +10,13 @@ type Package = Parameters<typeof openBoard>[0] & {
   listDatabases(): Promise<{ readonly name: string }[]>
 }
 
-const load = (build = 'current'): Promise<Package> => import(`${location.origin}/${build}/index.js`)
+const load = (): Promise<Package> => import(`${location.origin}/current/index.js`)
 
 /** Under WebDriver, Firefox may never return from `new Worker` in a worker. */
 const worker = 'document' in globalThis || !navigator.userAgent.includes('Firefox') ? 'auto' : false
 
-export async function enter(host: string, build = 'current'): Promise<void> {
-  await openBoard(await load(build), { name: 'ada', storage: 'indexeddb', host, worker })
+export async function enter(host: string): Promise<void> {
+  await openBoard(await load(), { name: 'ada', storage: 'indexeddb', host, worker })
 }
 
 /** Opens the database in a worker of the app, and runs one step there. */

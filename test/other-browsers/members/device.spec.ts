@@ -1,10 +1,12 @@
 /** What a browser keeps of a member without local storage, and under names with a user's id. */
+
 import { readdirSync, readFileSync } from 'node:fs'
 import { startPageServer } from '../../browser/page-server.ts'
 import { root } from '../../manual/markdown.ts'
-import { Site } from '../../released/board-site.ts'
+import { Site, storedPorts } from '../../released/board-site.ts'
 import type { HostBuild } from '../../released/builds.ts'
-import { type Files, readFixture } from '../../released/fixture.ts'
+import { readFixture } from '../../released/fixture.ts'
+import type { StoredTabs } from '../../released/make-tabs.ts'
 import { userNames } from '../../support/user-names.ts'
 import type { Tab } from '../driver/tab.ts'
 import { test as base, expect } from '../fixtures.ts'
@@ -19,13 +21,9 @@ interface Fixtures {
 
 const test = base.extend<Fixtures>({
   async tab({ newTab, serve }, use) {
-    const scripts = Object.fromEntries([
-      ...Object.entries(readFixture<Files>('0.3', 'browser')).map(([name, bytes]) => [`/released/${name}`, bytes]),
-      ...readdirSync(`${root}dist/browser`).map(name => [
-        `/current/${name}`,
-        readFileSync(`${root}dist/browser/${name}`),
-      ]),
-    ])
+    const scripts = Object.fromEntries(
+      readdirSync(`${root}dist/browser`).map(name => [`/current/${name}`, readFileSync(`${root}dist/browser/${name}`)]),
+    )
     await use(await newTab(await serve(startPageServer({ scripts }))))
   },
   async host({ tab: _ }, use, info) {
@@ -67,23 +65,26 @@ test("the app's worker and its page have one copy and one outbox @everywhere", a
   expect(await page.inWorker(host.url, 'waitingDifferences', 'ada')).toEqual([])
 })
 
-test('the visitor of 0.3 is kept, also over an error, and is given back to 0.3 @everywhere', async ({ tab, host }) => {
+test('the visitor of 0.3 is kept, also over an error @everywhere', async ({ tab }, info) => {
   const page = pageOf(tab)
-  await page.enter(host.url, 'released')
-  await page.run('decideEdits', 'ada')
-  const seed = await seedIn(tab)
-  await host.stop()
-  await page.run('leaveEdits', 'ada')
-  await page.enter(host.url)
-  await tab.reload()
-  await page.breakLocalStorage('cleared')
-  await page.breakNotes()
-  await expect(page.enter(host.url)).rejects.toThrow('STORAGE_LOST')
-  for (const build of ['current', 'released']) {
+  const site = new Site(info.outputPath())
+  // The stored member "ada" has waiting drafts, and no host answers at its address.
+  const { url } = await site.listen(storedPorts.browser)
+  try {
+    const { databases, local } = readFixture<StoredTabs>('0.3', 'indexeddb-tabs').profile
+    await page.putBackDatabases(databases)
+    await tab.run(local => void Object.assign(localStorage, local), local)
+    await page.enter(url)
     await tab.reload()
-    await page.enter(host.url, build)
+    await page.breakLocalStorage('cleared')
+    await page.breakNotes()
+    await expect(page.enter(url)).rejects.toThrow('STORAGE_LOST')
+    await tab.reload()
+    await page.enter(url)
     expect(await page.run('waitingDifferences', 'ada')).toEqual([])
-    expect(await seedIn(tab)).toBe(seed)
+    expect(await seedIn(tab)).toBe(local['harmonydb/visitor'])
+  } finally {
+    await site.close()
   }
 })
 

@@ -1,6 +1,5 @@
 /** `deleteDatabase` and `listDatabases` in browsers. */
 import { startPageServer } from '../../browser/page-server.ts'
-import { serveReleasedTab } from '../../released/browser-build.ts'
 import { secret } from '../../support/room-secret.ts'
 import { expect, test } from '../fixtures.ts'
 import { openingPage, sharedPage } from '../pages.ts'
@@ -155,13 +154,19 @@ test('drafts that a frozen page blocks do not make the listing fail @limits', as
   expect(await page.list()).toMatchObject([{ name: 'notes' }])
 })
 
-test('a tab of 0.2 keeps its database from being deleted @limits', async ({ newTab, serve }) => {
-  const site = await serve(serveReleasedTab('0.2'))
-  const old = await newTab(site)
-  await old.run(async address => {
-    await (await (await import(address)).open('notes')).put('note', 'old')
-  }, '/released/index.js')
-  const page = sharedPage(await newTab(site))
+test('a tab that keeps the lock of its slot keeps its database from being deleted @limits', async ({
+  newTab,
+  sources,
+}) => {
+  const page = sharedPage(await newTab(sources))
+  await page.start()
+  await page.put('note', 'old')
+  await page.close()
+  // As a tab of 0.2 does, which hears no notice of a deletion.
+  const old = await newTab(sources)
+  await old.run(
+    () => new Promise<void>(held => void navigator.locks.request('harmonydb/notes/0', () => new Promise(() => held()))),
+  )
   expect(await page.tryDelete()).toMatch(/^LOCKED: .*older version.*nothing was deleted/)
   await old.close()
   await page.start()

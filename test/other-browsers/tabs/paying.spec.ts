@@ -1,5 +1,7 @@
 /** A second tab pays with `timeoutMs: Infinity`, while its answer is lost and its holder closes. */
+
 import { serveReleasedTab } from '../../released/browser-build.ts'
+import { lastRelease } from '../../released/fixture.ts'
 import { secret } from '../../support/room-secret.ts'
 import type { Tab } from '../driver/tab.ts'
 import { expect, test } from '../fixtures.ts'
@@ -9,15 +11,15 @@ const payingPage = (tab: Tab) => tab.module<typeof import('./paying-page.ts')>('
 
 const setups: Record<string, { readonly holder: Build; readonly leader?: Build }> = {
   'a holder of this build': { holder: 'current' },
-  'a holder of 0.9': { holder: 'released' },
-  'a leader of 0.9': { holder: 'current', leader: 'released' },
-  'a holder and a leader of 0.9': { holder: 'released', leader: 'released' },
+  'a holder of the last release': { holder: 'released' },
+  'a leader of the last release': { holder: 'current', leader: 'released' },
+  'a holder and a leader of the last release': { holder: 'released', leader: 'released' },
 }
 const payments: readonly Payment[] = ['addition', 'transaction', 'transaction across spaces']
 
 for (const [title, builds] of Object.entries(setups))
   test(`a second tab pays once under ${title} @everywhere`, async ({ newTab, serve }) => {
-    const site = await serve(serveReleasedTab('0.9'))
+    const site = await serve(serveReleasedTab(lastRelease))
     for (const payment of payments) {
       const cluster = builds.leader && { room: payment, secret }
       const tabs = [await newTab(site), await newTab(site), await newTab(site)] as const
@@ -39,8 +41,11 @@ for (const [title, builds] of Object.entries(setups))
     }
   })
 
-test('a second tab waits through an outage under a holder of 0.9 @everywhere', async ({ newTab, serve }) => {
-  const site = await serve(serveReleasedTab('0.9'))
+test('a second tab waits through an outage under a holder of the last release @everywhere', async ({
+  newTab,
+  serve,
+}) => {
+  const site = await serve(serveReleasedTab(lastRelease))
   for (const payment of payments) {
     const cluster = { room: payment, secret }
     const tabs = [await newTab(site), await newTab(site), await newTab(site)] as const

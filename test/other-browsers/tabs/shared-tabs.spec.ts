@@ -1,6 +1,8 @@
 /** Tabs that share one database: holders that end or freeze, keys, rooms, and other builds. */
+
 import { startPageServer } from '../../browser/page-server.ts'
 import { serveReleasedTab } from '../../released/browser-build.ts'
+import { lastRelease } from '../../released/fixture.ts'
 import { secret } from '../../support/room-secret.ts'
 import type { Tab } from '../driver/tab.ts'
 import { expect, test } from '../fixtures.ts'
@@ -324,11 +326,14 @@ test('a newer protocol gets the slot', async ({ newTab, sources }) => {
   }
 })
 
-test('tabs wait beside a tab of 0.2, and then have its data @everywhere', async ({ newTab, serve }) => {
-  const site = await serve(serveReleasedTab('0.2'))
+test('tabs wait beside a separate tab of the last release, and then have its data @everywhere', async ({
+  newTab,
+  serve,
+}) => {
+  const site = await serve(serveReleasedTab(lastRelease))
   const old = await newTab(site)
   const self = await old.run(async address => {
-    const db = await (await import(address)).open('notes')
+    const db = await (await import(address)).openDatabase({ name: 'notes', tabs: 'separate' })
     await db.put('note', 'old')
     return db.cluster.status().self
   }, '/released/index.js')

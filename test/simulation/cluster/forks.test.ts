@@ -1,7 +1,10 @@
 /** A voter's files are put back, and it writes another history than its follower has. */
+
 import { beforeAll, describe, expect, it } from 'vitest'
 import { joinOnOpen } from '../../../src/kv/database/cluster/joins.ts'
+import { lastRelease } from '../../released/fixture.ts'
 import { type Build, type Device, MixedRoom, releasedBuild, thisBuild } from '../releases/mixed-builds.ts'
+import { putBackDisks } from '../releases/stored-disks.ts'
 
 const local = { consistency: 'local' } as const
 const errorsOf = ({ events }: Device): string[] =>
@@ -9,7 +12,7 @@ const errorsOf = ({ events }: Device): string[] =>
 
 let old: Build
 beforeAll(async () => {
-  old = await releasedBuild('0.3')
+  old = await releasedBuild(lastRelease)
 })
 
 class Household extends MixedRoom {
@@ -17,10 +20,10 @@ class Household extends MixedRoom {
   readonly laptop = this.device({ checkpointBytes: 4096 })
   readonly phone = this.device({ checkpointBytes: 4096 })
 
-  async begin(build = thisBuild): Promise<this> {
-    await this.laptop.start(build)
+  async begin(): Promise<this> {
+    await this.laptop.start(thisBuild)
     await this.write(this.laptop, 'free')
-    await this.phone.start(build)
+    await this.phone.start(thisBuild)
     await this.cluster.advance(2000)
     return this
   }
@@ -73,6 +76,11 @@ class Household extends MixedRoom {
     if (compacts) await cluster.run(phone.core.compact())
     await this.kill(phone)
     putBack()
+    return this.writeAnother({ newTerms, writes, compacts })
+  }
+
+  async writeAnother({ newTerms = 1, writes = 3, compacts = false }): Promise<this> {
+    const { laptop, phone, cluster } = this
     for (let i = 0; i < newTerms; i++) {
       await this.restart(laptop)
       await this.write(laptop, 'bob', writes)
@@ -96,7 +104,7 @@ class Household extends MixedRoom {
   }
 }
 
-const household = (build?: Build): Promise<Household> => new Household(1).begin(build)
+const household = (): Promise<Household> => new Household(1).begin()
 
 describe('a fork is found on connecting', () => {
   it.each([
@@ -114,10 +122,11 @@ describe('a fork is found on connecting', () => {
     await home.expectWell(home.laptop, 'writes' in how && how.writes === 0 ? 'free' : 'bob')
   })
 
+  // On 0.3, the laptop was copied in the middle of its epoch, and that copy was put back.
   it('if the copy is one of release 0.3', async () => {
-    const home = await household(old)
-    await home.cluster.run(home.laptop.core.compact())
-    await home.fork({ lostTerms: 0, writes: 300, compacts: true })
+    const home = new Household(1)
+    await putBackDisks(home, '0.3', 'fork')
+    await home.writeAnother({ writes: 300, compacts: true })
     await home.expectForked(home.phone, 'ada')
   })
 
@@ -183,7 +192,7 @@ describe('a fork is found on connecting', () => {
 })
 
 describe('a forked peer', () => {
-  it('remembers the verdict without its room, and release 0.3 opens its store', async () => {
+  it('remembers the verdict without its room, and the last release opens its store', async () => {
     const home = await (await household()).fork({ compacts: true })
     const { laptop, phone, cluster } = home
     laptop.crash()
@@ -267,7 +276,7 @@ describe('a forked peer', () => {
 })
 
 describe('there is no fork', () => {
-  it('for a restored learner, also after leaders and checkpoints of release 0.3', async () => {
+  it('for a restored learner, also after leaders and checkpoints of the last release', async () => {
     const home = await household()
     const { laptop, phone, cluster } = home
     const putBack = home.backUp(phone)
@@ -280,6 +289,18 @@ describe('there is no fork', () => {
       await home.restart(phone)
       await home.expectWell(phone, `guest ${i}`)
     }
+  })
+
+  // The laptop has changed between 0.3 and a later build, with a checkpoint on each. The phone was
+  // put back each time. Either the laptop or the phone has last run on 0.3.
+  it.each([
+    ['a voter', 'guest 3'],
+    ['a learner', 'guest 2'],
+  ])('for a restored learner, with the store of %s of 0.3', async (role, seat) => {
+    const home = new Household(1)
+    await putBackDisks(home, '0.3', `${role} of 0.3`)
+    for (const device of [home.laptop, home.phone]) await home.restart(device)
+    await home.expectWell(home.phone, seat)
   })
 
   it('for a deposed leader with entries that were never committed', async () => {

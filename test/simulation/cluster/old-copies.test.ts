@@ -6,7 +6,7 @@ import { expect, it } from 'vitest'
 import { World } from '../../../platform/simulation/world.ts'
 import { type Host, hosts } from '../hosts/simulated-host.ts'
 import { agree } from '../left-behind.ts'
-import { type Device, MixedRoom, releasedBuild, thisBuild } from '../releases/mixed-builds.ts'
+import { type Device, MixedRoom, thisBuild } from '../releases/mixed-builds.ts'
 
 /** A room in which `chosen` misses the newer writes, because it runs on its old files again. */
 function restored(seed: number, count: number, choose: (host: Host) => boolean) {
@@ -58,16 +58,10 @@ it('its calls fail as if it were offline, both those that wait and those that me
   expect(errors).toMatchObject([error, error])
 })
 
-it.each([
-  ['this build', 'the log'],
-  ['this build', 'a snapshot'],
-  ['0.4', 'the log'],
-  ['0.4', 'a snapshot'],
-])('such a follower shows its old data until it catches up with %s by %s', async (release, way) => {
-  const build = release === '0.4' ? await releasedBuild(release) : thisBuild
+it.each(['the log', 'a snapshot'])('such a follower shows its old data until it catches up by %s', async way => {
   const room = new MixedRoom(1)
   const { cluster } = room
-  const [leader, other, chosen] = await room.start([build, build, thisBuild])
+  const [leader, other, chosen] = await room.start([thisBuild, thisBuild, thisBuild])
   const spacesOf = ({ db }: Device) => [db, db.space('notes')]
   const write = (value: string) => cluster.run(Promise.all(spacesOf(leader).map(space => space.put('k', value))))
   const read = (consistency: 'local' | 'linearizable') =>

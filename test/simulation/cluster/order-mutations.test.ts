@@ -1,15 +1,13 @@
 /** Without any one part of the rule that orders writes, a seeded burst breaks a law. */
 import { afterAll, expect, it } from 'vitest'
 import { bundle, type Mutation, removeBundles } from '../../support/mutated-bundle.ts'
-import { machinesOf } from '../releases/order-of-release.ts'
 import { firstBroken } from '../seeds.ts'
 import type { burst } from './order-run.ts'
 
-const writes = 'src/engine/cluster/clients/writes.ts'
 const sequencer = 'src/engine/cluster/clients/sequencer.ts'
 const forecast = 'src/engine/raft-group/additions/forecast.ts'
 
-const mutations: Record<string, Mutation & { readonly seed: number; readonly release?: string }> = {
+const mutations: Record<string, Mutation & { readonly seed: number }> = {
   'SEQ1, the leader': {
     seed: 1,
     file: sequencer,
@@ -19,19 +17,12 @@ const mutations: Record<string, Mutation & { readonly seed: number; readonly rel
   'SEQ2, repeated commands': { seed: 8, file: forecast, edits: [['!session.serials.has(serial) && ', '']] },
   'SEQ3, locks': { seed: 1, file: sequencer, edits: [[' || this.preparing.conflictWith(write)', '']] },
   'SEQ3, ranges': { seed: 1, file: forecast, edits: [['write.ranges.length > 0 || ', '']] },
-  'WRITE6, one command at a time for a leader of 0.8': {
-    seed: 1,
-    release: '0.8',
-    file: writes,
-    edits: [['(!keepsOrder || first.everSent)', 'first.everSent']],
-  },
 }
 
 afterAll(removeBundles)
 
 it.each(Object.entries(mutations))('a law needs %s', async (_, mutation) => {
   const mutated: { burst: typeof burst } = await import(await bundle('test/simulation/cluster/order-run.ts', mutation))
-  const other = mutation.release === undefined ? undefined : await machinesOf(mutation.release)
-  const { what } = await firstBroken(40, seed => mutated.burst(seed, other), mutation.seed)
+  const { what } = await firstBroken(40, seed => mutated.burst(seed), mutation.seed)
   expect(what).toMatch(/^law 1/)
 })

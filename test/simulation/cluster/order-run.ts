@@ -6,25 +6,22 @@
  * law 2  If all writes of a handle succeed, its keys end as if it had made them one by one.
  * law 3  While nothing but leadership changes, every write succeeds.
  */
-import { type SimulatedCluster, simulate } from '../../../platform/simulation/entry.ts'
+import { simulate } from '../../../platform/simulation/entry.ts'
 import { assert } from '../../../src/base/assert.ts'
 import { isHarmonyError } from '../../../src/base/errors.ts'
 import type { SeededRandom } from '../../../src/base/random.ts'
-import { createDatabase, type Database, type JoinOptions, type Transaction } from '../../../src/index.ts'
+import { createDatabase, type Database, type Transaction } from '../../../src/index.ts'
 import { SimulatedBrowser } from '../../../tools/runs/workloads/tabs/browser.ts'
 
 type Keys = Pick<Database, 'put' | 'delete' | 'add' | 'batch' | 'get' | 'cluster' | 'transaction' | 'space'>
 
-export interface Machine {
+interface Machine {
   readonly name: string
   readonly db: Keys
   /** Opens the database, also after a crash, and joins the room. */
   start(): Promise<unknown>
   crash(): void
 }
-
-/** Makes a machine that runs another build. The law is checked only for this one. */
-export type OtherBuild = (cluster: SimulatedCluster, name: string, join: JoinOptions) => Machine
 
 const mildFaults = ['none', 'transfer', 'transfer'] as const
 const allFaults = [...mildFaults, 'crash', 'crash', 'reset', 'isolate', 'holder', 'holder', 'port'] as const
@@ -37,7 +34,6 @@ class Caller {
   readonly db: Keys
   /** For each call: its version, or its error. Undefined without an answer. */
   readonly answers: (string | Error | undefined)[] = []
-  private readonly adding = new Set<number>()
   private readonly model = new Map<string, number | undefined>()
   isGone = false
 
@@ -59,7 +55,6 @@ class Caller {
     const options = { timeoutMs: 30_000 }
     if (bytes > 0) return db.put([name, 'photo'], new Uint8Array(bytes).fill(at), options)
     const kind = random.pick(['put', 'put', 'delete', 'add', 'add', 'sum', 'last', 'last', 'batch'])
-    if (kind === 'add' || kind === 'sum' || kind === 'batch') this.adding.add(at)
     if (kind === 'sum') return db.add('sum', 1, options)
     if (kind === 'last') return db.put('last', at, options)
     model.set(field, kind === 'put' ? at : kind === 'delete' ? undefined : (model.get(field) ?? 0) + 1)
@@ -74,12 +69,9 @@ class Caller {
     return !this.isGone && this.answers.includes(undefined)
   }
 
-  /** @param ordersAdditions If not, only law 2 holds for writes with additions. */
-  async violations(mustSucceed: boolean, ordersAdditions: boolean): Promise<string[]> {
+  async violations(mustSucceed: boolean): Promise<string[]> {
     const { answers, name } = this
-    const done = answers.flatMap((version, at) =>
-      typeof version === 'string' && (ordersAdditions || !this.adding.has(at)) ? { at, version } : [],
-    )
+    const done = answers.flatMap((version, at) => (typeof version === 'string' ? { at, version } : []))
     const late = done.findIndex(({ version }, i) => i > 0 && version <= done[i - 1]!.version)
     if (late > 0) return [`law 1: write ${done[late - 1]!.at} of ${name} took effect after write ${done[late]!.at}`]
     const failed = answers.find(answer => answer instanceof Error)
@@ -107,14 +99,13 @@ function disturb(db: Keys, random: SeededRandom): void {
 }
 
 /** Returns the violations. */
-export async function burst(seed: number, other?: OtherBuild): Promise<string[]> {
+export async function burst(seed: number): Promise<string[]> {
   const cluster = simulate(seed)
   const { world } = cluster
   const random = world.random('bursts')
   const join = { room: 'order', secret: 'hs1_simulationsimulationsimulation', compress: random.chance(0.3) }
   const faults = random.chance(0.3) ? mildFaults : allFaults
-  // A leader of 0.8 lacks SEQ2. The manual says what it then cannot order.
-  const hasTransactions = other === undefined && random.chance(0.5)
+  const hasTransactions = random.chance(0.5)
   const largeChance = random.pick([0, 0, 0.01, 0.03])
   const callers = new Map<Keys, Caller>()
   const own = (name: string): Machine => {
@@ -129,11 +120,10 @@ export async function burst(seed: number, other?: OtherBuild): Promise<string[]>
       },
     }
   }
-  const others = other === undefined ? 0 : random.pick([1, 2])
-  const machines = ['p0', 'p1', 'p2'].map((name, at) => (at < others ? other!(cluster, name, join) : own(name)))
+  const machines = ['p0', 'p1', 'p2'].map(own)
   const start = async (machine: Machine): Promise<void> => {
     await machine.start()
-    if (machines.indexOf(machine) >= others) callers.set(machine.db, new Caller(`caller ${callers.size}`, machine.db))
+    callers.set(machine.db, new Caller(`caller ${callers.size}`, machine.db))
   }
   for (const machine of machines) await start(machine)
   const browser = new SimulatedBrowser(cluster, 'browser')
@@ -184,9 +174,7 @@ export async function burst(seed: number, other?: OtherBuild): Promise<string[]>
     if (waitedMs > 120_000) return ['a write has no answer after two minutes']
     await cluster.advance(200)
   }
-  const found = await cluster.run(
-    Promise.all(all.map(caller => caller.violations(faults === mildFaults, others === 0))),
-  )
+  const found = await cluster.run(Promise.all(all.map(caller => caller.violations(faults === mildFaults))))
   browser.dispose()
   return found.flat()
 }

@@ -1,7 +1,6 @@
 /** Writes of keys take effect in the order of their calls. */
 import { expect, it } from 'vitest'
 import { seedsOf } from '../../support/seeds.ts'
-import { machinesOf } from '../releases/order-of-release.ts'
 import { burst } from './order-run.ts'
 
 it('WRITE6 bursts keep their order through crashes, transfers and changes of the holder', async () => {
@@ -10,9 +9,4 @@ it('WRITE6 bursts keep their order through crashes, transfers and changes of the
 
 it('SEQ2 the leader foresees that a copy which has waited for a lock is stale', async () => {
   expect(await burst(153671403)).toEqual([])
-})
-
-it('WRITE6 bursts keep their order beside peers of 0.8', async () => {
-  const other = await machinesOf('0.8')
-  for (const seed of seedsOf(2, 200)) expect(await burst(seed, other)).toEqual([])
 })

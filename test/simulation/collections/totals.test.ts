@@ -1,5 +1,5 @@
 /**
- * Totals with two versions of an app at once, and beside the real code of 0.2. The rules of
+ * Totals with two versions of an app at once, and in a room below level 2. The rules of
  * writers and of the builder also have a control: the same run without the rule has to fail.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
@@ -10,7 +10,7 @@ import { collection } from '../../../src/app/collections/define.ts'
 import { collectionLayer } from '../../../src/app/collections/layer.ts'
 import { bundle, type Mutation, removeBundles } from '../../support/mutated-bundle.ts'
 import { isDeep, seedsOf } from '../../support/seeds.ts'
-import { type Build, type Device, MixedRoom, releasedBuild, thisBuild } from '../releases/mixed-builds.ts'
+import { type Device, MixedRoom, thisBuild } from '../releases/mixed-builds.ts'
 import { firstBroken } from '../seeds.ts'
 import type * as Run from './totals-run.ts'
 import { runTotals } from './totals-run.ts'
@@ -71,12 +71,7 @@ describe('without a rule, the run finds a mistake', () => {
   })
 })
 
-describe('beside 0.2', () => {
-  let released: Build
-  beforeAll(async () => {
-    released = await releasedBuild('0.2')
-  })
-
+describe('in a room of level 1', () => {
   const schema = z.object({ id: z.number(), event: z.string() })
   const plain = { seats: collection({ schema, key: 'id' }) }
   const counted = { seats: collection({ schema, key: 'id', totals: { taken: { by: ['event'], max: 2 } } }) }
@@ -121,10 +116,7 @@ describe('beside 0.2', () => {
     const use = await prepared()
     const room = new MixedRoom(1)
     const { cluster } = room
-    const [newer, older] = [
-      await room.device().start(thisBuild),
-      await room.device({ role: 'learner' }).start(released),
-    ]
+    const newer = await room.device().start(thisBuild)
     const held = await room.device({ role: 'learner', levelMax: 1 }).start(thisBuild)
     const person = { id: 'ada', mail: 'a@b' }
     await cluster.run(newer.db.collections.people.insert(person))
@@ -135,13 +127,9 @@ describe('beside 0.2', () => {
       message: expect.stringContaining('level 2'),
     })
     expect(newer.status.level).toBe(1)
-    expect(await cluster.run(older.db.collections.people.get('ada'))).toMatchObject(person)
+    expect(await cluster.run(held.db.collections.people.get('ada'))).toMatchObject(person)
 
     await cluster.run(use(newer))
     expect(newer.status.level).toBe(2)
-    await cluster.advance(2000)
-    // Its copy is from before the raise, so it still reads the catalog.
-    expect(await cluster.run(older.db.collections.people.get('ada', { consistency: 'local' }))).toMatchObject(person)
-    expect(older.events).toContainEqual({ type: 'error', error: expect.objectContaining({ code: 'VERSION_MISMATCH' }) })
   })
 })

@@ -1,11 +1,12 @@
 /** The laws of writes and queries, on drawn schemas: see docs/internals/laws.md. */
+
 import fc from 'fast-check'
 import { afterAll, beforeAll, expect, test } from 'vitest'
+import { lastRelease } from '../../released/fixture.ts'
 import { seedsOf } from '../../support/seeds.ts'
 import { type Build, releasedBuild, thisBuild } from '../releases/mixed-builds.ts'
 import { cases, casesOverRenames, casesOverValues, casesWithUpserts } from './draw/cases.ts'
 import { checkLaws } from './laws.ts'
-import { play } from './scenario.ts'
 import { preload } from './site.ts'
 import { Tally } from './tally.ts'
 
@@ -14,7 +15,7 @@ const tally = new Tally()
 let released: Build
 
 beforeAll(async () => {
-  released = await releasedBuild('0.5', preload)
+  released = await releasedBuild(lastRelease, preload)
   await preload(thisBuild)
 })
 
@@ -113,11 +114,4 @@ test.each([
   [80100085, 74],
 ])('the laws hold for a kept case over renames: seed %i, case %i', async (seed, at) => {
   expect(await checkLaws(fc.sample(casesOverRenames, { seed, numRuns: casesPerSeed })[at]!, released)).not.toEqual([])
-})
-
-test('the model finds faults of release 0.5', async () => {
-  const missing = new Set<unknown>(['Effect', 'Selection', 'Cause'])
-  for (const drawn of fc.sample(cases, { seed: 1, numRuns: casesPerSeed }))
-    if (missing.size > 0) missing.delete((await play({ ...drawn, role: 'alone' }, [released, released])).violation?.law)
-  expect([...missing]).toEqual([])
 })

@@ -1,5 +1,7 @@
 /** The laws of pending writes over declared steps: see docs/internals/laws.md. */
+
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { lastRelease } from '../../released/fixture.ts'
 import { bundle, type Mutation, removeBundles } from '../../support/mutated-bundle.ts'
 import { seedsOf } from '../../support/seeds.ts'
 import { type Build, releasedBuild, thisBuild } from '../releases/mixed-builds.ts'
@@ -13,7 +15,7 @@ let builds: Builds
 const casesOf = (seed: number): number[] => Array.from({ length: casesPerSeed }, (_, at) => seed * casesPerSeed + at)
 
 beforeAll(async () => {
-  builds = { present: thisBuild, released: await releasedBuild('0.6', preload) }
+  builds = { present: thisBuild, released: await releasedBuild(lastRelease, preload) }
   await preload(thisBuild)
 })
 

@@ -4,7 +4,6 @@ import { afterAll, expect, test } from 'vitest'
 import { simulate } from '../../../platform/simulation/cluster.ts'
 import { bundle, expectToApply, type Mutation, removeBundles } from '../../support/mutated-bundle.ts'
 import { isDeep, seedsOf } from '../../support/seeds.ts'
-import { Device, releasedBuild, thisBuild } from '../releases/mixed-builds.ts'
 import { cases, statesAt, wavesAt } from './tab-presence-cases.ts'
 
 for (const [title, run] of Object.entries(cases)) test(title, run)
@@ -49,21 +48,6 @@ test('all lists converge after crashes, freezes and cuts, and no message comes t
     for (const { db } of peers) expect(statesAt(db)).toEqual([...states.values()].sort())
     for (const heard of waves) expect(heard).toEqual([...new Set(heard)])
   }
-})
-
-test('LEVEL8 a peer of 0.2 is sent nothing of presence', async () => {
-  const cluster = simulate('old peer')
-  const old = await new Device(cluster, 'old', {}).start(await releasedBuild('0.2'))
-  const devices = [
-    await new Device(cluster, 'a', {}).start(thisBuild),
-    await new Device(cluster, 'b', {}).start(thisBuild),
-  ]
-  old.events.length = 0
-  for (const { db, name } of devices) db.presence.set(name)
-  await cluster.advance(20_000)
-  for (const { db } of devices) expect(db.presence.live().current).toHaveLength(2)
-  expect(old.events.filter(({ type }) => type === 'error')).toEqual([])
-  expect(old.status.health).toBe('ok')
 })
 
 const mutation = (file: string, from: string, to: string): Mutation => ({ file, edits: [[from, to]] })

@@ -2,11 +2,13 @@
  * An idle cluster: which messages it still sends, and that it responds when a client needs it. The
  * protocol is in `test/golden/raft/quiescence.txt`.
  */
+
 import { describe, expect, it } from 'vitest'
 import { insideOf } from '../../../platform/simulation/cluster.ts'
 import { type SimulatedPeer, simulate } from '../../../platform/simulation/entry.ts'
 import { World } from '../../../platform/simulation/world.ts'
 import { membersOf } from '../../../src/engine/raft/configuration.ts'
+import { lastRelease } from '../../released/fixture.ts'
 import { Host, type HostOptions, hosts } from '../hosts/simulated-host.ts'
 import { MixedRoom, releasedBuild, thisBuild } from '../releases/mixed-builds.ts'
 
@@ -151,8 +153,8 @@ describe('an idle cluster', () => {
   })
 })
 
-it('QUIET5 an idle room with 0.2 keeps its leader, whichever build leads', async () => {
-  const released = await releasedBuild('0.2')
+it('QUIET5 an idle room with the last release keeps its leader, whichever build leads', async () => {
+  const released = await releasedBuild(lastRelease)
   for (const builds of [
     [thisBuild, released, thisBuild],
     [released, thisBuild, thisBuild],

@@ -8,7 +8,7 @@ import type { ActionContext, ScheduleOptions, TimerFailure, Transaction } from '
 import { bundle, expectToApply, removeBundles } from '../../support/mutated-bundle.ts'
 import { sleepIn } from '../../support/virtual-time.ts'
 import type { NamedMutation } from '../raft/mutations.ts'
-import { MixedRoom, releasedBuild, thisBuild } from '../releases/mixed-builds.ts'
+import { MixedRoom, thisBuild } from '../releases/mixed-builds.ts'
 import { fewerSeeds, firstBroken } from '../seeds.ts'
 import type * as Runs from './timers-run.ts'
 import { runTimers } from './timers-run.ts'
@@ -255,17 +255,16 @@ describe('jobs', () => {
     expect([await cluster.run(target.get(['found'])), await cluster.run(target.timers.list())]).toEqual([[7n, 1], []])
   })
 
-  it('TIME6: peers of 0.2 carry timers, also as the leader, and see nothing of them', async () => {
-    const released = await releasedBuild('0.2')
+  it('TIME6: peers without jobs carry timers, also as the leader, and see nothing of them', async () => {
     const room = new MixedRoom(1)
     const { cluster } = room
-    const [old, , own] = await room.start([released, released, thisBuild])
+    const [plain, , own] = await room.start([thisBuild, thisBuild, thisBuild])
     const newAborter = () => new AbortController()
     openTimers(own.db, { core: own.core, jobs: { add }, actions: undefined, newAborter, onFailure: undefined })
     await cluster.run(own.db.transaction(tx => [0, 60_000].map(afterMs => tx.schedule('add', 'n', { afterMs }))))
     await cluster.advance(5000)
-    expect(await cluster.run(old.db.scan().toArray())).toMatchObject([{ key: ['n'], value: 1 }])
-    expect([old.status.role, old.events.filter(({ type }) => type === 'error')]).toEqual(['leader', []])
+    expect(await cluster.run(plain.db.scan().toArray())).toMatchObject([{ key: ['n'], value: 1 }])
+    expect([plain.status.role, plain.events.filter(({ type }) => type === 'error')]).toEqual(['leader', []])
   })
 
   it('a prepared transaction and one of a space schedule when they commit', async () => {

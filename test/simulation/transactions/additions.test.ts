@@ -2,7 +2,7 @@
  * Additions in a room: their cost, their bounds under faults, and their peers of older releases.
  */
 import { afterAll, describe, expect, test } from 'vitest'
-import { releasesWith } from '../../released/fixture.ts'
+import { lastRelease } from '../../released/fixture.ts'
 import { bundle, expectToApply, removeBundles } from '../../support/mutated-bundle.ts'
 import { isDeep, seedsOf } from '../../support/seeds.ts'
 import { MixedRoom, releasedBuild, thisBuild } from '../releases/mixed-builds.ts'
@@ -20,10 +20,10 @@ test.each(seedsOf(2, 300))('ADD4: bounds hold and each addition counts once unde
   expect(BOUND).toBeGreaterThan(0)
 })
 
-test.each(releasesWith('package'))('ADD9: peers add beside release %s, whichever leads, at level 1', async release => {
+test('peers add beside the last release, whichever leads, at level 1', async () => {
   const room = new MixedRoom(1)
   const { cluster } = room
-  const [old, one, other] = await room.start([await releasedBuild(release), thisBuild, thisBuild])
+  const [old, one, other] = await room.start([await releasedBuild(lastRelease), thisBuild, thisBuild])
   for (const leader of [old, one]) {
     if (leader !== old) await cluster.run(old.db.cluster.transferLeadership(leader.id))
     await room.until(`${leader.name} leads`, () => leader.status.role === 'leader')
@@ -37,7 +37,6 @@ test.each(releasesWith('package'))('ADD9: peers add beside release %s, whichever
     const results = await cluster.run(Promise.all(calls))
     expect(results.sort()).toEqual([0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 'BOUND', 'BOUND', 'BOUND', 'BOUND'])
     expect(await cluster.run(old.db.get('stock'))).toBe(0)
-    // ADD13: under the old leader, the second addition is always repeated.
     await cluster.run(Promise.all([other.db.add('stock', 1), other.db.add('stock', 1), other.db.put('stock', 7)]))
     expect(await cluster.run(old.db.get('stock'))).toBe(7)
   }

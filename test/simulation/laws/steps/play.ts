@@ -32,7 +32,7 @@ import { writeFor } from './writes.ts'
 
 export interface Builds {
   readonly present: Build
-  /** Release 0.6, which has made the drafts of some cases. */
+  /** The last release, which has made the drafts of some cases. */
   readonly released: Build
 }
 
@@ -79,7 +79,7 @@ class Case {
   private readonly releases: readonly Release[]
   private readonly apps: readonly App[]
   private readonly isWatched: boolean
-  /** Release 0.6 runs the first version. */
+  /** The last release runs the first version. */
   private readonly isReleased: boolean
   /** The newest is last. A page may show its drafts over an older one for a while. */
   private readonly states: Stored[] = [{ documents: new Map(), newer: [] }]
@@ -109,7 +109,9 @@ class Case {
     const isReleased = this.role === 'alone' && dice.chance('released', 15)
     this.site = new Site(this.role, isReleased ? builds.released : builds.present)
     this.isReleased = isReleased
-    this.lines.push(`${library}, ${this.role}${this.isWatched ? ', watched' : ''}${isReleased ? ', first on 0.6' : ''}`)
+    this.lines.push(
+      `${library}, ${this.role}${this.isWatched ? ', watched' : ''}${isReleased ? ', first on the last release' : ''}`,
+    )
     for (const [at, { shape, steps }] of this.releases.entries())
       this.lines.push(`version ${at + 1}: ${steps.map(stepText).join(', ')} ${shapeText(shape)}`)
   }
@@ -159,10 +161,6 @@ class Case {
     return this.states.map(state => expectedOf(this.releases, state, this.pending, release, onCall)).at(-1)!
   }
 
-  private lacks({ method }: Write, release: number): boolean {
-    return method === 'upsert' && this.isReleased && release === 0
-  }
-
   private fail(law: Law, finding: string): never {
     throw new Violation(`${law}: ${finding}`)
   }
@@ -210,7 +208,6 @@ class Case {
       const write = writeFor(this.releases[release]!.shape, id, shown, dice)
       // An insert under the id of a deleted document may find that, and take later drafts with it.
       if (write === undefined || (write.method === 'insert' && id !== 'd')) continue
-      if (this.lacks(write, release)) continue
       this.lines.push(`pending: ${callText(write)}`)
       const draft = draftOf(this.page.db, structuredClone(write), 'draft')
       this.pending.push({ write, release, id: draft.id, args: structuredClone(draft.args) })
@@ -226,7 +223,7 @@ class Case {
       const dice = this.dice.at(`rival ${release} ${left}`)
       const id = dice.pick('id', ['a', 'a', 'a', 'b', 'c'])
       const write = writeFor(this.releases[0]!.shape, id, this.stored.documents.get(id), dice)
-      if (write !== undefined && !this.lacks(write, release)) await this.writeAsOther(write, release)
+      if (write !== undefined) await this.writeAsOther(write, release)
     }
   }
 

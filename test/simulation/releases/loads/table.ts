@@ -1,9 +1,10 @@
 /**
- * The table of loads, and its law: where a release fails no call, this build fails none. A change
- * may make a room slower, but an app whose load a release has carried must not get errors from it.
+ * The table of loads, and its law: where the last release fails no call, this build fails none. A
+ * change may make a room slower, but an app whose load a release has carried must not get errors
+ * from it.
  *
- * The law needs a release only for a load that this build fails. With `ALL_BUILDS=1`, every load
- * runs on every build, and its row is added to `test-results/loads.md`.
+ * The law needs that release only for a load that this build fails. With `ALL_BUILDS=1`, every load
+ * runs on both builds, and its row is added to `test-results/loads.md`.
  */
 import { appendFileSync, mkdirSync } from 'node:fs'
 import { join } from 'node:path'
@@ -11,7 +12,7 @@ import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import * as thisBuild from '../../../../platform/simulation/entry.ts'
 import { simulationOf } from '../../../released/builds.ts'
-import { releasesWith } from '../../../released/fixture.ts'
+import { lastRelease } from '../../../released/fixture.ts'
 import { seedsOf } from '../../../support/seeds.ts'
 import { type Arrivals, type Load, nameOf, runLoad, type Tally } from './load.ts'
 import { type WorkName, works } from './works.ts'
@@ -56,13 +57,12 @@ const isForGate = ({ caller, roundTripMs, arrivals }: Load): boolean =>
 export const loadsOfGate = all.filter(isForGate)
 export const otherLoads = all.filter(load => !isForGate(load))
 
-const releases = releasesWith('simulation')
 const isListing = process.env.ALL_BUILDS === '1'
 
 function list(load: Load, seed: number, tallies: readonly Tally[]): void {
   const folder = join(import.meta.dirname, '../../../../test-results')
   const cells = tallies.map(({ failures, slowestMs }, at) => {
-    return `${releases[at] ?? 'this build'}: ${failures.length} failed, slowest ${Math.round(slowestMs)} ms`
+    return `${at === 0 ? lastRelease : 'this build'}: ${failures.length} failed, slowest ${Math.round(slowestMs)} ms`
   })
   mkdirSync(folder, { recursive: true })
   const row = [nameOf(load), `seed ${seed}`, `${tallies[0]!.calls} calls`, ...cells]
@@ -76,11 +76,9 @@ export function testLoads(loads: readonly Load[]): void {
       await setImmediate()
       const own = await runLoad(thisBuild, load, seed)
       if (own.failures.length === 0 && !isListing) continue
-      const released: Tally[] = []
-      for (const release of releases) released.push(await runLoad(await simulationOf(release), load, seed))
-      if (isListing) list(load, seed, [...released, own])
-      const carriers = releases.filter((_, at) => released[at]!.failures.length === 0)
-      if (carriers.length > 0) expect(own.failures, `no call fails on ${carriers.join(' and ')}`).toEqual([])
+      const released = await runLoad(await simulationOf(lastRelease), load, seed)
+      if (isListing) list(load, seed, [released, own])
+      if (released.failures.length === 0) expect(own.failures, `no call fails on ${lastRelease}`).toEqual([])
     }
   })
 }

@@ -1,27 +1,23 @@
-/** FAR1 on random lines, and beside devices of 0.9, which neither take over nor are deposed. */
+/** FAR1 on random lines, and beside devices of the last release. */
+
 import { beforeAll, expect, test } from 'vitest'
 import type { LineOptions } from '../../../platform/simulation/network/line.ts'
 import { seededRandom } from '../../../src/base/random.ts'
+import { lastRelease } from '../../released/fixture.ts'
 import { seedsOf } from '../../support/seeds.ts'
 import { game, line } from '../witnesses/far-game.ts'
 import { type Build, releasedBuild, thisBuild } from './mixed-builds.ts'
 
 let released: Build
 beforeAll(async () => {
-  released = await releasedBuild('0.9')
+  released = await releasedBuild(lastRelease)
 })
 
-test('a near device takes over beside one of 0.9, and no move fails', async () => {
+test('a near device takes over beside one of the last release, and no move fails', async () => {
   const g = await game(1, [line(400), line(20), line(200)], [thisBuild, thisBuild, released])
   await g.play(30_000)
   expect(g.leaders).toEqual([0, 1])
   await g.expectAllMoves()
-})
-
-test('a far leader of 0.9 stays, because its locking transactions would fail', async () => {
-  const g = await game(1, [line(400), line(20)], [released, thisBuild])
-  await g.play(60_000)
-  expect(g.leaders).toEqual([0])
 })
 
 /**
@@ -62,7 +58,7 @@ test.each(seedsOf(4, 200))('FAR1 no two devices take turns (seed %i)', async see
     const led = g.leaders.slice(first).map(at => lines[at]!.roundTripMs)
     const story = JSON.stringify({ period, lines, old, leaders: g.leaders.slice(first) })
     for (let at = 1; at < led.length; at++) expect(led[at]!, story).toBeLessThan(led[at - 1]! / 1.5)
-    const nearest = Math.min(...lines.filter((_, at) => at !== old).map(({ roundTripMs }) => roundTripMs))
-    if (g.leaders.at(-1) !== old) expect(led.at(-1), story).toBeLessThan(3 * nearest + 200)
+    const nearest = Math.min(...lines.map(({ roundTripMs }) => roundTripMs))
+    expect(led.at(-1), story).toBeLessThan(3 * nearest + 200)
   }
 })

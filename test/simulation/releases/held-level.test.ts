@@ -10,7 +10,7 @@ import { CellWorld } from '../../../tools/runs/hosts/cell.ts'
 import { room as roomOptions } from '../../released/app.ts'
 import { codeOf } from '../../support/outcomes.ts'
 import { toLatest, world } from '../hosts/saved-host.ts'
-import { type Build, type Device, MixedRoom, releasedBuild, thisBuild } from './mixed-builds.ts'
+import { type Device, MixedRoom, thisBuild } from './mixed-builds.ts'
 
 const schema = z.object({ id: z.number(), event: z.string(), text: z.string() })
 const plain = collection({ schema, key: 'id' })
@@ -19,10 +19,8 @@ const searched = collection({ schema, key: 'id', indexes: { text: { words: ['tex
 const seat = (id: number, text = `seat ${id}`) => ({ id, event: 'gig', text })
 const needsLevel = { code: 'VERSION_MISMATCH', message: expect.stringContaining('needs level 2') }
 
-describe('while a peer of 0.2 votes', () => {
-  let released: Build
+describe('while a voter has levelMax: 1', () => {
   beforeAll(async () => {
-    released = await releasedBuild('0.2')
     await collectionLayer({ searched }).load?.()
   })
 
@@ -35,12 +33,13 @@ describe('while a peer of 0.2 votes', () => {
 
   async function started() {
     const room = new MixedRoom(1)
-    const [newer, , older] = await room.start([thisBuild, thisBuild, released])
+    const [newer] = await room.start([thisBuild, thisBuild])
+    const [older] = await room.start([thisBuild], { levelMax: 1 })
     await room.until('all vote', () => newer.db.cluster.members().filter(({ role }) => role === 'voter').length === 3)
     await room.cluster.run(newer.db.put('title', 'Hall'))
     const update = async (): Promise<void> => {
       await older.close()
-      await older.start(thisBuild)
+      await older.start(thisBuild, {})
     }
     return { room, cluster: room.cluster, newer, update }
   }

@@ -1,16 +1,13 @@
-/** Runs in the page: live results of this build, or of the release that the site serves. */
+/** Runs in the page: a React component that suspends on a live result. */
 import { createElement as h, Suspense, use, useSyncExternalStore } from 'react'
 import { createRoot } from 'react-dom/client'
 import { z } from 'zod'
-import * as current from '../../../platform/browser/page/entry.ts'
+import { collection, openDatabase } from '../../../platform/browser/page/entry.ts'
 
-export type Build = 'released' | 'current'
-
-async function openNotes(build: Build) {
-  const harmony: typeof current = build === 'current' ? current : await import(`${location.origin}/released/index.js`)
+function openNotes() {
   const schema = z.object({ id: z.string(), text: z.string() })
-  const notes = harmony.collection({ schema, key: 'id' })
-  return harmony.openDatabase({ name: 'notes', collections: { notes }, offline: true })
+  const notes = collection({ schema, key: 'id' })
+  return openDatabase({ name: 'notes', collections: { notes }, offline: true })
 }
 
 let db: Awaited<ReturnType<typeof openNotes>>
@@ -31,8 +28,8 @@ function Note() {
   return h('p', null, h('input', { onChange }), h('output', null, note?.text))
 }
 
-export async function mount(build: Build): Promise<void> {
-  db = await openNotes(build)
+export async function mount(): Promise<void> {
+  db = await openNotes()
   await db.collections.notes.put({ id: 'a', text: '' })
   const box = document.body.appendChild(document.createElement('div'))
   createRoot(box).render(h(Suspense, { fallback: h(Loading) }, h(Note)))
