@@ -67,7 +67,7 @@ interface LiveTotalReader<Totals> {
   liveTotal<N extends keyof Totals & string>(name: N, ...group: Group<Totals[N], []>): Live<SumOf<Totals[N]>>
 }
 
-/** A collection without totals has neither method, so its type is the one of 0.2. */
+/** A collection without totals has neither method. */
 type IfAny<Totals, Methods> = keyof Totals extends never ? unknown : Methods
 
 export type TotalsOf<Definition, Options> = IfAny<TotalsIn<Definition>, TotalReader<TotalsIn<Definition>, Options>>

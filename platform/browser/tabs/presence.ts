@@ -1,7 +1,6 @@
 /**
  * Tells which peers run in this browser profile. A peer in a room holds a Web Lock named after its
- * id, so the browser itself forgets it when its tab ends. Peers of earlier versions hold none, and
- * are reached by WebRTC like peers elsewhere.
+ * id, so the browser itself forgets it when its tab ends.
  */
 import { hexEncode } from '../../../src/base/hex.ts'
 import type { PeerId } from '../../../src/base/ids.ts'

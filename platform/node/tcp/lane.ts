@@ -11,13 +11,13 @@
  *
  * A link that has started over a pipe moves by itself (`src/engine/mesh/paths/moving-endpoint.ts`).
  * It takes the TCP connection as one more path, and `moved` is not sent. Other links need `moved`:
- * they have no numbered messages, because the other side may be an earlier build.
+ * their messages have no numbers.
  *
  * UP1  Only the other end of an authenticated link learns the key, or makes this peer connect. The
  *      addresses are those that ICE has chosen, so its limits hold for TCP, too.
  * UP2  The lane keeps its order: messages that arrive over TCP wait for `moved`.
  * UP3  These texts are sent only to peers whose introduction says that they understand them.
- *      Earlier builds and browsers do not.
+ *      Browsers do not.
  */
 import { randomBytes } from 'node:crypto'
 import type { TLSSocket } from 'node:tls'

@@ -1,7 +1,8 @@
 /**
  * The names under which members of a room meet on signalling servers.
  *
- *   the name of the room   public. Peers of earlier builds know no other. For one release.
+ *   the name of the room   public. Only here does a peer with a wrong secret meet the members,
+ *                          and get UNAUTHORIZED. Otherwise it would found a second room.
  *   32 hexadecimal digits  private: HKDF-SHA256(room key, no salt, info = label), first 16 bytes
  *
  * A server admits every client that knows a room's name. A stranger that knows only the public name

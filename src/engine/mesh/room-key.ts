@@ -55,7 +55,7 @@ export interface RoomForm {
 
 /**
  * The room and its secret in all Unicode forms, as given first. A peer proves the form that it was
- * given, which peers of earlier builds require, and accepts all of them.
+ * given, and accepts all of them.
  */
 export function roomForms(room: string, secret: string): readonly RoomForm[] {
   return pairForms(room, secret).map(([name, text]) => ({ hash: hashRoom(name), key: lazyRoomKey(name, text) }))

@@ -48,8 +48,7 @@ export function hearLeaderBytes(state: State): void {
   const isOverdue = promiseElapsed > 2 * limits.heartbeatTicks && promiseElapsed < bytesAloneMax * limits.electionTicks
   if (state.leaderLargeBytes <= before || !isOverdue || state.quiesced) return
   state.electionElapsed = 0
-  // A leader of release 0.2 that still probes would answer with another copy of its entries.
-  if (state.acknowledged > 0) state.messages.push({ type: 'heartbeatReply', from: id, to: leader, term, context: 0 })
+  state.messages.push({ type: 'heartbeatReply', from: id, to: leader, term, context: 0 })
 }
 
 /** WAIT4, on each tick of a leader: a follower whose large messages arrive counts as heard. */

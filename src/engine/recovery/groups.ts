@@ -103,7 +103,7 @@ export class Groups {
     const { superblock, wal, engine } = this.deps
     const { held } = this
     const failed = (error: HarmonyError): void => done({ ok: false, error })
-    // Earlier versions must refuse the store before it has a record of the group.
+    // The superblock must announce further groups before the store has a record of one.
     superblock.admitGroups(refused => {
       if (refused !== undefined) return failed(refused)
       if (held !== this.held) return

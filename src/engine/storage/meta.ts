@@ -24,7 +24,7 @@ export interface Meta {
   readonly history?: readonly SupersededChain[] | undefined
 }
 
-/** Without a history, the format is the first one, which earlier versions can read. */
+/** Without a history, the format is the first one. */
 const metaVersionPlain = 1
 const metaVersion = 2
 export function encodeMeta({ root, applied, keys, bytes, history }: Meta): Uint8Array {

@@ -37,7 +37,7 @@ export const removedDevicesMax = 64
 
 /**
  * Two refusals after which the witness still takes `seal` and `dismiss`. Their texts are part of
- * the protocol: release 0.4 shows them, and could not decode a new answer.
+ * the protocol: devices recognize the refusal by them.
  */
 export const movedMessage = 'the room has moved to a new link: get it from the device that has moved the room'
 export const removedMessage = 'this device was removed from the room'

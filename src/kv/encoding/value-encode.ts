@@ -58,7 +58,7 @@ interface ValuePath {
   readonly within: object[]
   readonly kinds: ('name' | 'index' | 'keys' | 'values')[]
   readonly steps: (string | number)[]
-  /** Earlier builds cannot read such arrays, so the value gets a newer format version. */
+  /** The first format has no such arrays, so the value gets a newer format version. */
   hasNamedArray: boolean
   /** How many Blobs the value has. With any, it gets `blobFormatVersion`. */
   blobs: number

@@ -38,9 +38,7 @@
  * a cycle is INVALID_VALUE. A Node Buffer becomes a Uint8Array.
  */
 
-/**
- * A value gets the oldest format version that has all its tags, so that old releases can read it.
- */
+/** A value gets the oldest format version that has all its tags, so it needs no higher level. */
 export const plainFormatVersion = 1
 export const namedFormatVersion = 2
 export const blobFormatVersion = 3

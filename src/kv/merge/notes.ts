@@ -1,7 +1,7 @@
 /**
  * Metadata rows ("notes") for three-way merges. A merge tells old rows from edited ones by their
  * versions, and these rows record what versions cannot show. Replicas have them, and members write
- * them. Releases up to 0.4 ignore them, and exports leave them out.
+ * them. Exports leave them out.
  *
  *   60 000e 03            the histories that were merged here (`branch.ts`), the newest first
  *   60 000e 04 | digest   a row's last real edit (`Origin`): varint version | text epoch

@@ -46,7 +46,7 @@ export const underImport = (): HarmonyError =>
     { retryable: true },
   )
 
-/** The value of that row during a staged replacement (IMPORT3). Release 0.4 leaves it alone. */
+/** The value of that row during a staged replacement (IMPORT3). */
 const replacingFormat = 2
 export const replacingMark: CoreOp = { type: 'put', key: importRow, value: Uint8Array.of(replacingFormat) }
 export const importRange: ByteRange = { from: importRow, to: keySuccessor(importRow) }

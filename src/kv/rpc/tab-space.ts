@@ -235,7 +235,7 @@ export class TabSpace {
 
   /**
    * Resolves once the holder has applied all that this tab has written or seen. A new holder
-   * normally finds that in its own log (SHOWN1). If the holder before it ran 0.3, it may have to
+   * normally finds that in its own log (SHOWN1). In a store that 0.3 has left, it may have to
    * ask the leader. Without a leader, local reads are refused only if the tab's own writes are
    * missing.
    * @param expectsLeader The holder has just started, so NO_QUORUM is a reason to try again.

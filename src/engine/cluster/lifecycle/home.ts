@@ -15,7 +15,7 @@ export type RoomHash = number
 export interface KnownHome {
   readonly status: 'asked' | 'member' | 'left'
   readonly room: RoomHash
-  /** The peer has left before its admission. Releases up to 0.6 see only that it has left. */
+  /** The peer has left before its admission. */
   readonly isPartial?: true
 }
 

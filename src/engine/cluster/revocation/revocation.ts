@@ -20,7 +20,7 @@
  * A room can also be sealed without a commit, for example by its witness. It is then *abandoned*.
  *
  * This class caches what a peer knows of both, and `effects.ts` acts on it. The facts are in two
- * rows of space 0. No backup or merge carries the rows, and releases up to 0.4 ignore them. See
+ * rows of space 0. No backup or merge carries the rows. See
  * also `docs/internals/sharing.md`.
  *
  *   60 000a 00   id128 cluster | id128 the device that has sealed it

@@ -30,7 +30,7 @@ export interface DirectoryChangesDeps {
   readonly home: Pick<Clients, 'read' | 'write'>
   /** Changes if this peer gives up its data to join another cluster. Waiting calls go on there. */
   cluster(): ClusterId
-  /** Why no space can be created now, for example because of a peer with an old version. */
+  /** Why no space can be created now, for example because the room has a witness. */
   obstacle(): HarmonyError | undefined
 }
 

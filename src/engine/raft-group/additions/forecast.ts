@@ -1,7 +1,7 @@
 /**
  * Predicts the values of counters as they will be once the leader has applied its whole log. An
- * *addition*, such as "add 5 to x", never enters the log, because older releases could not apply
- * it. The leader turns it into a put of the sum (`plain.ts`), so it must know the number that
+ * *addition*, such as "add 5 to x", never enters the log, because its format has no such
+ * command. The leader turns it into a put of the sum (`plain.ts`), so it must know the number that
  * earlier, uncommitted writes will leave. With this forecast, additions to one key follow each
  * other without waiting for a commit.
  *

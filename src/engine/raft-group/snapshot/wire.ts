@@ -14,8 +14,7 @@
  *           | u32 CRC-32C of the rows | rows
  *   rows    { bytes key | bytes stored value } to the end
  *
- * Without the last two fields an ask is for one piece. Release 0.2 neither sends nor reads
- * them, so a transfer from or to it has one piece on its way at a time.
+ * Without the last two fields an ask is for one piece.
  *
  * The metadata comes first, in as many parts as necessary. To request the rest of it, `after` is
  * not a key but 0x00 and the number of bytes received, in four bytes. The first rows come with the

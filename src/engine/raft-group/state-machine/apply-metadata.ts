@@ -19,8 +19,8 @@
  *   | varint rollbacks, each: id128 | u64 at
  *   | u64 forgotten
  *
- * Format 5 ends before `commits`: there was no transaction across spaces. It is still written then,
- * so that earlier builds can read it. Format 4 ends before `prepared`: there are none. Format 1
+ * Format 5 ends before `commits`: there was no transaction across spaces. It is written then,
+ * because it is shorter. Format 4 ends before `prepared`: there are none. Format 1
  * ends before `behind`: nothing is known of the entries up to `applied`. (2 is the format of
  * `raft-group/state-machine/checkpoint-metadata.ts`, in whose place metadata of format 1 may stand.
  * 3 was never released.)
@@ -67,7 +67,7 @@ export interface ApplyMetadata {
 }
 
 const format = 6
-/** The newest format that earlier builds read. It is written unless format 6 is needed. */
+/** Written unless format 6 is needed. */
 const usualFormat = 5
 
 export function encodeMetadata(metadata: ApplyMetadata): Uint8Array {

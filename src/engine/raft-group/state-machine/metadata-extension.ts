@@ -1,12 +1,10 @@
 /**
- * Stores the epochs in the state machine's metadata (`apply-metadata.ts`) in such a way that
- * releases up to 0.3 can still read it. Those refuse any new field. With a new format, a store
- * could not be downgraded, and an older peer could not install a snapshot.
+ * Stores the epochs in the state machine's metadata (`apply-metadata.ts`) whose format has no
+ * field for them. Stores and snapshots have had them in this form since 0.4.
  *
  * The epochs are disguised as stored answers of a session. No release writes two outcomes for one
  * serial, and every release keeps only the last one if it reads several. So the extension is a run
  * of `held` outcomes before the first real outcome of a session, all with the serial of that one.
- * An older build drops them, and has exactly the state that it would have without them.
  *
  *   their texts together = base64 of: bool isDue | epochs (`epochs.ts`) | fields of later versions
  */

@@ -142,7 +142,7 @@ const prepareHome = 12
 const prepareHeld = 13
 const commitHeld = 14
 
-/** Whether earlier builds, which know command formats up to 3, cannot read it. */
+/** Whether the command formats up to 3 cannot express it. */
 export const isAcrossSpaces = (phase: Phase | undefined): boolean =>
   phase !== undefined &&
   (phase.type === 'prepare'

@@ -412,8 +412,8 @@ export class SuperblockStore {
   }
 
   /**
-   * Other groups than group 0 may write to the store once this completes. Earlier versions then
-   * refuse the store instead of mixing its groups up. Call it only after the first `write`.
+   * Other groups than group 0 may write to the store once this completes. The superblock then
+   * says so. Call it only after the first `write`.
    */
   admitGroups(done: Done): void {
     if (this.block?.hasGroups === true) return done(undefined)

@@ -149,7 +149,7 @@ export class Comparison {
     return space.length === 0 ? this.deps.core : this.deps.core.space(space)
   }
 
-  /** An empty last batch, which tells the caller to repeat the deletions. A tab of 0.4 skips it. */
+  /** An empty last batch, which tells the caller to repeat the deletions. */
   private async lastBatch(from: number): Promise<PlacedBatch | undefined> {
     if (from === endOffset) return undefined
     const relations = await this.allRelations()

@@ -9,13 +9,13 @@
  *   2 batch       rows to add, in the format of `kv/merge/batch.ts`
  *   3 seal        marks the copy as complete. It has nothing to do with the seal of a room
  *   4 dismissal   text name of a conflict that the application has dealt with
- *   5 provenance  for each item of the next batch: varint timestamp | text epoch. 0.3 skips it.
- *                 Then the same for their last edits, which 0.4 skips
- *   6 page        rows of the former state (STAGE7), in the format of a batch. 0.3 skips it
- *   7 expiry      the former state is no longer shown. 0.3 skips it
+ *   5 provenance  for each item of the next batch: varint timestamp | text epoch.
+ *                 Then the same for their last edits, which a file of 0.4 lacks
+ *   6 page        rows of the former state (STAGE7), in the format of a batch
+ *   7 expiry      the former state is no longer shown
  *   8 redundant   the room has all of the former state, so nothing is added (STAGE8)
  *   9 branch      bytes space | bool is forked | the history of its pages (`merge/branch.ts`).
- *                 0.4 skips it. Then varint `createdAt` or 0, which 0.5 skips
+ *                 Then varint `createdAt` or 0, which a file of 0.5 lacks
  *
  * After the seal, the file works as a queue. An item that the room has refused, or that has to be
  * tried again later, is "set back": appended in a new batch. So memory holds only one batch, and

@@ -6,7 +6,7 @@
  * The file is a log of encoded values. A save appends up to three records, and the last save
  * counts:
  *
- *   boolean     `compress`. It has a record of its own, because 0.4 refuses an unknown option
+ *   boolean     `compress`.
  *   [object]    the other `Links`, and `passages`, `discards`, `merges`, `sought` and `needsRoom`
  *   object      the link and its options. Without a link, a byte that encodes no value
  *
