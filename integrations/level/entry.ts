@@ -14,7 +14,6 @@ import {
 } from 'abstract-level'
 import type { Consistency, Entry, Key, KeyPart, KeySpace, Range, Reader, Scan, Snapshot } from '../../src/api/types.ts'
 import { compareBytes } from '../../src/base/bytes.ts'
-import { consistencyOf } from '../../src/kv/options/options.ts'
 
 /** What a `Database` and a `Space` have. */
 export type LevelSource = Pick<KeySpace, 'put' | 'delete' | 'batch' | 'getMany' | 'scan' | 'snapshot'>
@@ -122,7 +121,7 @@ export class HarmonyLevel<K = string, V = string> extends AbstractLevel<Uint8Arr
     )
     this.isOwn = typeof source === 'function'
     this.opens = typeof source === 'function' ? source : () => source
-    this.read = { consistency: consistencyOf(consistency) }
+    this.read = { consistency }
     this.places = new Keys(prefix)
   }
 

@@ -42,9 +42,16 @@ test('the suite of abstract-level passes on a directory', async () => {
 }, 600_000)
 
 describe('databases', () => {
-  test('a wrong consistency is refused at once, and not at the first read', () => {
+  test('with the consistency "session", each read is told to use "local"', async () => {
     const opens = () => openDatabase({ name: 'level', storage: 'memory' })
-    expect(() => new HarmonyLevel(opens, { consistency: 'session' as never })).toThrow(/use "local"/)
+    const level = new HarmonyLevel(opens, { consistency: 'session' as never })
+    await level.open()
+    for (const read of [() => level.get('a'), () => level.has('a'), () => level.keys().all()])
+      await expect(read()).rejects.toMatchObject({
+        code: 'VALIDATION',
+        message: expect.stringContaining('use "local"'),
+      })
+    await level.close()
   })
 
   test('what a function opens is closed and opened again, and keeps its data', async () => {
