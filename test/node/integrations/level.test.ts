@@ -43,8 +43,8 @@ test('the suite of abstract-level passes on a directory', async () => {
 
 describe('databases', () => {
   test('with the consistency "session", each read is told to use "local"', async () => {
-    const opens = () => openDatabase({ name: 'level', storage: 'memory' })
-    const level = new HarmonyLevel(opens, { consistency: 'session' as never })
+    db = await openDatabase({ name: 'level', storage: 'memory' })
+    const level = new HarmonyLevel(db, { consistency: 'session' as never })
     await level.open()
     for (const read of [() => level.get('a'), () => level.has('a'), () => level.keys().all()])
       await expect(read()).rejects.toMatchObject({
