@@ -21,7 +21,9 @@ const recorded = (root: string): string[] => readdirSync(join(root, 'test/releas
 
 const newestOf = (names: readonly string[]): string => names.reduce((a, b) => (isAbove(a, b) ? a : b))
 
-/** Returns the commit's `buildLevel`. Peers could not tell it from the last release by an equal one. */
+/**
+ * Returns the commit's `buildLevel`. Peers could not tell it from the last release by an equal one.
+ */
 export function risenLevel(root: string, hash: string): number {
   const last = newestOf(recorded(root).filter(name => existsSync(join(root, levelPathOf(name)))))
   const lastLevel = Number(readFileSync(join(root, levelPathOf(last)), 'utf8'))
@@ -35,7 +37,9 @@ export function risenLevel(root: string, hash: string): number {
   )
 }
 
-/** The files that no test needs once `name` is recorded. They may include its own, for a late patch. */
+/**
+ * The files that no test needs once `name` is recorded. They may include its own, for a late patch.
+ */
 export function pathsOutOfWindow(root: string, name: string): string[] {
   const names = [...recorded(root), name]
   const last = newestOf(names)

@@ -1,4 +1,6 @@
-/** Gives a test the servers and devices of a `Site`, in an empty folder, and closes them after it. */
+/**
+ * Gives a test the servers and devices of a `Site`, in an empty folder, and closes them after it.
+ */
 import { test as plainTest } from 'vitest'
 import { Site } from '../released/board-site.ts'
 import { temporaryFolder } from './cli-kit.ts'

@@ -73,7 +73,9 @@ export default {
   },
 }`
 
-/** Adds the given tables, and returns those of all objects that the worker has seen since its start. */
+/**
+ * Adds the given tables, and returns those of all objects that the worker has seen since its start.
+ */
 export const objectsIn = (cloud: Cloud, added: StoredObjects['objects'] = {}) =>
   cloud.json<StoredObjects['objects']>('/objects', added)
 

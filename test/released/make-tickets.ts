@@ -1,6 +1,6 @@
 /**
- * Lets a released build queue for two locks of `harmonydb/locks`. `ada`, the only voter, holds both,
- * and the learners `bob` and `cyd` wait for both. The stores are those that a kill leaves.
+ * Lets a released build queue for two locks of `harmonydb/locks`. `ada`, the only voter, holds
+ * both, and the learners `bob` and `cyd` wait for both. The stores are those that a kill leaves.
  *
  *   brief     its tickets are replaced within seconds, and its holder has answered a probe
  *   lasting   its tickets outlast any test
@@ -14,7 +14,7 @@ import { Site } from './board-site.ts'
 import type { LocksBuild } from './builds.ts'
 import { type Files, filesIn } from './fixture.ts'
 
-export const takeoverMsOf = { brief: 4000, lasting: 86_400_000 }
+const takeoverMsOf = { brief: 4000, lasting: 86_400_000 }
 
 type Name = keyof typeof takeoverMsOf
 

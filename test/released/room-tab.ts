@@ -1,4 +1,7 @@
-/** Runs in a page: one tab of a room of `openRoom`, with the application of `board.ts` and any build. */
+/**
+ * Runs in a page: one tab of a room of `openRoom`, with the application of `board.ts` and any
+ * build.
+ */
 import type * as browser from '../../platform/browser/page/entry.ts'
 import { type Board, board, timerCode } from './board.ts'
 import * as content from './board-content.ts'

@@ -8,7 +8,8 @@
  *
  * A declared break excuses the changes of one export, named type or member, but not those of its
  * members: to remove the option `a` of `open`, name `a`. A string names its member of a union, also
- * as the `type` of an event. The comparison goes on behind an excused change, so that hides no other.
+ * as the `type` of an event. The comparison goes on behind an excused change, so that hides no
+ * other.
  */
 import ts from 'typescript'
 

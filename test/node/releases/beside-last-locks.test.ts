@@ -13,7 +13,9 @@ describe.each([
   [lastRelease, thisBuild],
   [thisBuild, lastRelease],
 ])('a holder of %s, and a waiter of %s', (ofHolder, ofWaiter) => {
-  /** Resolves when the holder has answered a probe of the waiter, which is the room's only voter. */
+  /**
+   * Resolves when the holder has answered a probe of the waiter, which is the room's only voter.
+   */
   async function queued(site: Site) {
     const enter = await roomIn(site)
     async function device(build: string, name: string) {

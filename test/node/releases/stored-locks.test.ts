@@ -1,4 +1,6 @@
-/** The tickets that a killed release has left in its locks are honoured, and tokens go on rising. */
+/**
+ * The tickets that a killed release has left in its locks are honoured, and tokens go on rising.
+ */
 import { describe, expect } from 'vitest'
 import { locksOf } from '../../../integrations/locks/entry.ts'
 import { until } from '../../released/board-content.ts'
