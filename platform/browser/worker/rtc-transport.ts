@@ -8,7 +8,7 @@
  * the page, and this side counts the bytes that have not left it yet.
  */
 import { HarmonyError } from '../../../src/base/errors.ts'
-import { type OpenBridge, openBridge } from '../../../src/kv/rpc/bridge.ts'
+import { openBridge } from '../../../src/kv/rpc/bridge.ts'
 import type { Clock, Connection, ConnectionEvents, Lane } from '../../../src/platform.ts'
 import { assertNotAdopted } from '../../network/adopted-once.ts'
 import { connectTimeoutMs, createAttempt, type RtcAttempt } from '../../network/attempt.ts'
@@ -29,7 +29,6 @@ export interface RtcTransportOptions {
   readonly clock: Clock
   readonly rtc?: RtcOptions
   /** For a page of another build. */
-  readonly bridge?: OpenBridge
   /**
    * For a core on the page: the host's `lend`, so that `adopt` accepts an RTCPeerConnection itself.
    */
@@ -52,7 +51,7 @@ export function createRtcTransport(
   port: HostPort,
   options: RtcTransportOptions,
 ): BrowserTransport & { readonly page: RtcCalls } {
-  const { clock, lend, bridge = openBridge, timeoutMs = connectTimeoutMs } = options
+  const { clock, lend, timeoutMs = connectTimeoutMs } = options
   const links = new Map<number, Link>()
   let rtc = options.rtc
   let count = 0
@@ -61,7 +60,7 @@ export function createRtcTransport(
 
   const post: PostTraffic = (message, buffers = []) => port.postMessage(message, buffers)
   const attemptOf = (id: number) => links.get(id)?.attempt
-  const calls = bridge<RtcEvents, RtcCalls>(port, {
+  const calls = openBridge<RtcEvents, RtcCalls>(port, {
     channels({ id, slot, channels }) {
       const link = links.get(id)
       if (link === undefined) {

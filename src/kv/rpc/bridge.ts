@@ -38,8 +38,6 @@ export function openBridge<Own, Theirs>(port: RpcPort, own: Own): Bridge<Theirs>
   }
 }
 
-export type OpenBridge = typeof openBridge
-
 /**
  * Given a MessagePort itself, comlink closes it when the proxy of either end is garbage collected.
  * That would also end the calls in the other direction.

@@ -1,9 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import type { JoinOptions, OpenOptions, Signaling } from '../../../src/api/types.ts'
 import { createDatabase } from '../../../src/app/assembly/create-database.ts'
-import { HarmonyError } from '../../../src/base/errors.ts'
 import { openOptions } from '../../../src/kv/database/options/open-options.ts'
-import type { CoreJoin } from '../../../src/kv/ports/ports.ts'
 import { MemoryCore } from '../../conformance/memory-core.ts'
 
 const secret = 'a secret of the room'
@@ -83,23 +81,5 @@ describe('what every host checks when it opens', () => {
     ['onEvent that cannot be called', { name: 'a', onEvent: 1 }],
   ])('%s is VALIDATION', (_, options) => {
     expect(() => openOptions(options as OpenOptions)).toThrow(expect.objectContaining({ code: 'VALIDATION' }))
-  })
-})
-
-describe('a room whose members accept one Unicode form only, as those of earlier builds do', () => {
-  const composed = { room: 'caf\u00e9', secret: 'cr\u00e8me br\u00fbl\u00e9e' }
-
-  class OlderRoom extends MemoryCore {
-    override async join(options: CoreJoin): Promise<void> {
-      await super.join(options)
-      if (options.room === options.room.normalize('NFD') && options.secret === options.secret.normalize('NFD')) return
-      throw new HarmonyError('UNAUTHORIZED', 'refused by the other peer')
-    }
-  }
-
-  test('is joined in that form', async () => {
-    const core = new OlderRoom()
-    await createDatabase(core).cluster.join(composed)
-    expect(core.joins.map(({ room }) => room)).toEqual([composed.room, composed.room.normalize('NFD')])
   })
 })
