@@ -28,7 +28,6 @@ import { unwrapped } from '../../network/unwrapped.ts'
 export interface RtcTransportOptions {
   readonly clock: Clock
   readonly rtc?: RtcOptions
-  /** For a page of another build. */
   /**
    * For a core on the page: the host's `lend`, so that `adopt` accepts an RTCPeerConnection itself.
    */
