@@ -28,7 +28,7 @@ export const goldenDrafts = (): Golden[] =>
       return { release: release!, title: title!, id: id!, mutator: mutator!, bytes: hexDecode(hex!)! }
     })
 
-export const isBuiltIn = ({ mutator }: Written): boolean => mutator.startsWith('draft.')
+const isBuiltIn = ({ mutator }: Written): boolean => mutator.startsWith('draft.')
 
 export const goldenArguments = (): Golden[] => goldenDrafts().filter(isBuiltIn)
 

@@ -40,7 +40,7 @@ function onPage<T>(build: Build, { form }: Case, work: (page: Page, site: Site) 
   return site.run(run())
 }
 
-export const draftsIn = async ({ outbox }: Page): Promise<Written[]> =>
+const draftsIn = async ({ outbox }: Page): Promise<Written[]> =>
   (await outbox.drafts()).map(({ id, mutator, args }) => ({ id, mutator, bytes: args }))
 
 export const writtenBy = (build: Build, one: Case): Promise<Written[]> =>

@@ -39,7 +39,7 @@ const withOperators = (change: Fields): Fields =>
     return (value.$ === 'arrayUnion' ? arrayUnion : arrayRemove)(...value.elements)
   })
 
-export function write<R>(things: Writes<R>, call: Exclude<Call, { query: unknown }>): R {
+function write<R>(things: Writes<R>, call: Exclude<Call, { query: unknown }>): R {
   if ('document' in call) return things[call.method === 'put' ? 'put' : 'insert'](call.document)
   if (call.method === 'delete') return things.delete(call.id)
   const { id, change, method } = call
