@@ -1,7 +1,6 @@
 /** Runs in a page: one shared tab of the application of `board.ts`, with any build. */
 
 import type * as browser from '../../platform/browser/page/entry.ts'
-import { editText } from '../../src/app/collections/operators.ts'
 import { type Board, board, timerCode } from './board.ts'
 import * as content from './board-content.ts'
 import { burstOfDrafts } from './bursts.ts'
@@ -31,16 +30,14 @@ export const burst = (list: string) => burstOfDrafts(db, list)
 export const logOf = (list: string) => db.get(['log', list])
 export const kept = (list: string) => db.mutate.log({ list, text: 'last' }).kept
 /** Resolves when the outbox has a built-in draft, which this tab then never sends. */
-export async function card(id: string, how: 'insert' | 'upsert' | 'editText' = 'insert'): Promise<void> {
+export async function card(id: string): Promise<void> {
   const request = navigator.locks.request.bind(navigator.locks)
   const isOutbox = (name: string) => name.includes('/outbox')
   navigator.locks.request = ((name: string, ...rest: [never]) =>
     isOutbox(name) ? new Promise(() => {}) : request(name, ...rest)) as never
-  const fields = { title: how === 'editText' ? editText('', id) : id, list: 'own', price: 1 }
-  await (how === 'insert' ? db.draft.cards.insert({ id, ...fields }) : db.draft.cards.upsert(id, fields)).kept
+  await db.draft.cards.insert({ id, title: id, list: 'own', price: 1 }).kept
 }
 export const cardCount = () => db.collections.cards.count()
-export const pendingCount = () => db.drafts.current!.filter(({ state }) => state !== 'refused').length
 export const share = (via?: string) => db.cluster.share(via === undefined ? {} : { via })
 let joining: Promise<string>
 const codeOf = ({ code }: { code: string }) => code

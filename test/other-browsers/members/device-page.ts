@@ -1,8 +1,9 @@
 /** Runs in a page, or in its worker: a member of `released/board.ts`. */
+
 import { board } from '../../released/board.ts'
 import { openBoard, run } from '../../released/board-tab.ts'
+import { putBackDatabases } from '../../released/browser-stores.ts'
 
-export { putBackDatabases } from '../../released/browser-stores.ts'
 export { run }
 
 type Package = Parameters<typeof openBoard>[0] & {
@@ -14,6 +15,12 @@ const load = (): Promise<Package> => import(`${location.origin}/current/index.js
 
 /** Under WebDriver, Firefox may never return from `new Worker` in a worker. */
 const worker = 'document' in globalThis || !navigator.userAgent.includes('Firefox') ? 'auto' : false
+
+/** Arguments reach the page as JSON, so `databases` has `{ $bytes }` for each array of bytes. */
+export async function putBack(databases: string, local: Readonly<Record<string, string>>): Promise<void> {
+  await putBackDatabases(JSON.parse(databases, (_, value) => (value?.$bytes ? Uint8Array.from(value.$bytes) : value)))
+  Object.assign(localStorage, local)
+}
 
 export async function enter(host: string): Promise<void> {
   await openBoard(await load(), { name: 'ada', storage: 'indexeddb', host, worker })

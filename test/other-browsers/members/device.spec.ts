@@ -72,8 +72,8 @@ test('the visitor of 0.3 is kept, also over an error @everywhere', async ({ tab 
   const { url } = await site.listen(storedPorts.browser)
   try {
     const { databases, local } = readFixture<StoredTabs>('0.3', 'indexeddb-tabs').profile
-    await page.putBackDatabases(databases)
-    await tab.run(local => void Object.assign(localStorage, local), local)
+    const withBytes = (_: string, value: unknown) => (value instanceof Uint8Array ? { $bytes: [...value] } : value)
+    await page.putBack(JSON.stringify(databases, withBytes), local)
     await page.enter(url)
     await tab.reload()
     await page.breakLocalStorage('cleared')
