@@ -2,7 +2,8 @@
 import { type Command, Option } from 'commander'
 import { isMetricsToken, type MetricsOptions, metricsTokenForm } from '../../platform/node/metrics/endpoint.ts'
 import { usage } from './exit-status.ts'
-import { port, secretOf } from './option-values.ts'
+import { port } from './option-values.ts'
+import { readSecretFile } from './text-input.ts'
 
 /** @param variable An environment variable that replaces the default port, unless it is empty. */
 export function listening(command: Command, variable?: string): Command {
@@ -34,7 +35,7 @@ export function metricsOptionsOf(given: {
   readonly metricsTokenFile?: string
 }): MetricsOptions {
   const { metricsPort: port, metricsHost: host, metricsTokenFile: secretFile } = given
-  const token = secretFile === undefined ? process.env.HARMONYDB_METRICS_TOKEN || undefined : secretOf({ secretFile })
+  const token = secretFile === undefined ? process.env.HARMONYDB_METRICS_TOKEN || undefined : readSecretFile(secretFile)
   if (token !== undefined && !isMetricsToken(token)) throw usage(`the token of the metrics ${metricsTokenForm}`)
   return { port, host, token }
 }

@@ -35,28 +35,31 @@ function decoderFor({ file, advice = 'save it as UTF-8' }: TextSource, encoding 
   const decoder = new TextDecoder(encoding, { fatal: true })
   let line = 1
   const name = decoder.encoding.startsWith('utf') ? decoder.encoding.toUpperCase() : decoder.encoding
-  const refusal = (rest: string) => usage(`${nameOf(file)} is not valid ${name} in line ${line}${rest}`)
-  function decode(bytes?: Uint8Array): string {
+  function decode(bytes?: Uint8Array, lineEnd = '\n'): string {
     let text: string
     try {
       // Without `stream`, Node 20 turns the euro sign of windows-1252 into U+0080.
       text = decoder.decode(bytes, { stream: bytes !== undefined })
     } catch {
-      throw refusal(`; ${advice}`)
+      throw usage(`${nameOf(file)} is not valid ${name} in line ${line}; ${advice}`)
     }
     if (text.includes('\0'))
-      throw refusal(`: it has a NUL character. Remove that, or if the text is UTF-16 without a mark, ${advice}`)
-    if (text.includes('\n')) line++
+      throw usage(
+        `${nameOf(file)}, read as ${name}, has a NUL character in line ${line}. Remove that, or if the text is UTF-16 without a mark, ${advice}`,
+      )
+    if (text.includes(lineEnd)) line++
     return text
   }
   const afterNewline = decoder.encoding === 'utf-16le' ? 2 : 1
   return (chunk: Uint8Array, isLast: boolean): string => {
     let text = ''
+    // The CSV of an older Excel for Mac has no line feeds.
+    const lineEnd = chunk.includes(newline) ? '\n' : '\r'
     // Line by line, because the decoder does not tell where it has failed.
     for (let from = 0, to = 0; from < chunk.length; from = to) {
-      const at = chunk.indexOf(newline, from)
+      const at = chunk.indexOf(lineEnd.charCodeAt(0), from)
       to = at < 0 ? chunk.length : at + afterNewline
-      text += decode(chunk.subarray(from, to))
+      text += decode(chunk.subarray(from, to), lineEnd)
     }
     return isLast ? text + decode() : text
   }
@@ -125,17 +128,15 @@ export const decodeModule = (file: string, bytes: Uint8Array): string => decoder
 /**
  * The first line of a file, where every character counts. So a byte-order mark is refused: a room
  * may have it in its secret, and a peer that dropped it would be locked out.
+ * @param consequence What else a user must do who changes the file.
  * @throws CommandExit, HarmonyError
  */
-export function readSecretFile(file: string): string {
+export function readSecretFile(file: string, consequence = ''): string {
   const bytes = readNamedFile(file)
-  const advice =
-    'save it as UTF-8 without a mark. If a room already uses this file, pass the same text in HARMONYDB_SECRET'
-  const marked = markedIn(bytes)
+  const advice = `save it as UTF-8 without a mark${consequence}`
+  const marked = markedIn(bytes)?.toUpperCase()
   if (marked !== undefined)
-    throw usage(
-      `${file} begins with the byte-order mark of ${marked.toUpperCase()}, which would be a part of the secret; ${advice}, with the mark`,
-    )
+    throw usage(`${file} begins with the byte-order mark of ${marked}, which would be a part of the secret; ${advice}`)
   return firstLineOf(
     file,
     decoderFor({ file, advice })(bytes.subarray(0, bytes.indexOf(newline) + 1 || undefined), true),

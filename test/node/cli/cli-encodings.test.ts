@@ -52,15 +52,21 @@ describe('import', () => {
   const table = 'id,name\n1,Bern\n2,Zürich\n'
 
   test.each([
-    ['a code page', 'a.csv', latin1(table), 'UTF-8 in line 3'],
-    ['a code page in JSON', 'a.jsonl', latin1('{"id":1}\n{"id":"ü"}\n'), 'UTF-8 in line 2'],
-    ['a character that is cut off', 'a.csv', Buffer.from('id\n€').subarray(0, -1), 'UTF-8 in line 2'],
-    ['UTF-16 without a mark', 'a.csv', utf16(table), 'UTF-8 in line 1: it has a NUL'],
-    ['a lone surrogate', 'a.csv', utf16('\ufeffid\n\udc00\n'), 'UTF-16LE in line 2'],
+    ['a code page', 'a.csv', latin1(table), ' is not valid UTF-8 in line 3'],
+    ['a code page in JSON', 'a.jsonl', latin1('{"id":1}\n{"id":"ü"}\n'), ' is not valid UTF-8 in line 2'],
+    [
+      'a code page with CR for line ends',
+      'a.csv',
+      latin1(table.replaceAll('\n', '\r')),
+      ' is not valid UTF-8 in line 3',
+    ],
+    ['a character that is cut off', 'a.csv', Buffer.from('id\n€').subarray(0, -1), ' is not valid UTF-8 in line 2'],
+    ['UTF-16 without a mark', 'a.csv', utf16(table), ', read as UTF-8, has a NUL character in line 1'],
+    ['a lone surrogate', 'a.csv', utf16('\ufeffid\n\udc00\n'), ' is not valid UTF-16LE in line 2'],
   ])('refuses %s, and names the file, the encoding, the line and the option', async (_, name, content, cause) => {
     const file = fileWith(name, content)
     const { status, err } = await inDb('import', file, '--key', 'id')
-    expect(err).toContain(`${file} is not valid ${cause}`)
+    expect(err).toContain(file + cause)
     expect([status, err]).toEqual([2, expect.stringContaining('--encoding')])
     expect((await inDb('scan')).out).toBe('')
   })
@@ -75,12 +81,13 @@ describe('a secret file', () => {
   test.each([
     ['UTF-8 with a mark', '\ufeffsecret', 'begins with the byte-order mark of UTF-8'],
     ['UTF-16 with a mark', utf16('\ufeffsecret'), 'begins with the byte-order mark of UTF-16LE'],
-    ['UTF-16 without one', utf16('secret'), 'is not valid UTF-8'],
+    ['UTF-16 without one', utf16('secret'), 'has a NUL'],
     ['a code page', latin1('s\xe9cret'), 'is not valid UTF-8'],
   ])('in %s is refused', async (_, content, cause) => {
     const file = fileWith('file', content)
     const { status, err } = await runHere(['invite', '--sub', 'ada', '--room', 'a', '--secret-file', file])
-    expect([status, err]).toEqual([2, expect.stringContaining(`${file} ${cause}`)])
+    expect([status, err]).toEqual([2, expect.stringContaining(file)])
+    expect(err).toMatch(new RegExp(`${cause}.*restart all its peers together`))
   })
 
   test('gives its first line, whatever follows', () => {
