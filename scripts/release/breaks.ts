@@ -18,7 +18,7 @@ interface Entry {
 export interface Breaks {
   /** Whether an entry has this word in its code: an export, a member or a string of a union. */
   names(word: string): boolean
-  /** Whether a sample has the code of an entry, outside its comments. */
+  /** Whether a sample has the code of an entry, outside its comments and not behind a dot. */
   areIn(sample: string): boolean
 }
 
@@ -28,7 +28,7 @@ export function declaredBreaks(changelog: string): Breaks {
     .flatMap(({ text }) => [...text.split(stepMark)[0]!.matchAll(/`([^`]+)`/g)])
     .map(match => match[1]!.replace(/\s+/g, ' ').replace(/(?<=\w)\(\)$/, ''))
   const words = new Set(spans.flatMap(span => span.match(/[\w$-]+/g) ?? []))
-  const patterns = spans.map(span => new RegExp(`(?<![\\w-])${span.replace(/\W/g, '\\$&')}(?![\\w-])`))
+  const patterns = spans.map(span => new RegExp(`(?<![\\w.-])${span.replace(/\W/g, '\\$&')}(?![\\w-])`))
   return {
     names: word => words.has(word),
     areIn(sample) {
@@ -52,6 +52,8 @@ function openEntries(changelog: string): Entry[] {
   const entries: Entry[] = []
   let [section, heading, previous] = ['', '', '']
   for (const [at, text] of changelog.split(/\r?\n/).entries()) {
+    // On the branch of a patch, the section of the patched release is still open, too.
+    if (/^## /.test(text) && section !== '') break
     if (/^## /.test(text)) section = text
     if (/^###? /.test(text)) heading = text
     const isProse = /^\s*[^#\s]/.test(text)

@@ -17,7 +17,7 @@ export interface Recording {
   report(line: string): void
 }
 
-const testsOfBreaks = ['test/tidy/released-types.test.ts', 'test/package/released-examples.test.ts']
+const testsOfBreaks = ['test/tidy/last-types.test.ts', 'test/package/last-examples.test.ts']
 
 export async function recordCommit(recording: Recording, signal: AbortSignal): Promise<void> {
   const { root, hash, scratch, target, report } = recording

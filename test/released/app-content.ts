@@ -70,7 +70,7 @@ export async function documentDifferences({ collections: { people, orders } }: A
   found.compare('by date', idsOf(await people.find({ index: 'joined', eq: [new Date(5)] })), ['ada'])
   found.compare('by a name with a dot', idsOf(await people.find({ index: 'room', eq: [7] })), ['ada'])
   found.compare('by team and skill', idsOf(await people.find({ index: 'byTeam', eq: ['red', 'tea'] })), ['ada'])
-  // Released code misses a document with an empty array; `beside-last-peers.test.ts` asks for it.
+  // Released code misses a document with an empty array; `stored-apps.test.ts` asks for it.
   const team = idsOf(await people.find({ index: 'byTeam', eq: ['red'] })).filter(id => id !== 'empty')
   found.compare('by team', team.sort(), ['ada', 'bob'])
   return found.lines

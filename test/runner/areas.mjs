@@ -29,7 +29,7 @@ export const areasOfPaths = {
   'test/golden/two-phase-commit/': 'transactions',
   'test/golden/witness': 'witnesses',
   'test/package/examples': 'examples',
-  'test/package/released': 'releases',
+  'test/package/last-examples': 'releases',
 }
 
 /** @param {string} path From the root. */

@@ -19,7 +19,7 @@ describe('the gate', () => {
     expect(jobs.map(({ name }) => name)).toEqual(all.map(({ name }) => name))
     const besideLast = /beside-last-(hosts|peers|tabs|witnesses)\.|releases\/(upgrades|loads\/gate)\./
     const kept = namesIn(all).filter(
-      name => /released|releases\/stored-|lifetime-plans/.test(name) || besideLast.test(name),
+      name => /last-(types|examples)|releases\/stored-|lifetime-plans/.test(name) || besideLast.test(name),
     )
     const wanted = [...namesIn(basic), ...kept]
     expect(wanted.filter(name => !gated.includes(name))).toEqual([])

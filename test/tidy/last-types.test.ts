@@ -119,7 +119,12 @@ describe('the breaks of a changelog', () => {
 
   it('excuse only the samples that have their code', () => {
     const excused = [`await open('a')`, `db.get('a', { consistency: 'session' })`]
-    const others = [`openDatabase('a') // open it`, 'reopen()', `db.get('session', { consistency: 'local' })`]
+    const others = [
+      `openDatabase('a') // open it`,
+      'reopen()',
+      'peer.open()',
+      `db.get('session', { consistency: 'local' })`,
+    ]
     expect([...excused, ...others].filter(areIn)).toEqual(excused)
   })
 })

@@ -653,6 +653,7 @@ const rules: readonly Rule[] = [
             '- Two\n  lines. **Upgrade:** rename it.',
             '\nA paragraph.',
             '### New\n- A feature.\n## 0.7 (2030-01-01)\n### Before you upgrade\n- An old entry.',
+            '## 0.6.0 (unreleased)\n### Before you upgrade\n- Below the section of a patch.',
           ].join('\n'),
         },
         breaks: [3, 4, 8].map(line => `CHANGELOG.md:${line}`),

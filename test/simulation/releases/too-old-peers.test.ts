@@ -12,8 +12,8 @@ const adviceFor = ({ id }: Device) =>
   expect.stringContaining(`${id} is older than ${oldestRelease}: update that peer, or reload its page`)
 const local = { consistency: 'local' } as const
 
-test('the oldest release that this build works beside is the last one', () => {
-  expect(oldestRelease).toBe(lastRelease)
+test('the oldest release that this build works beside is the last one, without its patches', () => {
+  expect(lastRelease.split('.', 2).join('.')).toBe(oldestRelease)
 })
 
 describe.each(['0.4', '0.8', '0.9'])('a peer of %s', release => {
