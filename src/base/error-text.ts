@@ -5,8 +5,8 @@
 import type { Details } from './error-details.ts'
 
 /**
- * The details of an error that has arrived in the format of 0.3. Those releases parse the same
- * sentences, so this build must keep sending them (`test/golden/guest-protocol.test.ts`).
+ * The details of an error that has arrived without them. A host refuses in that form before
+ * the handshake, so these sentences must stay as they are (`test/golden/guest-protocol.test.ts`).
  */
 export function legacyDetails({ code, message }: { readonly code: string; readonly message: string }): Details {
   if (code === 'TIMEOUT' || code === 'QUOTA') return { limit: /\(limit (\w+)\)/.exec(message)?.[1] }

@@ -1,5 +1,6 @@
 /** Runs in the page: a shared tab of this build, or of the release that the site serves. */
 import * as current from '../../../platform/browser/page/entry.ts'
+import { openNotices } from '../../../platform/browser/tabs/notices.ts'
 
 let db: current.Database
 const events: current.DatabaseEvent[] = []
@@ -11,6 +12,18 @@ export async function start(build: 'released' | 'current'): Promise<void> {
 }
 
 export const outdated = () => events.filter(({ type }) => type === 'peerOutdated')
+
+/** Resolves once tabs have looked for a holder that many times. */
+export function untilSought(times: number): Promise<void> {
+  let left = times
+  return new Promise(resolve => {
+    const notices = openNotices('shop', ({ type }) => {
+      if (type !== 'seeking' || --left > 0) return
+      notices.close()
+      resolve()
+    })
+  })
+}
 
 export const get = (key: string) => db.get(key)
 

@@ -36,6 +36,22 @@ test('a holder of 0.8 and its client close, and a tab of this build takes over w
   expect([await call(fresh, 'get', 'key'), await call(fresh, 'get', 'late')]).toEqual(['of 0.8', undefined])
 })
 
+test('a holder of 0.8 whose page is busy is reported once', async ({ context }) => {
+  const old = await start(context, 'released')
+  const fresh = await context.newPage()
+  await fresh.goto(server.url)
+  await call(fresh, 'outdated')
+  // The page of the old tab stands still in the dialog, while its worker goes on answering.
+  void old.evaluate(() => alert())
+  const dialog = await old.waitForEvent('dialog')
+  const starting = call(fresh, 'start', 'current')
+  await call(fresh, 'untilSought', 3)
+  await dialog.dismiss()
+  await starting
+  await expectDismissed(old)
+  expect(await call(fresh, 'outdated')).toHaveLength(1)
+})
+
 test('a client of 0.8 closes once it holds, and the open tab of this build goes on', async ({ context }) => {
   const holder = await start(context, 'current')
   const old = await start(context, 'released')
