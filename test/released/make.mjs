@@ -35,7 +35,6 @@
  *   manual.br      the pages of the manual, with their samples and promises
  *   package.br     the code for Node, without comments and indentation
  *   locks.br       the same for `harmonydb/locks`
- *   bindings.br    the same for React and Vue
  *   simulation.br  the same for the simulator, which imports most of its code from `package.br`
  *   browser.br     the code for browsers
  *   types.br       the types of the package
@@ -106,7 +105,6 @@ async function makeAll() {
     locks: async () => writeFixture(join(target, 'locks'), await codeIn('locks')),
     manual: writeManual,
     'indexeddb-tabs': writeTabs,
-    bindings: async () => writeFixture(join(target, 'bindings'), await codeIn('bindings')),
     simulation: async () => writeFixture(join(target, 'simulation'), await codeIn('simulation')),
     package: writeCode,
   }
