@@ -32,6 +32,8 @@ test('an open database needs no further script for transactions, spaces, past ve
     page,
     `${opening}
     const db = await openDatabase({ tabs: 'separate', name: 'app', history: {} })
+    // Opening fetches the script for deletions in the background. This waits for it.
+    await (await import('harmonydb')).listDatabases()
     await disconnect()
     const { version } = await db.put('a', 1)
     await db.transaction(async tx => tx.put('a', (await tx.get('a')) + 1))

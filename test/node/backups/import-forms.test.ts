@@ -280,7 +280,7 @@ describe('nothing is left out without a word', () => {
   })
 
   test('each of the refused rows before the first good one', async () => {
-    const { err } = await imported('a.csv', Buffer.from('id,name\n,a\n,b\n3,Zürich\n4,d\n', 'latin1'), '--key', 'id')
+    const { err } = await imported('a.csv', 'id,name\n,a\n,b\n3,c,surplus\n4,d\n', '--key', 'id')
     expect([...err.matchAll(/^line (\d): /gm)].map(([, line]) => line)).toEqual(['2', '3', '4'])
   })
 })
