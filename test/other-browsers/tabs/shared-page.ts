@@ -1,6 +1,7 @@
 /** Runs in the page: an application whose tabs share a database. */
 import { deleteDatabase, isHarmonyError, listDatabases, openDatabase } from '../../../platform/browser/page/entry.ts'
 import type { DatabaseEvent, Mutator, OpenOptions } from '../../../src/api/types.ts'
+import { buildLevel } from '../../../src/base/levels.ts'
 import { protocolVersion } from '../../../src/kv/rpc/protocol.ts'
 import { patchedWorker } from '../../browser/patched-worker.ts'
 import { sleep } from '../../support/waiting.ts'
@@ -240,7 +241,12 @@ export function loseMessages(): void {
 }
 
 export function seekAsNewerBuild(): void {
-  new BroadcastChannel('harmonydb:tabs:notes').postMessage({ type: 'seeking', protocol: protocolVersion + 1 })
+  new BroadcastChannel('harmonydb:tabs:notes').postMessage({
+    type: 'seeking',
+    protocol: protocolVersion + 1,
+    level: buildLevel + 2,
+    oldest: buildLevel + 1,
+  })
 }
 
 /** No engine lets its driver choose which tab is visible. */

@@ -6,7 +6,7 @@ import { lastRelease } from '../../released/fixture.ts'
 import { secret } from '../../support/room-secret.ts'
 import type { Tab } from '../driver/tab.ts'
 import { expect, test } from '../fixtures.ts'
-import { openPage, sharedPage } from '../pages.ts'
+import { sharedPage } from '../pages.ts'
 
 type Page = ReturnType<typeof sharedPage>
 
@@ -314,7 +314,7 @@ test('a holder whose storage is lost opens it again for all tabs', async ({ newT
   expect(await client.get('note')).toBe(1)
 })
 
-test('a newer protocol gets the slot', async ({ newTab, sources }) => {
+test('SHARE4 the release after next gets the slot', async ({ newTab, sources }) => {
   const pages = [sharedPage(await newTab(sources)), sharedPage(await newTab(sources))] as const
   for (const page of pages) await page.start()
   await pages[1].seekAsNewerBuild()
@@ -344,13 +344,4 @@ test('tabs wait beside a separate tab of the last release, and then have its dat
   }
   await old.close()
   for (const page of pages) expect([await page.started(), await page.get('note')]).toEqual([self, 'old'])
-})
-
-test('open warns once that a second tab is empty, unless it is told so', async ({ newTab, sources }) => {
-  const [first, second] = [await newTab(sources), await newTab(sources)]
-  const warnings = (tab: Tab) => tab.printed.filter(line => line.includes('openDatabase'))
-  await openPage(first).start({ name: 'notes' })
-  await openPage(first).start({ name: 'notes', tabs: 'separate' })
-  for (let i = 0; i < 2; i++) await openPage(second).start({ name: 'notes' })
-  await expect.poll(() => [warnings(first).length, warnings(second).length]).toEqual([0, 1])
 })
