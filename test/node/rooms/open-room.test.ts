@@ -49,6 +49,7 @@ test('LINKED1 the link alone finds the database, and its name deletes it', async
       ...device(name),
       link,
       via,
+      witness: false,
       collections,
       async create(tx) {
         creations++
@@ -78,14 +79,14 @@ test('deleting a room twice spares a database in the folder around it', async ()
   const { storage } = device('ada')
   await using settings = await openDatabase({ name: 'settings', storage })
   await settings.put('theme', 'dark')
-  const { name } = await openRoom({ storage, via, create })
+  const { name } = await openRoom({ storage, via, witness: false, create })
   await deleteDatabase({ name, storage })
   await deleteDatabase({ name, storage })
   expect([await settings.get('theme'), (await listDatabases({ storage })).length]).toEqual(['dark', 1])
 })
 
 test('a deletion that is called after openRoom takes effect after it', async () => {
-  const first = await openRoom({ ...device('ada'), via, create })
+  const first = await openRoom({ ...device('ada'), via, witness: false, create })
   const link = await first.cluster.share()
   await first.close()
   const opening = codeOf(openRoom({ ...device('ada'), link }))
@@ -124,7 +125,7 @@ test('a sale that begins with the recovery of a lost witness waits for it', asyn
 })
 
 test('LINKED6 a live result of a newcomer stays pending while the room is out of reach', async () => {
-  const first = await openRoom({ ...device('ada'), via, create })
+  const first = await openRoom({ ...device('ada'), via, witness: false, create })
   const link = await first.cluster.share()
   await first.close()
   const seatsIn = (db: Database) => {
@@ -151,7 +152,8 @@ describe('LINKED4 after moves', () => {
   test('the newest link finds the databases of the mover and of a follower', async () => {
     const bytes = new Uint8Array(32).fill(7)
     const encryptionKey = await crypto.subtle.importKey('raw', bytes, 'HKDF', false, ['deriveBits'])
-    const openAs = (name: string, link?: string) => openRoom({ ...device(name), link, via, create, encryptionKey })
+    const openAs = (name: string, link?: string) =>
+      openRoom({ ...device(name), link, via, witness: false, create, encryptionKey })
     let ada = await openAs('ada')
     let link = await ada.cluster.share()
     let bob = await openAs('bob', link)
@@ -176,7 +178,7 @@ describe('LINKED4 after moves', () => {
   })
 
   test('the new link takes no database out of the old room', async () => {
-    await using ada = await openRoom({ ...device('ada'), via, create })
+    await using ada = await openRoom({ ...device('ada'), via, witness: false, create })
     await using old = await openRoom({ ...device('bob'), link: await ada.cluster.share() })
     await old.transaction(sell, wait)
     const { room } = old.cluster.status()
@@ -190,7 +192,7 @@ describe('LINKED3 outside its room', () => {
   const code = { mutators: { sell }, jobs: { sell } }
 
   test('the only member commits no write, draft or job, until its link brings it back', async () => {
-    const first = await openRoom({ ...device('ada'), ...code, via, create })
+    const first = await openRoom({ ...device('ada'), ...code, via, witness: false, create })
     const link = await first.cluster.share()
     const dueMs = Date.now() + 1500
     await first.transaction(tx => tx.schedule('sell', undefined, { atMs: dueMs }))
@@ -214,7 +216,7 @@ describe('LINKED3 outside its room', () => {
   })
 
   test.each(['leave', 'a failed join'])('the draft of a newcomer outlasts %s, and commits in the room', async how => {
-    const ada = await openRoom({ ...device('ada'), via, create })
+    const ada = await openRoom({ ...device('ada'), via, witness: false, create })
     const link = await ada.cluster.share()
     await ada.close()
     const bob = await openRoom({ ...device('bob'), ...code, link })
@@ -231,7 +233,7 @@ describe('LINKED3 outside its room', () => {
   })
 
   test('share founds another room, whose link finds the same database', async () => {
-    const first = await openRoom({ ...device('ada'), via, create })
+    const first = await openRoom({ ...device('ada'), via, witness: false, create })
     await first.cluster.leave()
     const link = await first.cluster.share({ via })
     await first.transaction(sell)
@@ -241,7 +243,7 @@ describe('LINKED3 outside its room', () => {
   })
 
   test.each(['alone', 'with a friend'])('the link of a room that it was in %s does not open that copy', async how => {
-    const ada = await openRoom({ ...device('ada'), via, create })
+    const ada = await openRoom({ ...device('ada'), via, witness: false, create })
     const link = await ada.cluster.share()
     await using bob = how === 'alone' ? undefined : await openRoom({ link, storage: 'memory' })
     await bob?.transaction(sell, wait)
@@ -287,13 +289,15 @@ describe('a new room', () => {
 
   test('LINKED2 is not founded if create throws', async () => {
     const failure = new Error('no seats')
-    await expect(openRoom({ ...device('ada'), via, create: () => Promise.reject(failure) })).rejects.toBe(failure)
+    await expect(
+      openRoom({ ...device('ada'), via, witness: false, create: () => Promise.reject(failure) }),
+    ).rejects.toBe(failure)
     expect(readdirSync(folder.in('ada'))).toEqual([])
   })
 })
 
 test('a learner by openRoom never gets the vote', async () => {
-  await using teacher = await openRoom({ storage: 'memory', via, create })
+  await using teacher = await openRoom({ storage: 'memory', via, witness: false, create })
   const link = await teacher.cluster.share()
   await using one = await openRoom({ storage: 'memory', link, role: 'learner' })
   await using two = await openRoom({ storage: 'memory', link, role: 'learner' })
@@ -305,6 +309,7 @@ test('a learner by openRoom never gets the vote', async () => {
 
 test.each<[string, unknown, string]>([
   ['neither link nor via', {}, 'needs a link, or via'],
+  ['a new room without a choice of witness', { via: 'ws://127.0.0.1:1' }, 'needs witness: true or false'],
   ['a name', { name: 'game' }, 'takes no name'],
   ['a misspelt option', { witnes: true }, 'did you mean "witness"?'],
   ['a link that is no text', { link: 7 }, 'link must be the text'],
