@@ -47,3 +47,10 @@ export function signalUrlOf(address: URL): string | undefined {
   if (address.protocol !== 'http:' && address.protocol !== 'https:') return undefined
   return `${address.protocol === 'https:' ? 'wss' : 'ws'}://${address.host}/signal`
 }
+
+/**
+ * Lets a join create its room if it finds no member, which suits rooms that hold nothing of value.
+ * Without a server the tabs need no option: they decide among themselves.
+ */
+export const asCreator = (signalUrl: string | undefined): { bootstrap?: true } =>
+  signalUrl === undefined ? {} : { bootstrap: true }

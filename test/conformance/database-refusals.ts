@@ -84,9 +84,9 @@ export const refusals: Refusal[] = [
   ],
   ['odd signaling', 'VALIDATION', db => db.cluster.join({ room: 'r', secret: 'long enough', signaling: as({}) })],
   [
-    'odd bootstrap',
+    'a bootstrap that is no boolean',
     'VALIDATION',
-    db => db.cluster.join({ room: 'r', secret: 'long enough', bootstrap: as<'auto'>('no') }),
+    db => db.cluster.join({ room: 'r', secret: 'long enough', signaling: [], bootstrap: as<true>('auto') }),
   ],
   [
     'odd ice servers',

@@ -20,7 +20,7 @@ test.each([
   await cluster.run(laptop.db.put('missed', 2))
   if (!isOnline) cluster.isolate('phone')
   await phone.open()
-  await cluster.run(joinOnOpen(coreOf(phone), { link }, true))
+  await cluster.run(joinOnOpen(coreOf(phone), { link }))
   expect(phone.db.cluster.status().health).toBe('electing')
   const file = await cluster.run(async () => {
     let text = ''

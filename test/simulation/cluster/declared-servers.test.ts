@@ -86,7 +86,7 @@ describe('SERVERS1', () => {
     const { cluster, errors, d, three } = site()
     await three()
     await cluster.run((await d.open()).put('seat', 'old'))
-    await cluster.run(joinOnOpen(coreOf(d), { ...coreOf(cluster.peer('a')).context.room!, servers: 3 }, false))
+    await cluster.run(joinOnOpen(coreOf(d), { ...coreOf(cluster.peer('a')).context.room!, servers: 3 }))
     await cluster.advance(40_000)
     expect([healthOf(d), errors.length]).toEqual(['no-quorum', 1])
     await expect(cluster.run(d.db.put('seat', 'bob'))).rejects.toMatchObject({ code: 'NO_QUORUM' })

@@ -250,7 +250,7 @@ describe('a forked peer', () => {
     for (const device of [laptop, phone]) {
       const { core } = await device.open(thisBuild)
       core.rejoin()
-      await cluster.run(joinOnOpen(core, { link, onConflict: 'discard-local' }, true))
+      await cluster.run(joinOnOpen(core, { link, onConflict: 'discard-local' }))
     }
     await cluster.advance(15_000)
     expect(await cluster.run(phone.db.get('only here'))).toBeUndefined()

@@ -104,7 +104,7 @@ it('a draft for a room is not committed to other data while its database looks f
   }
   await host.join()
   const room = { room: 'simulation', secret: 'hs1_simulationsimulationsimulation' }
-  await cluster.run(joinOnOpen(coreOf(me), room, true))
+  await cluster.run(joinOnOpen(coreOf(me), room))
   const random = seededRandom('drafts')
   const outbox = await openFileOutbox(createMemoryDirectory(), random)
   await openDrafts(me.db, { core: coreOf(me), outbox, mutators: { put }, random, ...room })
@@ -120,13 +120,13 @@ it('drafts of a user who is always alone in the room are committed at once, also
   const me = cluster.peer('me')
   const room = { room: 'simulation', secret: 'hs1_simulationsimulationsimulation' }
   await me.open()
-  await cluster.run(joinOnOpen(coreOf(me), { ...room, bootstrap: true }, true))
+  await cluster.run(joinOnOpen(coreOf(me), { ...room, bootstrap: true }))
   await cluster.run(me.db.put('created', 1))
   for (const isDown of [false, true]) {
     await me.close()
     cluster.world.network.signaling.setDown(isDown)
     await me.open()
-    await cluster.run(joinOnOpen(coreOf(me), room, true))
+    await cluster.run(joinOnOpen(coreOf(me), room))
     const random = seededRandom(`drafts ${isDown}`)
     const outbox = await openFileOutbox(createMemoryDirectory(), random)
     await openDrafts(me.db, { core: coreOf(me), outbox, mutators: { put }, random, ...room })

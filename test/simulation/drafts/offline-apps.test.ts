@@ -201,7 +201,7 @@ test('D12 a new device reads and writes before it has met its room', async () =>
   const cluster = simulate('first start')
   const phone = cluster.peer('phone', app)
   const db = await phone.open()
-  await cluster.run(joinOnOpen(coreOf(phone), { room: 'r', secret: 'hs1_simulationsimulationsimulation' }, true))
+  await cluster.run(joinOnOpen(coreOf(phone), { room: 'r', secret: 'hs1_simulationsimulationsimulation' }))
   const startMs = cluster.nowMs
   const { document } = db.draft.notes.insert({ title: 'a' })
   expect(await cluster.run(db.collections.notes.live().ready)).toEqual([document])

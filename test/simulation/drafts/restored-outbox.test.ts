@@ -36,7 +36,7 @@ async function household(kind: 'peer' | 'member' | 'guest') {
     const life = lives
     const local = await phone.open()
     if (kind === 'peer') {
-      await cluster.run(joinOnOpen(coreOf(phone), room, true))
+      await cluster.run(joinOnOpen(coreOf(phone), room))
       return local
     }
     const device: Device = {

@@ -251,7 +251,7 @@ test('SHOWN3 live results show drafts at a first start beside a learner, also af
   for (const _ of ['first start', 'reload']) {
     phone!.crash('kept')
     const db = await phone!.open()
-    await cluster.run(joinOnOpen(coreOf(phone!), room, true))
+    await cluster.run(joinOnOpen(coreOf(phone!), room))
     const screen = screenOf(db)
     for (const pauseMs of [0, 1000, 5000, 40_000]) {
       await cluster.advance(pauseMs)
@@ -278,13 +278,13 @@ test.each(['empty', 'half downloaded'])('SHOWN3 live results show drafts after a
   if (former === 'empty') await phone!.join(other)
   else {
     for (let n = 0; n < 20; n++) await cluster.run(friend.db.put(n, new Uint8Array(100_000)))
-    await cluster.run(joinOnOpen(coreOf(phone!), other, true))
+    await cluster.run(joinOnOpen(coreOf(phone!), other))
     while (db.cluster.status().leader !== friend.db.cluster.status().self) await cluster.advance(0.1)
     friend.crash()
   }
   const { self } = db.cluster.status()
   await cluster.run(db.cluster.leave())
-  await cluster.run(joinOnOpen(coreOf(phone!), room, true))
+  await cluster.run(joinOnOpen(coreOf(phone!), room))
   await cluster.advance(10_000)
   expect(db.cluster.status().self).not.toBe(self)
   expect(db.cluster.status().clusterId).toBe(tablet!.db.cluster.status().clusterId)
@@ -294,7 +294,7 @@ test.each(['empty', 'half downloaded'])('SHOWN3 live results show drafts after a
   expect(screen).toEqual([1])
   phone!.crash('kept')
   await phone!.open()
-  await cluster.run(joinOnOpen(coreOf(phone!), room, true))
+  await cluster.run(joinOnOpen(coreOf(phone!), room))
   await cluster.advance(10_000)
   const reloaded = screenOf(phone!.db)
   await cluster.advance(1000)

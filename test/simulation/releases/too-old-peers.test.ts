@@ -55,22 +55,19 @@ describe.each(['0.4', '0.8', '0.9'])('a peer of %s', release => {
     expect(await run(newcomer.db.get('key'))).toBe('before')
   })
 
-  test.each(['auto', false] as const)(
-    'has a room beside which newcomers found none (bootstrap: %s)',
-    async bootstrap => {
-      const room = new MixedRoom(3)
-      const [member] = await room.start([await releasedBuild(release)])
-      await room.cluster.run(member.db.put('key', 1))
-      const newcomers = [
-        await room.device({ bootstrap }).open(thisBuild),
-        await room.device({ bootstrap }).open(thisBuild),
-      ]
-      const joins = await room.cluster.run(Promise.allSettled(newcomers.map(device => device.enter())))
-      const refusal = { status: 'rejected', reason: { code: 'VERSION_MISMATCH', message: adviceFor(member) } }
-      expect(joins).toMatchObject([refusal, refusal])
-      await room.cluster.run(member.db.put('key', 2))
-    },
-  )
+  test.each([true, false])('has a room beside which newcomers found none (bootstrap: %s)', async bootstrap => {
+    const room = new MixedRoom(3)
+    const [member] = await room.start([await releasedBuild(release)])
+    await room.cluster.run(member.db.put('key', 1))
+    const newcomers = [
+      await room.device({ bootstrap, signaling: 'ws://simulation' }).open(thisBuild),
+      await room.device({ bootstrap, signaling: 'ws://simulation' }).open(thisBuild),
+    ]
+    const joins = await room.cluster.run(Promise.allSettled(newcomers.map(device => device.enter())))
+    const refusal = { status: 'rejected', reason: { code: 'VERSION_MISMATCH', message: adviceFor(member) } }
+    expect(joins).toMatchObject([refusal, refusal])
+    await room.cluster.run(member.db.put('key', 2))
+  })
 
   test('founds no second room as a newcomer, also with another one of its release', async () => {
     const [room, old] = [new MixedRoom(4), await releasedBuild(release)]

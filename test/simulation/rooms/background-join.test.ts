@@ -23,7 +23,7 @@ const warning = (pattern: RegExp) => ({ ...error(pattern), warns: true })
 /** Does what `openDatabase({ cluster: link })` does. */
 async function openByLink(cluster: SimulatedCluster, peer: SimulatedPeer, link: string) {
   const db = await peer.open()
-  await cluster.run(joinOnOpen(coreOf(peer), link, false))
+  await cluster.run(joinOnOpen(coreOf(peer), link))
   return db
 }
 

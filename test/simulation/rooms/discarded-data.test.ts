@@ -383,7 +383,7 @@ test('a draft waits for the room, and is not committed to the data that its peer
     await cluster.run(db.put('own', 1))
     if (isOffline) cluster.isolate('late')
     const room = { room: 'simulation', secret: 'hs1_simulationsimulationsimulation' }
-    await cluster.run(joinOnOpen(coreOf(late), { ...room, onConflict: 'discard-local' }, true))
+    await cluster.run(joinOnOpen(coreOf(late), { ...room, onConflict: 'discard-local' }))
     const { committed } = db.mutate.put('seat')
     if (isOffline) await cluster.advance(2000)
     cluster.heal()

@@ -109,9 +109,9 @@ test('INVITE7 a join with merge takes writes while it seeks its room', async () 
   expect(await run(exported(phone))).toBe('mine')
 })
 
-test.each([true, 'auto'] as const)('an empty founder with bootstrap %s writes and exports', async bootstrap => {
+test.each([[[]], [via]])('an empty founder with the signalling %j writes and exports', async signaling => {
   const { run, link, phone } = await world('founder')
-  const joining = phone.db.cluster.join({ room: 'new', secret: decodeLink(link).secret, signaling: via, bootstrap })
+  const joining = phone.db.cluster.join({ room: 'new', secret: decodeLink(link).secret, signaling, bootstrap: true })
   expect(await run(Promise.all([exported(phone), ticket(phone), joining]))).toEqual(['', 1, undefined])
 })
 
@@ -143,7 +143,7 @@ test('WHOLE5 an export that waits fails with its join, and ends with its signal'
 test('WHOLE5 a store that only has the link of its room exports nothing', async () => {
   const { cluster, run, link, phone } = await world('only a link')
   cluster.isolate('phone')
-  await run(joinOnOpen(coreOf(phone), { link }, false))
+  await run(joinOnOpen(coreOf(phone), { link }))
   await run(phone.db.close())
   await phone.open()
   expect(await run(exported(phone, { consistency: 'local' }))).toBe('NO_QUORUM')
@@ -154,7 +154,7 @@ test('WHOLE5 a member that restarts without its witness falls back', async () =>
   await run(laptop.db.close())
   cluster.isolate('laptop')
   await laptop.open()
-  await run(joinOnOpen(coreOf(laptop), { link }, true))
+  await run(joinOnOpen(coreOf(laptop), { link }))
   expect(await run(exported(laptop))).toBe('milk')
   expect(await run(exported(laptop, { consistency: 'linearizable' }))).toBe('NO_QUORUM')
 })

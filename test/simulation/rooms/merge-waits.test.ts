@@ -38,7 +38,7 @@ test.each(decisions)('ROOM13 with %s, a device keeps its data while the room has
   laptop.crash()
   await expect(cluster.run(tablet.db.cluster.join(link, { onConflict }))).rejects.toMatchObject({ code: 'NO_QUORUM' })
   expect(await notesOf(tablet)).toBe('tablet')
-  await cluster.run(joinOnOpen(coreOf(tablet), { link, onConflict }, true))
+  await cluster.run(joinOnOpen(coreOf(tablet), { link, onConflict }))
   await cluster.advance(8000)
   expect(await notesOf(tablet)).toBe('tablet')
   await cluster.run(tablet.db.mutate.note('draft').kept)
@@ -116,7 +116,7 @@ test('discard-local also discards what an interrupted merge has put aside', asyn
   await advanceUntil(cluster, () => coreOf(tablet).timeline() === coreOf(laptop).timeline())
   cluster.isolate('tablet')
   const leaving = tablet.db.cluster.leave()
-  await cluster.run(Promise.all([leaving, joinOnOpen(coreOf(tablet), { link, onConflict: 'discard-local' }, true)]))
+  await cluster.run(Promise.all([leaving, joinOnOpen(coreOf(tablet), { link, onConflict: 'discard-local' })]))
   cluster.heal()
   await cluster.advance(20_000)
   expect([await notesOf(laptop), await notesOf(tablet)]).toEqual(['laptop', 'laptop'])
@@ -166,7 +166,7 @@ test.each(decisions)('ROOM15 a recovered device that is opened with %s gives way
   for (const peer of [laptop, phone]) {
     peer.crash()
     await peer.open()
-    await cluster.run(joinOnOpen(coreOf(peer), { link, onConflict }, true))
+    await cluster.run(joinOnOpen(coreOf(peer), { link, onConflict }))
   }
   await cluster.advance(10_000)
   const notes = onConflict === 'merge' ? 'laptop,later,phone' : 'laptop,later'

@@ -282,7 +282,7 @@ test('a device with later commits that opens with the new link keeps them, and r
   tablet.db.cluster.partition(true)
   const link = await run(tablet.db.cluster.move({ force: true }))
   await run(laptop.db.put('later', 1))
-  await run(joinOnOpen(coreOf(laptop), { link }, true))
+  await run(joinOnOpen(coreOf(laptop), { link }))
   await w.cluster.advance(2000)
   expect(w.errors).toContainEqual({
     device: 'laptop',

@@ -186,7 +186,7 @@ test.each(['the same link', 'the link of a move'])(
     const tablet = cluster.peer('tablet', { mutators: { book } })
     const db = await tablet.open()
     cluster.isolate('tablet')
-    await cluster.run(joinOnOpen(coreOf(tablet), link, true))
+    await cluster.run(joinOnOpen(coreOf(tablet), link))
     const before = db.mutate.book('bob').committed.catch(String)
     await cluster.run(laptop.db.put('seat', 'ada'))
     const next = which === 'the same link' ? link : await cluster.run(laptop.db.cluster.move())

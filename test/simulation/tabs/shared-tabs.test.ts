@@ -407,7 +407,7 @@ describe('the room', () => {
     const [holder, db] = dbs
     await run(others[0]!.put('k', 'of the room'))
     await run(db.put('k', 'of this browser'))
-    await run(joinOnOpen(spaceRefOf(holder).database, { ...room, bootstrap: false }, false))
+    await run(joinOnOpen(spaceRefOf(holder).database, { ...room, bootstrap: false }))
     await cluster.advance(5000)
     expect(db.cluster.status().room).toBeUndefined()
     await run(db.cluster.join({ ...room, onConflict: 'discard-local' }))
@@ -421,7 +421,7 @@ describe('the room', () => {
     const opening = async () => {
       // The next status has to wait for its push.
       await dbs[n]!.put('k', 1)
-      await joinOnOpen(core, { link, onConflict: 'discard-local' }, false)
+      await joinOnOpen(core, { link, onConflict: 'discard-local' })
       return core.statusSnapshot().draftRooms?.current
     }
     expect(await run(opening())).toBeTypeOf('number')
@@ -432,13 +432,13 @@ describe('the room', () => {
     const [holder, db] = dbs
     await run(others[0]!.put('k', 'of the room'))
     await run(db.put('own', 'of this browser'))
-    await run(joinOnOpen(spaceRefOf(holder).database, { ...room, bootstrap: false }, false))
+    await run(joinOnOpen(spaceRefOf(holder).database, { ...room, bootstrap: false }))
     await cluster.advance(5000)
     browser.store.diskFull = true
     expect(await failure(db.put('large', 'x'.repeat(500_000)))).toBeInstanceOf(HarmonyError)
     for (const onConflict of ['merge', 'discard-local'] as const)
       expect(await failure(db.cluster.join({ ...room, onConflict }))).toMatchObject({ code: 'QUOTA' })
-    await run(joinOnOpen(await run(browser.open().opened), { ...room, onConflict: 'merge' }, false))
+    await run(joinOnOpen(await run(browser.open().opened), { ...room, onConflict: 'merge' }))
     browser.store.diskFull = false
     await cluster.advance(60_000)
     await run(db.cluster.join({ ...room, onConflict: 'discard-local' }))

@@ -199,10 +199,13 @@ export class OtherSlots {
   }
 
   /**
-   * Whether another slot may have this room's data. An empty peer must not found it then (ADOPT11).
+   * Whether another slot may have this room's data. The peer must not found it then (ADOPT11).
    */
   isHeldNearby(room: string): boolean {
-    return this.list === 'stale' || [...this.slots.values()].some(slot => this.hasRoom(slot, room))
+    // A peer with data of its own reads no other store, so it goes by the list alone.
+    const counts = ({ entry }: Slot): boolean =>
+      !this.deps.summary().hasData || (entry !== undefined && isListedFor(entry, room))
+    return this.list === 'stale' || [...this.slots.values()].some(slot => this.hasRoom(slot, room) && counts(slot))
   }
 
   onJoin(): void {

@@ -33,7 +33,7 @@ export interface Facts {
   readonly hasData: boolean
   /** The caller has passed `onConflict: 'discard-local'` or `'merge'`. */
   readonly mayDiscard: boolean
-  /** As `bootstrap`: `auto` lets the peer found a room in which it hears no member. */
+  /** As `PeerJoin.bootstrap`: `auto` lets the peer found a room in which it hears no member. */
   readonly mayFound: boolean | 'auto'
   readonly isServer: boolean
   readonly isSoleVoter: boolean
