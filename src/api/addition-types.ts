@@ -20,7 +20,7 @@ export interface AddOp extends Bounds {
   key: Key
   delta: number | bigint
   /** A condition of the whole batch, as in a put or a delete. */
-  ifVersion?: string | null | undefined
+  ifVersion?: string | null
 }
 
 export interface Added<N extends number | bigint = number> extends Committed {

@@ -38,10 +38,10 @@ export interface ReadOptions {
 export interface WriteOptions {
   /**
    * Writes only if the key still has this version, or, with `null`, only if the key is absent.
-   * Otherwise the write fails with `CONFLICT`. `undefined` is no condition: after a `getEntry`,
+   * Otherwise the write fails with `CONFLICT`. `undefined` is refused: after a `getEntry`,
    * pass `entry?.version ?? null`.
    */
-  ifVersion?: string | null | undefined
+  ifVersion?: string | null
   /**
    * Makes a write safe to repeat when its outcome is unknown. Writes with the same idempotency key
    * take effect once, even after restarts and from other peers; repeats get the first result, even

@@ -96,8 +96,8 @@ export interface Reader {
  * has this version before the batch or, with `null`, does not exist.
  */
 export type Op =
-  | { type: 'put'; key: Key; value: unknown; ifVersion?: string | null | undefined }
-  | { type: 'delete'; key: Key; ifVersion?: string | null | undefined }
+  | { type: 'put'; key: Key; value: unknown; ifVersion?: string | null }
+  | { type: 'delete'; key: Key; ifVersion?: string | null }
 
 /** A condition of a `batch`: the key has this version or, with `null`, does not exist. */
 export interface Check {

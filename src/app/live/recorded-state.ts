@@ -53,10 +53,6 @@ export class RecordedState extends ReadableSource implements LiveState {
     this.isPartial = snapshot.isPartial
   }
 
-  get context() {
-    return this.core.context
-  }
-
   get collections(): CollectionReaders<NoNames> {
     this.readers ??= this.documents?.reading(this, noConsistency) ?? {}
     return this.readers

@@ -8,11 +8,10 @@ import { HarmonyError } from '../../base/errors.ts'
 import { keyText } from '../../base/key-map.ts'
 import { encodeKey, partsOf } from '../encoding/key.ts'
 import { spaceNameBytesMax } from '../options/limits.ts'
-import { callNames } from '../options/option-names.ts'
+import { callNames, optionsOf } from '../options/option-names.ts'
 import { signalOf, timeoutOf } from '../options/options.ts'
 import type { Backend, Data, Spaces } from '../ports/ports.ts'
 import { unlessAborted } from './abort.ts'
-import { optionsIn } from './ignored-arguments.ts'
 import { CoreKeySpace } from './key-space.ts'
 import type { LayersAbove } from './layers/layers-above.ts'
 import type { LiveQueryRegistry } from './live/live-query-registry.ts'
@@ -74,7 +73,7 @@ export class CoreSpace extends CoreKeySpace<Data> implements Space {
    */
   async drop(options?: CallOptions): Promise<void> {
     this.assertOpen()
-    const given = optionsIn(this.core, options, callNames)
+    const given = optionsOf(options, callNames)
     const signal = signalOf(given)
     const { core, name } = this.options
     const dropping = inOrder(core, [], timeoutOf(given), ({ timeoutMs }) => core.dropSpace(name, timeoutMs))

@@ -16,11 +16,11 @@ import { invalid, type Name, nameText, shown } from '../options/options.ts'
  * @throws VALIDATION, or CONFLICT for a version that this database has never used, because no key
  *   can match it.
  */
-export function checkOf(key: Uint8Array, version: string | null, name: Name): WriteCheck {
+export function checkOf(key: Uint8Array, version: unknown, name: Name): WriteCheck {
   if (version === null) return { key, at: timestamp(0) }
   if (typeof version !== 'string')
     throw invalid(
-      `${nameText(name)} must be a version that a read returned, or null for "absent", not ${shown(version)}`,
+      `${nameText(name)} must be a version that a read returned, or null for "absent", not ${shown(version)}: pass entry?.version ?? null, or remove it to write without a condition`,
     )
   const at = parseVersion(version)
   // 0 is the version of a transaction's own writes. In a check it would mean "absent".

@@ -41,6 +41,21 @@ export const argumentRules: readonly { title: string; run(way: Way): Promise<voi
     },
   },
   {
+    title: 'WAY1 the version of an absent entry is refused, and does not lift the condition',
+    async run({ db }) {
+      const seen = { ifVersion: (await db.getEntry(a))?.version } as { ifVersion: string }
+      const calls = [
+        db.put(a, 1, seen),
+        db.delete(a, seen),
+        db.add(a, 1, seen),
+        db.batch([{ type: 'put', key: a, value: 1, ...seen }]),
+        db.batch([{ type: 'add', key: a, delta: 1, ...seen }]),
+      ]
+      expect(await Promise.all(calls.map(codeOf))).toEqual(calls.map(() => 'VALIDATION'))
+      expect(await db.get(a)).toBeUndefined()
+    },
+  },
+  {
     title: 'WAY1 a built-in object is no range',
     async run({ db }) {
       const keys = new Set([a]) as never

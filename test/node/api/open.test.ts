@@ -2,10 +2,12 @@
  * `open` in Node: keeps acknowledged data, refuses damaged or foreign files, and does not keep the
  * process running.
  */
-import { readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { inspect } from 'node:util'
-import { afterEach, beforeAll, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { afterEach, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest'
+import { z } from 'zod'
 import {
+  collection,
   type Database,
   type DatabaseEvent,
   isHarmonyError,
@@ -55,24 +57,48 @@ test('a database is a short line in a log', async () => {
   expect(inspect({ db })).toBe("{ db: Database 'test' }")
 })
 
-test('options in a second argument are warned of, but not the index that map passes', async () => {
-  const warn = vi.spyOn(console, 'warn').mockImplementation(() => {})
-  onTestFinished(() => warn.mockRestore())
+test('options in a second argument are refused, but not the index that map passes', async () => {
   const inMemory: OpenOptions = { name: 'test', storage: 'memory' }
-  opened.push(await Reflect.apply(openDatabase, undefined, [inMemory, 0, [inMemory]]))
-  expect(warn).not.toHaveBeenCalled()
-  opened.push(await Reflect.apply(openDatabase, undefined, [inMemory, { offline: true }]))
-  expect(warn.mock.calls).toEqual([[expect.stringContaining('ignores its second argument')]])
+  const db: Database = await Reflect.apply(openDatabase, undefined, [inMemory, 0, [inMemory]])
+  opened.push(db)
+  const calls = [
+    Reflect.apply(openDatabase, undefined, [inMemory, { offline: true }]),
+    Reflect.apply(openRoom, undefined, [{ storage: 'memory' }, { offline: true }]),
+    Reflect.apply(db.cluster.join, db.cluster, [{ room: 'a', secret: 'b'.repeat(20) }, { onConflict: 'merge' }]),
+  ]
+  const refusal = { code: 'VALIDATION', message: expect.stringContaining('takes one argument') }
+  await Promise.all(calls.map(call => expect(call).rejects.toMatchObject(refusal)))
 })
 
-test('the warning says if a key in the second argument leaves the data unencrypted', async () => {
-  const warn = vi.spyOn(console, 'warn').mockImplementation(() => {})
-  onTestFinished(() => warn.mockRestore())
+test('a key in the second argument opens nothing, and the error says what became of earlier data', async () => {
   const encryptionKey = await crypto.subtle.importKey('raw', new Uint8Array(32).fill(7), 'HKDF', false, ['deriveBits'])
-  const inMemory: OpenOptions = { name: 'test', storage: 'memory' }
-  for (const first of [inMemory, { ...inMemory, encryptionKey }])
-    opened.push(await Reflect.apply(openDatabase, undefined, [first, { encryptionKey }]))
-  expect(warn.mock.calls.map(([text]) => text.includes('the data are not encrypted'))).toEqual([true, false])
+  const options = { name: 'test', storage: { dir: folder.in('db') } }
+  await expect(Reflect.apply(openDatabase, undefined, [options, { encryptionKey }])).rejects.toThrow(
+    'not encrypted: export them into a new database',
+  )
+  expect(existsSync(folder.in('db'))).toBe(false)
+})
+
+test('documents and drafts refuse a condition, which they would not check', async () => {
+  const db = await openDatabase({
+    name: 'test',
+    storage: 'memory',
+    collections: { seats: collection({ key: 'id', schema: z.object({ id: z.number() }) }) },
+    mutators: { book: (tx, id: number) => tx.collections.seats.put({ id }) },
+  })
+  onTestFinished(() => db.close())
+  const put = (seats: { put(seat: { id: number }): unknown }, ifVersion?: null) =>
+    Reflect.apply(seats.put, seats, [{ id: 12 }, { ifVersion }])
+  const mistakes = [
+    async () => put(db.collections.seats),
+    async () => put(db.draft.seats, null),
+    async () => db.transaction(tx => put(tx.collections.seats, null)),
+    async () => Reflect.apply(db.mutate.book, undefined, [12, { ifVersion: null }]),
+  ]
+  for (const mistake of mistakes) await expect(mistake()).rejects.toMatchObject({ code: 'VALIDATION' })
+  await db.transaction(({ collections: { seats } }) => Promise.all([{ id: 1 }].map(seats.put as (seat: { id: number }) => unknown, seats)))
+  await Promise.all([{ id: 2 }].map(db.draft.seats.put).map(draft => draft.committed))
+  expect(await db.collections.seats.find()).toEqual([{ id: 1 }, { id: 2 }])
 })
 
 test.each([
@@ -344,7 +370,7 @@ describe('options', () => {
     const none = undefined
     const db = await openIn('db', { cluster: none, encryptionKey: none, history: none, onEvent: none, readers: none })
     const call = { signal: none, timeoutMs: none }
-    const { version } = await db.put('a', 1, { ...call, ifVersion: none, idempotencyKey: none })
+    const { version } = await db.put('a', 1, { ...call, idempotencyKey: none })
     expect(await db.get('a', { ...call, consistency: none })).toBe(1)
     expect(await db.scan({}, { ...call, limit: none, reverse: none, cursor: none }).toArray()).toHaveLength(1)
     expect(await db.transaction(tx => tx.get('a'), { ...call, isolation: none, retries: none })).toBe(1)

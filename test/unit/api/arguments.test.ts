@@ -1,4 +1,4 @@
-/** No argument of the key-value API is misread silently: it is obeyed, refused or warned of. */
+/** No argument of the key-value API is misread silently: it is obeyed or refused. */
 import { runInNewContext } from 'node:vm'
 import { expect, onTestFinished, test } from 'vitest'
 import type { Database, Range } from '../../../src/api/types.ts'
@@ -11,11 +11,10 @@ const any = (value: unknown): never => value as never
 const call = (object: object, name: string, ...given: unknown[]): unknown => Object(object)[name](...given)
 
 async function opened() {
-  const warnings: string[] = []
-  const db = createDatabase(new MemoryCore(), undefined, { warn: message => warnings.push(message) })
+  const db = createDatabase(new MemoryCore(), undefined, {})
   onTestFinished(() => db.close())
   await db.batch(['a', 'b'].map(key => ({ type: 'put', key, value: 1 })))
-  return { db, warnings }
+  return db
 }
 
 class Keys extends Set {}
@@ -23,7 +22,7 @@ const revoked = Proxy.revocable({}, {})
 revoked.revoke()
 
 test('a built-in object without the fields of a range is refused', async () => {
-  const { db } = await opened()
+  const db = await opened()
   await using snapshot = await db.snapshot()
   const ofLanguage = `[new Set(['a']), new Map(), new WeakSet(), new Date(), /a/, new Error(), Promise.resolve({}),
     new ArrayBuffer(1), Object(1), ['a'].values(), new Map().keys(), (function* () {})(), (async function* () {})(),
@@ -38,7 +37,7 @@ test('a built-in object without the fields of a range is refused', async () => {
 })
 
 test('other objects are ranges, whatever their tag', async () => {
-  const { db, warnings } = await opened()
+  const db = await opened()
   class Getter {
     get [Symbol.toStringTag]() {
       return 'Set'
@@ -59,17 +58,16 @@ test('other objects are ranges, whatever their tag', async () => {
     expect(await count(all)).toBe(2)
   for (const one of [new Filter(), Object.assign(new Date(), { start: 'b' }), Object.assign(new Set(), { end: 'b' })])
     expect(await count(one)).toBe(1)
-  expect(warnings).toEqual([])
 })
 
 test('an ifVersion that is no version is refused with its place', async () => {
-  const { db } = await opened()
+  const db = await opened()
   const ops = [{ type: 'delete', key: 'a' } as const, { type: 'delete', key: 'b', ifVersion: any(1) } as const]
   await expect(db.batch(ops)).rejects.toThrow('ops[1].ifVersion must be a version')
 })
 
 test('conditions cannot make a batch too long for a link', async () => {
-  const { db } = await opened()
+  const db = await opened()
   const key = (at: number) => [at, 'x'.repeat(2000)]
   const ops = Array.from({ length: 6100 }, (_, at) => ({ type: 'delete', key: key(at), ifVersion: null }) as const)
   expect(await codeOf(db.batch(ops))).toBe('TOO_LARGE')
@@ -78,38 +76,44 @@ test('conditions cannot make a batch too long for a link', async () => {
 const putWith = (fields: object) => (db: Database) => db.batch([{ type: 'put', key: 'a', value: 2, ...fields }])
 
 test.each<[string, (db: Database) => unknown]>([
-  ['tx.put ignores', db => db.transaction(tx => call(tx, 'put', 'a', 2, { ifVersion: null }))],
-  ['tx.delete ignores', db => db.transaction(tx => call(tx, 'delete', 'user', 1))],
-  ['peek ignores', db => call(db, 'peek', 'user', 1)],
-  ['space ignores', async db => call(db, 'space', 'user', 1)],
-  ['at ignores', db => call(db, 'at', '0', { timeoutMs: 1 })],
-  ['commit ignores', async db => call(await db.begin(), 'commit', { idempotencyKey: 'a' })],
-  ['begin ignores retries', async db => (await db.begin({ retries: 3 })).rollback()],
+  ['tx.put takes no', db => db.transaction(tx => call(tx, 'put', 'a', 2, { ifVersion: null }))],
+  ['tx.delete takes no', db => db.transaction(tx => call(tx, 'delete', 'user', 1))],
+  ['tx.delete takes no', db => db.transaction(tx => call(tx, 'delete', 'user', 1, { ifVersion: null }))],
+  ['peek takes no', db => call(db, 'peek', 'user', 1)],
+  ['space takes no', async db => call(db, 'space', 'user', 1)],
+  ['at takes no', db => call(db, 'at', '0', { timeoutMs: 1 })],
+  ['commit takes no', async db => call(await db.begin(), 'commit', { idempotencyKey: 'a' })],
+  ['begin takes no retries', async db => (await db.begin({ retries: 3 })).rollback()],
   ['does not run a generator', db => db.transaction(async function* () {})],
   ['watch never calls', db => call(db, 'watch', ['a'], () => {})],
+  ['watch never calls', db => call(db, 'watch', ['a'], {}, () => {})],
   ['watchAll never calls', db => call(db, 'watchAll', () => {})],
   ['scan never calls', db => call(db, 'scan', {}, () => {})],
-  ['maxStalenessMs is ignored', db => db.get('a', { maxStalenessMs: 5, consistency: 'local' })],
-  ['the AbortSignal that', db => db.get('a', any(new AbortController().signal))],
-  ['the Map that', db => db.put('a', 2, any(new Map([['ifVersion', null]])))],
-  ['the Promise that', db => db.transaction(() => {}, any(Promise.resolve({})))],
-  ['the Set that', db => db.transaction(tx => tx.getMany(['a'], any(new Set())))],
-  ['the Date that', async db => (await db.snapshot()).scan({}, any(new Date())).toArray()],
+  ['maxStalenessMs has no effect', db => db.export({ maxStalenessMs: 5 })],
+  ['maxStalenessMs has no effect', db => db.get('a', { maxStalenessMs: 5, consistency: 'local' })],
+  ['this AbortSignal', db => db.get('a', any(new AbortController().signal))],
+  ['this Map', db => db.put('a', 2, any(new Map([['ifVersion', null]])))],
+  ['this Promise', db => db.transaction(() => {}, any(Promise.resolve({})))],
+  ['this Set', db => db.transaction(tx => tx.getMany(['a'], any(new Set())))],
+  ['this Date', async db => (await db.snapshot()).scan({}, any(new Date())).toArray()],
   ['"ifversion"', putWith({ ifversion: null })],
+  ['"ifversion"', putWith({ ifversion: undefined })],
   ['"version"', putWith({ version: null })],
   ['"expireIn"', putWith({ expireIn: 5 })],
   ['"idempotencyKey"', putWith({ idempotencyKey: 'a' })],
-])('one warning says: %s', async (text, mistake) => {
-  const { db, warnings } = await opened()
-  // This core has neither spaces nor past versions.
-  const lacks = /^(space|at) /.test(text)
-  for (const _ of [1, 2]) expect(await codeOf((async () => mistake(db))())).toBe(lacks ? 'FORBIDDEN' : 'done')
-  expect(warnings).toEqual([expect.stringContaining(text)])
+  ['entry?.version ?? null', putWith({ ifVersion: undefined })],
+  ['a batch takes check', db => db.batch([{ type: 'delete', key: 'a' }], any({ ifVersion: undefined }))],
+  ['"ifVersion"', db => db.transaction(tx => tx.delete('a'), any({ ifVersion: undefined }))],
+])('a refusal says: %s', async (text, mistake) => {
+  const db = await opened()
+  const message = expect.stringContaining(text)
+  await expect((async () => mistake(db))()).rejects.toMatchObject({ code: 'VALIDATION', message })
+  expect(await db.get('a')).toBe(1)
 })
 
-test('correct programs get no warning', async () => {
-  const { db, warnings } = await opened()
-  await putWith({ ...(await db.getEntry('a')), label: 'mine', ifVersion: undefined, ttl: undefined })(db)
+test('correct programs are not refused', async () => {
+  const db = await opened()
+  await putWith({ ...(await db.getEntry('a')), label: 'mine', ttl: undefined })(db)
   await db.transaction(tx => {
     Array.of('a').forEach(tx.delete, tx)
     new Set(['b']).forEach(tx.delete, tx)
@@ -118,5 +122,4 @@ test('correct programs get no warning', async () => {
   await db.get('a', new AbortController())
   for (const consistency of ['bounded', 'linearizable'] as const) await db.get('a', { consistency, maxStalenessMs: 5 })
   await (await db.begin({ retries: 0 })).commit()
-  expect(warnings).toEqual([])
 })

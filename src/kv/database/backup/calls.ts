@@ -5,12 +5,11 @@
 
 import type { ExportOptions, ExportStream, ImportOptions } from '../../../api/types.ts'
 import { isHarmonyError } from '../../../base/errors.ts'
-import { exportNames, importNames } from '../../options/option-names.ts'
+import { exportNames, importNames, optionsOf } from '../../options/option-names.ts'
 import { flag, invalid, oneOf, readOptions, shown, signalOf } from '../../options/options.ts'
 import { asPeer } from '../../ports/peers-only.ts'
 import type { Backend, CoreReadOptions, Data } from '../../ports/ports.ts'
 import { unlessAborted } from '../abort.ts'
-import { optionsIn } from '../ignored-arguments.ts'
 import type { TransferLayer } from '../layers/transfers.ts'
 import type { ReadFallback } from '../reads/reader.ts'
 import type { Importing, ImportingDatabase } from './importing.ts'
@@ -29,7 +28,7 @@ export function exportFrom(
   options: ExportOptions | undefined,
   fallback?: ReadFallback,
 ): ExportStream {
-  const given = optionsIn(core, options, exportNames)
+  const given = optionsOf(options, exportNames)
   const format = oneOf(given.format ?? 'binary', formats, 'format')
   const exports = given.consistency === 'linearizable' ? 'room' : 'device'
   const named: CoreReadOptions = { ...readOptions(given), exports }
@@ -86,7 +85,7 @@ export async function importInto(
   const core = asPeer<Importing['core']>(target.core, 'import data')
   const whole = target.whole && asPeer<ImportingDatabase>(target.whole, 'import data')
   const database = whole ?? asPeer<ImportingDatabase>(core.context.database!, 'import data')
-  const given = optionsIn(core, options, importNames)
+  const given = optionsOf(options, importNames)
   const replace = flag(given.replace, 'replace')
   const { onProgress } = given
   if (onProgress !== undefined && typeof onProgress !== 'function')

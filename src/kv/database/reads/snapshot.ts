@@ -44,10 +44,6 @@ export class CoreStateReader extends ReadableSource implements Snapshot {
     this.documents = documents
   }
 
-  get context() {
-    return this.core.context
-  }
-
   /** The documents in this state. */
   get collections(): CollectionReaders<NoNames> {
     this.readers ??= this.documents?.reading(this, noConsistency) ?? {}

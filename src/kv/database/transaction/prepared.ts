@@ -11,20 +11,19 @@ import type {
   PreparedTransactions,
   PrepareOptions,
 } from '../../../api/types.ts'
-import { decideNames, prepareNames } from '../../options/option-names.ts'
+import { decideNames, optionsOf, prepareNames } from '../../options/option-names.ts'
 import { idOf, invalid, shown, signalOf, timeoutOf } from '../../options/options.ts'
 import { asPeer } from '../../ports/peers-only.ts'
 import type { CorePrepare, Data, Preparing } from '../../ports/ports.ts'
 import { unlessAborted } from '../abort.ts'
 import { Handle } from '../handle.ts'
-import { optionsIn } from '../ignored-arguments.ts'
 
 const holdMsDefault = 60_000
 const holdMsMax = 24 * 60 * 60_000
 
 /** @throws VALIDATION */
-export function prepareOptions(core: Data, options: PrepareOptions | undefined): CorePrepare {
-  const { id, holdMs = holdMsDefault } = optionsIn(core, options, prepareNames)
+export function prepareOptions(options: PrepareOptions | undefined): CorePrepare {
+  const { id, holdMs = holdMsDefault } = optionsOf(options, prepareNames)
   if (typeof holdMs !== 'number' || !(holdMs >= 1 && holdMs <= holdMsMax))
     throw invalid(`holdMs must be 1 to ${holdMsMax} milliseconds (a day), not ${shown(holdMs)}`)
   return { id: id === undefined ? undefined : idOf(id), holdMs: Math.ceil(holdMs) }
@@ -46,7 +45,7 @@ export class PreparedFacade extends Handle implements PreparedTransactions {
    */
   async list(options?: DecideOptions): Promise<PreparedTransaction[]> {
     this.assertOpen()
-    const given = optionsIn(this.core, options, decideNames)
+    const given = optionsOf(options, decideNames)
     const timeoutMs = timeoutOf(given)
     const signal = signalOf(given)
     const core = asPeer<Preparing>(this.core, 'list prepared transactions')
@@ -74,7 +73,7 @@ export class PreparedFacade extends Handle implements PreparedTransactions {
 
   private async decide(id: string, commit: boolean, options: DecideOptions | undefined): Promise<string> {
     this.assertOpen()
-    const given = optionsIn(this.core, options, decideNames)
+    const given = optionsOf(options, decideNames)
     const request = { id: idOf(id), commit, timeoutMs: timeoutOf(given) }
     const signal = signalOf(given)
     const core = asPeer<Preparing>(this.core, 'decide prepared transactions')

@@ -6,9 +6,8 @@ import { timestamp } from '../../../base/ids.ts'
 import { keyOfText } from '../../../base/key-map.ts'
 import { versionOf } from '../../../engine/raft-group/versioned.ts'
 import { encodeRange } from '../../encoding/range.ts'
-import { watchAllNames } from '../../options/option-names.ts'
+import { optionsOf, watchAllNames } from '../../options/option-names.ts'
 import { flag, invalid, isArray, record, signalOf, timeoutMsDefault } from '../../options/options.ts'
-import { optionsIn } from '../ignored-arguments.ts'
 import { tooMany } from '../reads/reader.ts'
 import { spaceRefOf } from '../space-ref.ts'
 import { assertVersion, decoded, type Started, watchKeysMax } from './watch.ts'
@@ -31,7 +30,7 @@ export function watchAllOf<V>(
   options: WatchAllOptions | undefined,
 ): Started<SpaceBatch<V> | SpaceBatch<V>[]> {
   const { database } = spaceRefOf(db)
-  const given = optionsIn(database, options, watchAllNames)
+  const given = optionsOf(options, watchAllNames)
   const { since } = given
   const signal = signalOf(given)
   const whole = flag(given.whole, 'whole')

@@ -13,13 +13,12 @@ import { versionOf } from '../../../engine/raft-group/versioned.ts'
 import { encodeKey, partsOf } from '../../encoding/key.ts'
 import { encodeRange } from '../../encoding/range.ts'
 import { decodeValue } from '../../encoding/value-decode.ts'
-import { watchNames } from '../../options/option-names.ts'
+import { optionsOf, watchNames } from '../../options/option-names.ts'
 import { aborted, invalid, isArray, shown, signalOf, timeoutMsDefault } from '../../options/options.ts'
 import type { CoreWatch, Cursor, Data } from '../../ports/ports.ts'
 import { type CoreBatch, unpackBatches } from '../../ports/watch-batches.ts'
 import { unlessAborted } from '../abort.ts'
 import { Handle } from '../handle.ts'
-import { optionsIn, type Warned } from '../ignored-arguments.ts'
 import { tooMany } from '../reads/reader.ts'
 
 /** The most keys that one watch accepts. */
@@ -35,12 +34,8 @@ export interface Started<T> {
 }
 
 /** The arguments of `Database.watch`. @throws INVALID_KEY, VALIDATION, TOO_LARGE */
-export function watchOf<V>(
-  core: Warned,
-  target: Range | readonly Key[],
-  options: WatchOptions | undefined,
-): Started<WatchBatch<V>> {
-  const given = optionsIn(core, options, watchNames)
+export function watchOf<V>(target: Range | readonly Key[], options: WatchOptions | undefined): Started<WatchBatch<V>> {
+  const given = optionsOf(options, watchNames)
   const { since } = given
   const signal = signalOf(given)
   if (since !== undefined) assertVersion(since, 'since')
