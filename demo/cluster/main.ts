@@ -5,9 +5,10 @@ import { el, onPress, setAvailable, setText } from '../../integrations/devtools/
 import { mountDevtools } from '../../integrations/devtools/entry.ts'
 import { formatMs, shortId } from '../../integrations/devtools/format.ts'
 import type { ClusterStatus, Database, DatabaseEvent, Member } from '../../src/api/types.ts'
+import { meetingAt } from '../page/meeting.ts'
 import { pause, throttled } from '../page/pace.ts'
 import { button, part } from '../page/parts.ts'
-import { errorCode, errorText, joinOptions, openSession, type Session } from '../page/session.ts'
+import { errorCode, errorText, openSession, type Session } from '../page/session.ts'
 import { readSettings, serverRoom } from '../page/settings.ts'
 import { addressWith } from './address.ts'
 import { type BannerAction, createBanner } from './banner.ts'
@@ -27,6 +28,7 @@ const numbersIntervalMs = 1_000
 const joinPauseMs = 1_000
 
 const settings = readSettings(new URL(location.href))
+const meeting = await meetingAt(new URL(location.href))
 const log = createLogStrip()
 const events = createEventLog(log)
 const banner = createBanner()
@@ -60,7 +62,7 @@ function showAll(): void {
   banner.update(situation, actionsOf())
   peerPanel.update(status, situation)
   switches.update(members)
-  nodePanel.update(status?.signalingDown ? undefined : settings.signalUrl)
+  nodePanel.update(status?.signalingDown ? undefined : meeting.signaling)
   otherRoom.href = addressWith({ room: settings.room === serverRoom ? undefined : serverRoom, secret: undefined })
   document.querySelector('.pages [aria-current]')?.setAttribute('href', addressWith({}))
   document.body.dataset.state = situation.name
@@ -140,7 +142,8 @@ async function join(onConflict: 'fail' | 'discard-local'): Promise<void> {
   phase = 'joining'
   showAll()
   try {
-    const { ms } = await session.run(db => db.cluster.join(joinOptions(settings, onConflict)))
+    const { room, secret } = settings
+    const { ms } = await session.run(db => db.cluster.join({ room, secret, onConflict, ...meeting }))
     log.add('note', `in room ${settings.room} after ${formatMs(ms)}`)
     phase = 'member'
   } catch (error) {

@@ -18,7 +18,7 @@ export function nodeCommand({ room, secret, storeName }: Settings, signalUrl: st
     `--room ${quote(room)} --secret ${quote(secret)}`,
     signalUrl === undefined ? `--port ${ownPort}` : `--signaling ${quote(signalUrl)} --port 0`,
     // With the default role, it would become the only voter.
-    '--role voter --no-bootstrap',
+    '--role voter',
   ].join(' ')
   return /\p{Cc}/u.test(command) ? undefined : command
 }

@@ -15,8 +15,6 @@ export interface Settings {
   readonly room: string
   readonly secret: string
   readonly secretIsPublic: boolean
-  /** WebSocket signalling, in addition to the BroadcastChannel between tabs of one origin. */
-  readonly signalUrl: string | undefined
   /**
    * One store for each room, so that a tab that changes rooms does not carry data into the new one.
    */
@@ -33,13 +31,13 @@ export function readSettings(address: URL): Settings {
     room,
     secret,
     secretIsPublic: secret === publicSecret,
-    signalUrl: signalUrlOf(address),
     storeName: `demo-${room.replace(/[^\w-]+/g, '_')}`,
     storage: address.searchParams.get('storage') === 'indexeddb' ? 'indexeddb' : 'auto',
     wantsWebRtc: address.searchParams.get('link') === 'webrtc',
   }
 }
 
+/** WebSocket signalling, in addition to the BroadcastChannel between tabs of one origin. */
 export function signalUrlOf(address: URL): string | undefined {
   const asked = address.searchParams.get('signal')
   if (asked === 'none') return undefined
@@ -47,10 +45,3 @@ export function signalUrlOf(address: URL): string | undefined {
   if (address.protocol !== 'http:' && address.protocol !== 'https:') return undefined
   return `${address.protocol === 'https:' ? 'wss' : 'ws'}://${address.host}/signal`
 }
-
-/**
- * Lets a join create its room if it finds no member, which suits rooms that hold nothing of value.
- * Without a server the tabs need no option: they decide among themselves.
- */
-export const asCreator = (signalUrl: string | undefined): { bootstrap?: true } =>
-  signalUrl === undefined ? {} : { bootstrap: true }
