@@ -244,7 +244,7 @@ const ownSignaling: Signaling = {
 }
 
 export async function join(room: string, own: boolean) {
-  await database().cluster.join({ room, secret, ...(own ? { signaling: ownSignaling } : {}) })
+  await database().cluster.join({ room, secret, ...(own && { signaling: ownSignaling, bootstrap: true }) })
   return database().cluster.status()
 }
 

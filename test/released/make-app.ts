@@ -110,11 +110,8 @@ export async function makeHost(
   writeFileSync(join(project, 'app.js'), appCode)
   const host = await startHost({ index: join(dist, 'node/index.js'), cli: join(dist, 'node/cli.js') }, project)
   try {
-    const member = await openDatabase({
-      name: 'member',
-      storage: 'memory',
-      cluster: { ...room, signaling: host.signal },
-    })
+    const member = await openDatabase({ name: 'member', storage: 'memory' })
+    await member.cluster.join({ ...room, signaling: host.signal })
     for (const [id, sub] of ['welcome', 'blocked'].entries()) {
       const guest = await openDatabase({ name: sub, cluster: { guest: host.guest, token: () => tokenOf(sub) }, ...app })
       await guest.put(['own', `shop:${sub}`], 'kept')

@@ -118,7 +118,10 @@ export async function roomDifferences(): Promise<string[]> {
 
 export async function fillEncrypted(build: Build, storage: Storage): Promise<void> {
   await fillApp(await openApp(build, 'safe', { storage, history: {} }))
-  await leaveDrafts(await openApp(build, 'early', { storage, cluster: { ...room, room: 'early' } }), 'early')
+  await leaveDrafts(
+    await openApp(build, 'early', { storage, cluster: { ...room, room: 'early', bootstrap: false } }),
+    'early',
+  )
   await closeAll()
 }
 

@@ -39,7 +39,6 @@ export async function harmonyMember({
   let opened: Database | undefined
   const onEvent = (event: DatabaseEvent): void => {
     if (event.type === 'snapshot') {
-      // A snapshot may come before `open` resolves.
       joining.frameBytes = opened?.status().frames.bytesReceived ?? 0
       joining.installedMs = nowMs()
       joining.snapshots++
@@ -50,11 +49,11 @@ export async function harmonyMember({
   const db = await openDatabase({
     name: 'bench',
     storage: { dir },
-    ...(joins === undefined && { cluster: join }),
     onEvent,
   })
   opened = db
-  if (joins !== undefined) {
+  if (joins === undefined) await db.cluster.join(join)
+  else {
     let before = 0
     const looking = setInterval(() => {
       const { receivedBytes } = db.status().log

@@ -51,11 +51,11 @@ export async function startMembers(
   let made = 0
 
   const entry = { room: 'bench', secret, signaling: server.url }
-  const openingOf = (folder: string): Opening => ({
+  const openingOf = (folder: string, bootstrap: boolean): Opening => ({
     engine: 'harmonydb',
     modulePath,
     dir: folder,
-    join: entry,
+    join: { ...entry, bootstrap },
     ...more,
   })
   const folders = new Map<NodeProcess, string>()
@@ -69,7 +69,7 @@ export async function startMembers(
       const member = new NodeProcess(childScript, execArgv)
       members.push(member)
       folders.set(member, folder)
-      await member.request('open', openingOf(folder))
+      await member.request('open', openingOf(folder, folders.size === 1))
       return member
     },
     folderOf: member => folders.get(member)!,

@@ -8,7 +8,7 @@ import type { Mutator } from '../../../src/api/types.ts'
 import type { StoredDraft } from '../../../src/app/drafts/outbox/outbox.ts'
 import { secret } from '../../support/room-secret.ts'
 
-const cluster = { room: 'hall', secret }
+const cluster = { room: 'hall', secret, bootstrap: false }
 
 const book: Mutator<{ seat: number; by: string }> = async (tx, { seat, by }) => {
   const holder = await tx.get(['seat', seat])

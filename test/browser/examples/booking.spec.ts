@@ -20,8 +20,6 @@ const settings = new URLSearchParams(location.search)
 const db = await openDatabase({ tabs: 'separate', name: 'cinema' })
 await db.cluster.join({
   room: settings.get('room'), secret: settings.get('secret'), signaling: settings.get('signaling'),
-  // The server has created the room.
-  bootstrap: false,
 })
 try {
   const rows = Array.from({ length: ${seats} }, (_, seat) => ({ type: 'put', key: ['seat', seat], value: null }))

@@ -40,22 +40,25 @@ test('two browsers meet at a Nostr relay, also after a reload', async ({ browser
   }
 })
 
-test('REACH6 only the browser that creates a room at a refusing relay warns', async ({ browser }) => {
+test('REACH6 a browser creates a room only at a relay that takes its signals', async ({ browser }) => {
   const { relay, url, stop } = await startRelay()
   const site = await serveProgram(program)
-  const warnings: string[] = []
   try {
     for (const room of ['heard', 'unheard']) {
       const page = await browser.newPage()
-      page.on('console', message => message.type() === 'warning' && warnings.push(message.text()))
       await page.goto(site.url)
       await expect(page).toHaveTitle('done')
-      await run(page, `cluster.join(${JSON.stringify({ room, secret, signaling: `nostr+${url}` })})`)
+      const join = (timeoutMs?: number) =>
+        run(
+          page,
+          `cluster.join(${JSON.stringify({ room, secret, signaling: `nostr+${url}`, bootstrap: true, timeoutMs })})`,
+        )
+      if (room === 'heard') await join()
+      else await expect(join(3000)).rejects.toThrow(/was not joined/)
       await run(page, 'close()')
       await page.close()
       relay.refusal = 'rate-limited: slow down'
     }
-    expect(warnings.filter(text => text.includes('created the room'))).toEqual([expect.stringContaining('"unheard"')])
   } finally {
     site.stop()
     stop()

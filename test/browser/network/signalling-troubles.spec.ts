@@ -55,30 +55,46 @@ test('all tabs of a database show an outage of signalling, and its end', async (
   await server.close()
 })
 
-test('REACH6 only the tab that creates a new room without its server warns', async ({ context }) => {
+test('REACH6 a tab creates a room only without signalling, or if told to at a server that answers', async ({
+  context,
+}) => {
   const [down, up] = [await stoppedServer(), await startSignalingServer({ port: 0 })]
-  const warnings: string[] = []
-  async function join(room: string, options: object): Promise<Page> {
-    const page = await tab(context, warnings)
+  async function join(room: string, options: object): Promise<string> {
+    const page = await tab(context)
     await run(page, 'start', { name: room, tabs: 'separate' })
-    await run(page, 'db.cluster.join', { room, secret, ...options })
-    return page
+    const outcome = await run(page, 'db.cluster.join', { room, secret, ...options }).then(() => 'joined', String)
+    await run(page, 'db.close')
+    return outcome
   }
-  await join('no server', {})
-  await join('one is up', { signaling: [down.url, up.url] })
-  await join('asked for', { signaling: down.url, bootstrap: true })
-  await run(await join('returns', { signaling: up.url }), 'db.close')
-  await join('returns', { signaling: down.url })
-  await join('unseen', { signaling: down.url })
-  const second = await join('unseen', { signaling: down.url })
-  expect(await run(second, 'db.cluster.members')).toHaveLength(2)
-  expect(warnings).toEqual([expect.stringMatching(/"unseen".*bootstrap.*link/)])
+  const outcomes = await Promise.all([
+    join('no server', {}),
+    join('one is up', { signaling: [down.url, up.url], bootstrap: true }),
+    join('returns', { signaling: up.url, bootstrap: true }).then(() => join('returns', { signaling: down.url })),
+    join('not asked for', { signaling: up.url, timeoutMs: 4000 }),
+    join('unseen', { signaling: down.url, bootstrap: true, timeoutMs: 4000 }),
+  ])
+  const refusals = [/was not joined.*bootstrap: true/, /was not joined.*Signalling is down/]
+  expect(outcomes).toEqual(['joined', 'joined', 'joined', ...refusals.map(text => expect.stringMatching(text))])
   await up.close()
+})
+
+test('ROOM1 a tab creates no room that a closed database of another name has', async ({ context }) => {
+  const room = { room: 'shop', secret }
+  const [first, second] = [await tab(context), await tab(context)]
+  await run(first, 'start', { name: 'old', cluster: room })
+  await run(first, 'db.put', 'seat', 'ada')
+  await run(first, 'db.close')
+  await run(second, 'start', { name: 'new' })
+  await expect(run(second, 'db.cluster.join', { ...room, timeoutMs: 2500 })).rejects.toThrow(/was not joined/)
+  const joining = run(second, 'db.cluster.join', room)
+  await run(first, 'start', { name: 'old', cluster: room })
+  await joining
+  expect(await run(second, 'db.get', 'seat')).toBe('ada')
 })
 
 test('REACH6 a tab that is turned away from a full room creates none', async ({ browser, context }) => {
   const server = await startSignalingServer({ port: 0, connectionsPerRoomMax: 1 })
-  const join = { room: 'full', secret, signaling: server.url }
+  const join = { room: 'full', secret, signaling: server.url, bootstrap: true }
   const other = await browser.newContext()
   const [first, late] = [await tab(other), await tab(context)]
   await run(first, 'start', { cluster: join })

@@ -106,7 +106,8 @@ describe('no timer remains', () => {
     })
     await leader.put('a', 0)
     const timers = await timersOf(async () => {
-      const db = await openDatabase({ ...inMemory, offline: false, cluster: { ...cluster, role: 'learner' } })
+      const db = await openDatabase({ ...inMemory, offline: false })
+      await db.cluster.join({ ...cluster, role: 'learner' })
       await use(db)
       db.cluster.partition(true)
       const codes = await closeAmid(db, { write: db.put('a', 1), read: db.get('a') })

@@ -17,7 +17,7 @@ test('each advice has other words on the command line, which a second exchange l
 
 /** Parts of messages that only a call of a program can cause. */
 const onlyForPrograms = [
-  "bootstrap: 'auto' is for the tabs of one browser",
+  'bootstrap: true needs a server that answers',
   'Call cluster.join or cluster.share first',
   'Join that room and share it',
   'there is none to move',

@@ -49,10 +49,12 @@ async function openIn(name: string, cluster?: JoinOptions): Promise<Database> {
   return db
 }
 
-/** With `bootstrap: 'auto'`, a peer founds its own room if a busy machine delays the others. */
+const creator = (name: string, room: JoinOptions): Promise<Database> => openIn(name, { ...room, bootstrap: true })
+
+/** Resolves as a member. With `cluster`, the database would open before it has joined. */
 async function newcomer(name: string, room: JoinOptions): Promise<Database> {
   const db = await openIn(name)
-  await db.cluster.join({ ...room, bootstrap: false })
+  await db.cluster.join(room)
   return db
 }
 
@@ -108,10 +110,10 @@ describe('joining a room', () => {
     expect(await other.getMany(['early', 'late'])).toEqual([undefined, 1])
   })
 
-  test("open with `cluster` resolves as a member; both read each other's writes, also while a third leaves", async () => {
-    const a = await openIn('a', roomOf('r1'))
-    const b = await openIn('b', roomOf('r1'))
-    const c = await openIn('c', roomOf('r1'))
+  test("members read each other's writes, also while a third leaves", async () => {
+    const a = await creator('a', roomOf('r1'))
+    const b = await newcomer('b', roomOf('r1'))
+    const c = await newcomer('c', roomOf('r1'))
     for (const db of [a, b, c]) {
       await until(() => db.cluster.members().length === 3, 'three members')
       expect(db.cluster.status()).toMatchObject({ health: 'ok', room: 'r1' })
@@ -130,7 +132,7 @@ describe('joining a room', () => {
 
   test('three members share spaces, also after one of them has reopened', async () => {
     const join = roomOf('spaces')
-    const [a, b, c] = [await openIn('a', join), await newcomer('b', join), await newcomer('c', join)]
+    const [a, b, c] = [await creator('a', join), await newcomer('b', join), await newcomer('c', join)]
     await a.space('room').put('seats', 2)
     expect(await c.space('room').get('seats')).toBe(2)
     const watch = c.space('room').watch({ prefix: 'seats' })
@@ -149,7 +151,7 @@ describe('joining a room', () => {
   })
 
   test('a member that reopens is the same member, and receives the writes it missed', async () => {
-    const a = await openIn('a', roomOf('r2'))
+    const a = await creator('a', roomOf('r2'))
     const b = await newcomer('b', roomOf('r2'))
     await b.put('before', 1)
     const { self } = b.cluster.status()
@@ -160,9 +162,9 @@ describe('joining a room', () => {
     expect(await again.getMany(['before', 'meanwhile'])).toEqual([1, 2])
   })
 
-  test('a wrong secret: open rejects with UNAUTHORIZED and releases the directory', async () => {
-    await openIn('a', roomOf('r3'))
-    const stranger = openIn('b', roomOf('r3', { secret: 'another secret altogether' }))
+  test('a wrong secret: an open that may create the room rejects, and releases the directory', async () => {
+    await creator('a', roomOf('r3'))
+    const stranger = creator('b', roomOf('r3', { secret: 'another secret altogether' }))
     await expect(stranger).rejects.toSatisfy(error => isHarmonyError(error, 'UNAUTHORIZED'))
     const b = await openIn('b')
     expect(healthOf(b)).toBe('solo')
@@ -187,7 +189,7 @@ describe('joining a room', () => {
         }
       },
     }
-    const a = await openIn('a', roomOf('r4', { signaling: own }))
+    const a = await creator('a', roomOf('r4', { signaling: own }))
     const b = await newcomer('b', roomOf('r4', { signaling: own }))
     await a.put('x', 1)
     expect(await b.get('x')).toBe(1)
@@ -238,9 +240,9 @@ describe('joining a room', () => {
     await db.close()
   })
 
-  test('bootstrap: false founds no room and can be cancelled; bootstrap: true needs no peer and no signalling', async () => {
+  test('a join founds no room and can be cancelled; bootstrap: true needs no peer and no signalling', async () => {
     const a = await openIn('a')
-    const looking = a.cluster.join(roomOf('r5', { bootstrap: false }))
+    const looking = a.cluster.join(roomOf('r5'))
     const outcome = looking.then(
       () => 'joined',
       error => error.code,
@@ -250,7 +252,7 @@ describe('joining a room', () => {
     await b.cluster.join(alone)
     expect(b.cluster.status()).toMatchObject({ health: 'ok', room: 'r5' })
     await b.put('x', 1)
-    // Longer than `auto` waits before it founds a room.
+    // Longer than a creator looks for members.
     const first = await Promise.race([outcome, new Promise(resolve => setTimeout(resolve, 1_500, 'looking'))])
     expect(first).toBe('looking')
     await a.cluster.leave()
@@ -279,14 +281,15 @@ describe('a process', () => {
 
 describe('a majority that is lost for good', () => {
   test('`recover` and `harmonydb recover` make a new cluster of a survivor, which others join', async () => {
-    const [a, b, c] = await Promise.all(['a', 'b', 'c'].map(name => openIn(name, roomOf('lost'))))
-    await a!.put('x', 1)
-    for (const db of [a!, b!, c!]) await until(() => voters(db) === 3, 'three voters')
-    await expect(a!.cluster.recover({ confirmDataLoss: true })).rejects.toMatchObject({ code: 'VALIDATION' })
+    const a = await creator('a', roomOf('lost'))
+    const [b, c] = await Promise.all(['b', 'c'].map(name => newcomer(name, roomOf('lost'))))
+    await a.put('x', 1)
+    for (const db of [a, b!, c!]) await until(() => voters(db) === 3, 'three voters')
+    await expect(a.cluster.recover({ confirmDataLoss: true })).rejects.toMatchObject({ code: 'VALIDATION' })
     const { self, clusterId } = c!.cluster.status()
     // Closed at once, like killed processes, and their data is deleted.
     c!.cluster.partition(true)
-    await Promise.all([b!.close(), a!.close()])
+    await Promise.all([b!.close(), a.close()])
     await until(() => healthOf(c!) === 'no-quorum', 'no quorum')
     await c!.cluster.recover({ confirmDataLoss: true })
     await until(() => c!.cluster.status().leader !== undefined, 'a leader')

@@ -43,11 +43,11 @@ test('three servers keep their votes when two of them close', async ({ site }) =
   expect(votersOf(a).length).toBe(3)
 })
 
-test('a peer is solo while it looks for its room, and takes writes', async ({ site }) => {
+test('a peer that is to merge is solo while it looks for its room, and takes writes', async ({ site }) => {
   const { room, open } = await roomOf(site)
   const db = await open('a')
   const silent = await site.listen()
-  db.cluster.join({ ...room, signaling: silent.url.replace('http', 'ws') }).catch(() => {})
+  db.cluster.join({ ...room, signaling: silent.url.replace('http', 'ws'), onConflict: 'merge' }).catch(() => {})
   await until('it looks', () => db.cluster.status().room !== undefined)
   await db.put('seat', 'ada')
   expect(db.cluster.status().health).toBe('solo')
@@ -60,6 +60,6 @@ test('the peer that has created a room is ok when its join resolves', async ({ s
   db.cluster.subscribe(({ health }) => {
     heard = health
   })
-  await db.cluster.join(room)
+  await db.cluster.join({ ...room, bootstrap: true })
   expect([heard, db.cluster.status().health]).toEqual(['ok', 'ok'])
 })

@@ -37,14 +37,14 @@ it.each([
 ])('the join of a room with %s fails with its cause', async (_, secret) => {
   const { join } = await fullRoom(secret)
   const { db, signals } = await peer()
-  await expect(db.cluster.join({ ...join, timeoutMs: 4000 })).rejects.toThrow(/the room is full/)
+  await expect(db.cluster.join({ ...join, bootstrap: true, timeoutMs: 4000 })).rejects.toThrow(/the room is full/)
   expect(signals).toEqual([expect.stringMatching(/^down: the room is full/)])
 })
 
 it('an empty second server does not outweigh the full one, and the join goes on when there is space', async () => {
   const { signals, join, second } = await fullRoom()
   const { db } = await peer()
-  const joining = db.cluster.join({ ...join, signaling: [join.signaling, (await server()).url] })
+  const joining = db.cluster.join({ ...join, bootstrap: true, signaling: [join.signaling, (await server()).url] })
   // Five attempts under each of the room's two names take longer than a peer looks for members.
   await until(() => signals.stats().refused >= 10, 'the refusals')
   await second.close()
@@ -57,7 +57,7 @@ it('a creator returns to its own room, although that is full', async () => {
   const folder = temporaryFolder()
   toClose.push(folder.remove)
   const before = (await peer({ dir: folder.path })).db
-  await before.cluster.join({ ...join, bootstrap: true })
+  await before.cluster.join({ ...join, signaling: [], bootstrap: true })
   await before.close()
   const { db } = await peer({ dir: folder.path })
   await db.cluster.join(join)

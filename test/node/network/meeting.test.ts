@@ -21,7 +21,7 @@ it('members join a room whose places on the server are taken by strangers', asyn
   const strangers = ['1', '2'].map(digit => member(url, 'shop', digit.repeat(32) as PeerId))
   await opened(...strangers)
   const cluster = { room: 'shop', secret: generateSecret(), signaling: url }
-  const [first, second] = [await peer(cluster), await peer(cluster)]
+  const [first, second] = [await peer({ ...cluster, bootstrap: true }), await peer(cluster)]
   await first.put('a', 1)
   expect(await second.get('a')).toBe(1)
   expect(strangers.flatMap(({ received }) => received)).toEqual([])
@@ -34,7 +34,7 @@ it('members of earlier builds, which know only the name of the room, still find 
     connect: async (room, self, on) =>
       createNodeRendezvous({ url, clock, random }).connect(room, self as PeerId, { onMessage: on, onState() {} }),
   }
-  const first = await peer({ ...shared, signaling: url })
+  const first = await peer({ ...shared, signaling: url, bootstrap: true })
   const second = await peer({ ...shared, signaling: old, bootstrap: false })
   await first.put('a', 1)
   expect(await second.get('a')).toBe(1)
@@ -46,7 +46,7 @@ it('that a server is there is told once, with its address, although a room has s
   const note = (event: DatabaseEvent) => {
     if (event.type === 'signaling') told.push(`${event.state}: ${event.message}`)
   }
-  const first = await peer({ room: 'Büro', secret: generateSecret(), signaling: url }, note)
+  const first = await peer({ room: 'Büro', secret: generateSecret(), signaling: url, bootstrap: true }, note)
   await first.put('a', 1)
   expect(told).toEqual([`open: connected (${url}/signal)`])
 })

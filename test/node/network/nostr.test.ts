@@ -1,5 +1,5 @@
 /** Node peers that meet at Nostr relays on the loopback interface, and link by WebRTC. */
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { openDatabase } from '../../../platform/node/entry.ts'
 import { startRelay } from '../../support/nostr-relay.ts'
 import { secret } from '../../support/room-secret.ts'
@@ -25,18 +25,14 @@ test('peers meet at the one relay of three that works, and go on without it', as
   expect(await first.get('note')).toBe('from the second')
 })
 
-test('REACH6 only the peer that creates a room at a refusing relay warns', async () => {
+test('REACH6 a peer creates a room only at a relay that takes its signals', async () => {
   const { relay, url, stop } = await startRelay()
-  const warn = vi.spyOn(console, 'warn').mockImplementation(() => {})
-  onTestFinished(() => {
-    warn.mockRestore()
-    stop()
-  })
-  for (const room of ['heard', 'unheard']) {
+  onTestFinished(stop)
+  const create = async (room: string, timeoutMs?: number) => {
     await using db = await openDatabase({ name: room, storage: 'memory' })
-    await db.cluster.join({ room, secret, signaling: `nostr+${url}` })
-    await db.put('seat', 'sold')
-    relay.refusal = 'rate-limited: slow down'
+    await db.cluster.join({ room, secret, signaling: `nostr+${url}`, bootstrap: true, timeoutMs })
   }
-  expect(warn.mock.calls).toEqual([[expect.stringContaining('created the room "unheard"')]])
+  await create('heard')
+  relay.refusal = 'rate-limited: slow down'
+  await expect(create('unheard', 2500)).rejects.toMatchObject({ code: 'TIMEOUT' })
 })

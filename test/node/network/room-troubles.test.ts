@@ -3,7 +3,7 @@ import { afterEach, describe, expect, it } from 'vitest'
 import { announceControl, newToken, serveFile } from '../../../platform/node/control/address-file.ts'
 import { generateSecret, openDatabase } from '../../../platform/node/entry.ts'
 import { createNodeRendezvous } from '../../../platform/node/signaling/client.ts'
-import type { DatabaseEvent, Signaling } from '../../../src/api/types.ts'
+import type { Database, DatabaseEvent, Signaling } from '../../../src/api/types.ts'
 import { createDatabase } from '../../../src/app/assembly/create-database.ts'
 import { lingerMs } from '../../../src/engine/mesh/link.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
@@ -37,11 +37,17 @@ async function peer(shown: 'signalingDown' | 'roomConflict') {
   return { db, told, shows, outages, linked }
 }
 
+/** Makes `db` the room's creator, which may return there while no server answers. */
+async function createOffline(db: Database): Promise<void> {
+  await db.cluster.join({ ...room, signaling: [], bootstrap: true })
+  await db.cluster.leave()
+}
+
 describe('signalingDown', () => {
   it('holds only while all servers are down', async () => {
     const [first, second] = [await server(), await server()]
     const { db, told, shows, outages } = await peer('signalingDown')
-    await db.cluster.join({ ...room, signaling: [first.url, second.url] })
+    await db.cluster.join({ ...room, signaling: [first.url, second.url], bootstrap: true })
     await first.close()
     await until(() => outages() > 0, 'the first outage')
     expect(db.cluster.status()).not.toHaveProperty('signalingDown')
@@ -56,6 +62,7 @@ describe('signalingDown', () => {
     const { url, close } = await server()
     await close()
     const { db, told, shows } = await peer('signalingDown')
+    await createOffline(db)
     await db.cluster.join({ ...room, signaling: url, bootstrap: true })
     await shows(true)
     await db.cluster.leave()
@@ -70,6 +77,7 @@ describe('signalingDown', () => {
       connect: async () => (works ? { send() {}, close() {} } : Promise.reject(new Error('no channel'))),
     }
     const { db, told, shows } = await peer('signalingDown')
+    await createOffline(db)
     await db.cluster.join({ ...room, signaling, bootstrap: true })
     await shows(true)
     works = true
@@ -92,7 +100,8 @@ it('the shell shows both troubles of a running peer', async () => {
   await db.cluster.join({ ...room, bootstrap: true })
   expect(await status()).toSatisfy((out: string) => out.includes('health') && !/^(signaling|conflict)/m.test(out))
   await rival.put('owner', 'the second')
-  await rival.cluster.join({ ...room, signaling: signals.url, bootstrap: true })
+  // A newcomer would be refused. Only members stay in a room that has another database.
+  await rival.cluster.join({ ...room, signaling: signals.url, role: 'server', bootstrap: true })
   await until(() => db.cluster.status().roomConflict === true, 'the conflict')
   await signals.close()
   await until(() => db.cluster.status().signalingDown === true, 'the outage')

@@ -321,7 +321,8 @@ test('a room with and without TCP is one database; a link outlives its broken co
   const said: string[] = []
   const onEvent = (event: DatabaseEvent): void => void (event.type === 'link' && said.push(event.message))
   for (const tcp of [true, true, false]) {
-    dbs.push(await openDatabase({ name: `db${dbs.length}`, storage: 'memory', onEvent, cluster: { ...join, tcp } }))
+    const db = await openDatabase({ name: `db${dbs.length}`, storage: 'memory', onEvent })
+    await db.cluster.join({ ...join, tcp, bootstrap: dbs.push(db) === 1 })
   }
   const [a, b, c] = dbs as [Database, Database, Database]
   const linkOf = (from: Database, to: Database): string | undefined =>

@@ -169,7 +169,8 @@ describe.runIf(isDeep)('other runtimes', () => {
       const host = start(cli, 'serve', '--json', '--port', '0', '--dir', dir, '--room', room.room, '--rules', rules)
       const { signal, guest } = JSON.parse(await host.line())
       while (eventOf(await host.line(), 'joined') === undefined);
-      await using db = await openDatabase({ name: 'db', storage: 'memory', cluster: { ...room, signaling: signal } })
+      await using db = await openDatabase({ name: 'db', storage: 'memory' })
+      await db.cluster.join({ ...room, signaling: signal })
       expect(await resultOf(child, 'member', folder.in('member'), signal)).toBe(3)
       expect(await resultOf(child, 'guest', guest)).toEqual(['written', 'called'])
       expect(await db.get(['notes', 'member'])).toEqual(['written', 'called'])

@@ -92,8 +92,11 @@ test.runIf(isDeep).each(['leader', 'learner'])('it exchanges snapshots and large
   const released = await buildOf(lastRelease)
   const [leading, learning] = role === 'leader' ? [released, current] : [current, released]
   const signaling = localSignaling()
-  const join = ({ openDatabase }: Build, name: string, how: Partial<current.JoinOptions>) =>
-    openDatabase({ name, storage: 'memory', cluster: { ...room, signaling, ...how } })
+  const join = async ({ openDatabase }: Build, name: string, how: Partial<current.JoinOptions>) => {
+    const db = await openDatabase({ name, storage: 'memory' })
+    await db.cluster.join({ ...room, signaling, ...how })
+    return db
+  }
   const photo = new Uint8Array(randomBytes(3_000_000))
   await using leader = await join(leading, 'leader', { role: 'server', bootstrap: true })
   for (let n = 0; leader.status().log.firstIndex < 10; n++) await leader.put(['photo', n % 5], photo)

@@ -14,7 +14,7 @@ async function pairOf() {
     return db
   }
   const [creator, learner] = [await open(), await open()]
-  await creator.cluster.join(room)
+  await creator.cluster.join({ ...room, bootstrap: true })
   await creator.put('seat', 'sold')
   await learner.cluster.join({ ...room, role: 'learner' })
   return { room, open, creator, learner }
@@ -24,7 +24,7 @@ test('a peer that a full room turns away does not create it again', async () => 
   const { room, open } = await pairOf()
   const late = await open()
   expect(
-    await late.cluster.join({ ...room, timeoutMs: 10_000 }).then(
+    await late.cluster.join({ ...room, bootstrap: true, timeoutMs: 10_000 }).then(
       async () => (await late.get<string>('seat')) ?? 'free',
       error => error.code as string,
     ),

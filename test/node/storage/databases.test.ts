@@ -213,7 +213,8 @@ describe('deleteDatabase', () => {
     try {
       const cluster = { room: 'hall', secret, signaling: server.url }
       await using stays = await openDatabase({ ...at('a'), cluster: { ...cluster, bootstrap: true } })
-      await using goes = await openDatabase({ ...at('b'), cluster })
+      await using goes = await openDatabase(at('b'))
+      await goes.cluster.join(cluster)
       await goes.put('key', 1)
       expect(stays.cluster.members()).toHaveLength(2)
       await deleteDatabase(at('b'))

@@ -22,7 +22,7 @@ test('an action that heeds its signal is finished by another peer, and does not 
     await db.put('sent', true)
   }
   await using leader = await openDatabase({ name: 'shop', storage: 'memory' })
-  await leader.cluster.join(room)
+  await leader.cluster.join({ ...room, bootstrap: true })
   await using first = await openDatabase({ name: 'shop', storage: 'memory', actions: { send }, onEvent })
   await first.cluster.join({ ...room, role: 'learner' })
   await leader.transaction(tx => void tx.schedule('send'))

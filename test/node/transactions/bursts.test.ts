@@ -6,14 +6,14 @@ async function followerOf() {
   const server = await startSignalingServer({ port: 0 })
   onTestFinished(() => server.close())
   const room = { room: 'shop', secret: generateSecret(), signaling: server.url }
-  async function join() {
+  async function join(bootstrap: boolean) {
     const db = await openDatabase({ name: 'shop', storage: 'memory' })
     onTestFinished(() => db.close())
-    await db.cluster.join(room)
+    await db.cluster.join({ ...room, bootstrap })
     return db
   }
-  await join()
-  return join()
+  await join(true)
+  return join(false)
 }
 
 test('small and large writes all commit, beside transactions across spaces', async () => {

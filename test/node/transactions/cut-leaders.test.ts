@@ -11,7 +11,7 @@ async function leaderOfThree() {
   while (peers.length < 3) {
     const db = await openDatabase({ name: 'hall', storage: 'memory' })
     onTestFinished(() => db.close())
-    await db.cluster.join(room)
+    await db.cluster.join({ ...room, bootstrap: peers.length === 0 })
     peers.push(db)
   }
   const hasVoters = (db: (typeof peers)[number]) => db.cluster.members().every(({ role }) => role === 'voter')

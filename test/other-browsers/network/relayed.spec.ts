@@ -13,6 +13,7 @@ test('a browser without WebRTC is a member, through the relay @webkit', async ({
   try {
     await chromium.start({ name: 'hall', cluster: { ...cluster, bootstrap: true } })
     await webkit.start({ name: 'hall', cluster })
+    await expect.poll(() => webkit.members()).toHaveLength(2)
     expect([await webkit.putNew('seat', 'webkit'), await chromium.putNew('seat', 'chromium')]).toEqual([true, false])
     for (const page of [webkit, chromium]) {
       await expect

@@ -191,7 +191,7 @@ const named = { room: 'named', secret: '0123456789abcdef0123456789abcdef', signa
 test('drafts on the emptied store return to a room that the join might also create', async () => {
   const w = await world('named')
   const owner = await w.device('owner', 'a', 'b')
-  const join = () => w.cluster.run(w.phone.db.cluster.join({ ...named, onConflict: 'discard-local' }))
+  const join = () => w.cluster.run(w.phone.db.cluster.join({ ...named, bootstrap: true, onConflict: 'discard-local' }))
   await w.cluster.run(owner.db.cluster.join({ ...named, bootstrap: true }))
   await w.cluster.run(w.phone.db.cluster.leave())
   await join()
@@ -206,7 +206,7 @@ test('a draft commits in a room that the emptied store has created', async () =>
   const w = await world('created')
   await w.cluster.run(w.phone.db.cluster.leave())
   await w.dropAndAbort(4)
-  await w.cluster.run(w.phone.db.cluster.join(named))
+  await w.cluster.run(w.phone.db.cluster.join({ ...named, bootstrap: true }))
   w.phone.db.draft.notes.insert({ id: 'c', text: 'new' })
   expect([await w.notesOf(w.phone), w.listed()]).toEqual(['c=new', ''])
 })

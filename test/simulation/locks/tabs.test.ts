@@ -56,7 +56,7 @@ test('a tab that only holds is told, although a merge has given its ticket the o
 test('a tab keeps its lock while its database founds a room, and while it takes over the peer', async () => {
   const { cluster, browser, tabs, dbs, run } = await browserWith(2)
   const lock = await hold(cluster, dbs[1])
-  await run(dbs[0].cluster.join(room))
+  await run(dbs[0].cluster.join({ ...room, bootstrap: true }))
   expect(await run(tick(lock))).toBe('committed')
   browser.kill(tabs[0])
   await cluster.advance(10_000)

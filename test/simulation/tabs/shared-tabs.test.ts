@@ -172,7 +172,7 @@ describe('when the holder ends', () => {
     tabs[1].client.core.events(event => events.push(event))
     dbs[1].cluster.subscribe(status => rooms.add(status.room))
     browser.kill(tabs[0])
-    await run(dbs[1].cluster.join(room))
+    await run(dbs[1].cluster.join({ ...room, bootstrap: true }))
     await cluster.advance(100)
     expect(events.filter(({ type }) => type === 'opened')).toEqual([{ type: 'opened', storage: 'simulation' }])
     expect(events).toContainEqual({ type: 'health', health: 'ok' })

@@ -115,18 +115,22 @@ it('a tab that was never in the room finds the data of a closed one', () => {
   expect(lobby.get('k')).toBe('old')
 })
 
-it('a tab founds another room as before, and takes its own data there', () => {
-  for (const data of [undefined, 'own']) {
-    const world = new World(9)
-    const old = owner(world)
-    old.crash('kept')
-    const next = tab(world, 'next')
-    if (data !== undefined) expect(next.put('k', data)).toBe('ok')
-    const beganMs = world.nowMs
-    expect(next.join({ room: data === undefined ? 's' : 'r' })).toBeUndefined()
-    expect(world.nowMs - beganMs).toBeLessThan(2000)
-    expect(next.get('k')).toBe(data)
-  }
+it('a tab founds another room beside a closed one', () => {
+  const world = new World(9)
+  owner(world).crash('kept')
+  const beganMs = world.nowMs
+  expect(tab(world, 'next').join({ room: 's' })).toBeUndefined()
+  expect(world.nowMs - beganMs).toBeLessThan(2000)
+})
+
+it.each(['closed', 'frozen'])('a tab with data of its own founds no room that a %s one has', state => {
+  const world = new World(9)
+  const [old, next] = [owner(world), tab(world, 'next')]
+  if (state === 'closed') old.crash('kept')
+  else old.process.freeze()
+  expect(next.put('k', 'own')).toBe('ok')
+  expect(next.join()).toMatchObject({ code: 'TIMEOUT', message: expect.stringContaining('another tab') })
+  expect(next.get('k')).toBe('own')
 })
 
 it('of several closed tabs, one with data counts', () => {
@@ -293,16 +297,12 @@ describe('ADOPT11 a new tab beside a frozen one', () => {
     expect(next.join({ bootstrap: true })).toBeUndefined()
   })
 
-  it('does not wait if it has data, if others answer, or if that one has no data or has left', () => {
+  it('does not wait if others answer, or if that one has no data or has left', () => {
     const joinsSoon = (world: World, next: Host): void => {
       const beganMs = world.nowMs
       expect(next.join()).toBeUndefined()
       expect(world.nowMs - beganMs).toBeLessThan(3000)
     }
-    const withData = beside()
-    expect(withData.next.put('k', 'own')).toBe('ok')
-    joinsSoon(withData.world, withData.next)
-
     const world = new World(12)
     const [old, other] = [owner(world), tab(world, 'other')]
     expect(other.join()).toBeUndefined()

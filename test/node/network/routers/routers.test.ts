@@ -26,7 +26,11 @@ async function start(machine: Machine, command: 'serve' | 'signal'): Promise<str
 }
 
 /** Joins the room. @returns A function that evaluates an expression about `db` there. */
-async function member(machine: Machine, signaling: string): Promise<(expression: string) => Promise<unknown>> {
+async function member(
+  machine: Machine,
+  signaling: string,
+  bootstrap = false,
+): Promise<(expression: string) => Promise<unknown>> {
   const program = `
     const { openDatabase } = await import(${JSON.stringify((await bundle()).index)})
     const db = await openDatabase({ name: 'hall', storage: 'memory' })
@@ -40,7 +44,7 @@ async function member(machine: Machine, signaling: string): Promise<(expression:
     if (message !== undefined) throw new Error(message)
     return value
   }
-  await run(`db.cluster.join(${JSON.stringify({ room: 'hall', secret, signaling })})`)
+  await run(`db.cluster.join(${JSON.stringify({ room: 'hall', secret, signaling, bootstrap })})`)
   return run
 }
 
@@ -73,7 +77,7 @@ describe.skipIf(!isDeep || !canMakeNetworks())('behind routers', () => {
 
   it.each(Object.entries(visitors))('two homes with %s sell a seat once', async (_, options) => {
     const signaling = await start(await internet.server(), 'signal')
-    const ada = await member(await internet.home(options), signaling)
+    const ada = await member(await internet.home(options), signaling, true)
     const bob = await member(await internet.home(options), signaling)
     await ada(`db.put('seat', 'ada', { ifVersion: null })`)
     expect(await bob(`db.put('seat', 'bob', { ifVersion: null }).catch(({ code }) => code)`)).toBe('CONFLICT')

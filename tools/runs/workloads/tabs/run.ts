@@ -87,7 +87,7 @@ class TabsRun {
     const first = this.browser.open()
     await cluster.run(async () => {
       const db = databaseOf(await first.opened)
-      if (this.isInRoom) await db.cluster.join(room)
+      if (this.isInRoom) await db.cluster.join({ ...room, bootstrap: plan.peers === 1 })
       // The first space needs all members, and later the browser may be away.
       for (let space = 0; space < spaceCount; space++) await spaceOf(db, space).delete('nothing')
     })
