@@ -56,7 +56,9 @@ test('a client of 0.8 closes once it holds, and the open tab of this build goes 
   const holder = await start(context, 'current')
   const old = await start(context, 'released')
   await call(holder, 'put', 'key', 1)
-  await holder.close()
+  // The worker of a closed page can still answer for a moment, so a write does not show which tab
+  // holds. A tab starts a worker only once it has the holder's lock.
+  await Promise.all([old.waitForEvent('worker'), holder.close()])
   expect(await call(old, 'put', 'key', 2)).toBeUndefined()
   const fresh = await start(context, 'current')
   await expectDismissed(old)
