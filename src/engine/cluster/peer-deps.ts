@@ -9,11 +9,12 @@ import type { AwakeClock } from './awake-clock.ts'
 import type { State } from './lifecycle/machine.ts'
 import type { AcknowledgedCommits } from './peer-types.ts'
 
-/** The option `servers` of a join. */
-export interface Declaration {
-  readonly count: number
-  readonly join: 'running' | 'ended'
-}
+/**
+ * Why a peer outside a room must not commit, not even as the only member of its cluster.
+ * `failed-join`: it stands in for a room that it has not reached (INVITE8). `needs-room`: it is a
+ * database of `openRoom` (LINKED3).
+ */
+export type SoloBan = 'failed-join' | 'needs-room'
 
 export interface PeerDeps {
   readonly store: Store
@@ -28,14 +29,11 @@ export interface PeerDeps {
   hasStagedData(): boolean
   /** The peer has dropped its data for a room's. A copy of them answers until the room's arrive. */
   awaitsRoom(): boolean
-  /** The device has yet to get its room's data, and its join brings no writes along (INVITE7). */
-  hasNothing(): boolean
-  /** Outside a room, the peer must not commit, not even as the only member of its cluster. */
-  forbidsSolo(): boolean
-  /**
-   * The declared servers, also before the join reaches the lifecycle machine, and after it fails.
-   */
-  declaration(): Declaration | undefined
+  /** The store is not yet the room's, and the join brings no writes along (INVITE7, INVITE8). */
+  awaitsJoin(): boolean
+  soloBan(): SoloBan | undefined
+  /** The option `servers` of the join, also before that reaches the lifecycle machine. */
+  declaredServers(): number | undefined
   /** Time has passed, or something in `view` has changed. */
   onView(): void
   /** A handshake with a peer of the room has failed. */

@@ -12,6 +12,7 @@
 
 import type { DatabaseEvent } from '../../api/types.ts'
 import { type ErrorRecord, errorFromRecord, errorToRecord, isHarmonyError } from '../../base/errors.ts'
+import type { Binding } from '../ports/holding.ts'
 import { type MethodName, methods } from '../ports/methods.ts'
 import type { CoreJoin, StatusSnapshot } from '../ports/ports.ts'
 
@@ -74,10 +75,19 @@ export type PushedEvent =
  * The room of a database that tabs share. The tab that runs the peer tells it to the others, so
  * that they can rejoin it when they take over (`shared-room.ts`).
  */
-export interface KnownRoom {
+export type KnownRoom = JoinedRoom | BoundRoom
+
+export interface JoinedRoom {
   readonly join: CoreJoin
   /** How often the database had left a room before this join. */
   readonly leaves: number
+}
+
+/** No join has succeeded. A holder of 0.10 ignores this form, because it has no `leaves`. */
+export interface BoundRoom {
+  readonly binding: Binding
+  /** How often the database has left a room. A later leave ends the binding. */
+  readonly since: number
 }
 
 export interface Push {

@@ -79,7 +79,7 @@ describe('SERVERS1', () => {
     await cluster.advance(1000)
     expect([healthOf(a), await cluster.run(a.db.get('seat', { consistency: 'local' }))]).toEqual(['electing', 'ada'])
     end()
-    expect(await cluster.run(calls)).toMatchObject(Array(2).fill({ reason: { code: 'NO_QUORUM' } }))
+    expect(await cluster.run(calls)).toMatchObject(Array(2).fill({ reason: { code: 'NOT_MEMBER' } }))
   })
 
   it('an old backup that opens beside its room reports that, and confirms nothing', async () => {
@@ -290,7 +290,9 @@ describe('SERVERS4', () => {
   })
 })
 
-describe('SERVERS5', () => {
+describe('INVITE8 for a declared server', () => {
+  const failedJoin = { code: 'NOT_MEMBER', message: expect.stringContaining('join has failed') }
+
   /** A server with data, and no others. */
   async function timedOut() {
     const all = site()
@@ -306,10 +308,10 @@ describe('SERVERS5', () => {
     await expect(cluster.run(a.db.put('seat', 'bob'))).rejects.toMatchObject({ maybeCommitted: false })
     await cluster.advance(10_000)
     for (const db of [a.db, a.db.space('shop')]) {
-      await expect(cluster.run(db.put('seat', 'bob'))).rejects.toMatchObject(fewer('has failed'))
+      await expect(cluster.run(db.put('seat', 'bob'))).rejects.toMatchObject(failedJoin)
       expect(await cluster.run(db.get('seat', { consistency: 'local' }))).toBe('ada')
     }
-    expect(healthOf(a)).toBe('no-quorum')
+    expect(healthOf(a)).toBe('left')
     await start([b, c])
     await a.join({ servers: 3 })
     for (const db of [c.db, c.db.space('shop')]) expect(await cluster.run(db.get('seat'))).toBe('ada')
@@ -321,7 +323,7 @@ describe('SERVERS5', () => {
     await cluster.run((await d.open()).put('lamp', 1))
     await expect(d.join({ servers: 3 })).rejects.toMatchObject({ code: 'ROOM_CONFLICT' })
     for (const call of [() => d.db.put('seat', 'bob'), () => d.db.get('seat')])
-      await expect(cluster.run<unknown>(call)).rejects.toMatchObject(fewer('has failed'))
+      await expect(cluster.run<unknown>(call)).rejects.toMatchObject(failedJoin)
     await d.join({ servers: 3, onConflict: 'discard-local' })
     expect(await cluster.run(d.db.getMany(['seat', 'lamp']))).toEqual(['ada', undefined])
   })
@@ -334,7 +336,7 @@ describe('SERVERS5', () => {
     await expect(a.join({ room: 'other' })).rejects.toMatchObject({ code: 'VALIDATION' })
     expect(await cluster.run(declared)).toBe('TIMEOUT')
     await cluster.advance(1000)
-    await expect(cluster.run(a.db.put('seat', 'bob'))).rejects.toMatchObject(fewer('has failed'))
+    await expect(cluster.run(a.db.put('seat', 'bob'))).rejects.toMatchObject(failedJoin)
   })
 
   it.each(['leader', 'follower'])('a %s that was removed can still call leave', async role => {

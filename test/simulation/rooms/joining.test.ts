@@ -49,7 +49,7 @@ describe.each([true, false])('with a witness: %s', witness => {
     expect(phone.db.cluster.status().health).toBe('ok')
   })
 
-  test('INVITE7 a device that is cut off does not pretend, and is free after a cancellation', async () => {
+  test('INVITE7 a device that is cut off does not pretend, also after a cancellation', async () => {
     const { cluster, run, link, phone } = await world('cut off', { witness, offline: true })
     cluster.isolate('phone')
     const cancel = new AbortController()
@@ -63,7 +63,7 @@ describe.each([true, false])('with a witness: %s', witness => {
     cancel.abort()
     expect(await run(joining)).toBe('ABORTED')
     await cluster.advance(500)
-    expect([phone.db.cluster.status().health, await run(ticket(phone))]).toEqual(['solo', 1])
+    expect([phone.db.cluster.status().health, await run(ticket(phone))]).toEqual(['left', 'NOT_MEMBER'])
   })
 
   test('health is ok only once the first download has ended', async () => {
@@ -118,14 +118,14 @@ test.each([[[]], [via]])('an empty founder with the signalling %j writes and exp
 test.each([
   ['its time is over', { timeoutMs: 1000 }, 'TIMEOUT'],
   ['its secret is wrong', { secret: 'another secret' }, 'UNAUTHORIZED'],
-])('INVITE7 calls fail with their join if %s, and later ones run alone', async (_, options, code) => {
+])('INVITE7 calls fail with their join if %s, and so do later ones', async (_, options, code) => {
   const { cluster, run, link, phone } = await world('given up', { witness: false })
   if (code === 'TIMEOUT') cluster.isolate('phone')
   const { room, secret } = decodeLink(link)
   const joining = phone.db.cluster.join({ room, secret, signaling: via, bootstrap: false, ...options })
   const after = joining.catch(async error => [codeOf(error), await exported(phone), await ticket(phone)])
   const calls = [ticket(phone), phone.db.put('own', 'mine').catch(codeOf), after]
-  expect(await run(Promise.all(calls))).toEqual(['NO_QUORUM', 'NO_QUORUM', [code, '', 1]])
+  expect(await run(Promise.all(calls))).toEqual(['NOT_MEMBER', 'NOT_MEMBER', [code, 'NOT_MEMBER', 'NOT_MEMBER']])
 })
 
 test('WHOLE5 an export that waits fails with its join, and ends with its signal', async () => {
@@ -137,7 +137,7 @@ test('WHOLE5 an export that waits fails with its join, and ends with its signal'
   await cluster.advance(100)
   cancel.abort()
   expect([await run(cancelled), holdingOf(phone)]).toEqual(['ABORTED', 'nothing'])
-  expect(await run(waiting)).toBe('NO_QUORUM')
+  expect(await run(waiting)).toBe('NOT_MEMBER')
 })
 
 test('WHOLE5 a store that only has the link of its room exports nothing', async () => {
@@ -209,10 +209,10 @@ test.each([true, false])('WHOLE5 a cancelled first download is not exported; wit
   expect(await run(joining)).toBe('ABORTED')
   await cluster.advance(2000)
   expect(phone.db.status().storage.keys).toBeGreaterThan(0)
-  expect(await run(exported(phone, { consistency: 'local' }))).toBe('NO_QUORUM')
+  expect(await run(exported(phone, { consistency: 'local' }))).toBe('NOT_MEMBER')
   await run(phone.db.close())
   await phone.open()
-  expect(await run(exported(phone, { consistency: 'local' }))).toBe('NO_QUORUM')
+  expect(await run(exported(phone, { consistency: 'local' }))).toBe('NOT_MEMBER')
   cluster.shape('phone', { bytesPerMs: 10_000 })
   await run(phone.db.cluster.join(link))
   await run(phone.db.cluster.leave())

@@ -20,7 +20,7 @@ const mutations: Record<string, Mutation & { readonly seed: number }> = {
   LINKED3: {
     seed: 3,
     file: 'src/kv/peer/room/driver.ts',
-    edits: [['return this.file.needsRoom &&', 'return false &&']],
+    edits: [['if (!file.needsRoom) return', 'return']],
   },
   LINKED4: { seed: 2, file: 'src/kv/peer/room/link-file.ts', edits: [['this.noteRoom = noteRoom', '']] },
   LINKED5: { seed: 7, file, edits: [['await peer.setWitness(true, true)', '']] },

@@ -191,7 +191,7 @@ describe('STAY4 a join that fails', () => {
       if (holder === 'ends') browser.kill(tabs[0])
       await cluster.advance(5000)
       resume?.()
-      const outcome = [await run(join), await run(call), await run(db.get('pot'))]
+      const outcome = [await run(join), await run(call), await run(db.cluster.leave().then(() => db.get('pot')))]
       expect(outcome, `after ${afterMs} ms`).toEqual(['TIMEOUT', 'NOT_MEMBER', undefined])
     }
   })

@@ -290,6 +290,7 @@ export const scenes: Scenes = {
     ]
     const ends = await cluster.run(Promise.all(calls.map(codeOf)), 600_000)
     expect([await joining, new Set(ends)]).toEqual(['TIMEOUT', new Set(['NOT_MEMBER'])])
+    await cluster.run(db.cluster.leave())
     expect(await cluster.run(Promise.all([db.get('seat'), db.space('new').get('seat')]))).toEqual([
       undefined,
       undefined,

@@ -19,8 +19,6 @@
  *       leaves a vacant one (`autopilot.ts`).
  * SERVERS4  A server is ready once it has caught up, and votes in every space. A spare one is ready
  *       while it reaches all voters. Only then is it shown as `ok`, and its join complete.
- * SERVERS5  The number outlasts a join that fails, so a server commits nothing alone between two
- *       attempts. `leave` and a join without the option end that (`kv/peer/room/machine.ts`).
  * SERVERS6  A server is not ready while a sync of its log has run for `hungMs`: it still answers,
  *       but confirms no entry, so the others must not be stopped. Other files have more time.
  */
@@ -78,7 +76,7 @@ export class DeclaredServers {
 
   /** The declared number of servers. 0 for a peer that has joined without the option. */
   get count(): number {
-    return serversIn(this.deps.state()) ?? this.deps.declaration()?.count ?? 0
+    return serversIn(this.deps.state()) ?? this.deps.declaredServers() ?? 0
   }
 
   /** The group has fewer voters than declared, so it must take no writes (SERVERS2). */
@@ -95,15 +93,12 @@ export class DeclaredServers {
 
   /** Requests fail at once, because the others have had their time to arrive. */
   get isPaused(): boolean {
-    if (this.hasFailed) return this.areMissing
     const state = this.deps.state()
     return serversIn(state) !== undefined && this.areMissing && !isArriving(state, this.deps.clientClock.now())
   }
 
   missingError(maybeCommitted: boolean): HarmonyError {
-    const cause = this.hasFailed
-      ? `the join as one of ${this.count} servers has failed, so this one takes no writes. ${advice.joinOrLeave}`
-      : `only ${this.linked} of ${this.count} servers are connected, so this one takes no writes. Start the others, or check their signalling`
+    const cause = `only ${this.linked} of ${this.count} servers are connected, so this one takes no writes. Start the others, or check their signalling`
     const message = `${this.conflict ?? cause}. Reads with ${advice.localReads} still answer`
     return new HarmonyError('NO_QUORUM', message, { maybeCommitted })
   }
@@ -203,11 +198,6 @@ export class DeclaredServers {
     const isSettled = (group: Group | undefined): boolean =>
       group !== undefined && (group.isOver || (group.hasCaughtUp && group.replica?.status().changePending === false))
     return spaces.directory.isCurrent && [this.parts.home(), ...groups].every(isSettled) && !this.lackOfPlace
-  }
-
-  /** The join has failed, but its number of servers still holds (SERVERS5). */
-  private get hasFailed(): boolean {
-    return this.deps.declaration()?.join === 'ended'
   }
 
   /**

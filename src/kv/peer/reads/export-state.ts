@@ -32,7 +32,7 @@ export interface ExportDeps {
   release(state: HeldState): void
 }
 
-/** @throws NO_QUORUM, TIMEOUT, CONFLICT, and the errors of a snapshot. */
+/** @throws NO_QUORUM, NOT_MEMBER, TIMEOUT, CONFLICT, and the errors of a snapshot. */
 export async function stateToExport(deps: ExportDeps, options: CoreReadOptions): Promise<HeldState> {
   const { clock } = deps
   const untilMs = clock.now() + options.timeoutMs
@@ -53,10 +53,10 @@ export async function stateToExport(deps: ExportDeps, options: CoreReadOptions):
 
 async function untilArrival(deps: ExportDeps, untilMs: number): Promise<void> {
   for (;;) {
-    // A join that has failed leaves an empty database, which is not what the caller has asked for.
-    if (!deps.isJoining()) throw noData('NO_QUORUM')
-    if (deps.holding() !== 'nothing') return
     const refusal = deps.refusal()
+    // A join that has failed leaves an empty database, which is not what the caller has asked for.
+    if (!deps.isJoining()) throw noData('NOT_MEMBER', refusal)
+    if (deps.holding() !== 'nothing') return
     if (refusal !== undefined) throw refusal.code === 'NO_QUORUM' ? noData('NO_QUORUM', refusal) : refusal
     const leftMs = untilMs - deps.clock.now()
     if (leftMs <= 0) throw noData('TIMEOUT')
@@ -64,11 +64,11 @@ async function untilArrival(deps: ExportDeps, untilMs: number): Promise<void> {
   }
 }
 
-const noData = (code: 'NO_QUORUM' | 'TIMEOUT', cause?: HarmonyError): HarmonyError =>
+const noData = (code: 'NO_QUORUM' | 'NOT_MEMBER' | 'TIMEOUT', cause?: HarmonyError): HarmonyError =>
   new HarmonyError(
     code,
     `this peer has not received the data of its room yet, so it has nothing to export; export again once it has joined${cause === undefined ? '' : ` (${cause.message})`}`,
-    { retryable: true, ...(cause && { cause }) },
+    { retryable: code !== 'NOT_MEMBER', ...(cause && { cause }) },
   )
 
 const amidMerge = (): HarmonyError =>

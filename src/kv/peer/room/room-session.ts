@@ -32,7 +32,7 @@
  *       of an app pass the same options.
  * INVITE7  A device that has none of the room's data yet commits no write and confirms no read by
  *       itself, from the call of `join` on. Only a join with `merge` allows it, because its writes
- *       then come along.
+ *       then come along. INVITE8 (`machine.ts`) says what follows if the join fails.
  */
 import { databaseClosed, HarmonyError } from '../../../base/errors.ts'
 import type { Lifecycle } from '../../../engine/cluster/lifecycle/driver.ts'

@@ -19,6 +19,7 @@ import {
   SharedRoom,
   serveClient,
 } from '../../../../src/index.ts'
+import type { SharedCore } from '../../../../src/kv/rpc/shared-room.ts'
 import type { Clock } from '../../../../src/platform.ts'
 
 const { structuredClone } = globalThis as unknown as {
@@ -129,7 +130,7 @@ export class SimulatedBrowser {
     throw error
   }
   /** What a new holder runs on the process of `store`. */
-  startPeer = async (): Promise<Core> => {
+  startPeer = async (): Promise<SharedCore> => {
     await this.store.start()
     return coreOf(this.store)
   }
