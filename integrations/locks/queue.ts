@@ -11,6 +11,7 @@
  * its own, so that a probe neither moves the ticket nor conflicts with the holder's transactions.
  */
 import type { AbortSignalLike, Database, Entry, Key, Transaction } from '../../src/api/types.ts'
+import type { InContext } from '../../src/base/async-context.ts'
 import type { HarmonyError } from '../../src/base/errors.ts'
 import { invalid, shown } from '../../src/kv/options/options.ts'
 
@@ -31,13 +32,20 @@ export interface StoredTicket {
 
 /** The reads and writes of one request in its queue. */
 export class Queue {
-  private readonly db: Database
+  private readonly db: Pick<Database, 'scan' | 'watch' | 'put' | 'batch' | 'transaction'>
   private readonly name: string
   private readonly signal: AbortSignalLike
 
   /** @param signal Ends every call but `remove`. */
-  constructor(db: Database, name: string, signal: AbortSignalLike) {
-    this.db = db
+  constructor(db: Database, outside: InContext, name: string, signal: AbortSignalLike) {
+    // A lock may be released or lost inside the function of a transaction, which must not write.
+    this.db = {
+      scan: db.scan.bind(db),
+      watch: db.watch.bind(db),
+      put: (...given) => outside(() => db.put(...given)),
+      batch: (...given) => outside(() => db.batch(...given)),
+      transaction: (fn, options) => outside(() => db.transaction(fn, options)),
+    }
     this.name = name
     this.signal = signal
   }

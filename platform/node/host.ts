@@ -8,7 +8,7 @@ import { totalmem } from 'node:os'
 import { provideAsyncContexts } from '../../src/base/async-context.ts'
 import type { Clock, Random, WebAssemblyHost } from '../../src/platform.ts'
 import { nodeContexts } from './async-contexts.ts'
-import { clearTimeout, nowMs, setImmediate, setTimeout, soon } from './timers.ts'
+import { clearTimeout, nextTick, nowMs, setImmediate, setTimeout, soon } from './timers.ts'
 
 // Here, because all that runs a database in Node takes its clock from this file.
 provideAsyncContexts(nodeContexts)
@@ -36,6 +36,10 @@ export const nodeClock: Clock = {
     return () => clearTimeout(delayMs > 60_000 ? timer.ref() : timer)
   },
   soon: run => soon(run),
+  // A tick that a microtask asks for runs after all other microtasks, and costs far less than a
+  // turn of the event loop. Only Node itself promises that order.
+  afterMicrotasks:
+    process.versions.bun || process.versions.deno ? setImmediate : run => void Promise.resolve(run).then(nextTick),
 }
 
 /** Runs the callback after due timers and I/O. */

@@ -6,5 +6,6 @@ import * as timers from 'node:timers'
 
 export const { setTimeout, clearTimeout, setInterval, clearInterval, setImmediate } = timers
 export const soon = globalThis.queueMicrotask
+export const { nextTick } = process
 /** Milliseconds, with fractions, by a clock that never goes back. */
 export const nowMs: () => number = performance.now.bind(performance)

@@ -10,8 +10,10 @@
  *  AC6  What is invalid is refused with a typed error.
  *  AC7  Locks hold in each space, and no deadlock lasts, in whatever order spaces are locked.
  */
+
 import { afterEach, describe, expect, test } from 'vitest'
 import type { Database, KeySpace, Transaction } from '../../src/api/types.ts'
+import { outsideScope } from '../../src/base/async-context.ts'
 import { deadlockPolicies } from '../../src/engine/locks/lock-kinds.ts'
 import { harmonyCodeOf } from '../support/errors.ts'
 import { freshDatabases } from './fresh-databases.ts'
@@ -131,10 +133,12 @@ export function acrossSuite(name: string, open: () => Promise<Database>): void {
             const a = await tx.get<number>('a')
             if (++attempts < 3) {
               const next = ((await db.get<number>('a')) ?? 0) + 1
-              await db.transaction(async other => {
-                other.put('a', next)
-                other.in(one).put('b', next)
-              })
+              await outsideScope(() =>
+                db.transaction(async other => {
+                  other.put('a', next)
+                  other.in(one).put('b', next)
+                }),
+              )
             }
             return [a, await tx.in(one).get<number>('b')]
           },

@@ -16,8 +16,10 @@
  *       that waits then fails.
  * LTX8  Invalid arguments are refused.
  */
+
 import { afterEach, describe, expect, test } from 'vitest'
 import type { Database, OpenTransaction, Transaction, TransactionOptions } from '../../src/api/types.ts'
+import { outsideScope } from '../../src/base/async-context.ts'
 import { deadlockPolicies as policies } from '../../src/engine/locks/lock-kinds.ts'
 import { harmonyCodeOf } from '../support/errors.ts'
 import { freshDatabases, type Opening } from './fresh-databases.ts'
@@ -227,7 +229,7 @@ export function lockingSuite(name: string, open: Opening, rivals = 40): void {
         await db.transaction(
           async again => {
             const seen = await again.get<number>('a', forUpdate)
-            if (attempts++ === 0) await db.put('a', 3)
+            if (attempts++ === 0) await outsideScope(() => db.put('a', 3))
             again.put('b', seen)
           },
           { isolation },
@@ -326,10 +328,12 @@ export function lockingSuite(name: string, open: Opening, rivals = 40): void {
                 if (value) places++
                 if (seen++ !== 10) continue
                 if (attempts === 1)
-                  await db.batch([
-                    { type: 'put', key: ['k', count - 1], value: false },
-                    { type: 'put', key: 'lock', value: true },
-                  ])
+                  await outsideScope(() =>
+                    db.batch([
+                      { type: 'put', key: ['k', count - 1], value: false },
+                      { type: 'put', key: 'lock', value: true },
+                    ]),
+                  )
                 if (await tx.get<boolean>('lock', forUpdate)) places++
               }
               if (writes) tx.put('other', places)

@@ -9,11 +9,10 @@
  */
 
 import type { Database, Transaction, Who } from '../../api/types.ts'
-import { inEmptyContext, inScope } from '../../base/async-context.ts'
+import { inEmptyContext } from '../../base/async-context.ts'
 import { type ErrorCode, HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { receiptOf, timerKeys } from '../../kv/database/timers/receipts.ts'
 import { calledBy } from '../../kv/database/transaction/callers.ts'
-import { isOwnConflict } from '../../kv/database/transaction/inner-writes.ts'
 import type { CoreTransaction } from '../../kv/database/transaction/transaction.ts'
 import { readDefaults, timeoutMsDefault } from '../../kv/options/options.ts'
 import { EntryReader } from '../../kv/ports/entries.ts'
@@ -57,7 +56,7 @@ export async function tryJob(deps: JobDeps, timer: Listed, job: AnyJob, turns?: 
       const bytes = tx as CoreTransaction
       bytes.reads.afterWait = turns?.take
       // Whatever has woken the runner, it has not called this job.
-      bytes.inner = undefined
+      bytes.enclosing = undefined
       const entry = new EntryReader(await bytes.entriesOf([key, ...stopRows], readDefaults, undefined))
       if (turns !== undefined) await turns.take()
       entry.next()
@@ -72,7 +71,7 @@ export async function tryJob(deps: JobDeps, timer: Listed, job: AnyJob, turns?: 
       bytes.defaults.timerShare = row.share
       own.stage = 'running'
       try {
-        await inEmptyContext(() => inScope(bytes.body, () => job(calledBy(tx, who), row.args)))
+        await inEmptyContext(() => bytes.runWhole(job, () => job(calledBy(tx, who), row.args)))
       } catch (error) {
         // After the end of the transaction, each of its calls throws.
         if (!isHarmonyError(bytes.end, 'TIMEOUT')) own.stage = 'thrown'
@@ -84,7 +83,7 @@ export async function tryJob(deps: JobDeps, timer: Listed, job: AnyJob, turns?: 
     })
   } catch (error) {
     const { stage } = attempt
-    const isOfDatabase = isHarmonyError(error) && ofDatabase.includes(error.code) && !isOwnConflict(error)
+    const isOfDatabase = isHarmonyError(error) && ofDatabase.includes(error.code)
     // PRESUME1: what the job has thrown does not count if its state could not be confirmed.
     const mayBeOurs = stage === 'committing' || (stage === 'thrown' && error !== attempt.thrown)
     if (isStopped() || stage === 'reading' || (mayBeOurs && isOfDatabase)) return 'postponed'

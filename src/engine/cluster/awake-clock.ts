@@ -61,6 +61,10 @@ export class AwakeClock implements Clock {
     return () => cancel()
   }
 
+  get afterMicrotasks(): Clock['afterMicrotasks'] {
+    return this.source.afterMicrotasks
+  }
+
   soon(run: () => void): void {
     this.source.soon(run)
   }

@@ -14,5 +14,6 @@ export const withTimeouts = (clock: Data['clock'], timeouts: Pick<Clock, 'now' |
   wall: () => clock.wall(),
   after: (delayMs, run, onClosed) => clock.after(delayMs, run, onClosed),
   soon: run => clock.soon(run),
+  afterMicrotasks: clock.afterMicrotasks,
   timeouts,
 })

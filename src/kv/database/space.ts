@@ -16,6 +16,7 @@ import { CoreKeySpace } from './key-space.ts'
 import type { LayersAbove } from './layers/layers-above.ts'
 import type { LiveQueryRegistry } from './live/live-query-registry.ts'
 import { rememberSpaceRef } from './space-ref.ts'
+import { refuseInnerWrite } from './transaction/inner-writes.ts'
 import type { TransactionNumbers } from './transaction/transactions.ts'
 import { inOrder } from './writes/blob-writes.ts'
 
@@ -73,6 +74,7 @@ export class CoreSpace extends CoreKeySpace<Data> implements Space {
    */
   async drop(options?: CallOptions): Promise<void> {
     this.assertOpen()
+    refuseInnerWrite(this.core)
     const given = optionsOf(options, callNames)
     const signal = signalOf(given)
     const { core, name } = this.options

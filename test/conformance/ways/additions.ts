@@ -1,5 +1,7 @@
 /** Additions, alike over every way in. The rules are in `src/engine/raft-group/additions/`. */
+
 import { expect } from 'vitest'
+import { outsideScope } from '../../../src/base/async-context.ts'
 import { codeOf, resultOrError } from '../../support/outcomes.ts'
 import { eventually, type Way } from './ways.ts'
 
@@ -78,7 +80,7 @@ export const additionRules: readonly { title: string; needs?: 'drafts'; run(way:
           const work: Parameters<typeof db.transaction>[0] = async tx => {
             await tx.get(b)
             tx.add(a, 1)
-            if (seen.push(reads && (await tx.get(a))) === 1) await elsewhere.add(a, 10)
+            if (seen.push(reads && (await tx.get(a))) === 1) await outsideScope(() => elsewhere.add(a, 10))
           }
           await db.transaction(work, { isolation })
           expect([seen, await db.get(a)]).toEqual([reads ? [1, 11] : [false], 11])
@@ -92,7 +94,7 @@ export const additionRules: readonly { title: string; needs?: 'drafts'; run(way:
         tx.add(b, -11)
         const values = (await tx.scan({ prefix: 'k' }).toArray()).map(({ value }) => value as number)
         tx.add(a, -values[0]!, { min: 0 })
-        if (scans.push(values) === 1) await elsewhere.add(a, -1)
+        if (scans.push(values) === 1) await outsideScope(() => elsewhere.add(a, -1))
       })
       expect(scans).toEqual([
         [11, 0, 4],

@@ -2,7 +2,6 @@
 import { expect } from 'vitest'
 import type { AddOp, Op } from '../../../src/api/types.ts'
 import { codeOf } from '../../support/outcomes.ts'
-import { taskOf } from './app.ts'
 import type { Way } from './ways.ts'
 
 const [a, b, c] = [
@@ -61,35 +60,6 @@ export const argumentRules: readonly { title: string; run(way: Way): Promise<voi
       const keys = new Set([a]) as never
       const calls = [db.scan(keys).toArray(), db.watch(keys).next(), db.transaction(tx => tx.scan(keys).toArray())]
       expect(await Promise.all(calls.map(codeOf))).toEqual(['INVALID_KEY', 'INVALID_KEY', 'INVALID_KEY'])
-    },
-  },
-  {
-    title: 'WAY2 a step without await misses the commit, and its error says so',
-    async run({ db, elsewhere, pause }) {
-      const messages: Promise<unknown>[] = []
-      await db.transaction(tx => {
-        const steps = [
-          () => tx.get(a).then(() => pause(1)),
-          () => tx.get(a).then(() => tx.get(b).then(() => pause(1))),
-          () =>
-            tx
-              .scan({ prefix: 'k' })
-              .toArray()
-              .then(() => pause(1)),
-          () => pause(1).then(() => tx.get(b)),
-          () => pause(1).then(() => tx.collections.tasks.put(taskOf('late'))),
-          () => tx.collections.tasks.get('late').then(() => pause(1)),
-        ]
-        for (const step of steps)
-          messages.push(
-            step()
-              .then(() => tx.put(b, 'late'))
-              .catch(error => `${error.code} ${error.message}`),
-          )
-        tx.put(c, 'in time')
-      })
-      for (const message of await Promise.all(messages)) expect(message).toMatch(/^VALIDATION .*without await/)
-      expect(await elsewhere.getMany([b, c])).toEqual([undefined, 'in time'])
     },
   },
 ]

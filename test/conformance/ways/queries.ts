@@ -1,6 +1,8 @@
 /** The parts of a query over every way in. `unit/collections/queries` has the details. */
+
 import { expect } from 'vitest'
 import { anyOf } from '../../../src/app/collections/query/any-of.ts'
+import { outsideScope } from '../../../src/base/async-context.ts'
 import { type App, type AppTransaction, owner, taskOf } from './app.ts'
 import { eventually, type Way } from './ways.ts'
 
@@ -144,7 +146,7 @@ export const queryRules = [
         let runs = 0
         await way.db.transaction(async tx => {
           await tx.collections.cards.find(withAuthors)
-          if (++runs === 1) await way.elsewhere.transaction(rival)
+          if (++runs === 1) await outsideScope(() => way.elsewhere.transaction(rival))
           tx.put(['k', 1], runs)
         })
         expect([what, runs]).toEqual([what, 2])

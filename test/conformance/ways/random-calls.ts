@@ -2,8 +2,10 @@
  * Makes a seeded sequence of calls, and compares each result with a model of two maps. A watch and
  * live results run beside the calls: each state that they show has to be one of the model's.
  */
+
 import { expect } from 'vitest'
 import type { Committed, Live } from '../../../src/api/types.ts'
+import { outsideScope } from '../../../src/base/async-context.ts'
 import { type SeededRandom, seededRandom } from '../../../src/base/random.ts'
 import { type App, mine, type Task, taskOf } from './app.ts'
 import { eventually, lacksOf, type Way } from './ways.ts'
@@ -128,7 +130,7 @@ const calls: Readonly<Record<string, (run: Run) => Promise<unknown>>> = {
     let attempts = 0
     await db.transaction(async tx => {
       const sum = sumOf(await tx.scan<number>({ prefix: 'k' }).toArray())
-      if (attempts++ === 0) await put(run, run.elsewhere)
+      if (attempts++ === 0) await outsideScope(() => put(run, run.elsewhere))
       tx.put(['k', n], sum % 1000)
     })
     const stored = (await db.getEntry<number>(['k', n]))!

@@ -18,6 +18,7 @@
 
 import { expect } from 'vitest'
 import type { Key, OpenTransaction } from '../../../src/api/types.ts'
+import { outsideScope } from '../../../src/base/async-context.ts'
 import { type Ability, abilities } from './abilities.ts'
 import { additionRules } from './additions.ts'
 import { type App, type AppTransaction, type collections, mine, owner, type Task, taskOf } from './app.ts'
@@ -35,6 +36,7 @@ import { totalRules } from './totals.ts'
 import { upsertRules } from './upserts.ts'
 import { waitingRules } from './waiting.ts'
 import { eventually, lacksOf, type Way, type WayName, ways } from './ways.ts'
+import { wholeRules } from './whole.ts'
 
 export interface WayRule {
   readonly title: string
@@ -60,7 +62,7 @@ const race =
     const found: number[] = []
     await db.transaction(async tx => {
       found.push(await taken(tx))
-      if (found.length === 1) await elsewhere.transaction(rival => take(rival, 1))
+      if (found.length === 1) await outsideScope(() => elsewhere.transaction(rival => take(rival, 1)))
       if (found.at(-1) === 0) await take(tx, 2)
     })
     expect(found).toEqual([0, 1])
@@ -355,6 +357,7 @@ const rules: readonly WayRule[] = [
   ...totalRules,
   ...manyRules,
   ...argumentRules,
+  ...wholeRules,
   ...queryRules,
   ...waitingRules,
   ...roomLockRules,

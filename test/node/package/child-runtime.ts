@@ -49,11 +49,8 @@ const steps: Readonly<Record<string, (...args: string[]) => Promise<unknown>>> =
   },
 
   async mistakes(dir) {
-    let warnings = 0
-    console.warn = () => warnings++
     const db = await openDatabase(at(dir))
     await Promise.all([db.transaction(tx => tx.get('runs')), db.put('runs', 0)])
-    const atFirst = warnings
     const slip = await db
       .transaction(async tx => {
         tx.put('copy', await tx.get('runs'))
@@ -62,7 +59,7 @@ const steps: Readonly<Record<string, (...args: string[]) => Promise<unknown>>> =
       .catch(error => error.code)
     const runs = await db.get('runs')
     rmSync(dir, { recursive: true })
-    return [atFirst, slip, runs, warnings, await db.put('runs', 0).catch(error => error.code)]
+    return [slip, runs, await db.put('runs', 0).catch(error => error.code)]
   },
 
   async member(dir, signaling) {

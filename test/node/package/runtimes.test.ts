@@ -142,8 +142,8 @@ describe.runIf(isDeep)('other runtimes', () => {
       expect(await host.stop('SIGTERM')).toEqual([0, null])
     })
 
-    test('notices an inner write, and a removed directory', async () => {
-      expect(await resultOf(child, 'mistakes', folder.in('data'))).toEqual([0, 'CONFLICT', 3, 1, 'STORAGE_LOST'])
+    test('refuses an inner write, and notices a removed directory', async () => {
+      expect(await resultOf(child, 'mistakes', folder.in('data'))).toEqual(['VALIDATION', 0, 'STORAGE_LOST'])
     })
 
     test('writes survive a kill, and the lock holds against Node in both directions', async () => {

@@ -3,10 +3,12 @@
  * most its own size, however often its keys are overwritten, and several stay within a limit.
  * `DEEP=1` writes a million versions instead of twenty thousand.
  */
+
 import { randomBytes } from 'node:crypto'
 import fs from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
+import { outsideScope } from '../../../src/base/async-context.ts'
 import type { Database } from '../../../src/index.ts'
 import { type TemporaryFolder, temporaryFolder } from '../cli-kit.ts'
 import { checkStore, openLocal, unsyncedFiles } from '../local-kit.ts'
@@ -146,7 +148,7 @@ test('the status counts transactions of this handle: active, committed, aborted,
   let attempts = 0
   await db.transaction(async tx => {
     await tx.get('a')
-    if (attempts++ === 0) await db.put('a', 1)
+    if (attempts++ === 0) await outsideScope(() => db.put('a', 1))
     tx.put('b', 1)
   })
   expect(counts()).toEqual({ active: 0, committed: 1, aborted: 2, retried: 1 })

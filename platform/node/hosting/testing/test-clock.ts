@@ -21,6 +21,7 @@ const outerMs = (): number => (isScoped() ? outerDate : Date).now()
 export class TestClock implements Clock {
   readonly now = nodeClock.now
   readonly soon = nodeClock.soon
+  readonly afterMicrotasks = nodeClock.afterMicrotasks
   private time: { readonly aheadMs: number } | { readonly stoppedAtMs: number } = { aheadMs: 0 }
 
   readonly wall = (): number => ('aheadMs' in this.time ? outerMs() + this.time.aheadMs : this.time.stoppedAtMs)

@@ -8,7 +8,9 @@ import type { Transaction } from '../../../api/types.ts'
 import type { DecodedDraft } from '../../../kv/database/draft-format/types.ts'
 import type { DeclaredCollection, Fields } from '../../../kv/database/layers/collection-layer.ts'
 import type { EditedCollection } from '../../../kv/database/live/equal-results.ts'
+import { beginBody } from '../../../kv/database/transaction/inner-writes.ts'
 import { isIdempotent, isOperator, operatorOf } from '../../../kv/encoding/operator.ts'
+import type { Data } from '../../../kv/ports/ports.ts'
 import { byName } from '../format/by-name.ts'
 import type { AnyMutator } from '../send/sender.ts'
 
@@ -37,6 +39,7 @@ const repeatable = (fields: object): Fields =>
 
 /** Runs the mutator with a transaction that answers no call, so the run ends at its first wait. */
 export function firstEdits(
+  database: Data,
   mutator: AnyMutator,
   argument: unknown,
   declared: readonly DeclaredCollection[],
@@ -75,12 +78,16 @@ export function firstEdits(
     }
     return [name, silent({ update, put, insert, upsert, drafted })]
   })
+  const body = beginBody(database, mutator, false)
   try {
     const tx = silent({ collections: Object.fromEntries(recorders), who })
+    const run = () => mutator(tx as unknown as Transaction, argument)
     // The preview reports what is wrong with the draft.
-    Promise.resolve(mutator(tx as unknown as Transaction, argument)).catch(() => {})
+    Promise.resolve(body === undefined ? run() : body.run(run)).catch(() => {})
     return edits
   } catch {
     return []
+  } finally {
+    body?.end()
   }
 }

@@ -12,6 +12,7 @@ import type { CoreOp, Data } from '../../ports/ports.ts'
 import { onlyOf } from '../../rows/own-row.ts'
 import { changeTimer, pausedRow, scanTimers, type TimerRow, timerAt, timerRow } from '../../rows/timer-rows.ts'
 import { Handle } from '../handle.ts'
+import { refuseInnerWrite } from '../transaction/inner-writes.ts'
 import { checkedText } from './schedule.ts'
 
 const filterNames: { readonly [Name in keyof Required<TimerFilter>]: 1 } = { state: 1, name: 1, limit: 1 }
@@ -30,6 +31,11 @@ export class TimersFacade extends Handle implements Timers {
   private core(): Data {
     this.assertOpen()
     return asPeer(this.data, 'use timers')
+  }
+
+  private writable(): Data {
+    refuseInnerWrite(this.data)
+    return this.core()
   }
 
   async list(filter?: TimerFilter): Promise<Timer[]> {
@@ -54,14 +60,14 @@ export class TimersFacade extends Handle implements Timers {
   }
 
   async retry(id: string): Promise<boolean> {
-    const core = this.core()
+    const core = this.writable()
     return changeTimer(core, checkedText(id, 'id'), ({ isFailed, ...row }) =>
       row.claim === undefined ? { ...row, atMs: core.clock.wall(), tries: isFailed ? 0 : row.tries } : undefined,
     )
   }
 
   async delete(id: string): Promise<boolean> {
-    return changeTimer(this.core(), checkedText(id, 'id'), () => null)
+    return changeTimer(this.writable(), checkedText(id, 'id'), () => null)
   }
 
   pause(): Promise<void> {
@@ -77,7 +83,7 @@ export class TimersFacade extends Handle implements Timers {
   }
 
   private async write(op: CoreOp): Promise<void> {
-    await this.core().write({ ops: [op], checks: [], idempotencyKey: undefined, timeoutMs: timeoutMsDefault })
+    await this.writable().write({ ops: [op], checks: [], idempotencyKey: undefined, timeoutMs: timeoutMsDefault })
   }
 }
 

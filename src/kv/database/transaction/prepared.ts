@@ -17,6 +17,7 @@ import { asPeer } from '../../ports/peers-only.ts'
 import type { CorePrepare, Data, Preparing } from '../../ports/ports.ts'
 import { unlessAborted } from '../abort.ts'
 import { Handle } from '../handle.ts'
+import { refuseInnerWrite } from './inner-writes.ts'
 
 const holdMsDefault = 60_000
 const holdMsMax = 24 * 60 * 60_000
@@ -73,6 +74,7 @@ export class PreparedFacade extends Handle implements PreparedTransactions {
 
   private async decide(id: string, commit: boolean, options: DecideOptions | undefined): Promise<string> {
     this.assertOpen()
+    refuseInnerWrite(this.core)
     const given = optionsOf(options, decideNames)
     const request = { id: idOf(id), commit, timeoutMs: timeoutOf(given) }
     const signal = signalOf(given)

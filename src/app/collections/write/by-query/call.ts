@@ -15,7 +15,7 @@ import { timeoutClock } from '../../../../kv/clocks/timeout-clock.ts'
 import { unlessAborted } from '../../../../kv/database/abort.ts'
 import { stalledMs } from '../../../../kv/database/layers/collection-layer.ts'
 import { type Patience, paced } from '../../../../kv/database/pacing.ts'
-import { innerCall } from '../../../../kv/database/transaction/inner-writes.ts'
+import { refuseInnerWrite } from '../../../../kv/database/transaction/inner-writes.ts'
 import { batchOpsMax } from '../../../../kv/options/limits.ts'
 import { documentWriteNames, optionsOf } from '../../../../kv/options/option-names.ts'
 import {
@@ -58,6 +58,7 @@ export class QueryCall {
 
   /** @throws VALIDATION, ABORTED */
   constructor(space: CollectionSpace, definition: Definition, write: QueryWrite, options?: QueryWriteOptions) {
+    refuseInnerWrite(space.core)
     const given = { ...optionsOf(options, optionNames) }
     const { atomic = true, onProgress } = given
     if (onProgress !== undefined && typeof onProgress !== 'function')
@@ -76,9 +77,7 @@ export class QueryCall {
     const { space, definition } = this
     const { options, signal } = this.patience
     const untilMs = timeoutClock(space.core.clock).now() + options.timeoutMs
-    // A mutator that writes through `db` would wait for its own draft.
-    const inner = innerCall(space.core)
-    const drafts = inner === undefined ? space.amongDrafts(definition.name) : undefined
+    const drafts = space.amongDrafts(definition.name)
     let admitWrites: (() => void) | undefined
     const admitLater = (): void => {
       admitWrites?.()
@@ -97,12 +96,7 @@ export class QueryCall {
       admitIfStalled(result)
     }
     try {
-      admitWrites = await space.order.alone(
-        space,
-        definition,
-        { timeoutMs: options.timeoutMs, signal, inner },
-        admitIfStalled,
-      )
+      admitWrites = await space.order.alone(space, definition, { timeoutMs: options.timeoutMs, signal }, admitIfStalled)
       if (drafts?.earlier !== undefined) await this.awaitDrafts(drafts.earlier, untilMs)
       const write = reportingAsync(this.write, onAsync)
       // A direct write would time out behind many batches, but a draft can wait.
