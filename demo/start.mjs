@@ -5,7 +5,7 @@
  * runs before anything is installed.
  */
 import { spawn, spawnSync } from 'node:child_process'
-import { mkdirSync, readdirSync, rmSync, statSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, rmSync, statSync } from 'node:fs'
 import net from 'node:net'
 import { networkInterfaces } from 'node:os'
 import { join } from 'node:path'
@@ -42,6 +42,7 @@ build()
 if (fresh) rmSync(data, { recursive: true, force: true })
 mkdirSync(data, { recursive: true })
 const port = asked ?? (await freePort())
+if (!existsSync(peerDirectory)) node('dist/node/cli.js', 'init', '--dir', peerDirectory, '--room', room)
 run(port)
 
 function parseArguments(args) {
@@ -191,6 +192,8 @@ function told(event) {
     case 'error':
     case 'retrying':
       return [`${event.code}: ${event.message}`]
+    case 'waiting':
+      return ['The Node peer has no room. Start afresh: npm start -- --fresh']
     case 'repaired':
       return [`repaired: ${event.message}`]
     default:

@@ -1,5 +1,6 @@
 // A step of the Dockerfile. It ends the build if `npm ci` would miss a package, or if a secret, a
-// backup or a database would get into the image.
+// backup or a database would get into the image. From a copy of an initialised database, each new
+// container would begin its room again.
 import { closeSync, existsSync, lstatSync, openSync, readdirSync, readFileSync, readSync } from 'node:fs'
 import { basename, dirname } from 'node:path'
 

@@ -1,14 +1,21 @@
 # Three servers of one room. Build an image with deploy/Dockerfile, put its name below, and then:
 #
+#   (umask 077; node -e "import('harmonydb').then(db => console.log(db.generateSecret()))" > secret.txt)
 #   kubectl create secret generic harmonydb-room --from-file=secret.txt
 #   kubectl apply -f deploy/kubernetes-servers.yaml
+#
+# The pods run, but none is ready before you have created the room. Do that once, by hand:
+#
+#   kubectl exec harmonydb-server-0 -- harmonydb init --dir /data/room --room shop
 #   kubectl exec harmonydb-server-0 -- harmonydb status --dir /data/room
 #
-# Give your other peers the three addresses of --signaling, and `bootstrap: false`. Those names hold
-# in this namespace.
+# Never run `init` from an init container or in an image: new volumes would begin the room again.
+#
+# Give your other peers the three addresses of --signaling. Those names hold in this namespace.
 #
 # `recover` and `restore` need a stopped server. Scale the StatefulSet to 0, and run them in a pod of
-# the same image that mounts the claim, such as data-harmonydb-server-0, at /data.
+# the same image that mounts the claim, such as data-harmonydb-server-0, at /data. After
+# `restore`, run `init` there, too.
 #
 # After each change of the pods, such as a new image, apply this file and run:
 #

@@ -5,11 +5,18 @@
 
 export type Unready =
   | { readonly type: 'left' | 'disk-full' | 'disk-hung' }
-  | { readonly type: 'no-room' | 'no-leader' | 'not-admitted' | 'joining' | 'catching-up' | 'no-vote' }
+  | { readonly type: 'no-leader' | 'not-admitted' | 'joining' | 'catching-up' | 'no-vote' }
   /** The library has the sentence, because its errors have the same. */
   | { readonly type: 'told'; readonly message: string }
-  /** `hasOwnData`: the room is to start from this server's data. */
-  | { readonly type: 'few-servers'; readonly linked: number; readonly hasOwnData: boolean }
+  /** No linked server is in the room, or will found it. `remedy` says where to run `init`. */
+  | { readonly type: 'no-room'; readonly remedy: string }
+  /** `hasOwnData`: the room is to start from this server's data. `remedy`: as for `no-room`. */
+  | {
+      readonly type: 'few-servers'
+      readonly linked: number
+      readonly hasOwnData: boolean
+      readonly remedy: string | undefined
+    }
   /** `isLasting`: `quorumMissing` was reported. */
   | { readonly type: 'no-majority'; readonly missing: readonly string[]; readonly isLasting: boolean }
   /** There is a leader, but this server reaches too few voters. A spare one must reach all. */

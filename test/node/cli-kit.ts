@@ -261,6 +261,12 @@ export interface Listening {
   readonly peer: string
 }
 
+/** Makes the directory the first member of a new room, as `serve` needs before its first start. */
+export async function initRoom(dir: string, room: string): Promise<void> {
+  const { status, err } = await runHere(['init', '--dir', dir, '--room', room])
+  if (status !== 0) throw new Error(err)
+}
+
 /** Starts `harmonydb serve` and waits until it listens. */
 export async function startServe(
   script: string,

@@ -9,7 +9,7 @@ import type * as locks from '../../integrations/locks/entry.ts'
 import type * as hosting from '../../platform/node/hosting/entry.ts'
 import type * as simulation from '../../platform/simulation/entry.ts'
 import { bundlesOf } from '../node/bundles.ts'
-import { eventOf, type Listening, startServe, type Watched } from '../node/cli-kit.ts'
+import { eventOf, type Listening, run, startServe, type Watched } from '../node/cli-kit.ts'
 import { type Build, room } from './app.ts'
 import { type Files, putFiles, readFixture } from './fixture.ts'
 
@@ -63,7 +63,7 @@ function importFrom<Module>(release: string, fixture: string, file: string): Pro
 export type Host = Watched & Listening & { readonly guest: string }
 
 /**
- * Resolves once the host is in its room.
+ * Resolves once the host is in its room. A new one creates it, unless it has `--no-bootstrap`.
  * @param project A folder with `rules.js` and `app.js`. The database is in its folder `data`.
  */
 export async function startHost({ index, cli }: Entries, project: string, ...args: string[]): Promise<Host> {
@@ -74,6 +74,11 @@ export async function startHost({ index, cli }: Entries, project: string, ...arg
   writeFileSync(join(installed, 'index.js'), `export * from ${JSON.stringify(pathToFileURL(index).href)}`)
   symlinkSync(join(modules, 'zod'), join(project, 'node_modules/zod'), 'junction')
   const options = { cwd: project, env: { HARMONYDB_SECRET: room.secret } }
+  if (!existsSync(join(project, 'data')) && !args.includes('--no-bootstrap')) {
+    // Up to 0.10, `serve` creates the room itself.
+    const { status, err } = await run(cli, ['init', '--dir', 'data', '--room', room.room], options)
+    if (status !== 0 && !err.includes('unknown command')) throw new Error(err)
+  }
   const host = await startServe(cli, ['--dir', 'data', '--room', room.room, '--rules', 'rules.js', ...args], options)
   try {
     await host.line(line => eventOf(line, 'joined'), 'the join')

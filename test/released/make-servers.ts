@@ -62,6 +62,7 @@ export async function makeServers(build: Build, folder: string): Promise<StoredS
 }
 
 async function makeRoom(site: ServerSite, copyTo: (moment: string) => void): Promise<string | undefined> {
+  await (await site.start('a', { role: 'server', bootstrap: true })).close()
   const [a, b, c] = (await site.startReady('a', 'b', 'c')) as [Database, Database, Database]
   const { clusterId } = a.cluster.status()
   await a.put('sold', 1)

@@ -19,10 +19,9 @@ export const trustProxy = [
   (list: string, before: string[] = []): string[] => [...before, ...list.split(',').map(one => one.trim())],
 ] as const
 
-/** @param also What else to know about `--metrics-port` in this command. */
-export const withMetrics = (command: Command, also = ''): Command =>
+export const withMetrics = (command: Command): Command =>
   command
-    .option('--metrics-port <number>', `serve /metrics on a port of its own${also}`, port)
+    .option('--metrics-port <number>', 'serve /metrics on a port of its own', port)
     .option('--metrics-host <address>', 'address of that port', '127.0.0.1')
     .option(
       '--metrics-token-file <file>',

@@ -9,7 +9,8 @@ Examples:
   $ harmonydb put '["user",1]' '{"name":"Ada"}'
   $ harmonydb get '["user",1]'
   $ harmonydb scan --prefix user
-  $ HARMONYDB_SECRET=... harmonydb serve --room shop-42
+  $ harmonydb init --room shop-42 --secret-file secret.txt
+  $ harmonydb serve --room shop-42 --secret-file secret.txt
 
 Keys:
   A key is a JSON array of parts, '["user",1]', or a plain string, which is a key with one part: user is ["user"].
@@ -39,6 +40,7 @@ Secrets:
 ${exitStatusHelp}`
 
 const examples: Readonly<Record<string, readonly string[]>> = {
+  init: ['$ harmonydb init --dir ./data --room shop-42 --secret-file ./secret'],
   serve: [
     '$ harmonydb serve --dir ./data --port 8787',
     '$ HARMONYDB_SECRET=... harmonydb serve --room shop-42 --host 0.0.0.0',

@@ -9,7 +9,7 @@ import { join, resolve } from 'node:path'
 import { readAddressFile, serveFile } from '../../platform/node/control/address-file.ts'
 import type { ControlAddress } from '../../platform/node/control/client.ts'
 import { nodeRandom } from '../../platform/node/host.ts'
-import { directoryOf, encryptionOf, openNodeCore } from '../../platform/node/open.ts'
+import { directoryOf, encryptionOf, type NodeCore, openNodeCore } from '../../platform/node/open.ts'
 import { openDirectory } from '../../platform/node/storage/directory.ts'
 import { directorySuffix } from '../../platform/node/storage/name-file.ts'
 import { isDatabaseName, nameLengthMax } from '../../src/base/database-name.ts'
@@ -45,6 +45,8 @@ export interface Target {
   readonly core: Core
   readonly through: 'peer' | 'directory'
   readonly dir: string
+  /** `core`, if this process has opened the directory. */
+  readonly opened?: NodeCore
   /** Of the running server. */
   readonly control?: ControlAddress
 }
@@ -110,7 +112,7 @@ export async function openTarget(location: TargetLocation, opening: Opening, not
         },
       })
       const db = createDatabase(core, undefined, { live: createLivePage, random: nodeRandom })
-      return { db, core, dir, through: 'directory' }
+      return { db, core, dir, through: 'directory', opened: core }
     } catch (error) {
       if (!isHarmonyError(error, 'LOCKED') || performance.now() > deadline) throw error as HarmonyError
     }

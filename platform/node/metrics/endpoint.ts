@@ -1,6 +1,6 @@
 /**
- * Where `/metrics` answers. The main port of a server with guests is public, so the metrics get a
- * port of their own, or a token. With both, they are on that port alone, and it needs the token.
+ * Where `/metrics` answers. The main port of a server is public, so the metrics get a port of their
+ * own, or a token. With both, they are on that port alone, and it needs the token.
  */
 import http from 'node:http'
 import { answerStatus, answerText, hasBearer, listen, pathOf } from '../listener.ts'

@@ -88,10 +88,16 @@ export interface NodePeer {
 
 /**
  * Starts a Node peer in this address's room, with its own directory; resolves once it has joined.
+ * With `isFirst`, it creates the room.
  */
-export async function startNodePeer(site: Pick<DemoSite, 'signalUrl'>, address: string): Promise<NodePeer> {
+export async function startNodePeer(
+  site: Pick<DemoSite, 'signalUrl'>,
+  address: string,
+  { isFirst = false } = {},
+): Promise<NodePeer> {
   const { room, secret } = readSettings(new URL(address))
   const dir = await mkdtemp(join(tmpdir(), 'harmonydb-demo-'))
+  if (isFirst) await harmonydb('init', '--dir', dir, '--room', room)
   const where = ['--dir', dir, '--room', room, '--secret', secret, '--signaling', site.signalUrl, '--port', '0']
   return joinedPeer(spawn(process.execPath, [commandLine, 'serve', '--json', ...where]), dir)
 }

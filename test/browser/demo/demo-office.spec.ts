@@ -130,6 +130,7 @@ test('a visitor without the secret is refused what the rules do not allow', asyn
   const root = fileURLToPath(new URL('../../..', import.meta.url))
   const where = ['--dir', dir, '--port', '0', '--web', 'dist/demo', '--room', 'demo', '--secret', publicSecret]
   const command = ['dist/node/cli.js', 'serve', ...where, '--rules', 'demo/office/rules.mjs']
+  await harmonydb('init', '--dir', dir, '--room', 'demo')
   const server = spawn(process.execPath, command, { cwd: root, stdio: ['ignore', 'pipe', 'inherit'] })
   const ended = once(server, 'exit')
   try {

@@ -75,7 +75,7 @@ test('a room with a server outlives the browsers of its visitors', async ({ laun
   test.slow()
   const room = `cinema-${process.pid}`
   const settings = new URLSearchParams({ room, secret, signaling: site.signalUrl })
-  const peer = await startNodePeer(site, `${site.url}?${new URLSearchParams({ room, secret })}`)
+  const peer = await startNodePeer(site, `${site.url}?${new URLSearchParams({ room, secret })}`, { isFirst: true })
   const { port } = server.address() as AddressInfo
   const visit = async (browser: Browser, count: number): Promise<Page[]> => {
     const context = await browser.newContext()

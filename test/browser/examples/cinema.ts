@@ -1,7 +1,7 @@
 /**
  * A booking page for everyone, written from docs/reference/guests.md, with its rules and its host.
  */
-import { spawn } from 'node:child_process'
+import { execFileSync, spawn } from 'node:child_process'
 import { generateKeyPairSync, sign } from 'node:crypto'
 import { once } from 'node:events'
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
@@ -98,7 +98,9 @@ export async function startCinema(): Promise<Cinema> {
   await writeFile(`${folder}/booking.js`, booking)
   await writeFile(`${folder}/rules.js`, rules)
   const where = ['--dir', dir, '--port', '0', '--room', 'cinema', '--rules', `${folder}/rules.js`]
-  const host = spawn(process.execPath, [fileURLToPath(new URL('dist/node/cli.js', root)), 'serve', ...where], {
+  const cli = fileURLToPath(new URL('dist/node/cli.js', root))
+  execFileSync(process.execPath, [cli, 'init', '--dir', dir, '--room', 'cinema'], { stdio: 'pipe' })
+  const host = spawn(process.execPath, [cli, 'serve', ...where], {
     env: { ...process.env, HARMONYDB_SECRET: secret },
     stdio: ['ignore', 'pipe', 'inherit'],
   })

@@ -7,7 +7,16 @@ import { generateSecret } from '../../../platform/node/entry.ts'
 import { createHost } from '../../../platform/node/hosting/entry.ts'
 import { dateOf } from '../../../tools/cli/csv/dates.ts'
 import { importRules } from '../../../tools/cli/rules-file.ts'
-import { bundle, linesOf, run, runHere, startServe, type TemporaryFolder, temporaryFolder } from '../cli-kit.ts'
+import {
+  bundle,
+  initRoom,
+  linesOf,
+  run,
+  runHere,
+  startServe,
+  type TemporaryFolder,
+  temporaryFolder,
+} from '../cli-kit.ts'
 
 let folder: TemporaryFolder
 beforeEach(() => {
@@ -455,6 +464,7 @@ test.each(['serve', 'host'])('a running %s checks rows with its own schema', asy
     onTestFinished(() => host.close())
     await host.rooms.create('hall')
   } else {
+    await initRoom(dir, 'hall')
     const serve = await startServe(cli, ['--dir', dir, '--room', 'hall', `--secret=${generateSecret()}`, ...rules])
     onTestFinished(async () => void (await serve.stop()))
   }

@@ -32,6 +32,7 @@ test('documents that are newer than the rules of serve', async () => {
   let stop = (): void => {}
   const stopped = new Promise<string>(resolve => (stop = () => resolve('SIGTERM')))
   const room = ['--room', 'shop', '--secret-file', folder.in('secret'), '--rules', folder.in('rules.mjs')]
+  await harmonydb(['init', '--room', 'shop', ...place()])
   const serving = harmonydb(['serve', '--port', '0', ...room, ...place()], () => stopped)
   try {
     await expect.poll(() => existsSync(folder.in('db/.serve.json'))).toBe(true)

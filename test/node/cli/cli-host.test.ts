@@ -4,7 +4,7 @@ import { afterAll, expect, test } from 'vitest'
 import { openDatabase } from '../../../platform/node/entry.ts'
 import { repeatedSeries } from '../../support/metrics-series.ts'
 import { secret } from '../../support/room-secret.ts'
-import { bundle, eventOf, type Listening, startServe, temporaryFolder, type Watched } from '../cli-kit.ts'
+import { bundle, eventOf, initRoom, type Listening, startServe, temporaryFolder, type Watched } from '../cli-kit.ts'
 
 const folder = temporaryFolder()
 const running: Watched[] = []
@@ -25,6 +25,7 @@ test('a host runs TypeScript, has metrics, lets watches outlast SIGTERM, and not
   const write = '{ all: { prefix: "seat", allow: (): boolean => true } }'
   writeFileSync(rules, `import { read } from './shared'; export default { version: 1, read, write: ${write} }`)
   writeFileSync(shared, 'export const read = (): string[] => ["seat"]')
+  await initRoom(folder.in('db'), 'shop')
   const args = [
     '--room',
     'shop',

@@ -7,7 +7,7 @@ import type { AddressInfo } from 'node:net'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { openDatabase } from '../../../platform/node/entry.ts'
 import { secret } from '../../support/room-secret.ts'
-import { type Bundle, bundle, runHere, type TemporaryFolder, temporaryFolder, Watched } from '../cli-kit.ts'
+import { type Bundle, bundle, initRoom, runHere, type TemporaryFolder, temporaryFolder, Watched } from '../cli-kit.ts'
 
 let built: Bundle
 let folder: TemporaryFolder
@@ -97,6 +97,7 @@ test('serve prints what a rule throws, in lines that look like no event', async 
   const rule = 'prefix: "a", allow: (who, { value }) => { throw new Error("oops " + value) }'
   writeFileSync(folder.in('rules.mjs'), `export default { version: 1, write: { one: { ${rule} } } }`)
   const room = ['--room', 'shop', '--secret', secret, '--rules', folder.in('rules.mjs')]
+  await initRoom(folder.in('served'), 'shop')
   const host = new Watched(built.cli, ['serve', '--port', '0', '--dir', folder.in('served'), ...room])
   try {
     const guest = await host.line(line => /ws:.*#hg1_.*/.exec(line)?.[0], 'its address')

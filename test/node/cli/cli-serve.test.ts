@@ -16,6 +16,7 @@ import {
   bundle,
   type Ended,
   eventOf,
+  initRoom,
   type Listening,
   type RunOptions,
   run,
@@ -53,6 +54,12 @@ async function serve(name: string, ...args: readonly string[]): Promise<Watched 
   const started = await startServe(built.cli, ['--dir', folder.in(name), ...args], { env })
   running.push(started)
   return started
+}
+
+/** Serves a new room. */
+async function serveFirst(name: string, room: string, ...args: readonly string[]): Promise<Watched & Listening> {
+  await initRoom(folder.in(name), room)
+  return serve(name, '--room', room, ...args)
 }
 
 const joined = (peer: Watched): Promise<unknown> => peer.line(line => eventOf(line, 'joined'), 'joined', 60_000)
@@ -128,7 +135,7 @@ describe('serve alone', () => {
       tx.put('prepared', 'before')
       await tx.prepare({ id: 'before it ran' })
       await made.close()
-      const peer = await serve('db')
+      const peer = await serve('db', '--metrics-port', '0')
       const at = ['--dir', folder.in('db')]
       const waiting = JSON.parse((await harmonydb(['prepared', '--json', ...at])).out)
       expect(waiting).toMatchObject({ id: 'before it ran', keys: 1, holdMs: 60_000 })
@@ -158,9 +165,10 @@ describe('serve alone', () => {
 
       const status = await statusOf('db', () => true)
       expect(status).toMatchObject({ through: 'peer', cluster: { self: peer.peer, health: 'solo' } })
-      const health = (await (await fetch(new URL('health', peer.url))).json()) as { self: string }
-      expect(health).toMatchObject({ service: 'harmonydb', self: peer.peer, health: 'solo' })
-      const metrics = await (await fetch(new URL('metrics', peer.url))).text()
+      for (const path of ['', 'health'])
+        expect(await (await fetch(new URL(path, peer.url))).json()).toEqual({ service: 'harmonydb', up: true })
+      expect((await fetch(new URL('metrics', peer.url))).status).toBe(404)
+      const metrics = await (await fetch((peer as Listening & { metrics?: string }).metrics!)).text()
       for (const line of metrics.trimEnd().split('\n'))
         expect(line).toMatch(/^(# (HELP|TYPE) harmonydb_[a-z_]+ .+|harmonydb_[a-z_]+ [\d.e+-]+)$/)
       expect(metrics).toMatch(/^harmonydb_storage_keys \d+$/m)
@@ -322,8 +330,7 @@ describe('serves in one room', () => {
   test(
     'each peer reads what the other wrote, also after that one has left',
     async () => {
-      const first = await serve('a', '--room', 'shop')
-      // A mistyped name is that of a new room, which has one member.
+      const first = await serveFirst('a', 'shop')
       expect(await joined(first)).toMatchObject({ room: 'shop', members: 1 })
       const second = await serve('b', '--room', 'shop', '--signaling', new URL(first.signal).origin)
       expect(await joined(second)).toMatchObject({ room: 'shop', members: 2 })
@@ -348,7 +355,7 @@ describe('serves in one room', () => {
   test(
     'a wrong secret fails with UNAUTHORIZED, status 8, and does not disturb the room',
     async () => {
-      const first = await serve('a', '--room', 'shop')
+      const first = await serveFirst('a', 'shop')
       await joined(first)
       const args = ['serve', '--dir', folder.in('b'), '--port', '0', '--room', 'shop']
       const stranger = await spawned([...args, '--signaling', new URL(first.signal).origin], {
@@ -368,7 +375,7 @@ describe('serves in one room', () => {
         await using db = await openDatabase({ name, storage: { dir: folder.in(name) } })
         await db.put('who', name)
       }
-      const first = await serve('a', '--room', 'shop')
+      const first = await serveFirst('a', 'shop')
       await joined(first)
       const signaling = ['--signaling', new URL(first.signal).origin]
       const args = ['serve', '--dir', folder.in('b'), '--port', '0', '--room', 'shop', ...signaling]
@@ -385,7 +392,7 @@ describe('serves in one room', () => {
   test(
     'without a majority: NO_QUORUM, status 4, and local reads; it recovers when the others return',
     async () => {
-      const first = await serve('a', '--room', 'shop')
+      const first = await serveFirst('a', 'shop')
       await joined(first)
       const signaling = ['--signaling', new URL(first.signal).origin]
       const others = [
@@ -431,6 +438,7 @@ describe('serve --rules', () => {
       )
       expect((await harmonydb(['put', '["seat",1]', 'free', '--dir', folder.in('db')])).status).toBe(0)
       const args = ['--room', 'shop', ...generated, '--rules', rules]
+      await initRoom(folder.in('db'), 'shop')
       const host = await serve('db', ...args)
       const address = (host as Listening & { guest?: string }).guest ?? ''
       expect(address).toMatch(/^ws:\/\/127\.0\.0\.1:\d+\/guest#hg1_/)
@@ -506,7 +514,7 @@ describe('signal', () => {
       running.push(signal)
       const listening = await signal.line(line => eventOf(line, 'listening'), 'listening')
       const signaling = ['--signaling', String(listening.signal)]
-      const peers = [await serve('a', '--room', 'r', ...signaling), await serve('b', '--room', 'r', ...signaling)]
+      const peers = [await serveFirst('a', 'r', ...signaling), await serve('b', '--room', 'r', ...signaling)]
       await Promise.all(peers.map(joined))
       await statusOf('a', ({ members }) => members.length === 2)
       await statusOf('b', ({ members }) => members.length === 2)

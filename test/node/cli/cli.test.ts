@@ -58,7 +58,7 @@ test('add prints the sum, and ends with status 7 at a bound', async () => {
 
 describe('help and usage', () => {
   const commands = [
-    ...['serve', 'host', 'host-key', 'rooms', 'members', 'signal', 'witness', 'doctor', 'invite', 'revoke'],
+    ...['init', 'serve', 'host', 'host-key', 'rooms', 'members', 'signal', 'witness', 'doctor', 'invite', 'revoke'],
     ...['get', 'put', 'add', 'delete', 'history', 'scan', 'import', 'backup', 'restore', 'prepared', 'timers'],
     ...['shell', 'status', 'compact', 'verify', 'recover', 'check', 'simulate', 'bench'],
   ]

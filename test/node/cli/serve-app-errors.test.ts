@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs'
 import { expect, it, onTestFinished } from 'vitest'
 import { openDatabase, type Transaction } from '../../../platform/node/entry.ts'
 import { secret } from '../../support/room-secret.ts'
-import { bundle, eventOf, startServe, temporaryFolder } from '../cli-kit.ts'
+import { bundle, eventOf, initRoom, startServe, temporaryFolder } from '../cli-kit.ts'
 import { startHost } from '../guests/guest-kit.ts'
 
 const calls = `{
@@ -18,6 +18,7 @@ it('serve reports what a function throws outside of its promise, and goes on', a
   const folder = temporaryFolder()
   const rules = folder.in('stray.mjs')
   writeFileSync(rules, `export default { version: 1, read: () => [['note']], calls: ${calls} }`)
+  await initRoom(folder.in('db'), 'shop')
   const args = ['--dir', folder.in('db'), '--room', 'shop', '--rules', rules]
   const host = await startServe((await bundle()).cli, args, { env: { HARMONYDB_SECRET: secret } })
   onTestFinished(() => host.stop().then(folder.remove))
@@ -49,6 +50,7 @@ it('serve ends at a failed assertion of its own, also in a promise', async () =>
   const rules = folder.in('bug.mjs')
   const bug = `Object.assign(new Error('bug'), { name: 'AssertionError', stack: 'bug\\n    at ' + process.argv[1] + ':1:2' })`
   writeFileSync(rules, `export default { version: 1, calls: { bug: () => void Promise.reject(${bug}) } }`)
+  await initRoom(folder.in('db'), 'shop')
   const args = ['--dir', folder.in('db'), '--room', 'shop', '--rules', rules]
   const host = await startServe((await bundle()).cli, args, { env: { HARMONYDB_SECRET: secret } })
   onTestFinished(() => host.stop().then(folder.remove))

@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs'
 import { afterAll, expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
 import { collection, generateSecret, openDatabase, startSignalingServer } from '../../../platform/node/entry.ts'
-import { bundle, eventOf, runHere, startServe, temporaryFolder } from '../cli-kit.ts'
+import { bundle, eventOf, initRoom, runHere, startServe, temporaryFolder } from '../cli-kit.ts'
 
 const folder = temporaryFolder()
 const secret = generateSecret()
@@ -45,21 +45,23 @@ test('without the flag, there is no /ready', async () => {
 test('under --rules, /ready answers 503 until all three run', async () => {
   writeFileSync(folder.in('rules.mjs'), 'export default { version: 1 }')
   const flags = ['--servers', '3', '--rules', 'rules.mjs', '--signaling', roomOf('shop').signaling]
+  await initRoom(folder.in('a'), 'shop')
   const early = await Promise.all([serve('a', ...flags), serve('b', ...flags)])
   for (const ready of early) expect(await ready()).toBe('503 {"ready":false}')
   for (const ready of [...early, await serve('c', ...flags)])
     await expect.poll(ready, { timeout: 60_000 }).toBe('200 {"ready":true}')
 })
 
-test('/ready, status and the log give one reason, and recover says to stop the server', async () => {
+test('status and the log give one reason, /ready gives none, and recover says to stop the server', async () => {
   const dir = folder.in('lone')
   const flags = ['--dir', dir, '--room', 'lone', '--servers', '3']
   const server = await startServe((await bundle()).cli, flags, { env: { HARMONYDB_SECRET: secret } })
   onTestFinished(async () => expect(await server.stop()).toBe(0))
-  const { reason, time } = await server.line(line => eventOf(line, 'unready'), 'the reason')
+  const advising = (line: string) => (line.includes('harmonydb init') ? eventOf(line, 'unready') : undefined)
+  const { reason, time } = await server.line(advising, 'the reason')
   expect(reason).toContain('only 1 of 3 servers are connected')
   expect(new Date(time as string).toISOString()).toBe(time)
-  expect(await (await fetch(`${server.url}ready`)).json()).toEqual({ ready: false, reason })
+  expect(await (await fetch(`${server.url}ready`)).json()).toEqual({ ready: false })
   const { out } = await runHere(['status', '--dir', dir])
   expect(out).toContain('servers    3 declared, this one is not ready\n')
   expect(out).toContain(`${reason}\n`)
@@ -90,6 +92,7 @@ test.concurrent.for([
     await before.put('last', last)
     await before.close()
   }
+  await initRoom(placeOf('a').storage.dir, name)
   const first = await open('a')
   await context.expect(first.put('last', 1)).rejects.toMatchObject({ code: 'NO_QUORUM' })
   const all = [first, await open('b'), await open('c')]

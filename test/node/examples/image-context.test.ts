@@ -69,6 +69,15 @@ test('their directories are left out, or stop the build', async () => {
   for (const dir of dirs.filter(dir => existsSync(join(image, dir)))) expect(refusal).toContain(`${dir} is a database`)
 })
 
+test('a directory that init has only just made stops the build, also an encrypted one', async () => {
+  writeFileSync(folder.in('data.key'), generateSecret().repeat(2))
+  const { refusal } = await build(async app => {
+    await runHere(['init', '--room', 'shop', '--dir', join(app, 'seed')])
+    await runHere(['init', '--room', 'shop', '--dir', join(app, 'sealed'), '--key-file', folder.in('data.key')])
+  })
+  for (const dir of ['seed', 'sealed']) expect(refusal).toContain(`${dir} is a database`)
+})
+
 test('under other names, secrets, links, backups and witnesses stop the build', async () => {
   const db = await openDatabase({ name: 'shop', storage: 'memory' })
   onTestFinished(() => db.close())

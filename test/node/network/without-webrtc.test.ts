@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs'
 import { expect, onTestFinished, test } from 'vitest'
 import { openDatabase } from '../../../platform/node/entry.ts'
 import { secret } from '../../support/room-secret.ts'
-import { bundle, startServe, temporaryFolder } from '../cli-kit.ts'
+import { bundle, initRoom, startServe, temporaryFolder } from '../cli-kit.ts'
 
 const hook = `const Module = require('node:module'); const load = Module._load
   Module._load = function (name, ...rest) {
@@ -16,6 +16,7 @@ test('serve has members all the same, over its WebSocket', async () => {
   onTestFinished(() => folder.remove())
   writeFileSync(folder.in('hook.cjs'), hook)
   const env = { NODE_OPTIONS: `--require ${folder.in('hook.cjs')}`, HARMONYDB_SECRET: secret }
+  await initRoom(folder.in('db'), 'r')
   const serving = await startServe((await bundle()).cli, ['--dir', folder.in('db'), '--room', 'r'], { env })
   try {
     const cluster = { room: 'r', secret, signaling: serving.signal, bootstrap: false }

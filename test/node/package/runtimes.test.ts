@@ -15,7 +15,7 @@ import { asJavaScript, promised, readExamples } from '../../manual/markdown.ts'
 import { room } from '../../released/app.ts'
 import { differences } from '../../released/content.ts'
 import { isDeep } from '../../support/seeds.ts'
-import { eventOf, run, type TemporaryFolder, temporaryFolder } from '../cli-kit.ts'
+import { eventOf, initRoom, run, type TemporaryFolder, temporaryFolder } from '../cli-kit.ts'
 import { findRuntime, runtimes } from './find-runtime.ts'
 
 const root = join(import.meta.dirname, '../../..')
@@ -166,6 +166,7 @@ describe.runIf(isDeep)('other runtimes', () => {
 
     test('runs serve, a member, a guest and commands, in a room with Node', async () => {
       const dir = folder.in('host')
+      await initRoom(dir, room.room)
       const host = start(cli, 'serve', '--json', '--port', '0', '--dir', dir, '--room', room.room, '--rules', rules)
       const { signal, guest } = JSON.parse(await host.line())
       while (eventOf(await host.line(), 'joined') === undefined);

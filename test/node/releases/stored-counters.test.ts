@@ -55,7 +55,8 @@ async function restarted(release: string, flags: readonly string[]) {
     rmSync(folder.in(name), { recursive: true })
   }
   const ask = async (name: string, path: string) => (await fetch(`${servers.get(name)!.url}${path}`)).json()
-  const statusOf = (name: string) => ask(name, 'health') as Promise<ClusterStatus>
+  const statusOf = async (name: string): Promise<ClusterStatus> =>
+    JSON.parse((await command(name, 'status', '--json')).out).cluster
   const untilOk = (name: string) => expect.poll(async () => (await statusOf(name)).health, patiently).toBe('ok')
   const command = (name: string, ...args: string[]) => runHere([...args, '--dir', folder.in(name)])
   const goOn = () => expect.poll(() => tickets.length, patiently).toBeGreaterThan(tickets.length + 2)

@@ -1,11 +1,11 @@
-/** The directory of a `serve --no-bootstrap` that has never reached its cluster (WHOLE5). */
+/** The directory of a `serve` that has never reached its cluster (WHOLE5). */
 
 import { cpSync, existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { type Files, putFiles, readFixture } from '../../released/fixture.ts'
 import { secret } from '../../support/room-secret.ts'
-import { bundle, eventOf, run, runHere, startServe, temporaryFolder } from '../cli-kit.ts'
+import { bundle, eventOf, initRoom, run, runHere, startServe, temporaryFolder } from '../cli-kit.ts'
 
 const folder = temporaryFolder()
 const room = ['--room', 'shop', '--secret', secret]
@@ -36,7 +36,7 @@ describe('WHOLE5 a server that has never reached its cluster', { timeout: 120_00
 
   test('has none after a stop, until it is served without a room', async () => {
     const dir = folder.in('stopped')
-    await (await serve(dir, ...room, '--no-bootstrap')).stop()
+    await (await serve(dir, ...room)).stop()
     expect((await backUp(dir)).err).toContain(refusal)
     await (await serve(dir)).stop()
     expect(await backUp(dir)).toMatchObject({ status: 0 })
@@ -53,6 +53,7 @@ describe('WHOLE5 a server that has never reached its cluster', { timeout: 120_00
   describe('has one after it', () => {
     test('has founded the room', async () => {
       const dir = killedServer()
+      await initRoom(dir, 'shop')
       const server = await serve(dir, ...room)
       onTestFinished(() => void server.process.kill('SIGKILL'))
       await server.line(line => eventOf(line, 'joined'), 'joined', 60_000)

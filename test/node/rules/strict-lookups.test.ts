@@ -11,7 +11,7 @@ import type { Who } from '../../../src/api/types.ts'
 import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
 import { secret } from '../../support/room-secret.ts'
 import { sleep } from '../../support/waiting.ts'
-import { bundle, eventOf, startServe, temporaryFolder } from '../cli-kit.ts'
+import { bundle, eventOf, initRoom, startServe, temporaryFolder } from '../cli-kit.ts'
 import { post, startHosted } from '../hosts/hosted-kit.ts'
 
 const collections = {
@@ -293,6 +293,7 @@ test('serve fails a strict job at its lookup', async () => {
     calls: { plan: { args: null, run: tx => tx.schedule('look') } },
     jobs: { look: tx => tx.scan({ start: undefined }).toArray() }`
   writeFileSync(rules, `export default { ${options} }`)
+  await initRoom(folder.in('db'), 'shop')
   const args = ['--dir', folder.in('db'), '--room', 'shop', '--rules', rules]
   const host = await startServe((await bundle()).cli, args, { env: { HARMONYDB_SECRET: secret } })
   onTestFinished(() => host.stop().then(folder.remove))

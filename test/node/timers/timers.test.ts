@@ -11,7 +11,7 @@ import {
 import { createHost } from '../../../platform/node/hosting/entry.ts'
 import { patiently } from '../../support/patiently.ts'
 import { secret } from '../../support/room-secret.ts'
-import { bundle, eventOf, type Listening, runText, startServe, temporaryFolder } from '../cli-kit.ts'
+import { bundle, eventOf, initRoom, type Listening, runText, startServe, temporaryFolder } from '../cli-kit.ts'
 
 const folder = temporaryFolder()
 afterAll(() => folder.remove())
@@ -61,6 +61,7 @@ test('serve runs what the call of a guest schedules, and tells of failures', asy
       actions: { mail: () => { throw new Error('no mail today') } },
     }`,
   )
+  await initRoom(folder.in('db'), 'shop')
   const args = ['--dir', folder.in('db'), '--room', 'shop', '--secret', secret, '--rules', rules, '--metrics-port', '0']
   const host = await startServe((await bundle()).cli, args)
   try {

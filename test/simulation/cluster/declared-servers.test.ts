@@ -14,6 +14,7 @@ import { joinOnOpen } from '../../../src/kv/database/cluster/joins.ts'
 import { coreJoin } from '../../../src/kv/ports/join-options.ts'
 import { secret } from '../../support/room-secret.ts'
 import { advanceUntil } from '../../support/virtual-time.ts'
+import { initialise } from './init.ts'
 
 const healthOf = ({ db }: SimulatedPeer) => db.cluster.status().health
 const idOf = ({ db }: SimulatedPeer) => db.cluster.status().self
@@ -37,6 +38,7 @@ function site(options?: ClusterOptions) {
     advanceUntil(cluster, () => peers.every(one => healthOf(one) === 'ok'), 30_000, 20)
   async function three(options?: Partial<JoinOptions>): Promise<void> {
     await start([a, b, c], options)
+    await initialise(cluster, a)
     await ready(a, b, c)
     await cluster.run(a.db.put('seat', 'ada'))
   }
@@ -56,6 +58,7 @@ describe('SERVERS1', () => {
   it('two servers wait for the third without a limit, and say so once', async () => {
     const { cluster, errors, a, b, c, start, ready } = site()
     await start([a, b])
+    await initialise(cluster, a)
     await expect(cluster.run(a.db.put('seat', 'ada'))).rejects.toMatchObject(fewer('2 of 3 servers'))
     await cluster.advance(100_000)
     expect(errors).toEqual(['a', 'b'].map(name => expect.stringContaining(`${name}: only 2 of 3 servers`)))
@@ -64,11 +67,66 @@ describe('SERVERS1', () => {
     expect(await cluster.run(c.db.get('seat'))).toBeUndefined()
   })
 
-  it('with bootstrap: false, three create no room', async () => {
-    const { cluster, a, b, c, start } = site()
-    await start([a, b, c], { servers: 3, bootstrap: false })
-    await cluster.advance(20_000)
+  it.each([undefined, false])('with bootstrap: %s, three wait for init without a limit', async bootstrap => {
+    const { cluster, errors, a, b, c, start, ready } = site()
+    await start([a], { servers: 3, bootstrap })
+    await expect(cluster.run(a.db.put('seat', 'ada'))).rejects.toMatchObject(fewer('"harmonydb init" on one server'))
+    await start([b, c], { servers: 3, bootstrap })
+    await cluster.advance(100_000)
     expect([a, b, c].map(healthOf)).toEqual(['no-quorum', 'no-quorum', 'no-quorum'])
+    for (const call of [() => b.db.put('seat', 'ada'), () => b.db.get('seat')])
+      await expect(cluster.run<unknown>(call)).rejects.toMatchObject(fewer('"harmonydb init" on one server'))
+    expect(errors).toEqual(Array(3).fill(expect.stringMatching(/none is in the room.*"harmonydb init"/)))
+    await initialise(cluster, c)
+    await ready(a, b, c)
+    for (const one of [a, b, c]) await expect(initialise(cluster, one)).rejects.toMatchObject({ code: 'EXISTS' })
+  })
+
+  it('three new disks do not begin the room again', async () => {
+    const { cluster, a, b, c, start, three } = site()
+    await three()
+    for (const one of [a, b, c]) {
+      one.crash()
+      one.wipe()
+    }
+    await start([a, b, c])
+    await cluster.advance(40_000)
+    await expect(cluster.run(a.db.get('seat'))).rejects.toMatchObject(fewer('harmonydb init'))
+  })
+
+  it('init outlasts a power failure, and on several empty servers it makes one room', async () => {
+    const { cluster, a, b, c, start, ready } = site()
+    for (const one of [a, b, c]) {
+      await one.open()
+      await initialise(cluster, one)
+      one.crash('lost')
+    }
+    await start([a, b, c])
+    await ready(a, b, c)
+    expect(new Set([a, b, c].map(({ db }) => db.cluster.status().clusterId)).size).toBe(1)
+  })
+
+  it('of two calls of init beside a close, one succeeds, and all are answered', async () => {
+    const { cluster, a } = site()
+    const db = await a.open()
+    const calls = ['one', 'two'].map(room => coreOf(a).createRoom(room))
+    const closing = Promise.race(calls).then(() => db.close())
+    const ends = await cluster.run(Promise.allSettled([...calls, closing]))
+    expect(ends).toMatchObject([{ status: 'fulfilled' }, { reason: { code: 'EXISTS' } }, { status: 'fulfilled' }])
+  })
+
+  it('an empty server that is initialised waits for init on the one with data', async () => {
+    const { cluster, a, b, c, start, ready } = site()
+    await cluster.run((await b.open()).put('seat', 'ada'))
+    await start([a, b, c])
+    await initialise(cluster, a)
+    await cluster.advance(10_000)
+    for (const one of [a, c])
+      await expect(cluster.run(one.db.get('seat'))).rejects.toMatchObject(fewer(`${idOf(b)}, which has data`))
+    await expect(cluster.run(b.db.get('seat'))).rejects.toMatchObject(fewer('on this server, which has data'))
+    await initialise(cluster, b)
+    await ready(a, b, c)
+    expect(await cluster.run(a.db.get('seat'))).toBe('ada')
   })
 
   it('a store with data confirms nothing before its join, and a failed join fails its calls', async () => {
@@ -313,6 +371,7 @@ describe('INVITE8 for a declared server', () => {
     }
     expect(healthOf(a)).toBe('left')
     await start([b, c])
+    await initialise(cluster, a)
     await a.join({ servers: 3 })
     for (const db of [c.db, c.db.space('shop')]) expect(await cluster.run(db.get('seat'))).toBe('ada')
   })

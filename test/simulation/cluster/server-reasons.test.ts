@@ -4,6 +4,7 @@ import { coreOf, insideOf, type SimulatedPeer, simulate } from '../../../platfor
 import type { JoinOptions } from '../../../src/api/types.ts'
 import { reasonOf, shownServers } from '../../../tools/cli/readiness.ts'
 import { advanceUntil } from '../../support/virtual-time.ts'
+import { initialise } from './init.ts'
 
 const serversOf = (peer: SimulatedPeer) => coreOf(peer)!.statusSnapshot().servers
 const reasonAt = (peer: SimulatedPeer) => reasonOf(serversOf(peer))
@@ -37,6 +38,7 @@ function site() {
     advanceUntil(cluster, () => peers.every(({ db }) => db.cluster.status().health === 'ok'), 30_000, 20)
   async function three(): Promise<void> {
     await start([a, b, c])
+    await initialise(cluster, a)
     await ready(a, b, c)
     await cluster.run(a.db.put('seat', 'ada'))
     await cluster.advance(1000)
@@ -45,11 +47,17 @@ function site() {
 }
 
 it('servers count each other until all have met', async () => {
-  const { a, b, c, start, says, ready } = site()
-  await start([a, b], { bootstrap: false })
+  const { cluster, a, b, c, start, says, ready } = site()
+  await start([a, b])
   await says(a, 'only 2 of 3 servers are connected')
-  await start([c], { bootstrap: false })
-  await says(a, 'leave out --no-bootstrap')
+  expect(reasonAt(a)).toContain('"harmonydb init" on one server')
+  await start([c])
+  await says(a, 'no connected server is in the room')
+  expect(reasonAt(a)).toContain('"harmonydb init" on one server')
+  await c.close()
+  await initialise(cluster, b)
+  await cluster.advance(5000)
+  for (const one of [a, b]) expect(reasonAt(one)).toMatch(/^only 2 of 3 servers are connected(?!.*init)/)
   await start([c])
   await ready(a, b, c)
   expect(serversOf(a)).toEqual({ declared: 3, vacant: 0 })
@@ -123,7 +131,7 @@ it('servers that all have data are told that two must start empty', async () => 
   for (const one of all) await says(one, 'two must start empty')
   await cluster.advance(10_000)
   expect(told.length).toBeGreaterThan(0)
-  for (const text of told) expect(text).toContain('two must start empty')
+  for (const text of told) expect(text).toMatch(/harmonydb init.*must start empty/)
 })
 
 it('a wrong secret counts if it came before the outage, and only while its server runs', async () => {

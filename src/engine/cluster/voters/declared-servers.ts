@@ -3,16 +3,18 @@
  *
  * By default a room adapts to the peers that are there, and a single one may commit alone. An
  * operator who runs three servers wants the opposite: every commit is on a majority of three, and
- * a server with a new disk never starts a second, empty database. So these servers found a room
- * only together, and keep N votes. A *vacant* voter, which never answers, holds the place of a
- * server that has left. Each server also reports whether it is *ready*, so that a rolling restart
- * knows when it may stop the next one.
+ * a server with a new disk never starts a second, empty database. So a room begins only when all
+ * these servers have met and one is initialised (`harmonydb init`), and it keeps N votes. A
+ * *vacant* voter, which never answers, holds the place of a server that has left. Each server also
+ * reports whether it is *ready*, so that a rolling restart knows when it may stop the next one.
  *
  * The number is neither stored nor sent, so the rules hold once all servers declare it.
  *
- * SERVERS1  A newcomer creates the room, or enters a cluster without a linked server, only while N
- *       newcomer servers are linked, itself included. An empty one never creates it beside a server
- *       with data (`lifecycle/machine.ts`).
+ * SERVERS1  Only an initialised server founds the room (ROOM16). It does so, and any newcomer
+ *           enters
+ *       a cluster without a linked server, only while N newcomer servers are linked, itself
+ *       included. An empty one never founds it beside a server with data. All wait without a limit
+ *       (`lifecycle/machine.ts`).
  * SERVERS2  A group with fewer than N votes takes no command but its dissolution. Its leader still
  *       answers the peer's own reads, because spaces need them to get their voters (RECON1).
  * SERVERS3  N votes stay N. A server that closes keeps its vote. One that leaves or is removed
@@ -30,7 +32,7 @@ import type { Configuration } from '../../raft/types.ts'
 import { noMembers } from '../../recovery/group-replay.ts'
 import type { Group } from '../group.ts'
 import { isArriving } from '../lifecycle/health.ts'
-import { fullDiskIn, joinIn, serversIn } from '../lifecycle/machine.ts'
+import { fullDiskIn, lackOfRoom, serversIn } from '../lifecycle/machine.ts'
 import { otherData } from '../lifecycle/messages.ts'
 import type { Links } from '../network/links.ts'
 import type { PeerDeps } from '../peer-deps.ts'
@@ -98,9 +100,19 @@ export class DeclaredServers {
   }
 
   missingError(maybeCommitted: boolean): HarmonyError {
-    const cause = `only ${this.linked} of ${this.count} servers are connected, so this one takes no writes. Start the others, or check their signalling`
-    const message = `${this.conflict ?? cause}. Reads with ${advice.localReads} still answer`
+    const cause =
+      this.linked < this.count
+        ? `only ${this.linked} of ${this.count} servers are connected, so this one takes no writes. Start the others, or check their signalling`
+        : 'none of the servers is in the room'
+    const { remedy } = this
+    const message = `${this.conflict ?? cause}${remedy ? `. ${remedy}` : ''}. Reads with ${advice.localReads} still answer`
     return new HarmonyError('NO_QUORUM', message, { maybeCommitted })
+  }
+
+  /** What the operator must do, if the room cannot begin with the linked servers (SERVERS1). */
+  get remedy(): string | undefined {
+    if (this.count === 0) return undefined
+    return lackOfRoom(this.deps.state(), this.parts.home().hasData, this.parts.links.adverts)
   }
 
   /** An explanation if this server's cluster cannot commit, and a linked server has other data. */
@@ -221,17 +233,15 @@ export class DeclaredServers {
     const missing = [...missingVoters(links.self, links, configuration)].sort()
     const refusal = isLed ? undefined : refusalAmong(missing, links)
     const message = this.parts.inactive()?.message ?? this.conflict ?? refusal
-    if (message !== undefined) return { type: 'told', message }
+    const { remedy } = this
+    if (message !== undefined) return { type: 'told', message: remedy ? `${message}. ${remedy}` : message }
     const { voters } = configuration
     const { linked, count } = this
     if (voters.length === 0 && home.leader === undefined) return { type: 'not-admitted' }
     const isAlone = voters.length === 1 && voters[0] === links.self
     if (linked < count && (isAlone || this.areMissing))
-      return { type: 'few-servers', linked, hasOwnData: isAlone && home.hasData }
-    if (isAlone) {
-      const isInRoom = [...links.adverts.values()].some(({ status }) => status === 'member')
-      return { type: isInRoom || joinIn(state)?.servers?.mayFound !== false ? 'joining' : 'no-room' }
-    }
+      return { type: 'few-servers', linked, hasOwnData: isAlone && home.hasData, remedy }
+    if (isAlone) return remedy === undefined ? { type: 'joining' } : { type: 'no-room', remedy }
     if (home.leader === undefined) {
       const lacksMajority = (half: readonly PeerId[]): boolean =>
         half.length > 0 && 2 * half.filter(id => missing.includes(id) || isVacant(id)).length >= half.length

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { secret } from '../../../support/room-secret.ts'
 import { isDeep } from '../../../support/seeds.ts'
-import { bundle, type TemporaryFolder, temporaryFolder } from '../../cli-kit.ts'
+import { bundle, initRoom, type TemporaryFolder, temporaryFolder } from '../../cli-kit.ts'
 import { canMakeNetworks, Internet, type Machine, type RouterOptions } from './internet.ts'
 
 const visitors: Readonly<Record<string, RouterOptions>> = {
@@ -17,6 +17,7 @@ let folder: TemporaryFolder
 
 /** Starts `serve` or `signal` on port 443. @returns The address for signalling. */
 async function start(machine: Machine, command: 'serve' | 'signal'): Promise<string> {
+  if (command === 'serve') await initRoom(folder.in('server'), 'hall')
   const own = command === 'serve' ? ['--dir', folder.in('server'), '--room', 'hall'] : []
   const args = [(await bundle()).cli, command, '--host', '0.0.0.0', '--port', '443', ...own]
   const { lines } = machine.node(args, { HARMONYDB_SECRET: secret })

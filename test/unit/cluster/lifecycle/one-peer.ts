@@ -231,7 +231,7 @@ export function exploreOne(scene: Scene): Found {
     rule('LIFE10', home.status !== 'asked' || membership !== 'shared', 'an admitted peer has not recorded its leave')
   }
 
-  function call(world: World, type: Exclude<Call['type'], 'resolve'>): void {
+  function call(world: World, type: Exclude<Call['type'], 'resolve' | 'create'>): void {
     const callId = ++world.lastCall
     const { wantsRoom } = world
     const mustDepart = type === 'leave' && world.hasLinks && world.job?.type !== 'departing' && wantsRoom
