@@ -4,6 +4,8 @@
  *
  * D12  A read that names no consistency is linearizable while there is a quorum, and local while
  *      there is none. Only the first read waits to find out that a quorum has fallen silent.
+ *      A device that has never had its room's data does not fall back: its empty store would show
+ *      a sold seat as free.
  */
 import { isHarmonyError } from '../../base/errors.ts'
 import type { ReadFallback } from '../../kv/database/reads/reader.ts'
@@ -35,7 +37,11 @@ export class OfflineReads implements ReadFallback {
   }
 
   optionsOf(read: CoreReadOptions): CoreReadOptions {
-    return this.isLost || this.overdue > 0 ? locally(read) : { ...read, mayFallBack: true }
+    return (this.isLost || this.overdue > 0) && this.hasData ? locally(read) : { ...read, mayFallBack: true }
+  }
+
+  private get hasData(): boolean {
+    return this.core.statusSnapshot().holding !== 'nothing'
   }
 
   read<O extends CoreReadOptions, T>(
@@ -66,7 +72,7 @@ export class OfflineReads implements ReadFallback {
       let here: Promise<void> | undefined
       const fallBack = (): Promise<void> => {
         this.waiting.delete(onLost)
-        here ??= (async () => answer(await local()))()
+        here ??= this.hasData ? (async () => answer(await local()))() : Promise.reject()
         return here
       }
       const onLost = (): void => void fallBack().catch(() => {})

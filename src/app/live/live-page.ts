@@ -12,6 +12,8 @@
  *     Newer commits wait for their turn. Only a result that waits for a script to load
  *     (`script-waits.ts`) lags behind.
  * L6  Reads are `local`: they continue without a quorum.
+ * L8  Until a device has the data of its room, a new result stays pending, because the empty store
+ *     would show a sold seat as free. Only a result that has a draft to show gets a value.
  */
 
 import { detailsOf } from '../../base/error-details.ts'
@@ -20,7 +22,7 @@ import { parseVersion } from '../../engine/raft-group/versioned.ts'
 import { pause } from '../../kv/clocks/pause.ts'
 import { timeoutClock } from '../../kv/clocks/timeout-clock.ts'
 import { AwaitedRuns } from '../../kv/database/live/awaited-runs.ts'
-import type { FramedPage, LiveDeps, LivePage } from '../../kv/database/live/live-query-registry.ts'
+import { type FramedPage, type LiveDeps, type LivePage, lacksRoom } from '../../kv/database/live/live-query-registry.ts'
 import {
   isDenial,
   type LiveGroup,
@@ -30,7 +32,6 @@ import {
   tellListeners,
   tracing,
 } from '../../kv/database/live/live-result.ts'
-import { databaseOf } from '../../kv/database/patience.ts'
 import { RangeSet } from '../../kv/encoding/range-set.ts'
 import { readOptions } from '../../kv/options/options.ts'
 import { historyShownBy } from '../../kv/ports/conflicts.ts'
@@ -87,6 +88,11 @@ class Page implements LivePage, FramedPage {
   private readonly scripts: ScriptWaits
   /** `isDetached` of the snapshot that was read last. */
   private isDetached = false
+  /**
+   * Set while the results are of a store that lacks its room's data (L8). It has those that were
+   * pending then, and so have a value only for a draft.
+   */
+  private early: WeakSet<LiveResult> | undefined
   private isWorking = false
   private isReading = false
   /** The feed may watch more than needed, for example because results have gone. */
@@ -219,8 +225,8 @@ class Page implements LivePage, FramedPage {
     while (this.queries.size > 0) {
       try {
         this.followTimeline()
-        if (this.awaitsRoom) await this.pause()
-        else if (this.due.size > 0) await this.readDue()
+        this.followArrival()
+        if (this.due.size > 0) await this.readDue()
         else if (this.isWide) await this.openFeed()
         else await this.advance()
       } catch (error) {
@@ -243,17 +249,43 @@ class Page implements LivePage, FramedPage {
     this.unshown.release()
     this.deps.core.overlay?.retire(Number.POSITIVE_INFINITY)
     this.deps.frames?.onIdle()
+    this.early = undefined
     this.isWorking = false
   }
 
-  /**
-   * Whether results stay pending until the room's data have arrived (LINKED6). With drafts, the
-   * empty store has to show, because they are made on it (SHOWN3).
-   */
-  private get awaitsRoom(): boolean {
-    const { core, frames } = this.deps
-    if (databaseOf(core).context.isOfRoom !== true || frames !== undefined) return false
-    return this.deps.ended() === undefined && core.statusSnapshot().holding === 'nothing'
+  /** Only for a pending result, because the status costs as much as a write. */
+  private noteLack(): void {
+    if (this.early !== undefined || ![...this.due].some(({ result }) => !result.isReady)) return
+    if (!lacksRoom(this.deps.core)) return
+    const early = new WeakSet<LiveResult>()
+    this.early = early
+    // No commit may follow the arrival of the data, so the loop has to be woken.
+    const look = (): void => {
+      if (this.early !== early || this.deps.ended() !== undefined) return
+      if (!lacksRoom(this.deps.core)) this.feed.requestProgress()
+      this.deps.core.clock.after(pauseMs, look)
+    }
+    this.deps.core.clock.after(pauseMs, look)
+  }
+
+  private followArrival(): void {
+    if (this.early === undefined || lacksRoom(this.deps.core)) return
+    this.early = undefined
+    // The feed may not have brought all of the data yet.
+    this.feed.close()
+    this.renew()
+  }
+
+  /** L8. Returns whether that has changed the result. */
+  private showQuery(query: LiveQuery): boolean {
+    const { early } = this
+    const { result, ranges } = query
+    if (early === undefined || (result.isReady && !early.has(result))) return query.show()
+    early.add(result)
+    if (ranges.ranges.length === 0 || this.deps.frames?.hasDraftIn(ranges)) return query.show()
+    const { isReady } = result
+    if (isReady) result.reset()
+    return isReady
   }
 
   /** A watch that opens just after the history was replaced reports no `resync`. */
@@ -314,6 +346,7 @@ class Page implements LivePage, FramedPage {
   private async readDue(): Promise<void> {
     const { core } = this.deps
     let state: CoreSnapshot
+    this.noteLack()
     try {
       state = await this.patiently(() => core.snapshot(local))
     } catch (error) {
@@ -322,6 +355,8 @@ class Page implements LivePage, FramedPage {
       if (!isHarmonyError(error, 'CLOSED')) throw error
       return this.end(error)
     }
+    // In a page, the status may learn of a join only while the snapshot is taken.
+    this.noteLack()
     if (state.isDetached && !this.isDetached) {
       this.feed.close()
       this.renew()
@@ -441,7 +476,7 @@ class Page implements LivePage, FramedPage {
     if (this.isHeld) return
     const results = this.deps.frames?.results
     const changed = [...this.changed].filter(one => this.queries.get(one.result) === one && !results?.isLoading(one))
-    const shown = changed.filter(query => query.show())
+    const shown = changed.filter(query => this.showQuery(query))
     this.retries.shown(changed)
     for (const { result } of changed) this.scripts.onShown(result)
     this.changed.clear()

@@ -124,7 +124,7 @@ test('a sale that begins with the recovery of a lost witness waits for it', asyn
   expect(await ada.get('seats')).toBe(39)
 })
 
-test('LINKED6 a live result of a newcomer stays pending while the room is out of reach', async () => {
+test('L8 a live result of a newcomer stays pending while the room is out of reach', async () => {
   const first = await openRoom({ ...device('ada'), via, witness: false, create })
   const link = await first.cluster.share()
   await first.close()
@@ -136,11 +136,9 @@ test('LINKED6 a live result of a newcomer stays pending while the room is out of
   await using bob = await openRoom({ link, storage: 'memory' })
   await using withDrafts = await openRoom({ link, storage: 'memory', offline: true })
   const [ofBob, ofDrafts] = [seatsIn(bob), seatsIn(withDrafts)]
-  await expect.poll(ofDrafts, patiently).toEqual(['none'])
   await expect.poll(() => bob.cluster.status().health, patiently).toBe('no-quorum')
   await using _ada = await openRoom({ ...device('ada'), link })
-  await expect.poll(ofBob, patiently).toContain(40)
-  expect(ofBob()).toEqual([40])
+  await expect.poll(() => [ofBob(), ofDrafts()], patiently).toEqual([[40], [40]])
 })
 
 test('a database of openDatabase gets no name, so a program can still tell it from a space', async () => {

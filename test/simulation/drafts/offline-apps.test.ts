@@ -197,7 +197,7 @@ test('D12 reads wait once for a lost quorum, and are linearizable again when it 
   }
 })
 
-test('D12 a new device reads and writes before it has met its room', async () => {
+test('D12 a new device shows its draft at once, but reads nothing before it has met its room', async () => {
   const cluster = simulate('first start')
   const phone = cluster.peer('phone', app)
   const db = await phone.open()
@@ -205,9 +205,8 @@ test('D12 a new device reads and writes before it has met its room', async () =>
   const startMs = cluster.nowMs
   const { document } = db.draft.notes.insert({ title: 'a' })
   expect(await cluster.run(db.collections.notes.live().ready)).toEqual([document])
-  expect(await cluster.run(db.collections.notes.find())).toEqual([])
-  expect(await cluster.run(db.get('k'))).toBeUndefined()
   expect(cluster.nowMs - startMs).toBeLessThan(100)
+  await expect(cluster.run(db.collections.notes.find())).rejects.toMatchObject({ code: 'NO_QUORUM' })
 })
 
 test('D12 a read that is refused at once for lack of a quorum is answered locally', async () => {

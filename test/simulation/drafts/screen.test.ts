@@ -242,7 +242,7 @@ test('SHOWN3 live results show drafts while a call of join finds only a learner'
   await cluster.advance(1000)
   db.mutate.set(1)
   await cluster.advance(4000)
-  expect(screen).toEqual(['empty', 1])
+  expect(screen).toEqual([1])
 })
 
 test('SHOWN3 live results show drafts at a first start beside a learner, also after a reload', async () => {

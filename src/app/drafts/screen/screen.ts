@@ -21,6 +21,7 @@ import { watchEnded } from '../../../kv/ports/cursor.ts'
 import type {
   Backend,
   CoreContext,
+  CoreOp,
   CoreReadOptions,
   CoreScan,
   CoreSnapshot,
@@ -129,6 +130,12 @@ export class Screen implements Data, Frames, PageSide {
   mayBeDrafted(document: string): boolean {
     const newest = this.driver.state.frame?.value.preview
     return this.shown?.creates(document) === true || newest?.creates(document) === true
+  }
+
+  hasDraftIn({ ranges }: RangeSet): boolean {
+    // Every query of a collection reads the catalog, which a draft of any collection may write.
+    const isData = ({ key }: CoreOp): boolean => !equalBytes(key, systemRows.catalog.from)
+    return ranges.some(({ from, to }) => this.shown?.executions.within(from, to).some(isData))
   }
 
   /** Resolves when the user no longer sees this draft. Undefined if it is not displayed. */
