@@ -34,6 +34,8 @@ export interface PeerDeps {
   soloBan(): SoloBan | undefined
   /** The option `servers` of the join, also before that reaches the lifecycle machine. */
   declaredServers(): number | undefined
+  /** The device moves its room, or follows the move, so it needs no advice on a seal. */
+  hasNewLink(): boolean
   /** Time has passed, or something in `view` has changed. */
   onView(): void
   /** A handshake with a peer of the room has failed. */

@@ -12,7 +12,7 @@ import { joinIn } from '../lifecycle/machine.ts'
 import type { Links } from '../network/links.ts'
 import type { PeerMessage } from '../network/wire.ts'
 import type { PeerDeps } from '../peer-deps.ts'
-import { movedError, type Revocation } from './revocation.ts'
+import type { Revocation } from './revocation.ts'
 
 interface Parts {
   readonly deps: PeerDeps
@@ -48,7 +48,7 @@ export class RevocationEffects {
   onChange(): void {
     const { deps, revocation, links, groups, changed } = this.parts
     if (!revocation.isSealed) return
-    for (const { clients } of groups()) clients.failAll(movedError)
+    for (const { clients } of groups()) clients.failAll(revocation.refusal)
     links.unlinkPresence()
     if (this.isInAbandonedRoom) links.partition(true)
     if (isInOwnRoom(deps)) this.refuseOldLink()

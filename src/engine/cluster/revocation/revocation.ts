@@ -54,12 +54,13 @@ export const decodeIds = (bytes: Uint8Array): readonly string[] =>
 
 export const roomHasMoved = `the room has moved to a new link. This device keeps its data and drafts: join by that link, ${advice.forceMove}`
 
-export const movedError = (maybeCommitted = false): HarmonyError =>
-  new HarmonyError('NO_QUORUM', roomHasMoved, { maybeCommitted })
+const roomIsMoving = "this device is switching to the room's new link. Try again once its health is ok"
 
 export interface RevocationDeps {
   readonly engine: Pick<GroupEngine, 'read'>
   cluster(): ClusterId
+  /** As `PeerDeps.hasNewLink`. */
+  hasNewLink(): boolean
   onChange(): void
 }
 
@@ -98,6 +99,10 @@ export class Revocation {
   get isSealed(): boolean {
     return this.isAbandoned || this.sealedBy !== undefined
   }
+
+  /** The error of a request in a sealed room. */
+  readonly refusal = (maybeCommitted = false): HarmonyError =>
+    new HarmonyError('NO_QUORUM', this.deps.hasNewLink() ? roomIsMoving : roomHasMoved, { maybeCommitted })
 
   setAbandoned(isAbandoned: boolean): void {
     if (isAbandoned === this.isAbandoned) return
