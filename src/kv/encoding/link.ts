@@ -3,6 +3,7 @@
  *
  *   'hl1_' | base64url of: text room | text secret | varint count | text address …
  *            | after a move: u8 1 | varint count | former room …
+ *            | if the last of those goes on: u8 2
  *            | u32 CRC-32C
  *   former room = u32 hash of its name | id128 cluster | varint index | varint timestamp
  *
@@ -21,6 +22,8 @@ export interface FormerRoom {
   readonly cluster: string
   readonly index: number
   readonly at: number
+  /** The data are only a copy, and this room goes on. Only the earliest room can be such a one. */
+  readonly isSplit?: true
 }
 
 /**
@@ -28,6 +31,7 @@ export interface FormerRoom {
  */
 export const formerRoomsMax = 4
 const formerTag = 1
+const splitTag = 2
 
 export interface LinkedRoom {
   readonly room: string
@@ -49,6 +53,7 @@ export function encodeLink({ room, secret, signaling, former = [] }: LinkedRoom)
   for (const address of signaling) writer.text(address)
   if (former.length > 0) writer.u8(formerTag).varint(former.length)
   for (const one of former) writer.u32(one.room).id128(one.cluster).varint(one.index).varint(one.at)
+  if (former.at(-1)?.isSplit) writer.u8(splitTag)
   const link = prefix + base64UrlEncode(writer.u32(crc32c(writer.peek())).finish())
   if (link.length <= lengthMax) return link
   const message = `the link would have ${link.length} characters, and ${lengthMax} fit a QR code; give fewer or shorter addresses in via`
@@ -85,7 +90,10 @@ function formerIn(reader: ByteReader): readonly FormerRoom[] {
   if (reader.u8() !== formerTag) return []
   const read = () => ({ room: reader.u32(), cluster: reader.id128(), index: reader.varint(), at: reader.varint() })
   const former = Array.from({ length: reader.count(1) }, read)
-  return reader.failed ? [] : former
+  if (reader.failed) return []
+  return reader.u8() === splitTag
+    ? former.map(one => (one === former.at(-1) ? { ...one, isSplit: true } : one))
+    : former
 }
 
 /** @param link As `encodeLink` has made it. A damaged one has no former rooms. */

@@ -6,6 +6,7 @@ import * as z from 'zod'
 import {
   collection,
   type Database,
+  type DatabaseEvent,
   deleteDatabase,
   listDatabases,
   openDatabase,
@@ -175,14 +176,89 @@ describe('LINKED4 after moves', () => {
     expect([bob.name, await bob.transaction(tx => tx.get('seats'), wait)]).toEqual([names[1], 33])
   })
 
-  test('the new link takes no database out of the old room', async () => {
+  test('the link of a copy takes no database out of the room that goes on', async () => {
     await using ada = await openRoom({ ...device('ada'), via, witness: false, create })
     await using old = await openRoom({ ...device('bob'), link: await ada.cluster.share() })
     await old.transaction(sell, wait)
     const { room } = old.cluster.status()
+    await ada.cluster.leave()
+    await ada.cluster.share({ via })
     await using fresh = await openRoom({ ...device('bob'), link: await ada.cluster.move() })
     expect(await fresh.transaction(tx => tx.get('seats'), wait)).toBe(39)
     expect([fresh.name === old.name, old.cluster.status().room]).toEqual([false, room])
+  })
+})
+
+describe('LINKED6 the link of a move', () => {
+  const mutators = { sell }
+
+  test.each([
+    ['has seen the seal', true],
+    ['was off during two moves', true],
+    ['was off during two moves', false],
+    ['has left', true],
+    ['has never had the data', true],
+  ])('opens the database of a device that %s, and sends its draft; witness: %s', async (how, witness) => {
+    await using ada = await openRoom({ ...device('ada'), via, witness, create })
+    const first = await ada.cluster.share()
+    if (how === 'has never had the data') await ada.cluster.move()
+    const old = await openRoom({ ...device('bob'), link: first, mutators, onEvent() {} })
+    if (how !== 'has never had the data') await old.transaction(tx => tx.get('seats'), wait)
+    if (how === 'has seen the seal') {
+      await ada.cluster.move()
+      await expect.poll(() => old.cluster.status().witness, patiently).toBe('moved')
+    }
+    if (how === 'has left') await old.cluster.leave()
+    await old.mutate.sell().kept
+    await old.close()
+    if (how !== 'has seen the seal' && how !== 'has never had the data') await ada.cluster.move()
+    const link = await (how.includes('two moves') ? ada.cluster.move() : ada.cluster.share())
+
+    const events: DatabaseEvent[] = []
+    await using bob = await openRoom({ ...device('bob'), link, mutators, onEvent: event => events.push(event) })
+    await bob.put('first call', true)
+    await expect.poll(() => ada.transaction(tx => tx.get('seats'), wait), patiently).toBe(39)
+    expect([bob.name, await bob.cluster.share()]).toEqual([old.name, link])
+    expect(events.filter(({ type }) => type === 'roomMoved' || type === 'error')).toEqual([])
+  })
+
+  test('opens the database of the last release without a network, with its data', async () => {
+    const server = await startSignalingServer({ port: 0, witness: { dir: folder.in('other') } })
+    const released = (await buildOf(lastRelease)) as unknown as { openRoom: typeof openRoom }
+    const ada = await released.openRoom({ ...device('ada'), via: server.url, witness: true, create })
+    const old = await released.openRoom({ ...device('bob'), link: await ada.cluster.share() })
+    await old.transaction(sell, wait)
+    await old.close()
+    const link = await ada.cluster.move()
+    await ada.close()
+    await server.close()
+    await using bob = await openRoom({ ...device('bob'), link, onEvent() {} })
+    expect([bob.name, await bob.get('seats', local)]).toEqual([old.name, 39])
+    expect(`room-${bob.cluster.status().room}`).not.toBe(old.name)
+  })
+
+  test('opens a new database, and says so, if the old one has commits that the new room lacks', async () => {
+    const old = await openRoom({ ...device('bob'), via, witness: false, create })
+    const first = await old.cluster.share()
+    let ada = await openRoom({ ...device('ada'), link: first })
+    await ada.transaction(tx => tx.get('seats'), wait)
+    await ada.close()
+    await old.transaction(sell, wait)
+    await old.close()
+    ada = await openRoom({ ...device('ada'), link: first })
+    onTestFinished(() => ada.close())
+    const link = await ada.cluster.move({ force: true })
+
+    const errors: unknown[] = []
+    await using bob = await openRoom({
+      ...device('bob'),
+      link,
+      onEvent: event => event.type === 'error' && errors.push(event.error),
+    })
+    expect(await bob.transaction(tx => tx.get('seats'), wait)).toBe(40)
+    expect(errors).toMatchObject([refusal('ROOM_CONFLICT', old.name)])
+    await using again = await openRoom({ ...device('bob'), link: first })
+    expect([again.name, await again.get('seats', local)]).toEqual([old.name, 39])
   })
 })
 

@@ -1,5 +1,5 @@
 /** `openRoom` in the tabs of one browser, with a real witness. */
-import { startSignalingServer } from '../../../platform/node/entry.ts'
+import { openRoom, startSignalingServer } from '../../../platform/node/entry.ts'
 import { temporaryFolder } from '../../node/cli-kit.ts'
 import type { Tab } from '../driver/tab.ts'
 import { expect, test } from '../fixtures.ts'
@@ -35,6 +35,24 @@ test('a link finds its database through moves, and no tab commits outside the ro
     expect(await later.names()).toEqual([])
   } finally {
     await Promise.all([server.close(), plain.close()])
+    folder.remove()
+  }
+})
+
+test('the link of a move opens the database that the browser has of the former room', async ({ newTab, sources }) => {
+  const folder = temporaryFolder()
+  const server = await startSignalingServer({ port: 0, witness: { dir: folder.in('witness') } })
+  const ada = await openRoom({ storage: 'memory', via: server.url, witness: true, create: tx => tx.put('seats', 40) })
+  try {
+    const [holder, second] = [roomPage(await newTab(sources)), roomPage(await newTab(sources))]
+    const name = await holder.start(await ada.cluster.share())
+    expect(await holder.sell()).toBe(39)
+    const link = await ada.cluster.move()
+    expect([await second.start(link), await second.sell(), await holder.sell()]).toEqual([name, 38, 37])
+    expect([await holder.share(), await holder.names()]).toEqual([link, [name]])
+  } finally {
+    await ada.close()
+    await server.close()
     folder.remove()
   }
 })

@@ -15,7 +15,7 @@ const drafts = { collections, mutators, offline: true }
 /** Ada has sold seat 12, and is off. Bob opens her link, and reaches the witness after `arrive`. */
 async function hall(app: object, isReachable = false) {
   const cluster = simulate('hall', { network: { delayMsMin: 20, delayMsMax: 30 } })
-  const witness = cluster.addWitness()
+  cluster.addWitness()
   const ada = await cluster.peer('ada', { collections }).open()
   await cluster.run(ada.put(['seat', 12], 'ada'))
   await cluster.run(ada.collections.players.insert({ id: 'ada' }))
@@ -31,7 +31,7 @@ async function hall(app: object, isReachable = false) {
     cluster.heal()
     await cluster.advance(60_000)
   }
-  return { cluster, witness, ada, bob, open, seat, arrive }
+  return { cluster, ada, bob, link, open, seat, arrive }
 }
 
 /** Everything that a result shows from now on. */
@@ -109,11 +109,14 @@ test('L8 a result loads again once its only draft is withdrawn', async () => {
   ])
 })
 
-test('L8 results end their wait when the app goes on alone', async () => {
-  const { cluster, bob, open, seat } = await hall({})
-  await open()
+test('L8 results outlast a failed join, and end their wait when the app goes on alone', async () => {
+  const { cluster, bob, link, seat } = await hall(drafts)
+  const joining = codeOf(bob.cluster.join(link, { timeoutMs: 3000 }))
   const shown = seat(12)
+  expect(await cluster.run(joining)).toBe('TIMEOUT')
+  expect(await cluster.run(codeOf(bob.get(['seat', 12])))).toBe('NOT_MEMBER')
   await cluster.advance(10_000)
+  expect(shown).toEqual(['loading'])
   await cluster.run(bob.cluster.leave())
   await cluster.advance(1000)
   expect(shown).toEqual(['loading', 'free'])

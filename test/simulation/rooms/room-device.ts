@@ -5,7 +5,7 @@ import type { SimulatedProcess } from '../../../platform/simulation/process.ts'
 import type { Database, OpenOptions, RoomOptions } from '../../../src/api/types.ts'
 import { openRoomOn } from '../../../src/app/assembly/open-room.ts'
 import { roomPrefix } from '../../../src/base/database-name.ts'
-import { assemble, createLivePage, openLocalCore } from '../../../src/index.ts'
+import { assemble, createLivePage, databaseBeforeMove, openLocalCore } from '../../../src/index.ts'
 
 export class RoomDevice {
   readonly name: string
@@ -34,7 +34,7 @@ export class RoomDevice {
       {
         random: this.process.platform.random,
         open: options => this.open(options),
-        find: async room => this.find(room),
+        find: async (room, former) => this.find(room, former),
         remove: async ({ name }) => this.disks.get(name)?.wipe(),
       },
       options,
@@ -52,9 +52,12 @@ export class RoomDevice {
     for (const disk of this.disks.values()) disk.wipe()
   }
 
-  private find(room: string): string | undefined {
+  private find(room: string, former: readonly number[]) {
     const { stored } = this
-    return stored.includes(roomPrefix + room) ? undefined : stored.find(name => this.rooms.get(name) === room)
+    if (stored.includes(roomPrefix + room)) return undefined
+    const noted = new Map(stored.map(name => [name, this.rooms.get(name)]))
+    const name = stored.find(one => noted.get(one) === room)
+    return name === undefined ? databaseBeforeMove(former, noted) : { name }
   }
 
   private async open({ name, onEvent }: OpenOptions): Promise<Database> {

@@ -67,6 +67,12 @@ test('fields that a later release adds are skipped', () => {
   expect(decodeLink(checked(longer))).toEqual({ ...room, signaling: [] })
 })
 
+test('a link tells the room that its data were copied from, which goes on, from one that has moved', () => {
+  const moved = { room: 4, cluster: 'ab'.repeat(16), index: 7, at: 9 }
+  for (const former of [[moved], [moved, { ...moved, room: 8, isSplit: true as const }]])
+    expect(decodeLink(encodeLink({ ...room, former })).former).toEqual(former)
+})
+
 test('a link that would not fit a QR code is not made', () => {
   const signaling = [`wss://app.example/${'a'.repeat(1500)}`]
   expect(() => encodeLink({ ...room, signaling })).toThrow(expect.objectContaining({ code: 'TOO_LARGE' }))
