@@ -103,13 +103,13 @@ function situationOfMember({ phase, cut, isSoleVoter, status }: Known): Situatio
       'All traffic to and from the other members is dropped. Local reads still work from this replica; linearizable reads and writes fail with NO_QUORUM. Reconnect this tab and it catches up. The cut spares any replicas of closed tabs that run here.',
       localOnly,
     )
-  if (phase === 'joining' && (health === undefined || hasLeader(status)))
+  if (phase === 'joining' && (health === undefined || health === 'electing' || hasLeader(status)))
     return say(
       'joining',
       'Joining',
       'calm',
       'Looking for the room',
-      'Looking for members before creating a new cluster. Until it has found them, a new tab writes only to its own copy, which may then conflict with the room’s data.',
+      'Looking for members before creating a new cluster. A new tab holds its writes back meanwhile. One with data of its own writes to that copy, which may then conflict with the room’s data.',
       hasLeader(status) ? all : waiting,
     )
   switch (health) {

@@ -44,7 +44,9 @@ describe('the description of this tab', () => {
     expect(works(say({ cut: true, isSoleVoter: true }))).toBe('yes yes yes')
   })
 
-  test('a peer that still joins is not called healthy, and writes to its own copy', () => {
+  test('a peer that still joins is not called healthy, and writes only if it has data of its own', () => {
+    const empty = say({ phase: 'joining', status: status('electing') })
+    expect([empty.label, works(empty)]).toEqual(['Joining', 'yes wait wait'])
     expect(say({ phase: 'joining' }).label).toBe('Joining')
     expect(works(say({ phase: 'joining', status: status('solo') }))).toBe('yes yes yes')
   })
