@@ -10,7 +10,7 @@ import { type Files, lastRelease, putFiles, readFixture } from '../../released/f
 import { secret } from '../../support/room-secret.ts'
 import { firstSeed, isDeep } from '../../support/seeds.ts'
 import { sleep } from '../../support/waiting.ts'
-import { bundle, eventOf, startServe, type TemporaryFolder, temporaryFolder, Watched } from '../cli-kit.ts'
+import { bundle, eventOf, runHere, startServe, type TemporaryFolder, temporaryFolder, Watched } from '../cli-kit.ts'
 
 let folder: TemporaryFolder
 let via: string
@@ -243,3 +243,13 @@ test.runIf(isDeep)(
   },
   1_800_000,
 )
+
+test('INVITE8 the command line writes to the store of a member, and not to one that waits for its room', async () => {
+  const laptop = await openDatabase(device('laptop'))
+  const link = await laptop.cluster.share({ via })
+  await laptop.close()
+  await (await openDatabase({ ...device('phone'), cluster: link })).close()
+  const buy = (name: string) => runHere(['put', 'seat', '"sold"', '--dir', folder.in(name)])
+  expect(await buy('phone')).toMatchObject({ err: expect.stringContaining('NOT_MEMBER') })
+  expect(await buy('laptop')).toMatchObject({ status: 0 })
+})

@@ -160,6 +160,7 @@ test('a draft on the emptied store ends the wait, and stays out of the next room
   const w = await world('emptied')
   await w.leaveAndEdit()
   await w.dropAndAbort(4)
+  await w.cluster.run(w.phone.db.cluster.leave())
   await w.cluster.run(w.phone.db.draft.notes.put({ id: 'b', text: 'alone' }).committed)
   await w.join(w.second, 'discard-local', false)
   expect(await w.notesOf(w.other)).toBe('a=other b=other')
@@ -211,7 +212,7 @@ test('a draft commits in a room that the emptied store has created', async () =>
   expect([await w.notesOf(w.phone), w.listed()]).toEqual(['c=new', ''])
 })
 
-test('drafts run alone once an awaited join has failed', async () => {
+test('drafts wait once an awaited join has failed, and run alone after leave', async () => {
   const w = await world('in vain')
   const tablet = await w.device('tablet')
   w.cluster.isolate('tablet')
@@ -219,7 +220,10 @@ test('drafts run alone once an awaited join has failed', async () => {
   await w.cluster.advance(500)
   tablet.db.draft.notes.insert({ id: 'c', text: 'new' })
   await expect(w.cluster.run(joining)).rejects.toMatchObject({ code: 'TIMEOUT' })
-  expect(await w.notesOf(tablet)).toBe('c=new')
+  await w.cluster.advance(10_000)
+  expect(tablet.db.drafts.current).toMatchObject([{ state: 'kept' }])
+  await w.cluster.run(tablet.db.cluster.leave())
+  expect([await w.notesOf(tablet), tablet.db.drafts.current]).toEqual(['c=new', []])
 })
 
 test('drafts follow their data into a copy', async () => {
