@@ -21,6 +21,7 @@ import {
   openLocalCore,
   outsideCore,
 } from '../../../src/index.ts'
+import type { SharedCore } from '../../../src/kv/rpc/shared-room.ts'
 import type { Random } from '../../../src/platform.ts'
 import { type AppDatabase, jobs, mutators } from './app.ts'
 import type { OutboxUser, Profile } from './profile.ts'
@@ -41,7 +42,7 @@ export interface Opening extends OutboxUser {
   readonly onEvent: (event: DatabaseEvent) => void
 }
 
-export async function openStore(process: SimulatedProcess): Promise<Core> {
+export async function openStore(process: SimulatedProcess): Promise<SharedCore> {
   if (!process.running) process.restart()
   const { platform, directory, rendezvous } = process
   const core = await openLocalCore({
