@@ -71,8 +71,13 @@ class Keys {
   }
 
   range({ gt, gte, lt, lte }: Bounds): Range {
+    const start = gte !== undefined ? this.of(gte) : gt !== undefined ? this.behind(gt) : this.of(new Uint8Array())
+    const [lower, upper] = [gte ?? gt, lte ?? lt]
+    const order = lower === undefined || upper === undefined ? -1 : compareBytes(lower, upper)
+    // Level defines crossed bounds as an empty range, and the database refuses them.
+    if (order > 0 || (order === 0 && lte === undefined)) return { start, end: start }
     return {
-      start: gte !== undefined ? this.of(gte) : gt !== undefined ? this.behind(gt) : this.of(new Uint8Array()),
+      start,
       // All other parts sort after bytes.
       end: lte !== undefined ? this.behind(lte) : lt !== undefined ? this.of(lt) : [...this.prefix, ''],
     }

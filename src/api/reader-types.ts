@@ -22,7 +22,8 @@ export interface Entry<V = unknown> {
 
 /**
  * `start` is inclusive, `end` exclusive. `prefix` selects every key that begins with these parts,
- * including the prefix itself.
+ * including the prefix itself. `start` must not lie above `end`, and both must begin with the
+ * prefix.
  */
 export type Range = { prefix: Key } | { start?: Key; end?: Key } | { prefix: Key; start?: Key; end?: Key }
 
@@ -42,8 +43,8 @@ export interface ScanOptions extends ReadOptions {
 
 /**
  * Reads one consistent state, however long the iteration takes. Reading starts with the iteration,
- * which also reports invalid arguments. `cursor` continues after the last returned entry; it is
- * `''` at the end.
+ * which also reports invalid arguments. `cursor` continues after the last returned entry. It is
+ * `''` once the range has ended before the `limit`, so a full page always has a cursor.
  */
 export interface Scan<V = unknown> extends AsyncIterable<Entry<V>> {
   /**

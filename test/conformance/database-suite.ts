@@ -197,7 +197,7 @@ export function databaseSuite(name: string, open: Opening): void {
       expect(await keysOf(db.scan({ start: 'b', end: 10 }))).toEqual(tuples.slice(7, 10))
       expect(await keysOf(db.scan({ start: 'b' }, { limit: 2 }))).toEqual(tuples.slice(7, 9))
       expect(await keysOf(db.scan({ end: ['a', 2] }, { limit: 2, reverse: true }))).toEqual([['a', 1], ['a']])
-      expect(await keysOf(db.scan({ start: 'z', end: 'a' }))).toEqual([])
+      expect(await keysOf(db.scan({ start: 'b', end: 'b' }))).toEqual([])
       expect(await keysOf(db.scan({ prefix: 'nothing' }))).toEqual([])
       expect(await keysOf(db.scan({}, { limit: 0 }))).toEqual([])
       const bare = await db.scan({ prefix: 'b' }, { keysOnly: true }).toArray()
@@ -269,10 +269,20 @@ export function databaseSuite(name: string, open: Opening): void {
       await db.delete(['n', 4.5])
       const whole = db.scan({ prefix: 'n' })
       for await (const { value } of whole) if (value === 599) break
-      expect(whole.cursor).toBe('')
-      const exact = db.scan({ prefix: 'n' }, { limit: 600 })
-      await exact.toArray()
-      expect(exact.cursor).toBe('')
+      expect(await keysOf(db.scan({ prefix: 'n' }, { cursor: whole.cursor }))).toEqual([])
+    })
+
+    test('DB6 the cursor of a full last page leads to an empty page, which has none', async () => {
+      const db = await numbered(4)
+      for (const reverse of [false, true]) {
+        const [array, loop] = [1, 2].map(() => db.scan({ prefix: 'n' }, { limit: 4, reverse }))
+        await array!.toArray()
+        for await (const _ of loop!);
+        for (const { cursor } of [array!, loop!]) {
+          const next = db.scan({ prefix: 'n' }, { limit: 4, reverse, cursor })
+          expect([await next.toArray(), next.cursor]).toEqual([[], ''])
+        }
+      }
     })
 
     test('DB6 a cursor of another range or direction, or none, is VALIDATION', async () => {

@@ -93,8 +93,7 @@ export const rowsRules: readonly Rule<RowsHarness>[] = [
       checkEqual(await keysIn(rows, { prefix }), ordered.slice(6, 13), 'a prefix')
       checkEqual(await keysIn(rows, { prefix, start: [...prefix, 10, 0] }), ordered.slice(9, 13), 'with a start')
       checkEqual(await keysIn(rows, { prefix, end: [...prefix, 10, 0] }), ordered.slice(6, 9), 'with an end')
-      checkEqual(await keysIn(rows, { prefix, start: 'a', end: 'z' }), ordered.slice(6, 13), 'with wider bounds')
-      checkEqual(await keysIn(rows, { start: 'head', end: 'entry' }), [], 'a start behind the end')
+      checkEqual(await keysIn(rows, { start: 'head', end: 'head' }), [], 'equal bounds')
     },
   },
   {
@@ -164,7 +163,7 @@ export const rowsRules: readonly Rule<RowsHarness>[] = [
         const where = `seed ${seed}, step ${number}`
         checkEqual(await rows.getMany(ordered), model, where)
         const inRange = ordered.flatMap((key, at) => (model[at] && at >= start && at < end ? [[key, model[at]]] : []))
-        const range = { start: ordered[start]!, end: ordered[end]! }
+        const range = { start: ordered[start]!, end: ordered[Math.max(start, end)]! }
         checkEqual(await entriesIn(rows, range, limit), inRange.slice(0, limit), where)
       }
     },

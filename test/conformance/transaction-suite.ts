@@ -116,8 +116,9 @@ export function transactionSuite(name: string, open: Opening, numRuns = 60, riva
       const property = fc.asyncProperty(
         fc.uniqueArray(key, { maxLength: 40 }),
         fc.array(change, { maxLength: 40 }),
-        fc.record({ limit: fc.option(fc.integer({ min: 1, max: 30 })), reverse: fc.boolean(), start: key, end: key }),
-        async (stored, changes, { limit, reverse, start, end }) => {
+        fc.record({ limit: fc.option(fc.integer({ min: 1, max: 30 })), reverse: fc.boolean(), one: key, other: key }),
+        async (stored, changes, { limit, reverse, one, other }) => {
+          const [start, end] = [Math.min(one, other), Math.max(one, other)]
           const db = await fresh()
           const model = new Map<number, string>()
           for (const k of stored) model.set(k, 'old')

@@ -170,7 +170,8 @@ export async function scanDocuments(options: QueryOptions, output: Output): Prom
       rest = { ...query, offset: undefined, after: page.cursor }
     }
     // A scan by ids continues with --start, and scripts may expect it to print no note.
-    if (rest !== query && (options.query ?? options.orderBy ?? options.after) !== undefined)
+    if (rest === query || (options.query ?? options.orderBy ?? options.after) === undefined) return
+    if ((await documents.find({ ...rest, limit: 1 }, { timeoutMs })).length > 0)
       output.note(
         `there are more; continue${query.offset ? ' without the offset, and' : ''} with --after ${rest.after}`,
       )

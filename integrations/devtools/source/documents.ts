@@ -73,7 +73,10 @@ export function documentsOf(open: (asked: InSpace) => Promise<WithCollections>) 
         limit === 0
           ? { documents: [], cursor: null }
           : await documents.page({ ...query, ...(after && { after, offset: 0 }), limit }, local)
-      const next = cursor === null || limit === Number(left) ? undefined : `${Number(left) - limit} ${cursor}`
+      // A full page has a cursor even if it is the last one.
+      const following = { ...query, after: cursor, offset: 0, limit: 1 }
+      const hasMore = cursor !== null && limit < Number(left) && (await documents.find(following, local)).length > 0
+      const next = hasMore ? `${Number(left) - limit} ${cursor}` : undefined
       const columns = [...new Set([definition.key, ...rows.flatMap(Object.keys)])].slice(0, columnsMax)
       const rowOf = (document: Fields) => ({
         id: valueToText(document[definition.key]),

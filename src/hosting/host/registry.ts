@@ -108,6 +108,7 @@ export class Registry {
   /** Reads each page in a new snapshot, so a slow reader retains none. */
   async *rows({ prefix = '', after = '', limit = Number.POSITIVE_INFINITY }: ListRoomsOptions = {}) {
     const end = ['room', prefix + behindNames]
+    if (after >= prefix + behindNames) return
     for (let last = after, left = limit; left > 0; left -= pageRows) {
       const start = ['room', last < prefix ? prefix : `${last} `]
       const page = await this.db.scan<RoomRow>({ start, end }, { limit: Math.min(left, pageRows) }).toArray()

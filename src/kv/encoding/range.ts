@@ -4,14 +4,15 @@
  *
  * A prefix P selects P and all its extensions: from P to P followed by FF, because no tag is FF
  * (`kv/encoding/key.ts`, invariant 1). `start` and `end` are full keys, not relative to the
- * prefix, and narrow its range. A range whose start is not below its end is valid and empty.
+ * prefix, and narrow its range. Equal bounds select nothing. Crossed bounds, and a bound outside
+ * the prefix, are mistakes that would select nothing or everything, so they are refused.
  */
 
 import type { Key, Range } from '../../api/types.ts'
 import { type ByteRange, compareBytes, concatBytes } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { systemTag } from '../../engine/raft-group/system-rows.ts'
-import { isArray, unreadable } from '../options/options.ts'
+import { invalid, isArray, unreadable } from '../options/options.ts'
 import { builtInName } from './intrinsics.ts'
 import { encodeKey } from './key.ts'
 
@@ -32,6 +33,7 @@ const behindEveryTag = Uint8Array.of(0xff)
  * @param range Undefined or `{}` selects everything.
  * @param other A further field, which the caller reads.
  * @throws HarmonyError INVALID_KEY, TOO_LARGE, naming `range.prefix`, `range.start` or `range.end`.
+ *   VALIDATION for crossed bounds, or one outside the prefix.
  */
 export function encodeRange(range: Range | undefined, other?: string): ByteRange {
   if (range === undefined) return { from: firstKey, to: behindKeys }
@@ -56,9 +58,19 @@ export function encodeRange(range: Range | undefined, other?: string): ByteRange
   if ('prefix' in range) {
     const prefix = encodeKey(range.prefix, 'range.prefix')
     const behind = concatBytes(prefix, behindEveryTag)
-    if (from === undefined || compareBytes(from, prefix) < 0) from = prefix
-    if (to === undefined || compareBytes(to, behind) > 0) to = behind
+    const isOutside = (bound: Uint8Array | undefined): boolean =>
+      bound !== undefined && (compareBytes(bound, prefix) < 0 || compareBytes(bound, behind) > 0)
+    if (isOutside(from) || isOutside(to))
+      throw invalid(
+        `range.${isOutside(from) ? 'start' : 'end'} lies outside the prefix: write the whole key, as in { prefix: 'log', end: ['log', 3] }, or leave it out`,
+      )
+    from ??= prefix
+    to ??= behind
   }
+  if (from !== undefined && to !== undefined && compareBytes(from, to) > 0)
+    throw invalid(
+      'range.start lies above range.end: swap them. Also with reverse: true, start is the lower key, and end the upper one',
+    )
   return { from: from ?? firstKey, to: to ?? behindKeys }
 }
 

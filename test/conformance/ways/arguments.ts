@@ -55,6 +55,25 @@ export const argumentRules: readonly { title: string; run(way: Way): Promise<voi
     },
   },
   {
+    title: 'WAY1 crossed bounds, and a bound outside the prefix, are refused',
+    async run({ db }) {
+      for (const range of [
+        { start: b, end: a },
+        { prefix: 'k', end: 3 },
+      ]) {
+        const calls = [db.scan(range).toArray(), db.watch(range).next(), db.transaction(tx => tx.scan(range).toArray())]
+        expect(await Promise.all(calls.map(codeOf))).toEqual(['VALIDATION', 'VALIDATION', 'VALIDATION'])
+      }
+      const { tasks } = db.collections
+      const crossed = { gte: 'b', lt: 'a' }
+      const calls = [tasks.find({ ...crossed, reverse: true }), tasks.count(crossed), tasks.deleteMany(crossed)]
+      expect(await Promise.all(calls.map(codeOf))).toEqual(['VALIDATION', 'VALIDATION', 'VALIDATION'])
+      expect(() => tasks.live(crossed)).toThrow('gte lies above lt')
+      expect(await tasks.find({ gt: 'a', lt: 'a' })).toEqual([])
+      expect(await tasks.find({ where: { id: crossed } })).toEqual([])
+    },
+  },
+  {
     title: 'WAY1 a built-in object is no range',
     async run({ db }) {
       const keys = new Set([a]) as never

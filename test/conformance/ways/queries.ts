@@ -89,7 +89,9 @@ export const queryRules = [
         expect([await cards.count(doing), await cards.count({ ...either, offset: 1 })]).toEqual([3, 2])
         const first = await cards.page({ ...doing, limit: 2, after: null })
         const second = await cards.page({ ...doing, limit: 1, after: first.cursor, include: { author: true } })
-        expect([ids(first.documents), shown(second.documents), second.cursor]).toEqual(['dc', ['b bob'], null])
+        expect([ids(first.documents), shown(second.documents)]).toEqual(['dc', ['b bob']])
+        // The last page is full, so its cursor must not lead back to the first one.
+        expect(await cards.page({ ...doing, limit: 1, after: second.cursor })).toEqual({ documents: [], cursor: null })
       }
       await check(db.collections.cards)
       await db.transaction(tx => check(tx.collections.cards))

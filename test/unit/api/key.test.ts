@@ -147,14 +147,26 @@ describe('ranges', () => {
       from: encodeKey(['a', 2]),
       to: encodeKey(['a', 5]),
     })
-    expect(range({ prefix: 'b', start: 'a', end: 'c' })).toEqual(range({ prefix: 'b' }))
-    expect(range({ prefix: 'b', start: 'a' })).toEqual(range({ prefix: 'b' }))
+    expect(range({ prefix: 'b', start: 'b' })).toEqual(range({ prefix: 'b' }))
   })
 
-  test('a start behind the end is empty, not an error', () => {
-    expect(isEmptyRange(range({ start: 'b', end: 'a' }))).toBe(true)
+  test.each<[Range, string]>([
+    [{ start: 'b', end: 'a' }, 'range.start lies above range.end'],
+    [{ prefix: 'log', start: ['log', 3], end: ['log', 2] }, 'range.start lies above range.end'],
+    [{ prefix: 'log', end: 3 }, 'range.end lies outside the prefix'],
+    [{ prefix: 'log', end: 'a' }, 'range.end lies outside the prefix'],
+    [{ prefix: 'log', start: 'a' }, 'range.start lies outside the prefix'],
+    [{ prefix: 'log', start: 'log\0' }, 'range.start lies outside the prefix'],
+    [{ prefix: ['log', 1], start: 'log' }, 'range.start lies outside the prefix'],
+  ])('%j is refused', (given, text) => {
+    expect(() => range(given)).toThrow(
+      expect.objectContaining({ code: 'VALIDATION', message: expect.stringContaining(text) }),
+    )
+  })
+
+  test('equal bounds are empty', () => {
     expect(isEmptyRange(range({ start: 'a', end: 'a' }))).toBe(true)
-    expect(isEmptyRange(range({ prefix: 'a', start: 'b' }))).toBe(true)
+    expect(isEmptyRange(range({ prefix: 'a', end: 'a' }))).toBe(true)
     expect(isEmptyRange(range({ start: 'a', end: 'b' }))).toBe(false)
     expect(isEmptyRange(range({}))).toBe(false)
   })

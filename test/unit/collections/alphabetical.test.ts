@@ -61,7 +61,7 @@ describe('alphabetical', () => {
       expect(found.map(idsOf)).toEqual([id, wanted.slice(i + 1), wanted.slice(i + 1)])
       cursor = page.cursor
     }
-    expect(cursor).toBeNull()
+    expect(await people.page({ ...query, limit: 1, after: cursor })).toEqual({ documents: [], cursor: null })
   })
 
   it('moves a renamed row across the limit of a live result, also as a draft', async () => {

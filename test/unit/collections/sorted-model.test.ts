@@ -64,11 +64,11 @@ async function watch(items: Items, queries: readonly Query[]) {
 async function checkReads(items: Pick<Items, 'find' | 'count' | 'page'>, model: Map<number, Item>, query: Query) {
   const wanted = resultOf(model.values(), query)
   const { documents, cursor } = await items.page(query)
-  const hasMore = resultOf(model.values(), { ...query, limit: undefined }).length > wanted.length
+  const isFull = wanted.length === query.limit
   const filtered = await items.find({ ...query, filter: () => true })
   for (const found of [await items.find(query), documents, filtered])
     expect([query, idsOf(found)]).toEqual([query, idsOf(wanted)])
-  expect([query, await items.count(query), cursor !== null]).toEqual([query, wanted.length, hasMore])
+  expect([query, await items.count(query), cursor !== null]).toEqual([query, wanted.length, isFull])
   return async () => {
     const last = wanted.at(-1)
     for (const after of cursor === null ? [] : [cursor, last]) {

@@ -22,7 +22,15 @@ import { typeOf } from '../schema/field-types.ts'
 import { type Access, accessOf, declaredIndex } from './access.ts'
 import type { GivenQuery } from './given.ts'
 import { hasSurrogates, type Order, type Position } from './order.ts'
-import { boundNames, type GivenRanges, guestRangesMax, rangesMax, type Selection, selectionOf } from './ranges.ts'
+import {
+  assertUncrossed,
+  boundNames,
+  type GivenRanges,
+  guestRangesMax,
+  rangesMax,
+  type Selection,
+  selectionOf,
+} from './ranges.ts'
 
 /** Each range costs a guest a request, so one that may read everything gets few ranges. */
 const optionalRangesMax = 8
@@ -86,6 +94,7 @@ export function namedChoice(planning: Planning, branch: Selection | undefined): 
   const { index, source } = accessOf(definition, collection, declared)
   const most = definition.isOfGuest ? guestRangesMax : undefined
   const selection = branch ?? selectionOf(query, index?.number ?? collection.number, declared, most)
+  assertUncrossed(query, declared)
   const isUsable = order !== undefined && source !== 'collection' && !(index && avoids?.(index))
   const ordered = isUsable ? orderedIn(planning, index, query) : undefined
   const check = ordered && collection.open === undefined ? checkOf(planning, index, query) : undefined

@@ -119,6 +119,23 @@ export function selectionOf(
   return { ranges }
 }
 
+/**
+ * Refuses a range that is written from high to low, as other stores have it for a reverse scan. It
+ * would select nothing. Conditions in `where` may contradict each other.
+ * @param query Its bounds are valid.
+ * @throws VALIDATION
+ */
+export function assertUncrossed(query: GivenRanges, index: DeclaredIndex | undefined): void {
+  for (const lower of ['gt', 'gte'] as const)
+    for (const upper of ['lt', 'lte'] as const) {
+      if (query[lower] === undefined || query[upper] === undefined) continue
+      if (compareBytes(encodeColumn(index, query[lower], lower), encodeColumn(index, query[upper], upper)) > 0)
+        throw invalid(
+          `${lower} lies above ${upper}: swap their values, also with reverse: true. Bounds that may cross belong in where`,
+        )
+    }
+}
+
 export const boundNames = ['gt', 'gte', 'lt', 'lte', 'startsWith'] as const
 
 function assertSearch(query: GivenRanges, { name, on }: DeclaredIndex, equal: number): void {

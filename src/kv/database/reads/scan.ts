@@ -2,6 +2,10 @@
  * A scan: async iteration over one state, in pages. The cursor is the position after the last
  * returned entry. Later scans can continue from it, including those of other handles of this peer.
  *
+ * The cursor `''` means "from the start" and "finished". A caller who has received a full page, or
+ * has left the iteration, cannot know that the range has ended, and passes the cursor on. So that
+ * caller gets a real cursor, which leads to an empty page (`behindRange`).
+ *
  * Cursor: base64url of
  *   u8 format (1) | text snapshot | bytes key (encoded, the last one returned) | u32 FNV-1a
  * The hash covers everything before it, then a byte for the direction, then both ends of the range
@@ -53,6 +57,9 @@ export interface ScanSource<V> {
 
 type Position = CoreScan['continuation']
 
+/** The position after the last entry of a range. It needs no snapshot, and no key is empty. */
+const behindRange = { snapshot: '', after: new Uint8Array() }
+
 export class PagedScan<V> extends Handle implements Scan<V> {
   private readonly source: ScanSource<V>
   private place: () => string
@@ -63,7 +70,7 @@ export class PagedScan<V> extends Handle implements Scan<V> {
     this.place = () => cursor
   }
 
-  /** Continues after the last returned entry. It is '' at the end, and before the first entry. */
+  /** Continues after the last returned entry. It is '' once the scan has run out of entries. */
   get cursor(): string {
     return this.place()
   }
@@ -83,9 +90,9 @@ export class PagedScan<V> extends Handle implements Scan<V> {
       pages.assertNotEnded()
       while (reader.next()) entries.push(source.decode(reader, shared))
       const here = pages.advance(reader)
-      this.place = () => (pages.done ? '' : here === undefined ? pages.request.cursor : here())
+      if (here !== undefined) this.place = here
     }
-    if (pages.done) this.place = () => ''
+    if (pages.hasRunOut) this.place = () => ''
     return entries
   }
 
@@ -101,13 +108,11 @@ export class PagedScan<V> extends Handle implements Scan<V> {
         reader.next()
         pages.assertNotEnded()
         const decoded = source.decode(reader, false)
-        const here = pages.advance(reader)
-        const over = pages.done && left === 1
-        this.place = () => (over || here === undefined ? '' : here())
+        this.place = pages.advance(reader)!
         yield decoded
       }
     }
-    if (pages.done) this.place = () => ''
+    if (pages.hasRunOut) this.place = () => ''
     return undefined
   }
 }
@@ -116,7 +121,7 @@ export class PagedScan<V> extends Handle implements Scan<V> {
 class Pages<V> {
   readonly request: ScanRequest
   /** The range has no further entries. */
-  done: boolean
+  private done: boolean
   private readonly source: ScanSource<V>
   private readonly stepwise: boolean
   private position: Position
@@ -129,12 +134,17 @@ class Pages<V> {
     this.stepwise = stepwise
     this.request = source.prepare()
     this.position = decodeCursor(this.request)
-    this.done = isEmptyRange(this.request.range)
+    this.done = isEmptyRange(this.request.range) || this.position?.after.length === 0
     this.left = this.request.limit
   }
 
   get more(): boolean {
     return this.left > 0 && !this.done
+  }
+
+  /** The range has ended before the limit. */
+  get hasRunOut(): boolean {
+    return this.left > 0 && this.done
   }
 
   ask(): CorePage | Promise<CorePage> {
@@ -187,7 +197,7 @@ class Pages<V> {
     if (page === undefined || page.entries.count === 0) return undefined
     const { snapshot } = page
     // Copied, so that the position does not retain the page's buffer.
-    const here = reader.finished ? { snapshot, after: reader.key() } : undefined
+    const here = !reader.finished ? undefined : page.done ? behindRange : { snapshot, after: reader.key() }
     if (here !== undefined) this.position = here
     const { bytes, keyFrom, keyTo } = reader
     return () => encodeCursor(here ?? { snapshot, after: bytes.slice(keyFrom, keyTo) }, request)

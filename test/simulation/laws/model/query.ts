@@ -121,8 +121,8 @@ export function selected(
   check(app, query, doubt)
   const all = matching(app, documents, query)
   const { afterPage = 0, offset = 0, limit = all.length } = query
-  // The cursor of the last page is null.
-  const skipped = all.length > afterPage ? afterPage : 0
+  // The cursor of a page that is not full is null.
+  const skipped = all.length >= afterPage ? afterPage : 0
   if (use === 'write') {
     if (contains(query.where ?? {}, part => part === undefined)) refuse('a write has an undefined condition')
     if (conditionsOf(query.where).some(([name]) => !leavesOf(app.shape).some(({ path }) => path === name)))
