@@ -126,8 +126,9 @@ export function readTextFile(file: string): string {
 export const decodeModule = (file: string, bytes: Uint8Array): string => decoderFor({ file })(bytes, true)
 
 /**
- * The first line of a file, where every character counts. So a byte-order mark is refused: a room
- * may have it in its secret, and a peer that dropped it would be locked out.
+ * The first line of a file, where every character counts. So a byte-order mark, or an invisible
+ * character at the end, is refused: a room may have it in its secret, and a peer that dropped it
+ * would be locked out.
  * @param consequence What else a user must do who changes the file.
  * @throws CommandExit, HarmonyError
  */
@@ -137,10 +138,14 @@ export function readSecretFile(file: string, consequence = ''): string {
   const marked = markedIn(bytes)?.toUpperCase()
   if (marked !== undefined)
     throw usage(`${file} begins with the byte-order mark of ${marked}, which would be a part of the secret; ${advice}`)
-  return firstLineOf(
-    file,
-    decoderFor({ file, advice })(bytes.subarray(0, bytes.indexOf(newline) + 1 || undefined), true),
-  )
+  const head = bytes.subarray(0, bytes.indexOf(newline) + 1 || undefined)
+  const line = firstLineOf(file, decoderFor({ file, advice })(head, true))
+  // `echo secret > file` writes such a space in cmd.exe.
+  const [last] = /[\s\p{Cc}\p{Cf}]$/u.exec(line) ?? []
+  if (last === undefined) return line
+  const code = last.codePointAt(0)!.toString(16).toUpperCase().padStart(4, '0')
+  const what = last === ' ' ? 'a space' : `white space or an invisible character (U+${code})`
+  throw usage(`the first line of ${file} ends in ${what}, which would be a part of the secret; remove it${consequence}`)
 }
 
 /** @throws CommandExit if that line is empty. */

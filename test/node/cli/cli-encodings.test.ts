@@ -83,6 +83,9 @@ describe('a secret file', () => {
     ['UTF-16 with a mark', utf16('\ufeffsecret'), 'begins with the byte-order mark of UTF-16LE'],
     ['UTF-16 without one', utf16('secret'), 'has a NUL'],
     ['a code page', latin1('s\xe9cret'), 'is not valid UTF-8'],
+    ['the form that cmd.exe echoes', 'secret \r\n', 'ends in a space'],
+    ['UTF-8 with a no-break space', 'secret\u00a0', 'U.00A0'],
+    ['lines that end in a carriage return', 'secret\r', 'U.000D'],
   ])('in %s is refused', async (_, content, cause) => {
     const file = fileWith('file', content)
     const { status, err } = await runHere(['invite', '--sub', 'ada', '--room', 'a', '--secret-file', file])
