@@ -61,16 +61,20 @@ export function encodeLink({ room, secret, signaling, former = [] }: LinkedRoom)
 }
 
 /**
- * @param given A link, or a URL that has one as its fragment.
+ * @param given A link, or a URL or fragment that ends in one, as behind a route: `#/game/hl1_…`.
  * @throws VALIDATION
  */
 export function decodeLink(given: string): LinkedRoom {
-  const link = given.slice(given.lastIndexOf('#') + 1).trim()
-  if (!link.startsWith(prefix)) {
+  if (!given.includes(prefix)) {
     const message = `this is no link of a room: those begin with "${prefix}", and ${advice.linkSource}`
     throw new HarmonyError('VALIDATION', message)
   }
-  const bytes = link.length > lengthMax ? undefined : base64UrlDecode(link.slice(prefix.length))
+  const words = given.trim().split(/[^\w-]/)
+  const last = words.at(-1)!
+  // The first occurrence counts, because the link's own characters may spell the prefix again.
+  const link = words.length > 1 ? last.slice(last.indexOf(prefix)) : last
+  const bytes =
+    link.startsWith(prefix) && link.length <= lengthMax ? base64UrlDecode(link.slice(prefix.length)) : undefined
   const found = bytes && roomIn(bytes)
   if (found !== undefined) return found
   throw new HarmonyError('VALIDATION', 'this link is damaged or incomplete; copy all of it again')

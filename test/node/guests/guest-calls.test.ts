@@ -194,7 +194,7 @@ it('invitations without a name are for different users', async () => {
   const users = []
   for (let i = 0; i < 2; i++) {
     const token = await host.db.cluster.invite()
-    const db = await openDatabase({ name: 'guest', cluster: { guest: host.address, token: () => token } })
+    const db = await openDatabase({ name: 'guest', cluster: { guest: host.address, token } })
     users.push(idOf(db))
     await db.close()
   }

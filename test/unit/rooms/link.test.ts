@@ -44,6 +44,22 @@ test('any room makes a link that needs no escaping, and is read from a URL or it
   )
 })
 
+test.each(['#/game/', 'https://app.example/#/game/', '#desk=', '#desk-', '#/join?to=%2F'])(
+  'a link is read behind %s',
+  route => {
+    expect(decodeLink(route + link)).toEqual(room)
+  },
+)
+
+test('a link whose characters spell the prefix again is read whole', () => {
+  // The bytes 86 5d 7f are "hl1_" in base64url.
+  const spelling = { ...room, room: 'abc\u0186]\u007f' }
+  const [made] = [0, 1, 2]
+    .map(pad => encodeLink({ ...spelling, room: 'a'.repeat(pad) + spelling.room }))
+    .filter(one => one.lastIndexOf('hl1_') > 0)
+  expect(decodeLink(`#/game/${made}`).secret).toBe(room.secret)
+})
+
 test('a link with a character changed, missing or added is refused, by an error that repeats none of it', () => {
   for (let at = 0; at < link.length; at++) {
     const [before, after] = [link.slice(0, at), link.slice(at + 1)]
