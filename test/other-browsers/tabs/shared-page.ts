@@ -65,8 +65,7 @@ const openWith = async ({ name = 'notes', worker, key, ...options }: Setup) =>
     ...options,
     name,
     worker: worker === 'own' ? ownWorker : worker,
-    // With them, a join that finds no room would not create it.
-    ...(options.cluster && !('bootstrap' in Object(options.cluster)) ? {} : { mutators: { count } }),
+    mutators: { count },
     ...(key && {
       encryptionKey: await crypto.subtle.importKey('raw', new Uint8Array(32).fill(key), 'HKDF', false, ['deriveBits']),
     }),
