@@ -6,7 +6,15 @@
  * Therefore only the first device that joins a room may create it. A device is a profile with all
  * its tabs, or a peer without a profile. The tabs keep that right until another device has joined.
  */
-import type { CoreJoin, LocalCore } from '../../src/index.ts'
+
+/** The options of a core's join that matter here. */
+interface Join {
+  readonly room: string
+  readonly bootstrap: 'auto' | boolean
+  readonly signaling: unknown
+  readonly ownSignaling: unknown
+  readonly background?: boolean | undefined
+}
 
 export class FirstDevices {
   /** By room. `null`: the room exists, and no device may create it again. */
@@ -22,9 +30,9 @@ export class FirstDevices {
   /**
    * Applies the rule to each join of `core`. Without a profile, a peer must `claim` a room first.
    */
-  govern(core: LocalCore, device: string, isProfile: boolean): void {
+  govern(core: { join(given: Join): Promise<void> }, device: string, isProfile: boolean): void {
     const join = core.join.bind(core)
-    core.join = (given: CoreJoin): Promise<void> => {
+    core.join = (given: Join): Promise<void> => {
       const key = given.room.normalize()
       const isByDefault = given.bootstrap === 'auto' && (given.signaling ?? given.ownSignaling) === undefined
       if (given.bootstrap !== false && (isProfile || !isByDefault)) this.claim(key, device)

@@ -228,7 +228,7 @@ export class Driver {
   }
 
   acquire(room: string): void {
-    this.cancel = createFoundingLock().acquire(room, release => {
+    this.cancel = createFoundingLock(() => false).acquire(room, release => {
       this.release = release
     })
   }
