@@ -100,13 +100,10 @@ it('the last server advises a recovery only after a while, and then keeps its da
   await says(a, 'run "harmonydb recover"')
   await cluster.run(a.db.cluster.recover({ confirmDataLoss: true }))
   await says(a, 'they must start empty')
-  await start([b])
+  told.length = 0
+  await start([a, b])
   await says(a, "from which this one was recovered. Keep this server's data")
   await says(b, 'To follow it, start this server with an empty directory')
-  told.length = 0
-  await start([a])
-  await advanceUntil(cluster, () => told.some(text => text.startsWith('a: ')), 30_000, 20)
-  expect(told.find(text => text.startsWith('a: '))).toContain('from which this one was recovered')
   expect(told.join()).not.toContain('discard')
 })
 

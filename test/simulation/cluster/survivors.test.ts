@@ -98,7 +98,7 @@ describe('recovery of a survivor', () => {
     expect(outcomes.size).toBe(2)
   })
 
-  it('keeps the new cluster apart from the old majority when that comes back', () => {
+  it('ROOM16 keeps the room when the old majority comes back, which stops', () => {
     for (const seed of someOf(11, 14)) {
       const { world, survivor, gone } = bereaved(seed)
       const old = survivor.peer.cluster
@@ -112,17 +112,11 @@ describe('recovery of a survivor', () => {
       expect(world.runUntil(() => gone.every(host => host.joinError !== 'pending'), 60_000)).toBe(true)
       world.run(10_000)
       expect(gone.flatMap(host => host.told)).toContain('error ROOM_CONFLICT')
-      expect(gone.map(host => host.peer.cluster)).toEqual([old, old])
-      expect(survivor.get('whose')).toBe('the survivor')
-      // In a room of their own, the others are still the old cluster, without the later writes.
-      for (const host of gone) host.leave()
-      for (const host of gone) host.startJoin({ room: 'elsewhere' })
-      expect(world.runUntil(() => gone.every(host => host.joinError === undefined), 60_000)).toBe(true)
-      expect(gone[0]!.get('whose')).toBeUndefined()
-      expect(gone[0]!.put('whose', 'the majority')).toBe('ok')
-      world.run(30_000)
-      for (const host of gone) expect(host.get('whose')).toBe('the majority')
-      expect(gone.map(host => host.peer.cluster)).toEqual([old, old])
+      for (const host of gone) {
+        expect(host.peer.isForked).toBe(true)
+        expect(host.put('whose', 'the majority')).toMatchObject({ code: 'NO_QUORUM' })
+        expect([host.get('key 7', 'local'), host.get('whose', 'local')]).toEqual(['value 7', undefined])
+      }
       expect(survivor.get('whose')).toBe('the survivor')
       expect(survivor.peer.cluster).not.toBe(old)
     }

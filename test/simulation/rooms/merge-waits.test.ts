@@ -4,6 +4,7 @@ import { coreOf } from '../../../platform/simulation/cluster.ts'
 import { simulate } from '../../../platform/simulation/entry.ts'
 import type { Database } from '../../../src/index.ts'
 import { joinOnOpen } from '../../../src/kv/database/cluster/joins.ts'
+import { decodeLink } from '../../../src/kv/encoding/link.ts'
 import { isDeep } from '../../support/seeds.ts'
 import { advanceUntil } from '../../support/virtual-time.ts'
 
@@ -16,7 +17,7 @@ interface Device {
 }
 
 /** The laptop has the only vote, and the phone has joined it. Notes name their device. */
-async function household(seed: string) {
+async function household(seed: string, { isPhoneMember = true } = {}) {
   const cluster = simulate(seed)
   const mutators = { note: (tx: { put(key: string[], value: string): void }, id: string) => tx.put(['note', id], id) }
   const device = (name: string) => cluster.peer(name, { mutators })
@@ -24,7 +25,7 @@ async function household(seed: string) {
   for (const peer of [laptop, phone, tablet]) await peer.open()
   for (const { db, name } of [laptop, tablet]) await cluster.run(db.put(['note', name], name))
   const link = await cluster.run(laptop.db.cluster.share({ via: 'wss://app.example/signal' }))
-  await cluster.run(phone.db.cluster.join(link))
+  if (isPhoneMember) await cluster.run(phone.db.cluster.join(link))
   await cluster.advance(2000)
   const notesOf = async ({ db }: Device): Promise<string> =>
     (await cluster.run(db.scan({ prefix: 'note' }, { consistency: 'local' }).toArray()))
@@ -122,13 +123,20 @@ test('discard-local also discards what an interrupted merge has put aside', asyn
   expect([await notesOf(laptop), await notesOf(tablet)]).toEqual(['laptop', 'laptop'])
 })
 
-/** The phone has recovered while the laptop was off, and both have written since. */
+/** The phone has created the room again while the laptop was off, and both have written since. */
 async function split(seed: string) {
-  const home = await household(seed)
-  const { cluster, laptop, phone } = home
+  const home = await household(seed, { isPhoneMember: false })
+  const { cluster, laptop, phone, link } = home
+  // A second member, so that the laptop's cluster is not alone.
+  const watch = cluster.peer('watch')
+  await watch.open()
+  await cluster.run(watch.db.cluster.join(link, { role: 'learner' }))
+  watch.crash()
   laptop.crash()
-  await advanceUntil(cluster, () => phone.db.cluster.status().health === 'no-quorum')
-  await cluster.run(phone.db.cluster.recover({ confirmDataLoss: true }))
+  const { room, secret, signaling } = decodeLink(link)
+  await cluster.run(phone.db.cluster.join({ room, secret, signaling: [...signaling], bootstrap: true }))
+  await cluster.run(phone.db.cluster.join(link))
+  await cluster.run(phone.db.put(['note', 'laptop'], 'laptop'))
   await cluster.run(phone.db.mutate.note('phone').committed)
   await laptop.open()
   await cluster.run(laptop.db.put(['note', 'later'], 'later'))
@@ -161,7 +169,7 @@ test.each([
   }
 })
 
-test.each(decisions)('ROOM15 a recovered device that is opened with %s gives way', async onConflict => {
+test.each(decisions)('ROOM15 a device without other members that is opened with %s gives way', async onConflict => {
   const { cluster, laptop, phone, link, notesOf } = await split('opened')
   for (const peer of [laptop, phone]) {
     peer.crash()

@@ -16,7 +16,7 @@ import type { Peer } from '../../../engine/cluster/peer.ts'
 import type { Replica } from '../../../engine/raft-group/replica.ts'
 import { epochAt } from '../../../engine/raft-group/state-machine/epochs.ts'
 import { parseVersion } from '../../../engine/raft-group/versioned.ts'
-import { isSuccessor } from '../../../engine/recovery/lineage.ts'
+import { areRelated } from '../../../engine/recovery/lineage.ts'
 import type { Item } from '../../merge/batch.ts'
 import {
   type Branch,
@@ -48,7 +48,7 @@ function epochIdAt(replica: Replica | undefined, at: number): string {
 const sharesHistory = ({ isForked, links, witness, cluster: own }: Peer): boolean =>
   isForked ||
   witness.finding.type === 'other' ||
-  [...links.adverts.values()].some(({ cluster }) => isSuccessor(cluster, own) || isSuccessor(own, cluster))
+  [...links.adverts.values()].some(({ cluster }) => cluster !== own && areRelated(cluster, own))
 
 export interface SpaceBranch extends Branch {
   readonly space: Uint8Array

@@ -17,10 +17,10 @@
  *
  * For example, a laptop and a phone each recover the room while the other is off, so it has two
  * clusters. The phone starts, and calls `join(link, { onConflict: 'merge' })`. It is a member
- * already, of its own cluster. So the call waits a moment for connections (`discoverRival`), finds
- * the laptop's cluster, and merges into that (`giveWay`). If the laptop is still off, the call
- * succeeds. A phone without other members then keeps the decision (`decided`) until a rival
- * appears.
+ * already, of its own cluster. So the call waits a moment for connections (`discoverRival`), and
+ * finds the laptop's cluster. If that has the room (ROOM16), the phone merges into it. If the
+ * laptop is still off, the call succeeds. A phone without other members then keeps the decision
+ * (`decided`) until a rival appears.
  *
  * The lifecycle knows nothing of links. To it, a link is a room, a secret and `bootstrap: false`.
  *
@@ -118,7 +118,7 @@ export class RoomSessions {
     const { verdict } = this.deps.lifecycle.peer.voteCheck
     if (verdict !== undefined && join.background !== true && !this.hasConflict)
       return Promise.reject(lostVoteError('ROOM_CONFLICT', verdict))
-    const decides = join.onConflict !== 'fail' && this.hasConflict
+    const decides = join.onConflict !== 'fail'
     // The lifecycle refuses any other join, with the right error.
     return (hasLink || decides) && isIn(session.join, join) ? this.joinAgain(session, join) : this.deps.join(join)
   }
@@ -151,7 +151,9 @@ export class RoomSessions {
       const isOver = !isWanted() || lifecycle.current.phase.type === 'member'
       if (!isOver && !lifecycle.peer.isForked) return
       this.waiting.delete(look)
-      if (!isOver) this.joinForked({ ...join, background: true }).catch(this.deps.report)
+      if (isOver) return
+      this.decided = undefined
+      this.joinForked({ ...join, background: true }).catch(this.deps.report)
     }
     this.waiting.add(look)
     look()
@@ -161,7 +163,6 @@ export class RoomSessions {
   private async joinAgain(session: RoomSession, join: CoreJoin): Promise<void> {
     const { round } = this
     const isWanted = (): boolean => this.current === session && this.round === round
-    if (join.onConflict !== 'fail') this.decideFork(join, isWanted)
     const isAwaited = join.background !== true
     const status = this.statusIn(join.room)
     if (isAwaited) await session.joined
@@ -170,7 +171,10 @@ export class RoomSessions {
     const { onConflict } = join
     const isMember = status === 'member' || (status === 'asked' && mustDecide())
     if (isAwaited && onConflict !== 'fail' && isMember) await this.discoverRival(session, join.timeoutMs)
-    if (onConflict === 'fail' || !isMember || !isWanted()) return
+    if (onConflict === 'fail' || !isWanted()) return
+    if (isAwaited && this.deps.lifecycle.peer.isForked) return this.joinForked(join)
+    this.decideFork(join, isWanted)
+    if (!isMember) return
     if (isAwaited && this.deps.lifecycle.peer.witness.isDiverged) {
       // The histories of the peer and its witness differ, and no device resolves that by itself
       // (WIT6). With this call, the application has chosen the witness's.
@@ -209,7 +213,8 @@ export class RoomSessions {
   }
 
   private get hasConflict(): boolean {
-    return this.deps.lifecycle.peer.hasRival
+    const { peer } = this.deps.lifecycle
+    return peer.isForked || peer.hasRival
   }
 
   /** The peer was admitted (LIFE10), but its cluster cannot complete the join any more. */
@@ -242,7 +247,8 @@ export class RoomSessions {
     this.decided = undefined
     if (isOver) return
     // If the conflict came before the peer was in the Raft configuration, it has ended the session.
-    const joining = this.current ? this.giveWay(decided.onConflict) : this.enter({ ...decided.join, background: true })
+    const isInRoom = this.current !== undefined && !this.deps.lifecycle.peer.isForked
+    const joining = isInRoom ? this.giveWay(decided.onConflict) : this.enter({ ...decided.join, background: true })
     joining.catch(this.deps.report)
   }
 
