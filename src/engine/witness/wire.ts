@@ -7,6 +7,9 @@
  *
  * A device begins with `hello`. The witness sends `state` first, whenever the room changes for all
  * devices, and before each `pulled` and each batch of `raft`.
+ *
+ * Two values of ordinary fields say more, in a way that release 0.10 tolerates on either side: a
+ * pull with `lostSerial`, and a state whose `leader` is the id of the log itself (`isHeld`).
  */
 import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
 import type { Index, PeerId, Term } from '../../base/ids.ts'
@@ -31,6 +34,12 @@ const appendEntriesMax = 16_384
  * as those of elections, may use as much again.
  */
 export const reserveOf = (roomBytes: number): number => Math.floor(Math.max(64 * 1024, roomBytes / 4))
+
+/** The serial of each pull of a device that is lost. Others count from 1. */
+export const lostSerial = 0
+
+/** The witness takes no writes, because a connected device is lost (WIT11). */
+export const isHeld = ({ log, leader }: Answer<'state'>): boolean => log !== undefined && leader === log.id
 
 /** A room forgets the earliest removal beyond these. */
 export const removedDevicesMax = 64

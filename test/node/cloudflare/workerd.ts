@@ -14,7 +14,7 @@
  * miniflare and wrangler are large, so they are in `packages/`, and are installed at first use.
  */
 import { execFileSync } from 'node:child_process'
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
+import { cpSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -160,6 +160,19 @@ export class Cloud {
     const response = await fetch(`${this.http}${path}`, { ...sent, headers: { connection: 'close' } })
     if (!response.ok) throw new Error(`${path}: ${response.status} ${await response.text()}`)
     return (await response.json()) as T
+  }
+
+  /** Copies all objects, between a kill and a start. The result puts the copy back in that way. */
+  async backUp(): Promise<() => Promise<void>> {
+    const [objects, copy] = [join(this.folder, 'objects'), join(this.folder, 'backup')]
+    const replace = async (from: string, to: string): Promise<void> => {
+      await this.kill()
+      rmSync(to, { recursive: true, force: true })
+      cpSync(from, to, { recursive: true })
+      await this.start()
+    }
+    await replace(objects, copy)
+    return () => replace(copy, objects)
   }
 
   /** The SQLite files of all objects. */

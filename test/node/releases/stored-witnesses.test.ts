@@ -112,8 +112,6 @@ describe.each(releasesWith('witness'))('a room with a witness of release %s', re
     const { site } = putBack()
     await site.witness(current, 'outdated', storedPorts.node)
     const laptop = await site.peer(current, 'laptop')
-    await untilWitnessIs(laptop, 'lost')
-    await laptop.cluster.recover({ confirmDataLoss: true })
     await untilWitnessIs(laptop, 'ok')
     await laptop.close()
     const phone = await site.peer(current, 'encrypted-phone')

@@ -267,10 +267,10 @@ describe('the command line', () => {
     await other.db.put('a', 1)
   })
 
-  it.each(['running', 'stopped'])('backs up a %s server, and devices merge what the restore lacks', async state => {
+  it.each(['running', 'stopped'])('backs up a %s server, and a device refills what the restore lacks', async state => {
     let server = await start()
     const { port } = server
-    const { db, link } = await room(server.url)
+    const { db } = await room(server.url)
     const photo = new Uint8Array(randomBytes(700_000))
     await db.put('photo', photo)
     if (state === 'stopped') await server.close()
@@ -285,9 +285,9 @@ describe('the command line', () => {
     expect((await witness('restore', `${dir}.backup`)).status).toBe(2)
     rmSync(dir, { recursive: true })
     expect(await witness('restore', `${dir}.backup`)).toMatchObject({ status: 0 })
+    await reaches(db, 'unreachable')
     await start({}, { port })
-    await reaches(db, 'lost')
-    await db.cluster.join(link, { onConflict: 'merge' })
+    await reaches(db, 'ok')
     expect([await db.get('note'), Buffer.compare((await db.get<Uint8Array>('photo'))!, photo)]).toEqual([undefined, 0])
   })
 

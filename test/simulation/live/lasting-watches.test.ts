@@ -76,7 +76,7 @@ test('watches follow a recovery, on its device and on another', async () => {
   const all = [laptop, phone].map(({ db }) => mirror(db, db.watch({})))
   await run(laptop.db.put('before', 1))
   await w.cluster.advance(1000)
-  await w.restart(putBack)
+  await w.diverge(putBack, [laptop, phone])
   await w.until(laptop, { witness: 'lost' })
   await w.cluster.advance(2000)
   await run(laptop.db.cluster.recover({ confirmDataLoss: true }))

@@ -341,7 +341,7 @@ describe('SWITCH2 a switch fails, because the witness is put back to before the 
     await phone.open()
     expect(await run(resultOrCode(phone.db.cluster.join(next, { timeoutMs: 2000 })))).toBe('TIMEOUT')
     cluster.heal()
-    await w.until(phone, { witness: 'lost' })
+    await w.until(phone, { witness: oldRoom === 'used' ? 'lost' : 'ok' })
     await cluster.advance(15_000)
     await w.reopen(phone)
     await cluster.advance(5000)
@@ -362,9 +362,9 @@ describe('SWITCH2 a switch fails, because the witness is put back to before the 
     expect(await w.follow()).toBe('later,note,photo')
   })
 
-  test('FORK5 it stays outside if another device has used that room, but keeps its data and can merge', async () => {
+  test('WIT11 it is lost if another device has used that room, but keeps its data and can merge', async () => {
     const { phone, ...w } = await returned('forked', 'used')
-    expect([phone.db.cluster.status().room, insideOf(phone)!.isForked]).toEqual([undefined, true])
+    expect(phone.db.cluster.status()).toMatchObject({ witness: 'lost', health: 'no-quorum' })
     expect(w.errors).toContainEqual(expect.objectContaining({ device: 'phone', code: 'ROOM_CONFLICT' }))
     expect([await w.keysOf(phone), phone.filesWith(w.link).length > 0]).toEqual(['later,note,photo', true])
     expect(await w.follow(merging)).toBe('later,note,photo')

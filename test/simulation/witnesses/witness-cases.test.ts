@@ -95,8 +95,11 @@ test.each(['entries', 'snapshot'])('case 2: a device takes no %s of another hist
   expect(await w.run(w.laptop.db.getMany(['note', 0], local))).toEqual(['laptop', undefined])
   await phone.open()
   await w.cluster.advance(5000)
-  expect(await w.run(phone.db.get('note'))).toBe('phone')
+  await w.until(phone, { witness: 'refused', health: 'no-quorum' }, 0)
   expect(await w.run(w.laptop.db.get('note', local))).toBe('laptop')
+  await w.laptop.close()
+  await w.ready(phone)
+  expect(await w.run(phone.db.get('note'))).toBe('phone')
 })
 
 test('WIT6 a device that has begun to take the votes back refills no old copy', async () => {
@@ -212,7 +215,7 @@ test('case 2: a transaction that has read a dropped fork does not commit', async
   await w.run(db.put(['stock', 1], 5))
   const tx = await w.run(db.begin({ timeoutMs: 120_000 }))
   tx.put('count', (await w.run(tx.scan({ prefix: ['stock'] }).toArray()))[0]!.value)
-  await w.restart(putBack)
+  await w.diverge(putBack, [w.laptop])
   await w.until(w.laptop, { witness: 'lost' })
   await w.run(db.cluster.join(w.link, { onConflict: 'discard-local' }))
   await expect(w.run(tx.commit())).rejects.toMatchObject({ code: 'CONFLICT' })

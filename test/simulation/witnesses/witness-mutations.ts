@@ -76,10 +76,22 @@ export const witnessMutations: readonly WitnessMutation[] = [
     edits: [['isSignature(signature,', 'true || isSignature(signature,']],
   },
   {
+    name: 'WIT10 the witness elects a device with a shorter log',
+    foundBy: ['simulation/witnesses/restored-witness', 'the longest log'],
+    file: 'src/hosting/witness/room.ts',
+    edits: [['if (isShort || ', 'if (']],
+  },
+  {
+    name: 'WIT11 the witness takes writes beside a lost device',
+    foundBy: ['simulation/witnesses/restored-witness', 'takes no writes'],
+    file: 'src/hosting/witness/claims.ts',
+    edits: [['this.isLost(claim) && !mayFulfil(claim)', 'false']],
+  },
+  {
     name: 'WIT6 a device ignores that its commits are missing',
     foundBy: ['simulation/witnesses/witness', 'is lost until'],
     file: 'src/engine/cluster/witness/session.ts',
-    edits: [['if (isBinding) {', 'if (false) {']],
+    edits: [['if (isBinding) return', 'if (false) return']],
   },
   {
     name: 'WIT7 the witness votes before it has a snapshot',

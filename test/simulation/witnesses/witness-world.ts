@@ -42,13 +42,18 @@ export async function witnessWorld(seed: string, { limits, witness: isWanted = t
   const link = await run(laptop.db.cluster.share({ via, witness: isWanted }))
   const ready = (peer: SimulatedPeer) => until(peer, { witness: 'ok', health: 'ok' })
   if (isWanted) await ready(laptop)
+  async function join(name: string, by = link): Promise<SimulatedPeer> {
+    const peer = await open(name)
+    await run(peer.db.cluster.join(by))
+    return peer
+  }
+  async function restart(meanwhile?: () => void, next = limits): Promise<void> {
+    witness.crash()
+    meanwhile?.()
+    await run(witness.start(next))
+  }
   return {
-    ...{ cluster, witness, laptop, link, errors, run, open, until, ready },
-    async join(name: string): Promise<SimulatedPeer> {
-      const peer = await open(name)
-      await run(peer.db.cluster.join(link))
-      return peer
-    },
+    ...{ cluster, witness, laptop, link, errors, run, open, until, ready, join, restart },
     /** The result puts the copy back, while the machine is off. */
     backUp(name: string): () => void {
       const { disk } = cluster.world.process(name)
@@ -59,10 +64,13 @@ export async function witnessWorld(seed: string, { limits, witness: isWanted = t
         disk.copyFrom(copy)
       }
     },
-    async restart(meanwhile?: () => void, next = limits): Promise<void> {
-      witness.crash()
-      meanwhile?.()
-      await run(witness.start(next))
+    /** Puts an old copy back. A visitor joins there before these devices can refill it. */
+    async diverge(putBack: () => void, devices: readonly SimulatedPeer[], by = link): Promise<void> {
+      for (const { db } of devices) db.cluster.partition(true)
+      await restart(putBack)
+      const visitor = await join(`visitor ${backups++}`, by)
+      visitor.crash()
+      for (const { db } of devices) db.cluster.partition(false)
     },
   }
 }

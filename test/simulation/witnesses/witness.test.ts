@@ -83,12 +83,13 @@ test('WIT7 devices sleep through the moves to and from a witness', async () => {
   expect(w.errors).toEqual([])
 })
 
-test.each(['wiped', 'put back'])('WIT6 a witness that was %s is lost until a device recovers', async how => {
+test.each(['wiped', 'put back and used'])('WIT6 a witness that was %s is lost until a device recovers', async how => {
   const w = await witnessWorld(how)
   const putBack = w.backUp('witness')
   const phone = await w.join('phone')
   await w.run(phone.db.put('note', 'tea'))
-  await w.restart(how === 'wiped' ? () => w.witness.process.disk.wipe() : putBack)
+  if (how === 'wiped') await w.restart(() => w.witness.process.disk.wipe())
+  else await w.diverge(putBack, [w.laptop, phone])
   await w.cluster.advance(20_000)
   for (const device of [w.laptop, phone]) await w.until(device, { witness: 'lost', health: 'no-quorum' }, 0)
   if (how === 'wiped')

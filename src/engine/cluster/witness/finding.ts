@@ -2,8 +2,8 @@
  * Pure functions that judge the log that a server has under this room's name: whether it belongs to
  * the device's cluster, and whether the device may replace it. The verdict is a *finding*.
  *
- * WIT6  A witness that lacks what a device knows as committed is lost. No device refills it or
- *       adopts its older state by itself.
+ * WIT6  A witness that lacks what a device knows as committed is lost, unless its log is a prefix
+ *       of the device's (WIT10). No device replaces that log, or adopts its older state, by itself.
  */
 import { HarmonyError } from '../../../base/errors.ts'
 import type { ClusterId } from '../../../base/ids.ts'

@@ -26,6 +26,8 @@ interface Facts {
   readonly votes: boolean
   readonly isFull: boolean | undefined
   readonly declined: HarmonyError | undefined
+  /** The witness takes no writes, because another device is lost (WIT11). */
+  readonly isHeld: boolean
   readonly isStalled: boolean
   readonly isDownloading: boolean
 }
@@ -33,6 +35,7 @@ interface Facts {
 const refill = `This device keeps its data. ${advice.refillWitness}`
 const follow = advice.followWitness
 const choose = `This device keeps its data. ${advice.chooseSide}`
+const held = `the witness runs on an old copy of its files, and takes no writes while a connected device has commits that it lacks. Decide on the device whose witness status is 'lost', or close that one. ${advice.chooseSide}`
 const makeSpace =
   'Keep this device, because the witness lacks its data until there is space. After a move, the operator can free that of the sealed room with harmonydb witness delete'
 export const witnessIsFull =
@@ -61,6 +64,7 @@ export function reportOf({ replica, finding, stage, votes, declined, ...facts }:
   if (type === 'other') return { ...problem(lost, code, `${explanation}: ${follow}`), code: undefined }
   if (type === 'damaged' || (type === 'vacant' && isVoter)) return problem(lost, code, `${explanation}. ${refill}`)
   if (type === 'unreachable') return { status: type, explanation, outlook: isVoter ? 'unknown' : undefined }
+  if (facts.isHeld) return { ...problem('refused', 'ROOM_CONFLICT', held), outlook: 'never' }
   const isSoleVoter = isWitnessed(configuration)
   if (isSoleVoter && facts.isStalled)
     return {

@@ -149,10 +149,14 @@ export class RoomSessions {
     const { lifecycle } = this.deps
     const look = (): void => {
       const isOver = !isWanted() || lifecycle.current.phase.type === 'member'
-      if (!isOver && !lifecycle.peer.isForked) return
+      const { peer } = lifecycle
+      // A merge loses nothing, and the witness takes no writes until this peer decides (WIT11).
+      const merges = join.onConflict === 'merge' && join.background === true && peer.witness.isDiverged
+      if (!isOver && !merges && !peer.isForked) return
       this.waiting.delete(look)
       if (isOver) return
       this.decided = undefined
+      peer.forked(false)
       this.joinForked({ ...join, background: true }).catch(this.deps.report)
     }
     this.waiting.add(look)
