@@ -217,6 +217,15 @@ export class GroupLog {
     return deps.wal.endLsn - positions.get(index(at + 1)).lsn
   }
 
+  /** Whether this group's entries in that range take more than `bytesMax`. */
+  exceeds(after: Index, through: Index, bytesMax: number): boolean {
+    if (this.bytesBehind(after) <= bytesMax) return false
+    const last = Math.min(through, this.positions.lastIndex)
+    let bytes = 0
+    for (let at = after + 1; at <= last && bytes <= bytesMax; at++) bytes += this.positions.get(index(at)).bytes
+    return bytes > bytesMax
+  }
+
   /**
    * For a checkpoint: describes this log as if it started after the entry `at`.
    * @param shared Other groups write to the log too. The records between the previous start and the

@@ -9,13 +9,13 @@
  *              append, without data, in case the last one was lost.
  *   replicate  The logs agree up to `match`. Appends are pipelined: `next` runs ahead of the
  *              answers, as far as the limits on appends in flight allow.
- *   snapshot   The follower needs entries that the leader's log no longer has. The leader tells
- *              it so, again after each answer to a heartbeat. The follower fetches a snapshot,
- *              outside this core, and acknowledges it.
+ *   snapshot   The follower needs entries that the leader's log no longer has, or that are far
+ *              larger than the data. The leader tells it so, again after each answer to a
+ *              heartbeat. The follower fetches a snapshot, outside this core, and acknowledges it.
  *
  *   probe, snapshot --acknowledgement--> replicate
  *   replicate --refusal, so an append was lost--> probe, at match + 1
- *   any state --`next` has been compacted away--> snapshot
+ *   any state --`next` has been compacted away, or a snapshot is preferred--> snapshot
  */
 import { type Index, index, type PeerId } from '../../base/ids.ts'
 import { membersOf } from './configuration.ts'
@@ -165,7 +165,6 @@ export class Progress {
     return this.state === 'replicate' ? this.inflight.full : this.paused
   }
 
-  /** The log no longer has its next entry. */
   needSnapshot(): void {
     if (this.state === 'snapshot') return
     this.state = 'snapshot'

@@ -1,8 +1,9 @@
 /**
  * Snapshots, the leader's side. Checkpoints drop the front of the log (`../checkpoints.ts`), so a
  * follower that was away may need entries that no longer exist. It gets the leader's whole state
- * instead. This is InstallSnapshot of the Raft paper (section 7), except that the follower pulls
- * the pieces, and so sets the pace:
+ * instead, as does one that lacks far more log than there are data (`replayBytesMax`). This is
+ * InstallSnapshot of the Raft paper (section 7), except that the follower pulls the pieces, and so
+ * sets the pace:
  *
  *   follower (`sink.ts`)                       leader (this file)
  *           <-- your next entry is gone ---    sent by the Raft core
@@ -115,6 +116,14 @@ const breatherMsMax = 100
 const restMsMin = 10
 /** Without load, a receiver with a shorter round trip asks for one piece at a time. */
 const fastRoundTripMs = 25
+
+/**
+ * The most log that a follower replays. Beyond it, a snapshot is sent although the log has the
+ * entries. One with entries of its own gets far more, because a snapshot makes its watches resync.
+ * @param after The last entry that the follower has.
+ */
+export const replayBytesMax = (after: number, dataBytes: number): number =>
+  Math.max(4 * dataBytes, after === 0 ? 64 * 1024 : 4 * 1024 * 1024)
 
 export class SnapshotSource {
   private readonly deps: SnapshotSourceDeps
