@@ -46,7 +46,9 @@ export class Claims {
 
   constructor(all: readonly Claim[], log: Log, nowMs: number) {
     this.log = log
-    this.open = all.filter(claim => claim.log === log.id && Math.abs(nowMs - claim.atMs) < claimMs && isOpen(claim, log))
+    this.open = all.filter(
+      claim => claim.log === log.id && Math.abs(nowMs - claim.atMs) < claimMs && isOpen(claim, log),
+    )
   }
 
   get isEmpty(): boolean {
@@ -66,7 +68,8 @@ export class Claims {
    * passes until the log is as long as the lost claim, which it may yet fulfil.
    */
   hold(own: Claim | undefined): boolean {
-    const reach = own?.log === this.log.id && !own.isLost && !(isOpen(own, this.log) && this.isLost(own)) ? own.last.index : 0
+    const reach =
+      own?.log === this.log.id && !own.isLost && !(isOpen(own, this.log) && this.isLost(own)) ? own.last.index : 0
     const mayFulfil = ({ commit }: Claim): boolean => this.log.lastIndex < commit.index && commit.index <= reach
     return this.open.some(claim => this.isLost(claim) && !mayFulfil(claim))
   }

@@ -20,7 +20,10 @@ test('a newcomer gets a snapshot of a small board after many moves, also on the 
   await write(100, 1000)
   for (const build of [thisBuild, await releasedBuild(lastRelease)]) {
     const newcomer = await room.device({ role: 'learner' }).start(build)
-    expect([snapshotsOf(newcomer), await room.cluster.run(newcomer.db.get('board'))]).toEqual([1, new Uint8Array(1000).fill(99)])
+    expect([snapshotsOf(newcomer), await room.cluster.run(newcomer.db.get('board'))]).toEqual([
+      1,
+      new Uint8Array(1000).fill(99),
+    ])
   }
 })
 
@@ -33,13 +36,16 @@ test('a newcomer replays a log that is about as large as the data', async () => 
 test.each([
   [1_000, 0],
   [50_000, 1],
-])('a follower that has missed 100 moves of %i bytes gets %i snapshots, and its write commits', async (bytes, snapshots) => {
-  const { room, ada, bob, write } = await game()
-  await write(1, 1)
-  bob.db.cluster.partition(true)
-  const adding = bob.db.add('count', 1, { timeoutMs: Number.POSITIVE_INFINITY })
-  await write(100, bytes)
-  bob.db.cluster.partition(false)
-  await room.cluster.run(adding)
-  expect([snapshotsOf(bob), await room.cluster.run(ada.db.get('count'))]).toEqual([snapshots, 1])
-})
+])(
+  'a follower that has missed 100 moves of %i bytes gets %i snapshots, and its write commits',
+  async (bytes, snapshots) => {
+    const { room, ada, bob, write } = await game()
+    await write(1, 1)
+    bob.db.cluster.partition(true)
+    const adding = bob.db.add('count', 1, { timeoutMs: Number.POSITIVE_INFINITY })
+    await write(100, bytes)
+    bob.db.cluster.partition(false)
+    await room.cluster.run(adding)
+    expect([snapshotsOf(bob), await room.cluster.run(ada.db.get('count'))]).toEqual([snapshots, 1])
+  },
+)

@@ -1,5 +1,5 @@
 /** A witness is restored from a copy that lacks a sold seat (WIT10, WIT11). */
-import { randomBytes } from "node:crypto"
+import { randomBytes } from 'node:crypto'
 import { expect, test } from 'vitest'
 import { coreOf } from '../../../platform/simulation/cluster.ts'
 import type { SimulatedPeer } from '../../../platform/simulation/entry.ts'
@@ -85,20 +85,23 @@ test.each([
   ['merges', false],
   ['merges', true],
   ['recovers', false],
-] as const)('WIT11 the witness takes no writes until a lost device %s (new snapshot: %s)', async (how, hasNewSnapshot) => {
-  const w = await lost(how, { hasNewSnapshot })
-  const { laptop, tablet, link } = w
-  await laptop.open()
-  await expectHeld(w)
-  if (how === 'merges') await w.run(laptop.db.cluster.join(link, { onConflict: 'merge' }))
-  else {
-    await w.run(laptop.db.cluster.recover({ confirmDataLoss: true }))
-    await w.ready(laptop)
-    await w.run(tablet.db.cluster.join(link, { onConflict: 'merge' }))
-  }
-  await w.ready(tablet)
-  expect(await w.run(buy(tablet))).toBe('laptop')
-})
+] as const)(
+  'WIT11 the witness takes no writes until a lost device %s (new snapshot: %s)',
+  async (how, hasNewSnapshot) => {
+    const w = await lost(how, { hasNewSnapshot })
+    const { laptop, tablet, link } = w
+    await laptop.open()
+    await expectHeld(w)
+    if (how === 'merges') await w.run(laptop.db.cluster.join(link, { onConflict: 'merge' }))
+    else {
+      await w.run(laptop.db.cluster.recover({ confirmDataLoss: true }))
+      await w.ready(laptop)
+      await w.run(tablet.db.cluster.join(link, { onConflict: 'merge' }))
+    }
+    await w.ready(tablet)
+    expect(await w.run(buy(tablet))).toBe('laptop')
+  },
+)
 
 test.each(['closes', 'freezes'])('WIT11 a lost device that %s holds the room no longer', async how => {
   const w = await lost(how)
