@@ -12,10 +12,10 @@ test.beforeAll(async () => {
 })
 test.afterAll(() => server.stop())
 
-async function start(context: BrowserContext, build: 'released' | 'current'): Promise<Page> {
+async function start(context: BrowserContext, build: 'released' | 'current', worker?: false): Promise<Page> {
   const page = await context.newPage()
   await page.goto(server.url)
-  await call(page, 'start', build)
+  await call(page, 'start', build, worker)
   return page
 }
 
@@ -53,12 +53,12 @@ test('a holder of 0.8 whose page is busy is reported once', async ({ context }) 
 })
 
 test('a client of 0.8 closes once it holds, and the open tab of this build goes on', async ({ context }) => {
-  const holder = await start(context, 'current')
+  // A holder with a worker leaves its script to its clients. The old tab would run that one if its
+  // own took over 150 ms to load, and its peer would then be of this build.
+  const holder = await start(context, 'current', false)
   const old = await start(context, 'released')
   await call(holder, 'put', 'key', 1)
-  // The worker of a closed page can still answer for a moment, so a write does not show which tab
-  // holds. A tab starts a worker only once it has the holder's lock.
-  await Promise.all([old.waitForEvent('worker'), holder.close()])
+  await holder.close()
   expect(await call(old, 'put', 'key', 2)).toBeUndefined()
   const fresh = await start(context, 'current')
   await expectDismissed(old)
