@@ -39,7 +39,10 @@ test('a link finds its database through moves, and no tab commits outside the ro
   }
 })
 
-test('the link of a move opens the database that the browser has of the former room', async ({ newTab, sources }) => {
+test('the link of a move opens the database that the browser has of the former room @everywhere', async ({
+  newTab,
+  sources,
+}) => {
   const folder = temporaryFolder()
   const server = await startSignalingServer({ port: 0, witness: { dir: folder.in('witness') } })
   const ada = await openRoom({ storage: 'memory', via: server.url, witness: true, create: tx => tx.put('seats', 40) })

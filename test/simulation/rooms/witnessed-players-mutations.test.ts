@@ -22,7 +22,11 @@ const mutations: Record<string, Mutation & { readonly seed: number }> = {
     file: 'src/kv/peer/room/driver.ts',
     edits: [['if (!file.needsRoom) return', 'return']],
   },
-  LINKED4: { seed: 2, file: 'src/kv/peer/room/link-file.ts', edits: [['this.noteRoom = noteRoom', '']] },
+  'the search for a database that has moved': {
+    seed: 2,
+    file,
+    edits: [['platform.find(join.room, former, options.storage)', 'undefined']],
+  },
   LINKED5: { seed: 7, file, edits: [['await peer.setWitness(true, true)', '']] },
 }
 
