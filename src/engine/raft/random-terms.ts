@@ -18,6 +18,18 @@ export const electionOf = (of: number): number => (of < epochs ? of : Math.floor
 
 export const isRandomTerm = (of: Term): boolean => of > epochs && of % epochs !== 0
 
+/** Far more elections than fail in a row, or lie between a backup and its restore. */
+const restoreElections = 4096
+
+/**
+ * The term of a witness that was restored from a backup. A higher term is always safe, and its leap
+ * tells the next leader of the restore, without a message that older releases would not know.
+ */
+export const termAfterRestore = (of: Term): Term => term((electionOf(of) + 2 * restoreElections) * epochs)
+
+export const hasRestoreBetween = (earlier: Term, later: Term): boolean =>
+  isRandomTerm(later) && electionOf(later) - electionOf(earlier) >= restoreElections
+
 /**
  * The term of the next election.
  * @param random Undefined where devices vote: rival candidates must then compete in the same term.

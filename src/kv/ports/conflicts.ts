@@ -2,8 +2,9 @@
  * Helpers for conditional writes: the condition on a key's version, the history within which
  * versions can be compared, and the count of conflicts that a retry loop has lost.
  *
- * Versions count from 1 in each cluster. So when a peer replaces its data with those of another
- * cluster, a new *history* begins, in which the same versions name other data.
+ * Versions count from 1 in each cluster that was not restored. So when a peer replaces its data
+ * with those of another cluster, a new *history* begins, in which the same versions name other
+ * data.
  */
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { timestamp } from '../../base/ids.ts'

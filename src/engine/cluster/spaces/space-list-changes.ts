@@ -20,6 +20,7 @@ import {
   spacesMax,
   unchanged,
 } from '../../raft-group/space-rows.ts'
+import { hasBase } from '../../raft-group/version-base.ts'
 import { noMembers } from '../../recovery/group-replay.ts'
 import type { Clients } from '../clients/clients.ts'
 import type { WriteRequest } from '../clients/writes.ts'
@@ -27,7 +28,7 @@ import type { WriteRequest } from '../clients/writes.ts'
 export interface DirectoryChangesDeps {
   readonly clock: Pick<Clock, 'now'>
   /** The operations on space 0, which has the directory. */
-  readonly home: Pick<Clients, 'read' | 'write'>
+  readonly home: Pick<Clients, 'read' | 'write' | 'stateTimestamp'>
   /** Changes if this peer gives up its data to join another cluster. Waiting calls go on there. */
   cluster(): ClusterId
   /** Why no space can be created now, for example because the room has a witness. */
@@ -53,8 +54,11 @@ export class DirectoryChanges {
       const obstacle = this.deps.obstacle()
       if (obstacle !== undefined) return { is: obstacle }
       const { next: group, floor } = rows
+      // The database that was lost may have had a space of this name, too (BASE1).
+      const { stateTimestamp } = this.deps.home
+      const own = hasBase(stateTimestamp) ? timestamp(Math.max(floor, stateTimestamp)) : floor
       // The leader fills in the configuration.
-      const row = encodeRow({ group, floor, initialConfiguration: noMembers })
+      const row = encodeRow({ group, floor: own, initialConfiguration: noMembers })
       return {
         ops: [
           { type: 'put', key: rowKey(name), value: row },

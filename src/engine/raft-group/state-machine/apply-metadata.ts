@@ -30,12 +30,14 @@
  * 10 busy: text id; 11 late; 12 repeated: u64 at).
  *
  * Sessions, keys, decided transactions and rollbacks are in the order in which they will be
- * forgotten. The epochs are among the outcomes (`metadata-extension.ts`). The decoder never throws.
+ * forgotten. The epochs and skips are among the outcomes (`metadata-extension.ts`). The decoder
+ * never throws.
  */
 import { ByteReader, ByteWriter } from '../../../base/byte-codec.ts'
 import { HarmonyError } from '../../../base/errors.ts'
 import { type ClusterId, clusterId, type Index, index, type Timestamp, timestamp } from '../../../base/ids.ts'
 import type { Result } from '../../../platform.ts'
+import type { Skip } from '../version-base.ts'
 import { decodeWrite, encodeWrite } from './command.ts'
 import {
   type CommitRecord,
@@ -64,6 +66,7 @@ export interface ApplyMetadata {
   readonly prepared: PreparedTable
   readonly decisionRecords: DecisionRecordTable
   readonly epochs?: EpochTable
+  readonly skips?: readonly Skip[]
 }
 
 const format = 6
@@ -80,7 +83,7 @@ export function encodeMetadata(metadata: ApplyMetadata): Uint8Array {
     .u64(metadata.timestamp)
   writer.bool(metadata.everWritten).bool(metadata.dissolved).u32(metadata.fingerprint)
   const { keys } = metadata.sessions
-  const sessions = withExtension(metadata.sessions.sessions, metadata.epochs)
+  const sessions = withExtension(metadata.sessions.sessions, metadata.epochs, metadata.skips)
   writer.varint(sessions.length)
   for (const { id, floor, outcomes } of sessions) {
     writer.id128(id).varint(floor).varint(outcomes.length)

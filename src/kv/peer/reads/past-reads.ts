@@ -83,6 +83,10 @@ export class PastReads {
     const newest = this.clients().stateTimestamp
     if (newest < at)
       throw invalid(`there is no version ${versionOf(at)} in this database yet; the newest is ${versionOf(newest)}`)
+    if (this.clients().hasSkipped(at))
+      throw invalid(
+        `version ${versionOf(at)} is from before a restore or a recovery, and this database has never had it`,
+      )
     return this.readNow({ consistency: 'local' }, timeoutMs, view => operation(new ViewAt(view, at)))
   }
 
