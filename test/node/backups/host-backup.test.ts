@@ -1,5 +1,5 @@
 /** The adapters of a host's backup, and `createHost` with them. The simulation tests the rest. */
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
@@ -7,7 +7,7 @@ import { FolderBucket } from '../../../platform/node/hosting/buckets/folder-buck
 import { openBucket, s3SettingsOf } from '../../../platform/node/hosting/buckets/open-bucket.ts'
 import { S3Bucket } from '../../../platform/node/hosting/buckets/s3-bucket.ts'
 import { createHost, type HostOptions } from '../../../platform/node/hosting/entry.ts'
-import type { Transaction } from '../../../src/api/types.ts'
+import type { Database, Transaction } from '../../../src/api/types.ts'
 import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
 import { refusal } from '../../support/refusal.ts'
 import { authenticate, post, startHosted } from '../hosts/hosted-kit.ts'
@@ -41,6 +41,26 @@ async function hostWith(options: Partial<HostOptions>) {
   onTestFinished(() => host.close())
   return host
 }
+
+it('BASE1: a restored room knows no version of the lost one, and only the owner can read its backup', async () => {
+  const backup = { url: folder() }
+  const lost = await hostWith({ backup })
+  await lost.rooms.create('shop')
+  const order = async (db: Database, count: number): Promise<string> => {
+    for (let n = 1; n < count; n++) await db.put('order', n)
+    return (await db.put('order', count)).version
+  }
+  const since = await lost.use('shop', db => order(db, 8))
+  await lost.close()
+  const files = readdirSync(backup.url, { recursive: true }).map(name => statSync(join(backup.url, `${name}`)))
+  const modes = new Set(files.filter(file => file.isFile()).map(({ mode }) => mode & 0o777))
+  if (process.platform !== 'win32') expect([...modes]).toEqual([0o600])
+  const restored = await hostWith({ backup, restore: true })
+  await restored.use('shop', async db => {
+    await order(db, 20)
+    for await (const { resync } of db.watch({ prefix: 'order' }, { since })) return expect(resync).toBe(true)
+  })
+})
 
 describe('buckets', () => {
   it('BUCKET1 to BUCKET3: hold in a folder, and in S3', async () => {

@@ -1,14 +1,17 @@
 /**
  * Encrypted databases in Node: nothing readable in their files, and only one key that opens them.
  */
+
+import { spawn } from 'node:child_process'
 import { webcrypto } from 'node:crypto'
-import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { once } from 'node:events'
+import { closeSync, existsSync, openSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { z } from 'zod'
 import { collection, openDatabase } from '../../../platform/node/entry.ts'
-import { runHere, type TemporaryFolder, temporaryFolder } from '../cli-kit.ts'
+import { bundle, runHere, type TemporaryFolder, temporaryFolder } from '../cli-kit.ts'
 
 const keyFrom = (fill: number): Promise<webcrypto.CryptoKey> =>
   webcrypto.subtle.importKey('raw', new Uint8Array(32).fill(fill), 'HKDF', false, ['deriveBits'])
@@ -125,6 +128,35 @@ it('refuses keys of another kind, and shows how to make a right one', async () =
   }
 })
 
+const needsFlag = { status: 2, err: expect.stringContaining('--unencrypted') }
+
+it('a backup through a running server goes into a pipe, and into a file only with --unencrypted', async () => {
+  writeFileSync(folder.in('key'), new Uint8Array(32).fill(1))
+  await fill(await keyFrom(1))
+  let stop = (): void => {}
+  const stopped = new Promise<string>(resolve => (stop = () => resolve('SIGTERM')))
+  const serving = runHere(['serve', '--port', '0', '--dir', dir, '--key-file', folder.in('key')], () => stopped)
+  try {
+    await expect.poll(() => existsSync(join(dir, '.serve.json')), { timeout: 10_000 }).toBe(true)
+    const file = folder.in('shop.jsonl')
+    expect(await runHere(['backup', file, '--dir', dir])).toMatchObject(needsFlag)
+    expect(existsSync(file)).toBe(false)
+    expect(await runHere(['backup', file, '--unencrypted', '--dir', dir])).toMatchObject({ status: 0 })
+    const toOutput = [(await bundle()).cli, 'backup', '--dir', dir]
+    const redirected = openSync(file, 'w')
+    const statusWith = async (output: number | 'pipe') => {
+      const child = spawn(process.execPath, toOutput, { stdio: ['ignore', output, 'ignore'] })
+      child.stdout?.resume()
+      return (await once(child, 'close'))[0]
+    }
+    expect(await Promise.all([statusWith('pipe'), statusWith(redirected)])).toEqual([0, 2])
+    closeSync(redirected)
+  } finally {
+    stop()
+    await serving
+  }
+})
+
 describe('a key file with fewer than 32 bytes', () => {
   const withKey = (content: string): string[] => {
     writeFileSync(folder.in('key'), content)
@@ -170,7 +202,8 @@ it('the command line reads, checks and backs up an encrypted database with the f
   ])
     expect(await runHere(args)).toMatchObject({ status: 8, err: expect.stringContaining('--key-file') })
   const backup = join(folder.path, 'shop.backup')
-  expect(await runHere(['backup', backup, '--dir', dir, ...withKey])).toMatchObject({ status: 0 })
+  expect(await runHere(['backup', backup, '--dir', dir, ...withKey])).toMatchObject(needsFlag)
+  expect(await runHere(['backup', backup, '--unencrypted', '--dir', dir, ...withKey])).toMatchObject({ status: 0 })
   // A new database with another key.
   writeFileSync(keyFile, new Uint8Array(32).fill(2))
   const copy = join(folder.path, 'copy')

@@ -32,7 +32,7 @@ export class FolderBucket implements Bucket {
       const firstMade = await mkdir(folder, { recursive: true })
       const temporary = join(folder, unfinished + randomUUID())
       try {
-        const file = await open(temporary, 'wx')
+        const file = await open(temporary, 'wx', 0o600)
         try {
           await file.writeFile(bytes)
           await file.sync()
