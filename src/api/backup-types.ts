@@ -29,7 +29,8 @@ export interface ExportOptions extends ReadOptions {
   /**
    * - `binary` (default): compact. An import finds any damage, and a file that was cut off.
    * - `jsonl`: text, with a line `{"key":…,"value":…}` for each entry, and one
-   *   `{"collection":…,"document":…}` for each document.
+   *   `{"collection":…,"document":…}` for each document. A first and a last line show that
+   *   the file is whole.
    */
   format?: 'binary' | 'jsonl' | undefined
 }

@@ -10,6 +10,7 @@ import {
   type KeyPart,
   keyFromJson,
   parseJson,
+  TextFrame,
   valueFromJson,
 } from '../../src/index.ts'
 import type { Result } from '../../src/platform.ts'
@@ -51,10 +52,11 @@ export async function* recordsOf(
     return yield* documentsFor(destination, survey, note)
   }
   const others = new Set<string>()
+  const frame = new TextFrame()
   for await (const line of linesIn(all)) {
     // Skips the lines of a text backup that are not entries.
     if (options.keyFields.length === 0 && 'text' in line) {
-      if (line.text === '{"empty":true}') continue
+      if (frame.takes(line.text)) continue
       if (/^\{"blocked":"(?:[^"\\]|\\.){0,1000}","value":[^,]*\}$/.test(line.text)) {
         note(line.number, 'a blocked guest is left out; `harmonydb restore` stores it')
         continue
@@ -72,6 +74,7 @@ export async function* recordsOf(
     })
     if (input !== undefined) yield input
   }
+  frame.assertClosed()
 }
 
 /** @param head The file's first bytes, which decide if its name does not. Undefined: JSON. */

@@ -1,11 +1,11 @@
 /**
- * The warning of `serve` and `status` about a restore that was cut off. It is no refusal, because
- * the restore may be resumed through the running server.
+ * The warning of `serve` and `status` about a restore that an earlier release has left unfinished.
+ * The server still starts, because the restore may be resumed through it.
  */
 import { hasUnfinishedImport, isHarmonyError } from '../../src/index.ts'
 
 const warning =
-  'a restore is unfinished, so a part of the data is missing. Unless it is still running, write nothing, and run "harmonydb restore" again with the same file and options: it continues where it stopped'
+  'a restore is unfinished, so a part of the data is missing, and reads and writes are refused. Unless it is still running, run "harmonydb restore" again with the same file and options: it continues where it stopped'
 
 /** Undefined also if the peer cannot read its data yet, for which other messages give the cause. */
 export async function restoreWarningOf(core: Parameters<typeof hasUnfinishedImport>[0]): Promise<string | undefined> {

@@ -1,6 +1,7 @@
 /** `harmonydb witness`: opens the directory of a witness, or asks the server that has locked it. */
 import { randomUUID } from 'node:crypto'
 import { existsSync } from 'node:fs'
+import { rm, writeFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { readAddressFile, witnessFile } from '../../platform/node/control/address-file.ts'
 import { askControl } from '../../platform/node/control/operations.ts'
@@ -9,9 +10,11 @@ import { systemFiles } from '../../platform/node/storage/files.ts'
 import { operationsOf, type WitnessOperations } from '../../platform/node/witness/control.ts'
 import {
   isOfWitness,
+  markRestored,
   mayBePause,
   openWitnessDatabase,
   openWitnessStore,
+  unfinishedRestoreName,
   type WitnessStore,
 } from '../../platform/node/witness/store.ts'
 import { isHarmonyError } from '../../src/index.ts'
@@ -73,15 +76,20 @@ export async function restoreWitness(file: string, options: WitnessCommandOption
   if (existsSync(join(dir, markName)))
     throw usage(`${dir} has a database, which may be newer than the backup; restore into an empty directory`)
   const { db } = await openWitnessDatabase(dir)
+  const unfinished = join(dir, unfinishedRestoreName)
   try {
+    await writeFile(unfinished, '', { flush: true })
     await db.import(source.bytes === undefined ? source.stream() : source)
     if (!(await isOfWitness(db))) throw usage(`${file} is no backup of a witness; use \`harmonydb restore\``)
+    await markRestored(db)
   } catch (error) {
     await db.close().catch(() => {})
+    await rm(unfinished, { force: true })
     deleteDirectories([dir], systemFiles)
     throw error
   }
   await db.close()
+  await rm(unfinished)
   await output.line(options.json ? JSON.stringify({ restored: dir }) : `restored the witness in ${dir}`)
 }
 

@@ -1,7 +1,6 @@
 /**
- * Reads an export file without storing it, to find damage, duplicates and what the destination
- * could not store before an import changes anything. It also measures the space that the import
- * needs. An import repeats some of these checks for each batch.
+ * Checks the batches of an export file, to find damage, duplicates and what the destination could
+ * not store before an import changes anything. It also measures the space that the import needs.
  */
 
 import { HarmonyError } from '../../base/errors.ts'
@@ -14,10 +13,10 @@ import { spaceNameBytesMax } from '../../kv/options/limits.ts'
 import { invalid } from '../../kv/options/options.ts'
 import type { CoreOp } from '../../kv/ports/ports.ts'
 import { isCatalog } from '../../kv/rows/backup-rows.ts'
-import { levelOfSaved, SavedRows, usableCollections } from '../collections/transfer/saved-rows.ts'
+import { levelOfSaved, SavedRows } from '../collections/transfer/saved-rows.ts'
 import { openSource } from './open-source.ts'
 import { SeenKeys } from './seen-keys.ts'
-import type { Batch } from './source.ts'
+import type { Batch, Source } from './source.ts'
 import { chunksOf } from './streams.ts'
 import { WitnessFile } from './witness-file.ts'
 
@@ -54,31 +53,69 @@ export async function checkExport(stream: unknown, onProgress?: (report: ExportR
 }
 
 /**
- * Also finds what the destination could not store or read.
+ * Reads a file without storing it.
  * @throws As `checkExport`.
  */
 export async function checkFor(
   destination: Destination,
   stream: unknown,
   onProgress: (report: ExportReport) => void = () => {},
-): Promise<{
-  readonly report: ExportReport
-  readonly isBlank: boolean
-  readonly isOfWitness: boolean
-  readonly level: number
-  /** The most space that the import takes: the rows so far, and the checks of one batch. */
-  readonly peakBytes: number
-}> {
+): Promise<{ readonly report: ExportReport; readonly isBlank: boolean; readonly found: FileCheck }> {
   const { all, cancel } = chunksOf(stream)
   let bytes = 0
-  let entries = 0
-  let level = 1
-  let rowBytes = 0
-  let peakBytes = 0
-  const seen = new SeenKeys()
-  const witnessFile = new WitnessFile()
-  const spaces = new KeyMap<SavedRows>()
-  const rowsOf = (space: Uint8Array): SavedRows => {
+  try {
+    const source = await openSource(all, more => {
+      bytes += more
+    })
+    const found = new FileCheck(destination, source)
+    const report = (): ExportReport => ({ entries: found.entries, bytes, savedAtMs: source.savedAtMs })
+    for await (const batch of source.batches()) {
+      found.add(batch)
+      onProgress(report())
+    }
+    return { report: report(), isBlank: source.isBlank, found }
+  } finally {
+    cancel()
+  }
+}
+
+/** Its fields describe the batches so far. */
+export class FileCheck {
+  entries = 0
+  /** The format level that a room needs to store them. */
+  level = 1
+  /** The most space that the import takes: the rows so far, and the checks of one batch. */
+  peakBytes = 0
+  readonly witnessFile = new WitnessFile()
+  private readonly destination: Destination
+  private readonly seen = new SeenKeys()
+  private readonly spaces = new KeyMap<SavedRows>()
+  private rowBytes = 0
+
+  /** @throws VALIDATION, TOO_LARGE */
+  constructor(destination: Destination, { spaces }: Source) {
+    this.destination = destination
+    for (const space of [new Uint8Array(), ...spaces]) this.rowsOf(space)
+  }
+
+  /** @throws As `checkExport`. */
+  add(batch: Batch): void {
+    const { space, ops, absent, before, count } = batch
+    const rows = this.rowsOf(space)
+    this.witnessFile.add(batch)
+    for (const op of ops) {
+      rows.check(op)
+      this.rowBytes += rowBytesOf(op)
+    }
+    const checkBytes = absent.reduce((sum, key) => sum + key.length + rowOverheadBytes, 0)
+    this.peakBytes = Math.max(this.peakBytes, this.rowBytes + checkBytes)
+    this.level = Math.max(this.level, levelOfBatch(batch))
+    for (const key of absent) if (!this.seen.add(space, key)) throw sameValues(batch)
+    this.entries = before + count
+  }
+
+  private rowsOf(space: Uint8Array): SavedRows {
+    const { spaces, destination } = this
     const rows = spaces.get(space) ?? new SavedRows(destination.declared)
     spaces.set(space, rows)
     assertSpace(destination, space)
@@ -86,55 +123,16 @@ export async function checkFor(
     if (spaces.size - 1 <= spacesMax) return rows
     throw new HarmonyError('TOO_LARGE', `the file has more than ${spacesMax} spaces, the limit of a database`)
   }
-  try {
-    const source = await openSource(all, more => {
-      bytes += more
-    })
-    const { savedAtMs } = source
-    for (const space of [new Uint8Array(), ...source.spaces]) rowsOf(space)
-    for await (const batch of source.batches()) {
-      const { space, ops, absent, before, count } = batch
-      const rows = rowsOf(space)
-      witnessFile.add(batch)
-      for (const op of ops) {
-        rows.check(op)
-        rowBytes += rowBytesOf(op)
-      }
-      const checkBytes = absent.reduce((sum, key) => sum + key.length + rowOverheadBytes, 0)
-      peakBytes = Math.max(peakBytes, rowBytes + checkBytes)
-      level = Math.max(level, levelOfBatch(batch))
-      for (const key of absent) if (!seen.add(space, key)) throw sameValues(batch)
-      entries = before + count
-      onProgress({ entries, bytes, savedAtMs })
-    }
-    return {
-      report: { entries, bytes, savedAtMs },
-      isBlank: source.isBlank,
-      isOfWitness: witnessFile.isOne,
-      level,
-      peakBytes,
-    }
-  } finally {
-    cancel()
-  }
 }
 
 /** @throws VALIDATION, TOO_LARGE */
-export function assertSpace({ hasSpaces, hasWitness }: Destination, name: Uint8Array): void {
+function assertSpace({ hasSpaces, hasWitness }: Destination, name: Uint8Array): void {
   if (name.length > 0 && hasWitness) throw invalid('the file has spaces, and a room with a witness cannot have spaces')
   if (name.length > 0 && !hasSpaces)
     throw invalid('the file has several spaces; import it with the method of the database')
   if (name.length <= spaceNameBytesMax) return
   const message = `the name of a space takes at most ${spaceNameBytesMax} bytes, and one in the file has ${name.length}`
   throw new HarmonyError('TOO_LARGE', message)
-}
-
-/** The part of the checks that an import repeats for each batch. @throws As `checkExport`. */
-export function assertFits(destination: Destination, { space, ops }: Batch): void {
-  assertSpace(destination, space)
-  const { declared } = destination
-  if (declared.length === 0) return
-  for (const op of ops) if (op.type === 'put' && isCatalog(op)) usableCollections(op.value, declared)
 }
 
 /** The format level that a room needs to store these rows. @throws As `checkExport`. */

@@ -18,12 +18,15 @@ import { parseVersion } from '../../engine/raft-group/versioned.ts'
 import type { Chunked } from '../../kv/database/backup/stream-of.ts'
 import type { Exporting } from '../../kv/database/layers/transfers.ts'
 import { aborted } from '../../kv/options/options.ts'
-import { EntryReader, lastKey } from '../../kv/ports/entries.ts'
+import { lastKey } from '../../kv/ports/entries.ts'
 import type { CorePage, CoreReadOptions, Data } from '../../kv/ports/ports.ts'
 import { releaseStates, type SavedState, takeStates } from '../../kv/ports/space-snapshots.ts'
-import { documents, importRow, keysAndCatalog, savedRanges, underImport } from '../../kv/rows/backup-rows.ts'
+import { headRow } from '../../kv/replacement/rows.ts'
+import { dataRanges, savedRanges, underImport } from '../../kv/rows/backup-rows.ts'
+import { onlyOf } from '../../kv/rows/own-row.ts'
 import { PieceWriter } from './format.ts'
-import { emptyLine, LineWriter } from './text.ts'
+import { LineWriter } from './text.ts'
+import { firstLine, lastLine } from './text-frame.ts'
 
 /** A page ends earlier if its entries are large. Small pages keep a busy peer responsive. */
 const pageEntries = 2_000
@@ -34,14 +37,14 @@ interface Saving extends Exporting {
   readonly states: readonly SavedState[]
 }
 
-/** Releases the snapshot in the end. @throws CONFLICT during an import of documents. */
+/** Releases the snapshot in the end. @throws CONFLICT while an empty database is being restored. */
 export async function chunksOfExport(exporting: Exporting): Promise<Chunked> {
   const { core, whole, snapshot, read, format } = exporting
   const states = await takeStates({ name: new Uint8Array(), core, snapshot }, whole, read)
   try {
-    // A host's backup passes its own ranges, and needs no check: it goes on with the later commits,
-    // so it gets the catalog that ends the import.
-    if (exporting.ranges === undefined) for (const state of states) await assertNotImporting(state, read)
+    // A host's backup passes its own ranges, and needs no check: it goes on with the later commits.
+    if (exporting.ranges === undefined && whole !== undefined && states.length === 1)
+      await assertNotImporting(states[0]!, read)
   } catch (error) {
     releaseStates(states)
     throw error
@@ -58,18 +61,12 @@ export async function chunksOfExport(exporting: Exporting): Promise<Chunked> {
   }
 }
 
-/**
- * An import writes the catalog, the list of collections, last. An export without it would have
- * documents that no app finds. Before the import's first entry, the export would be empty, and
- * might replace the last good backup.
- */
+/** Until an import commits, the export would be empty, and might replace the last good backup. */
 async function assertNotImporting({ core, snapshot }: SavedState, read: CoreReadOptions): Promise<void> {
   const options = { ...read, snapshot: snapshot.name }
-  const row = new EntryReader(await core.getMany([importRow], options))
-  if (!row.next() || !row.present) return
-  const first = { ...options, reverse: false, keysOnly: true, limit: 1, continuation: undefined }
-  const has = async (range: ByteRange) => (await core.scan({ ...first, ...range })).entries.count > 0
-  if ((await has(documents)) || !(await has(keysAndCatalog))) throw underImport()
+  if (onlyOf(await core.getMany([headRow], options)) === undefined) return
+  for await (const _ of pagesIn(core, snapshot.name, dataRanges, read)) return
+  throw underImport()
 }
 
 async function* piecesOf(saving: Saving): AsyncGenerator<Uint8Array> {
@@ -89,15 +86,12 @@ async function* piecesOf(saving: Saving): AsyncGenerator<Uint8Array> {
 
 async function* textOf(saving: Saving): AsyncGenerator<Uint8Array> {
   const writers = saving.states.map(({ name }) => new LineWriter(name))
-  let isEmpty = true
+  yield encodeText(`${firstLine}\n`)
   for await (const { place, entries } of pagesOf(saving)) {
     const lines = writers[place]?.lines(entries) ?? ''
-    if (lines === '') continue
-    isEmpty = false
-    yield encodeText(lines)
+    if (lines !== '') yield encodeText(lines)
   }
-  // A blank file may be one that was never written.
-  if (isEmpty) yield encodeText(`${emptyLine}\n`)
+  yield encodeText(`${lastLine}\n`)
 }
 
 interface SavedPage extends Pick<CorePage, 'entries'> {

@@ -53,11 +53,12 @@ class BinarySource implements Source {
   readonly spaces: readonly Uint8Array[]
   readonly savedAtMs: number
   readonly isBlank = false
+  readonly isLastLineAlone = false
   private readonly pieces: PieceReader
 
   constructor({ cluster, spaces, savedAtMs }: Head, pieces: PieceReader) {
     // The same versions of the same cluster have the same content, so another export of this state
-    // can continue an import, too.
+    // can continue an import (`resume.ts`), too.
     this.file = [cluster, ...spaces.map(({ version }) => version.toString(36))].join('.')
     this.spaces = spaces.map(({ name }) => name)
     this.savedAtMs = savedAtMs

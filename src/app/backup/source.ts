@@ -29,6 +29,8 @@ export interface Source {
    * an empty database, and so does a script whose download has failed.
    */
   readonly isBlank: boolean
+  /** Known after the last batch: the file has nothing but the last line of a text backup. */
+  readonly isLastLineAlone: boolean
   /** @throws CORRUPT, also after the last batch if the file's end is missing. */
   batches(): AsyncGenerator<Batch>
 }

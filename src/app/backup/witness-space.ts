@@ -1,6 +1,6 @@
 /**
- * Checks that the room's witness, a server that stores its log, has the space for an import with
- * `replace`. If not, the import fails with QUOTA before it has changed anything.
+ * Checks that the room's witness, a server that stores its log, has the space for an import. If
+ * not, the import fails with QUOTA before it has changed anything.
  */
 
 import { HarmonyError } from '../../base/errors.ts'

@@ -1,5 +1,5 @@
 /**
- * Cleans up after an import with `replace` whose caller has crashed or gone offline. Such an import
+ * Cleans up after an import whose caller has crashed or gone offline. Such an import
  * first stores its whole file in the database, and then replaces the data step by step
  * (`kv/replacement/`). Every peer watches the import's progress row, the head. If that stops
  * changing, the peer takes over: it finishes an import whose file is complete, and discards any

@@ -1,7 +1,6 @@
 /**
- * Finds the imports that have begun and not ended. An import without `replace` writes its file
- * piece by piece, so one that was killed leaves a part of the data, which looks like a whole
- * database. Only its row of progress tells the difference.
+ * Finds the imports that an earlier release has begun and not ended (`app/backup/resume.ts`). Only
+ * the same file can finish those, so an operator has to be told.
  */
 import { readDefaults } from '../options/options.ts'
 import type { Data, Spaces } from '../ports/ports.ts'

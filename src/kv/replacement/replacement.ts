@@ -7,17 +7,20 @@
  * the phase and the position (`rows.ts`):
  *
  *   phase        one step                                         next phase
- *   staging      stores a part (`app/backup/replace.ts`)          dropping, or discarding
+ *   staging      stores a part (`app/backup/replace.ts`)          dropping, writing or discarding
  *   discarding   deletes the parts of an abandoned import         the end
  *   dropping     drops the spaces that the file lacks             clearing
  *   clearing     deletes old rows of one space                    writing
  *   writing      turns one part into rows, and deletes the part   the end
  *
+ * An import without `replace` has nothing to drop or to clear, and goes straight to `writing`.
+ *
  * For example, a laptop stages three parts, clears the old rows, writes the first part, and goes
  * offline. A phone sees that the head no longer changes, and writes the other two. If the laptop
  * returns meanwhile, both try the same step, and the condition on the head lets only one commit.
  *
- * IMPORT1  No data change before the whole file is staged. The step to `dropping` commits it.
+ * IMPORT1  No data change before the whole file is staged. The step to `dropping` or `writing`
+ *          commits it.
  * IMPORT2  Each step rewrites the head, on condition that its version is unchanged. So each step
  *       happens once.
  * IMPORT3  A space has `replacingMark` for as long as it has only a part of its data. The app's
@@ -26,11 +29,12 @@
 import { type ByteRange, concatBytes, equalBytes } from '../../base/bytes.ts'
 import { isHarmonyError } from '../../base/errors.ts'
 import { type Timestamp, timestamp } from '../../base/ids.ts'
+import { asksForBase } from '../../engine/raft-group/version-base.ts'
 import { parseVersion } from '../../engine/raft-group/versioned.ts'
 import { pause } from '../clocks/pause.ts'
 import { readDefaults, storeReads, transferMs } from '../options/options.ts'
 import { EntryReader } from '../ports/entries.ts'
-import type { CoreOp, CrossSpace, Data, Spaces } from '../ports/ports.ts'
+import type { CoreOp, CoreWrite, CrossSpace, Data, Spaces } from '../ports/ports.ts'
 import { spaceNames } from '../ports/space-snapshots.ts'
 import { catalogRow, replacedRanges, replacingMark } from '../rows/backup-rows.ts'
 import { onlyOf } from '../rows/own-row.ts'
@@ -46,6 +50,9 @@ export const deletionOf = ({ key }: { readonly key: Uint8Array }): CoreOp => ({ 
  * Closes a space for the import. Without a catalog, no app writes a document or builds an index.
  */
 export const closingOps: readonly CoreOp[] = [replacingMark, deletionOf({ key: catalogRow })]
+
+/** What one step changes in the data of a space, and on which conditions. */
+export type Step = Part & Pick<CoreWrite, 'ranges'>
 
 export class Replacement {
   /** The head as this peer last read or wrote it. */
@@ -74,18 +81,21 @@ export class Replacement {
    * @param staged Changes of the parts.
    * @throws CONFLICT if the head has changed.
    */
-  async write(head: Head | undefined, staged: readonly CoreOp[] = [], data?: Part): Promise<void> {
+  async write(head: Head | undefined, staged: readonly CoreOp[] = [], data?: Step): Promise<void> {
     const { core } = this
     const headOp: CoreOp = head ? { type: 'put', key: headRow, value: encodeHead(head) } : deletionOf({ key: headRow })
-    const home = { ops: [...staged, headOp], checks: [{ key: headRow, at: this.at }] }
+    // An import into one space leaves the versions of the others alone.
+    const base = head?.spaces[0]?.length === 0 ? [asksForBase] : []
+    const home = { ops: [...staged, headOp], checks: [{ key: headRow, at: this.at }, ...base] }
     const ops = [...(data?.ops ?? []), ...home.ops]
+    const ranges = data?.ranges ?? []
     const how = { idempotencyKey: undefined, timeoutMs: writeTimeoutMs + transferMs(ops) }
     const { version } = await (data === undefined || data.space.length === 0
-      ? core.write({ ...home, ...how, ops, lineage: this.timeline })
+      ? core.write({ ...home, ...how, ops, ranges, lineage: this.timeline })
       : core.commitAcross({
           ...how,
           home: { ...home, space: undefined, ranges: [] },
-          others: [{ ...data, checks: [], ranges: [] }],
+          others: [{ ...data, checks: [asksForBase], ranges }],
         }))
     this.head = head
     this.at = head === undefined ? timestamp(0) : parseVersion(version)!

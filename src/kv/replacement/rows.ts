@@ -1,5 +1,5 @@
 /**
- * How an import with `replace` is stored while it runs (`replacement.ts`): a head row with its
+ * How an import is stored while it runs (`replacement.ts`): a head row with its
  * progress, and the parts of the file that are still to be written. These rows are in space 0, even
  * if the import is into another space.
  *
@@ -37,7 +37,10 @@ export interface Head {
   readonly wallMs: number
   /** All spaces that are not listed are dropped. */
   readonly isWhole: boolean
-  /** The encoded names of the spaces to replace. Empty for the database itself. */
+  /**
+   * The encoded names of the spaces to replace; empty for the database itself. Before the commit,
+   * only the first is listed.
+   */
   readonly spaces: readonly Uint8Array[]
 }
 

@@ -12,7 +12,6 @@ import { isInRanges, rangeOf, rangesFor, systemRows, systemTag, userKeys } from 
 import type { EntryReader } from '../ports/entries.ts'
 import type { CoreOp } from '../ports/ports.ts'
 
-export const keysAndCatalog: ByteRange = { from: userKeys.from, to: systemRows.catalog.to }
 export const documents: ByteRange = rangeOf(systemRows.documents)
 
 /** The ranges in which an empty database has no rows. */
@@ -36,7 +35,10 @@ export const catalogRow = systemRows.catalog.from
 
 export const isCatalog = ({ key }: { readonly key: Uint8Array }): boolean => equalBytes(key, catalogRow)
 
-/** The row of an import that is under way, or was interrupted. */
+/**
+ * The mark of a space that has only a part of its data (IMPORT3). Its value is `replacingMark`, or
+ * the progress of an import that an earlier release has begun (`app/backup/resume.ts`).
+ */
 export const importRow = systemRows.importProgress.from
 
 export const underImport = (): HarmonyError =>
@@ -53,18 +55,20 @@ export const importRange: ByteRange = { from: importRow, to: keySuccessor(import
 
 export const isReplacingValue = (bytes: Uint8Array, from: number): boolean => bytes[from] === replacingFormat
 
-export const isReplacingMark = (op: CoreOp): boolean =>
-  op.type === 'put' && isReplacingValue(op.value, 0) && equalBytes(op.key, importRow)
+export const putsMark = (op: CoreOp): boolean => op.type === 'put' && equalBytes(op.key, importRow)
 
 /** @param row At the entry of `importRow`. */
 export const isReplacingAt = (row: EntryReader | undefined): boolean =>
   row?.present === true && isReplacingValue(row.bytes, row.valueFrom)
 
-export const underReplacement = (): HarmonyError =>
+/** @param isOlder An earlier release has begun the import, so no peer finishes it by itself. */
+export const underReplacement = (isOlder: boolean): HarmonyError =>
   withDetails(
     new HarmonyError(
       'TIMEOUT',
-      `an import is replacing the data, and ends once the database can write; retry later, or pass ${advice.longerTimeout}. If a witness is full, raise its limit`,
+      isOlder
+        ? 'this database has only a part of its data, because an import by an earlier version of HarmonyDB is unfinished. Unless that still runs, import or restore the same file again'
+        : `an import is replacing the data, and ends once the database can write; retry later, or pass ${advice.longerTimeout}. If a witness is full, raise its limit`,
     ),
     { awaitsData: true },
   )

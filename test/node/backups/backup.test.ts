@@ -1,5 +1,5 @@
 /** `harmonydb backup`, `restore` and `verify` on files and directories. */
-import { existsSync, readFileSync, symlinkSync, truncateSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, statSync, symlinkSync, truncateSync, writeFileSync } from 'node:fs'
 import { gunzipSync } from 'node:zlib'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { openDatabase } from '../../../platform/node/entry.ts'
@@ -37,6 +37,7 @@ test('a backup is restored whole, and each refusal has its exit status', async (
   expect(saved).toMatchObject({ status: 0, err: '' })
   expect(JSON.parse(saved.out)).toMatchObject({ file, bytes: readFileSync(file).length })
   expect(existsSync(`${file}.part`)).toBe(false)
+  if (process.platform !== 'win32') expect(statSync(file).mode & 0o777).toBe(0o600)
   const verified = JSON.parse((await harmonydb(['verify', file, '--json'])).out)
   expect(verified).toMatchObject({ entries: 3, savedAt: expect.stringMatching(/^\d{4}-/) })
   expect(linesOf((await harmonydb(['verify', file])).out).at(-1)).toBe('whole')
@@ -70,11 +71,18 @@ test('a backup as text is read by import, and its name decides about the form', 
   expect((await harmonydb(['backup', file, ...from()])).status).toBe(0)
   const text = folder.in('all.jsonl')
   writeFileSync(text, gunzipSync(readFileSync(file)))
-  expect(linesOf(readFileSync(text, 'utf8')).at(-1)).toBe('{"space":["room",42],"key":["title"],"value":"Standup"}')
+  expect(linesOf(readFileSync(text, 'utf8')).at(-2)).toBe('{"space":["room",42],"key":["title"],"value":"Standup"}')
   expect((await harmonydb(['import', text, ...copy()])).status).toBe(0)
   await isWhole()
   expect((await harmonydb(['restore', file, '--replace', ...copy()])).status).toBe(0)
   await isWhole()
+  writeFileSync(text, `${linesOf(readFileSync(text, 'utf8')).slice(0, -1).join('\n')}\n`)
+  for (const command of [
+    ['verify', text],
+    ['restore', text, '--replace', ...copy()],
+    ['import', text, ...copy()],
+  ])
+    expect(await harmonydb(command)).toMatchObject({ status: 6, err: expect.stringContaining('cut off') })
   writeFileSync(text, '{"collection":"todos","document":{"id":1}}\n')
   expect(await harmonydb(['import', text, ...copy()])).toMatchObject({
     status: 1,

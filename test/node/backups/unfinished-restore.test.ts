@@ -1,9 +1,14 @@
-/** `serve` and `status` warn of a restore that was cut off, until it is finished. */
+/**
+ * `serve` and `status` warn of a restore that the last release has left unfinished, until it is
+ * finished.
+ */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { openDatabase } from '../../../platform/node/entry.ts'
+import { lastRelease } from '../../released/fixture.ts'
 import { secret } from '../../support/room-secret.ts'
-import { bundle, eventOf, run, runHere, startServe, temporaryFolder, type Watched } from '../cli-kit.ts'
+import { load } from '../any-build.ts'
+import { bundle, eventOf, runHere, startServe, temporaryFolder, type Watched } from '../cli-kit.ts'
 
 const folder = temporaryFolder()
 afterAll(() => folder.remove())
@@ -17,12 +22,14 @@ beforeAll(async () => {
   writeFileSync(whole, Buffer.from(await new Response(db.export()).arrayBuffer()))
 })
 
-/** A file would be checked before anything is written, so the part comes from standard input. */
-async function restorePart(name: string, ...args: string[]): Promise<void> {
+async function restorePart(name: string, space?: string): Promise<void> {
   const bytes = readFileSync(whole)
-  const stdin = bytes.subarray(0, bytes.length * 0.7)
-  const { status } = await run((await bundle()).cli, ['restore', '-', '--dir', folder.in(name), ...args], { stdin })
-  expect(status).not.toBe(0)
+  const db = await (await load(lastRelease)).openDatabase({ name, storage: { dir: folder.in(name) } })
+  const importing = (space === undefined ? db : db.space(space)).import(
+    new Blob([bytes.subarray(0, bytes.length * 0.7)]),
+  )
+  await expect(importing).rejects.toMatchObject({ code: 'CORRUPT' })
+  await db.close()
 }
 
 const inDir = (name: string, ...args: string[]) => runHere([...args, '--dir', folder.in(name)])
@@ -33,7 +40,9 @@ test.each([[[]], [['--space', 'hall']]])(
   'status warns until the restore with %j is finished',
   async (space: string[]) => {
     const name = `alone-${space.length}`
-    await restorePart(name, ...space)
+    await restorePart(name, space[1])
+    const refused = await inDir(name, 'get', '[0,0]', '--timeout-ms', '100', ...space)
+    expect(refused.err).toContain('the same file again')
     expect((await inDir(name, 'status')).out).toMatch(/^warning +a restore is unfinished.*"harmonydb restore" again/m)
     expect((await inDir(name, 'restore', whole, ...space)).status).toBe(0)
     expect(await warningIn(name)).toBeUndefined()

@@ -6,8 +6,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
 import { openDatabase } from '../../../platform/node/entry.ts'
 import { collection, type Database, defineRules } from '../../../src/index.ts'
-import type { Core } from '../../../src/kv/ports/ports.ts'
-import { importRow } from '../../../src/kv/rows/backup-rows.ts'
+import { interruptOlderImport } from '../../support/older-import.ts'
 import { authenticate, startHosted } from '../hosts/hosted-kit.ts'
 
 const schema = z.object({ id: z.string(), text: z.string().default('milk'), label: z.string().optional() })
@@ -113,24 +112,14 @@ async function backup(): Promise<Blob> {
   return await new Response(db.export({ format: 'jsonl' })).blob()
 }
 
-/** Leaves the documents of the file without their catalog, until the file is imported again. */
-async function interruptImport(db: Pick<Database, 'import'>, file: Blob): Promise<void> {
-  const onProgress = (): never => {
-    throw new Error('interrupted')
-  }
-  // Only release 0.4 begins a replacement that can stop halfway.
-  const ops = [{ type: 'put', key: importRow, value: Uint8Array.of(1, 1, 0, 0) }] as const
-  await (db as unknown as { core: Core }).core.write({ ops, checks: [], idempotencyKey: undefined, timeoutMs: 60_000 })
-  await expect(db.import(file, { onProgress })).rejects.toThrow('interrupted')
-}
-
 test('members and guests follow an import, and drafts wait for its end', async () => {
   const [{ member, guest, use }, file] = [await site(second), await backup()]
   const [ada, bob] = [await member(second), await guest(second)]
   const [notes, labels, ofGuest] = [screenOf(ada, 'notes'), screenOf(ada, 'labels'), screenOf(bob, 'notes')]
   await poll(() => [notes(), ofGuest()]).toEqual(['a', 'a'])
-  await use(db => interruptImport(db, file))
-  expect(await ada.collections.notes.find({}, { consistency: 'linearizable' })).toEqual([])
+  await use(db => interruptOlderImport(db, file))
+  const reading = ada.collections.notes.find({}, { consistency: 'linearizable', timeoutMs: 300 })
+  await expect(reading).rejects.toMatchObject({ code: 'TIMEOUT' })
   ada.draft.labels.insert({ id: 'red' })
   ada.draft.notes.delete('x')
   await poll(labels).toBe('red')
@@ -160,9 +149,9 @@ test('members and guests see a staged import at once, and nothing of a refused o
 test('during an import, a peer does not take a document for absent when it is to change it', async () => {
   const file = await backup()
   await using db = await openDatabase({ name: 'peer', storage: 'memory', collections: first, offline: true })
-  await interruptImport(db, file)
+  await interruptOlderImport(db, file)
   const drafts = [db.draft.notes.update('y', { text: 'tea' }), db.draft.notes.delete('x')]
-  await expect(db.collections.notes.delete('x')).rejects.toMatchObject({ code: 'CONFLICT', retryable: true })
+  await expect(db.collections.notes.delete('x', { timeoutMs: 100 })).rejects.toMatchObject({ code: 'TIMEOUT' })
   await db.import(file)
   await Promise.all(drafts.map(({ committed }) => committed))
   expect(await db.collections.notes.find()).toEqual([{ id: 'y', text: 'tea' }])

@@ -1,6 +1,8 @@
 /** Devices and a witness over real sockets and files: options, restarts, limits and commands. */
 
+import { spawn as spawnProcess } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
+import { once } from 'node:events'
 import fs, { cpSync, existsSync, readdirSync, readFileSync, rmSync, statSync, truncateSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
@@ -20,8 +22,10 @@ import { helloOf } from '../../../src/engine/witness/access.ts'
 import { Channel } from '../../../src/engine/witness/channel.ts'
 import { answerCodec, chunkBytes, requestCodec } from '../../../src/engine/witness/wire.ts'
 import type { WitnessOffer } from '../../../src/platform.ts'
+import { lastRelease } from '../../released/fixture.ts'
 import { patiently } from '../../support/patiently.ts'
 import { until } from '../../support/waiting.ts'
+import { load } from '../any-build.ts'
 import { bundle, eventOf, linesOf, runHere, temporaryFolder, Watched } from '../cli-kit.ts'
 import { closeAll, member, open as opened, toClose } from '../network/signaling-kit.ts'
 import { clock, idA, idB, random } from '../network-kit.ts'
@@ -291,6 +295,22 @@ describe('the command line', () => {
     expect([await db.get('note'), Buffer.compare((await db.get<Uint8Array>('photo'))!, photo)]).toEqual([undefined, 0])
   })
 
+  it('BASE3: a restored room does not use the versions of its lost commits again', async () => {
+    const server = await start()
+    const { db, link } = await room(server.url)
+    expect(await witness('backup', `${dir}.backup`)).toMatchObject({ status: 0 })
+    for (let n = 0; n < 5; n++) await db.put('order', n)
+    const { version: since } = await db.put('order', 'lost')
+    await db.close()
+    await server.close()
+    rmSync(dir, { recursive: true })
+    expect(await witness('restore', `${dir}.backup`)).toMatchObject({ status: 0 })
+    await start({}, { port: server.port })
+    const newcomer = await joined(link)
+    for (let n = 0; n < 20; n++) await newcomer.put('order', n)
+    expect((await newcomer.watch({ prefix: 'order' }, { since }).next()).value?.resync).toBe(true)
+  })
+
   it('restores no foreign or damaged file, and serves no unfinished restore', async () => {
     const [other, file] = [`${dir}-other`, `${dir}.backup`]
     await using source = await openDatabase({ name: 'other', storage: { dir: other } })
@@ -301,9 +321,17 @@ describe('the command line', () => {
     truncateSync(file, 3_500_000)
     expect((await witness('restore', file)).err).toContain('CORRUPT')
     expect(files()).toEqual([])
-    await using half = await openDatabase({ name: 'witness', storage: { dir } })
+    const half = await (await load(lastRelease)).openDatabase({ name: 'witness', storage: { dir } })
     await expect(half.import(new Blob([readFileSync(file)]).stream())).rejects.toMatchObject({ code: 'CORRUPT' })
     await half.close()
+    await expect(start()).rejects.toThrow('unfinished restore')
+
+    rmSync(dir, { recursive: true })
+    const killed = spawnProcess(process.execPath, [(await bundle()).cli, 'witness', 'restore', '-', '--dir', dir])
+    // The pipe is smaller than the file, so the import has begun when this write ends.
+    await new Promise(resolve => killed.stdin.write(readFileSync(file), resolve))
+    killed.kill('SIGKILL')
+    await once(killed, 'close')
     await expect(start()).rejects.toThrow('unfinished restore')
   })
 

@@ -43,7 +43,7 @@ async function contentOf(db: Database): Promise<string> {
   ])
 }
 
-it('an import that was interrupted anywhere continues, and leaves nothing else', async () => {
+it('an import that was interrupted anywhere can be repeated, and leaves nothing else', async () => {
   const file = await exported()
   const source = simulate('whole')
   const [{ db: whole }] = (await source.peers(1)) as [SimulatedPeer]

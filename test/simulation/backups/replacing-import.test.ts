@@ -307,7 +307,7 @@ test('WHOLE1 half of the data are not merged into another room', async () => {
   await expect(w.run(cluster.join(link, { onConflict: 'merge' }))).rejects.toThrow('only a part of these data')
 })
 
-test('WHOLE3 an interrupted import without `replace` holds nothing back', async () => {
+test('an import without `replace` that is cut off leaves nothing, and holds nothing back', async () => {
   const cluster = simulate('plain')
   const db = await cluster.peer('laptop').open()
   async function* cut() {
@@ -315,8 +315,8 @@ test('WHOLE3 an interrupted import without `replace` holds nothing back', async 
     for await (const chunk of withSpaces()) if (left-- > 0) yield chunk
   }
   await expect(cluster.run(db.import(cut()))).rejects.toMatchObject({ code: 'CORRUPT' })
-  await cluster.run(db.transaction(async tx => tx.put('copy', await tx.get('new'))))
-  expect(await cluster.run(db.get('copy'))).toBe(1)
+  await cluster.run(db.transaction(async tx => tx.put('copy', [await tx.get('new')])))
+  expect(await cluster.run(db.get('copy'))).toEqual([undefined])
 })
 
 test('a guest reads and shows only whole data', async () => {

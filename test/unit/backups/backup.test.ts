@@ -11,9 +11,12 @@ import { createDatabase } from '../../../src/app/assembly/create-database.ts'
 import { emptyCatalog, encodeCatalog } from '../../../src/app/collections/format/catalog.ts'
 import { concatBytes } from '../../../src/base/bytes.ts'
 import { encodeKey } from '../../../src/kv/encoding/key.ts'
+import { storeReads } from '../../../src/kv/options/options.ts'
 import { EntryReader } from '../../../src/kv/ports/entries.ts'
 import type { Core, CoreOp, CoreScan, SpaceCore } from '../../../src/kv/ports/ports.ts'
+import { onlyOf } from '../../../src/kv/rows/own-row.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
+import { beginOlderImport } from '../../support/older-import.ts'
 import { codeOf } from '../../support/outcomes.ts'
 import { casesOf } from '../../support/seeds.ts'
 
@@ -153,16 +156,18 @@ describe('damage', () => {
   test.each([
     ['binary', false],
     ['binary', true],
+    ['jsonl', false],
     ['jsonl', true],
   ] as const)(
-    'a file that was cut anywhere is refused, and the whole one continues: %s, gzip %s',
+    'a file that was cut anywhere is refused, and the whole one is imported: %s, gzip %s',
     async (format, gzip) => {
       const from = await small()
       const plain = await read(from.db.export({ format }))
       const file = gzip ? await zipped(plain) : plain
       const to = await database()
       const codes = new Set<string>()
-      for (let length = 0; length < file.length; length++)
+      // Text is whole without its last line feed.
+      for (let length = 0; length < file.length - (format === 'jsonl' && !gzip ? 1 : 0); length++)
         codes.add(await codeOf(to.db.import(streamed(file.subarray(0, length)))))
       expect([...codes]).toEqual(['CORRUPT'])
       await to.db.import(streamed(file))
@@ -243,32 +248,36 @@ async function filled(): Promise<Opened> {
 }
 
 describe('interruptions', () => {
-  test.each(['binary', 'jsonl'] as const)('an import continues where it stopped: %s', async format => {
-    const from = await filled()
-    const file = await read(from.db.export({ format }))
-    const to = await database()
-    const broken = new ReadableStream<Uint8Array>({
-      start: controller => controller.enqueue(file.slice(0, file.length / 2)),
-      pull: controller => controller.error(new Error('unplugged')),
-    })
-    await expect(to.db.import(broken)).rejects.toMatchObject({ code: 'ABORTED', message: /unplugged/ })
-    const first = await to.db.getEntry(['k', 0])
-    expect(first?.value).toEqual(largeValue(0))
-    expect(await to.db.get(['k', large - 1])).toBeUndefined()
+  test.each(['binary', 'jsonl'] as const)(
+    'an import of an earlier release continues where it stopped: %s',
+    async format => {
+      const from = await filled()
+      const file = await read(from.db.export({ format }))
+      const to = await database()
+      await beginOlderImport(to.core, new Blob([file]))
+      const broken = new ReadableStream<Uint8Array>({
+        start: controller => controller.enqueue(file.slice(0, file.length / 2)),
+        pull: controller => controller.error(new Error('unplugged')),
+      })
+      await expect(to.db.import(broken)).rejects.toMatchObject({ code: 'ABORTED', message: /unplugged/ })
+      const stored = async (n: number) => onlyOf(await to.core.getMany([encodeKey(['k', n])], storeReads))?.timestamp()
+      const first = await stored(0)
+      expect([first, await stored(large - 1)]).toEqual([expect.any(Number), undefined])
 
-    const other = await database()
-    await other.db.put(['k', 0], largeValue(1))
-    const foreign = await read(other.db.export({ format }))
-    expect(await codeOf(to.db.import(streamed(foreign)))).toBe('EXISTS')
+      const other = await database()
+      await other.db.put(['k', 0], largeValue(1))
+      const foreign = await read(other.db.export({ format }))
+      expect(await codeOf(to.db.import(streamed(foreign)))).toBe('EXISTS')
 
-    const told: number[] = []
-    await to.db.import(streamed(file), { onProgress: ({ entries }) => told.push(entries) })
-    expect(told.at(-1)).toBe(large)
-    // The version shows that it was not written again.
-    expect((await to.db.getEntry(['k', 0]))?.version).toBe(first?.version)
-    expect(await contentOf(to)).toEqual(await contentOf(from))
-    expect(await codeOf(to.db.import(streamed(file)))).toBe('EXISTS')
-  })
+      const told: number[] = []
+      await to.db.import(streamed(file), { onProgress: ({ entries }) => told.push(entries) })
+      expect(told.at(-1)).toBe(large)
+      // The version shows that it was not written again.
+      expect(await stored(0)).toBe(first)
+      expect(await contentOf(to)).toEqual(await contentOf(from))
+      expect(await codeOf(to.db.import(streamed(file)))).toBe('EXISTS')
+    },
+  )
 
   test('replace deletes nothing if it is interrupted, and leaves what belongs to the cluster', async () => {
     const { db, core } = await small()
@@ -368,8 +377,10 @@ describe('streaming', () => {
     expect(await to.db.get(['k', 3])).toBe('later')
   })
 
-  test('an import reads one piece ahead at most', async () => {
+  test('an import that is staged reads one piece ahead at most', async () => {
     const from = await filled()
+    // A file with a space is staged from its first batch on.
+    await from.db.space('room').put('x', 1)
     const file = await read(from.db.export())
     const to = await database()
     let pulled = 0
@@ -425,7 +436,9 @@ test('an export shows no half of a transaction across spaces', async () => {
   })()
   for (let i = 0; i < 5; i++) {
     const text = new TextDecoder().decode(await read(db.export({ format: 'jsonl' })))
-    const [own, other] = text.split('\n').map(line => (line === '' ? 0 : (JSON.parse(line) as { value: number }).value))
+    const [, own, other] = text
+      .split('\n')
+      .map(line => (line === '' ? 0 : (JSON.parse(line) as { value: number }).value))
     expect((own as number) + (other as number)).toBe(0)
   }
   isOver = true
@@ -456,7 +469,7 @@ test('documents are saved as lines, and restored with their indexes without the 
   await from.space('other').collections.notes.insert({ id: 3, mail: 'a@x', tags: ['c'], at })
   await from.put('key', 1)
   const text = new TextDecoder().decode(await read(from.export({ format: 'jsonl' })))
-  const lines = text.trim().split('\n')
+  const lines = text.trim().split('\n').slice(1, -1)
   expect(lines).toHaveLength(4)
   expect(JSON.parse(lines[2] as string)).toEqual({
     collection: 'notes',

@@ -1,12 +1,19 @@
-/** An import of several spaces that ends after some of them are complete. */
-import { expect, test } from 'vitest'
+/**
+ * Imports that an earlier release has left unfinished, and those that meet a prepared transaction.
+ */
+import { describe, expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
 import { collection, openDatabase } from '../../../platform/node/entry.ts'
 import { createDatabase } from '../../../src/app/assembly/create-database.ts'
+import { lastLine } from '../../../src/app/backup/text-frame.ts'
+import { collectionLayer } from '../../../src/app/collections/layer.ts'
 import { equalBytes } from '../../../src/base/bytes.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
+import { encodeKey } from '../../../src/kv/encoding/key.ts'
+import { encodeValue } from '../../../src/kv/encoding/value-encode.ts'
 import { importRow } from '../../../src/kv/rows/backup-rows.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
+import { beginOlderImport, interruptOlderImport } from '../../support/older-import.ts'
 import { prepareOrder } from '../../support/prepared-order.ts'
 
 const notes = collection({
@@ -23,6 +30,7 @@ test.each(['binary', 'jsonl'] as const)('a complete space is not written again: 
   const file = await new Response(from.export({ format })).blob()
   const core = await openLoneCore()
   const db = createDatabase(core)
+  await beginOlderImport(core, file)
   const write = core.write.bind(core)
   core.write = request => {
     const last = request.ops.at(-1)
@@ -31,7 +39,10 @@ test.each(['binary', 'jsonl'] as const)('a complete space is not written again: 
   }
   await expect(db.import(file)).rejects.toMatchObject({ code: 'CLOSED' })
   core.write = write
-  await db.space('a').put('k', 'changed')
+  const changed = { type: 'put', key: encodeKey('k'), value: encodeValue('changed') } as const
+  // Release 0.10 let the app write meanwhile. This deletion takes the write past the mark.
+  const ops = [changed, { type: 'delete', key: importRow } as const]
+  await core.space(encodeKey('a')).write({ ops, checks: [], idempotencyKey: undefined, timeoutMs: 10_000 })
   await db.import(file)
   expect(await db.space('a').get('k')).toBe('changed')
   expect(await db.get('own')).toBe(1)
@@ -39,24 +50,48 @@ test.each(['binary', 'jsonl'] as const)('a complete space is not written again: 
   await Promise.all([from.close(), db.close()])
 })
 
-test.each(['binary', 'jsonl'] as const)('documents of an interrupted import are not exported: %s', async format => {
-  const from = await openDatabase({ name: 'notes', storage: 'memory', collections: { notes } })
+async function interrupted(format: 'binary' | 'jsonl') {
+  await using from = await openDatabase({ name: 'notes', storage: 'memory', collections: { notes } })
+  await from.put('own', 1)
   await from.collections.notes.insert({ id: 1, mail: 'a@x' })
-  const file = await new Response(from.export()).blob()
-  const core = await openLoneCore()
-  const db = createDatabase(core)
-  const write = core.write.bind(core)
-  core.write = request =>
-    request.ops.at(-1)?.type === 'delete' ? Promise.reject(new HarmonyError('CLOSED', 'power failure')) : write(request)
-  await expect(db.import(file)).rejects.toMatchObject({ code: 'CLOSED' })
-  core.write = write
-  const exported = () => new Response(db.export({ format })).blob()
-  await expect(exported()).rejects.toMatchObject({ code: 'CONFLICT', message: expect.stringContaining('interrupted') })
-  expect(db.status().snapshots.held).toBe(0)
-  await db.import(file)
-  await from.import(await exported(), { replace: true })
-  expect(await from.collections.notes.count()).toBe(1)
-  await Promise.all([from.close(), db.close()])
+  const file = await new Response(from.export({ format })).blob()
+  const db = createDatabase(await openLoneCore(), undefined, { collections: collectionLayer({ notes }) })
+  onTestFinished(() => db.close())
+  await interruptOlderImport(db, file)
+  return { db, file }
+}
+
+describe.each(['binary', 'jsonl'] as const)('a part of a file (%s)', format => {
+  test('WHOLE1 is not read, written or exported until the import is finished', async () => {
+    const { db, file } = await interrupted(format)
+    const soon = { timeoutMs: 20 }
+    const refusal = { code: 'TIMEOUT', message: expect.stringContaining('the same file again') }
+    for (const call of [
+      () => db.get('own', soon),
+      () => db.get('own', { ...soon, consistency: 'local' }),
+      () => db.space('hall').get('own', soon),
+      () => db.scan({}, soon).toArray(),
+      () => db.collections.notes.count({}, soon),
+      () => db.put('own', 2, soon),
+      () => new Response(db.export(soon)).blob(),
+    ])
+      await expect(call()).rejects.toMatchObject(refusal)
+    await db.import(file)
+    expect([await db.get('own'), await db.collections.notes.count()]).toEqual([1, 1])
+  })
+
+  test('can be replaced', async () => {
+    const { db } = await interrupted(format)
+    await db.import(new Blob(['{"key":["new"],"value":1}']), { replace: true })
+    expect(await db.scan().toArray()).toMatchObject([{ key: ['new'] }])
+  })
+
+  test('keeps its keys if the file is lost, and leaves no document behind', async () => {
+    const { db } = await interrupted(format)
+    await db.import(new Blob([`${lastLine}\n`]))
+    await db.collections.notes.insert({ id: 2, mail: 'a@x' })
+    expect([await db.get('own'), await db.collections.notes.count()]).toEqual([1, 1])
+  })
 })
 
 test('with replace, nothing is deleted while a transaction is prepared', async () => {
@@ -98,11 +133,11 @@ test('an import of 0.4 that was interrupted while it deleted continues, although
   const db = createDatabase(core)
   const file = await new Response(db.export({ format: 'jsonl' })).blob()
   for (const space of [db, db.space('room')]) await space.put('old', 1)
-  const clearing = { type: 'put', key: importRow, value: Uint8Array.of(1, 1, 0, 0) } as const
-  await core.write({ ops: [clearing], checks: [], idempotencyKey: undefined, timeoutMs: 10_000 })
   const tx = await db.begin()
   tx.put('seat', 'ada')
   await tx.prepare({ id: 'order-17' })
+  const clearing = { type: 'put', key: importRow, value: Uint8Array.of(1, 1, 0, 0) } as const
+  await core.write({ ops: [clearing], checks: [], idempotencyKey: undefined, timeoutMs: 10_000 })
   await db.import(file)
   expect(await db.get('old')).toBeUndefined()
   await db.prepared.commit('order-17')

@@ -85,22 +85,13 @@ it.each(['binary', 'jsonl'] as const)(
   },
 )
 
-it('documents that are written while others are restored are refused', async () => {
+it('a document that is written while the file is being read is kept, and the import is refused', async () => {
   const file = await saved('binary')
   const { db } = await open({ notes: today })
-  const { notes: list } = db.collections
   const late = { id: -1, tag: 'b', text }
-  const refused: unknown[] = []
-  const write = async (chunk: number): Promise<void> => {
-    if (chunk !== 3 || refused.length > 0) return
-    await list.insert(late).catch(error => refused.push(error))
-    await db.transaction(tx => tx.collections.notes.insert(late), { retries: 0 }).catch(error => refused.push(error))
-  }
-  await db.import(slowly(file, write))
-  const error = { code: 'CONFLICT', message: expect.stringContaining('import') }
-  expect(refused).toMatchObject([error, error])
-  await list.insert(late)
-  expect(await list.count()).toBe(count + 1)
+  const write = async (chunk: number) => chunk === 3 && db.collections.notes.put(late)
+  await expect(db.import(slowly(file, write))).rejects.toMatchObject({ code: 'EXISTS' })
+  expect(await db.collections.notes.find()).toEqual([late])
 })
 
 it('a collection that another tab creates at the last moment is not overwritten', async () => {
@@ -118,27 +109,11 @@ it('a collection that another tab creates at the last moment is not overwritten'
   expect(await db.collections.notes.find()).toEqual([mine])
 })
 
-it('an import that another one overtakes is told so, and not to delete what that one brings', async () => {
+it('of two imports at a time, one stores its file', async () => {
   const file = await saved('binary')
-  const { core, db } = await open({ notes })
-  let first: Promise<void> | undefined
-  const write = core.write.bind(core)
-  core.write = async request => {
-    core.write = write
-    let isWriting = (): void => {}
-    const underWay = new Promise<void>(resolve => {
-      isWriting = resolve
-    })
-    first = db.import(
-      slowly(file, async () => {}),
-      { onProgress: ({ entries }) => entries > 50 && isWriting() },
-    )
-    await underWay
-    return write(request)
-  }
-  const second = db.import(slowly(file, async () => {}))
-  await expect(second).rejects.toMatchObject({ code: 'CONFLICT', message: expect.stringContaining('another import') })
-  await first
+  const { db } = await open({ notes })
+  const outcomes = await Promise.allSettled([0, 1].map(() => db.import(slowly(file, async () => {}))))
+  expect(outcomes.map(({ status }) => status).sort()).toEqual(['fulfilled', 'rejected'])
   expect(await db.collections.notes.count()).toBe(count)
 })
 

@@ -8,7 +8,7 @@ import { HarmonyError } from '../../../base/errors.ts'
 import type { Watching } from '../../../engine/cluster/clients/clients.ts'
 import type { WatchedCommit } from '../../../engine/cluster/clients/watchers.ts'
 import type { CoreOp } from '../../ports/ports.ts'
-import { importRow, isReplacingMark } from '../../rows/backup-rows.ts'
+import { importRow, putsMark } from '../../rows/backup-rows.ts'
 
 /** @param watching A watch whose ranges include `importRange`. */
 export const wholeWatch = (watching: Watching): Watching => ({
@@ -21,6 +21,6 @@ const isOfImport = ({ key }: CoreOp): boolean => equalBytes(key, importRow)
 
 function withoutImports(commits: readonly WatchedCommit[]): readonly WatchedCommit[] {
   if (!commits.some(({ ops }) => ops.some(isOfImport))) return commits
-  if (commits.some(({ ops }) => ops.some(isReplacingMark))) return [{ at: commits.at(-1)!.at, ops: [], resync: true }]
+  if (commits.some(({ ops }) => ops.some(putsMark))) return [{ at: commits.at(-1)!.at, ops: [], resync: true }]
   return commits.map(commit => ({ ...commit, ops: commit.ops.filter(op => !isOfImport(op)) }))
 }
