@@ -1,7 +1,7 @@
 /** A transaction commits whole, or not at all, whatever its function forgets to await. */
 import { expect } from 'vitest'
 import { type AppTransaction, mine, taskOf } from './app.ts'
-import type { WayRule } from './suite.ts'
+import type { Way } from './ways.ts'
 
 const [a, b, order] = [
   ['k', 'a'],
@@ -25,7 +25,7 @@ const steps: readonly ((tx: AppTransaction) => Promise<unknown>)[] = [
 
 const forget = (step: Promise<unknown>): void => void step.catch(() => {})
 
-export const wholeRules: readonly WayRule[] = [
+export const wholeRules: readonly { readonly title: string; run(way: Way): Promise<void> }[] = [
   {
     title: 'STEP1 a function that has written is refused if it has not awaited a step',
     async run({ db, elsewhere }) {

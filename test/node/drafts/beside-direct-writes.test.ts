@@ -1,5 +1,5 @@
 /** Direct writes that wait for pending drafts of their documents cause no deadlock. */
-import { expect, onTestFinished, vi } from 'vitest'
+import { expect } from 'vitest'
 import { z } from 'zod'
 import { collection } from '../../../platform/node/entry.ts'
 import type { Database } from '../../../src/api/types.ts'
@@ -72,15 +72,15 @@ for (const access of ['member', 'guest'] as const)
     expect(await textsOf(db)).toEqual(['3', '', ''])
   })
 
-test('a mutator writes through db, ahead of a draft and a write of that document', async ({ site }) => {
-  const warning = vi.spyOn(console, 'warn').mockImplementation(() => {})
-  onTestFinished(() => warning.mockRestore())
+test('a mutator that writes through db is refused, ahead of a draft and a write of that document', async ({ site }) => {
   const run = () => db.collections.notes.put({ id: 1, text: 'inner' }, patient)
   const db: App = await alone(site, { run })
   const mutating = db.mutate.run(0)
   await mutating.kept
   const draft = db.draft.notes.update(1, { text: 'a' })
-  await Promise.all([mutating.committed, draft.committed, db.collections.notes.update(1, { text: 'a' }, patient)])
+  await Promise.all([draft.committed, db.collections.notes.update(1, { text: 'a' }, patient)])
+  await expect(mutating.committed).rejects.toThrow('Write through tx')
+  expect(await textsOf(db)).toEqual(['a', '', ''])
 })
 
 test('a mutator awaits a direct write that has a draft behind the mutator', async ({ site }) => {

@@ -33,6 +33,12 @@ async function after<T>(microtasks: number, value: T): Promise<T> {
   return value
 }
 
+type AfterMicrotasks = Data['clock']['afterMicrotasks']
+
+/** STEP3 */
+const continuations = (afterMicrotasks: AfterMicrotasks): Promise<void> =>
+  afterMicrotasks ? new Promise(afterMicrotasks) : after(continuationMicrotasks, undefined)
+
 /** The steps of one run of a function. */
 export class Steps {
   private openCount = 0
@@ -85,10 +91,11 @@ export class Steps {
    * After a wait, call `assertWhole`.
    * @throws VALIDATION
    */
-  end(afterMicrotasks: Data['clock']['afterMicrotasks']): Promise<void> | undefined {
+  end(afterMicrotasks: AfterMicrotasks): Promise<void> | undefined {
     if (this.state === 'running') this.state = this.openCount > 0 && this.hasWritten ? 'refused' : 'ended'
     this.assertWhole()
-    return this.openCount > 0 || this.hasOverlap ? this.drain(afterMicrotasks) : undefined
+    if (this.openCount === 0 && !this.hasOverlap) return undefined
+    return this.hasWritten ? continuations(afterMicrotasks) : this.drain(afterMicrotasks)
   }
 
   /** Also ends the wait of `end`. */
@@ -115,10 +122,11 @@ export class Steps {
     return answer
   }
 
-  private async drain(afterMicrotasks: Data['clock']['afterMicrotasks']): Promise<void> {
+  /** STEP4 */
+  private async drain(afterMicrotasks: AfterMicrotasks): Promise<void> {
     do {
       if (this.openCount > 0) await new Promise<void>(resolve => (this.onIdle = resolve))
-      await (afterMicrotasks ? new Promise<void>(afterMicrotasks) : after(continuationMicrotasks, undefined))
+      await continuations(afterMicrotasks)
     } while (this.openCount > 0 && this.state === 'ended')
   }
 }
