@@ -46,7 +46,8 @@ const measures: readonly Measure[] = [
   { name: 'the same without a time limit', call: reading(noLimit), overheadMax: 0.2 },
   { name: 'transaction that writes after a pause', call: writing(), count: 5, pauseMs: 700 },
   { name: 'the same without a time limit', call: writing(noLimit), count: 5, pauseMs: 700, overheadMax: 0.2 },
-  { name: 'put after silence', call: put, count: 3, pauseMs: silenceMs },
+  // One slow sync moves the mean of three short calls by several percent.
+  { name: 'put after silence', call: put, count: 3, pauseMs: silenceMs, overheadMax: 0.2 },
   { name: 'transaction that writes after silence', call: writing(), count: 3, pauseMs: silenceMs },
   { name: 'the same without a time limit', call: writing(noLimit), count: 3, pauseMs: silenceMs },
 ]
