@@ -13,7 +13,7 @@
  * from the list (`lost-spaces.ts`).
  *
  * If the old majority comes back, it has another cluster id, and neither cluster accepts the
- * other's messages. In one room only one of them goes on (ROOM16). The old cluster's
+ * other's messages. In one room only one of them goes on (ROOM17). The old cluster's
  * configuration names a peer that no longer exists, so no peer that has forgotten its vote can vote
  * again.
  *

@@ -98,7 +98,7 @@ describe('recovery of a survivor', () => {
     expect(outcomes.size).toBe(2)
   })
 
-  it('ROOM16 keeps the room when the old majority comes back, which stops', () => {
+  it('ROOM17 keeps the room when the old majority comes back, which stops', () => {
     for (const seed of someOf(11, 14)) {
       const { world, survivor, gone } = bereaved(seed)
       const old = survivor.peer.cluster

@@ -1,4 +1,4 @@
-/** After a recovery, one side has the room (ROOM16). */
+/** After a recovery, one side has the room (ROOM17). */
 import { expect, test } from 'vitest'
 import { coreOf } from '../../../platform/simulation/cluster.ts'
 import { simulate } from '../../../platform/simulation/entry.ts'
@@ -57,7 +57,7 @@ async function recovered(seed: string) {
   return { cluster, link, ada, bob, cy, errors, sell, seatsOf, recover, restart, returnWithSale, expectBeaten }
 }
 
-test.each(decisions)('ROOM16 the old side commits nothing until it joins with %s', async onConflict => {
+test.each(decisions)('ROOM17 the old side commits nothing until it joins with %s', async onConflict => {
   const { cluster, link, ada, bob, errors, ...room } = await recovered('old side')
   await room.returnWithSale()
   await cluster.advance(4000)
@@ -79,7 +79,7 @@ test.each(decisions)('ROOM16 the old side commits nothing until it joins with %s
   expect(ada.db.cluster.status().roomConflict).toBeUndefined()
 })
 
-test.each(decisions)('ROOM16 devices that all open with %s keep the recovery', async onConflict => {
+test.each(decisions)('ROOM17 devices that all open with %s keep the recovery', async onConflict => {
   const { cluster, link, ada, bob, ...room } = await recovered('same code')
   const { clusterId } = bob.db.cluster.status()
   bob.crash()
@@ -96,14 +96,14 @@ test.each(decisions)('ROOM16 devices that all open with %s keep the recovery', a
   }
 })
 
-test('ROOM16 a join with merge that is waiting when its peer meets the recovery ends in the room', async () => {
+test('ROOM17 a join with merge that is waiting when its peer meets the recovery ends in the room', async () => {
   const { cluster, link, ada, bob, ...room } = await recovered('at once')
   await room.returnWithSale()
   await cluster.run(ada.db.cluster.join(link, merging))
   expect(await cluster.run(bob.db.get(['seat', 3]))).toBe('ada')
 })
 
-test('ROOM16 the first cluster loses to the second recovery in a row', async () => {
+test('ROOM17 the first cluster loses to the second recovery in a row', async () => {
   const { cluster, link, ada, bob, cy, ...room } = await recovered('twice')
   await cluster.run(cy.db.cluster.join(link))
   await cluster.advance(2000)
@@ -118,7 +118,7 @@ test('ROOM16 the first cluster loses to the second recovery in a row', async () 
   expect(await room.seatsOf(ada)).toBe('bob,ada')
 })
 
-test('ROOM16 of two recoveries, the one with the lower id has the room', async () => {
+test('ROOM17 of two recoveries, the one with the lower id has the room', async () => {
   const { cluster, ada, bob, ...room } = await recovered('rivals')
   await ada.open()
   await cluster.advance(4000)
@@ -130,7 +130,7 @@ test('ROOM16 of two recoveries, the one with the lower id has the room', async (
   expect(await room.sell(winner, 4)).toBe('sold')
 })
 
-test.each([false, true])('ROOM16 leave and a join undo a recovery (the sides have met: %s)', async haveMet => {
+test.each([false, true])('ROOM17 leave and a join undo a recovery (the sides have met: %s)', async haveMet => {
   const { cluster, link, ada, bob, ...room } = await recovered('undone')
   if (!haveMet) await cluster.run(bob.db.cluster.leave())
   await room.returnWithSale()
@@ -157,7 +157,7 @@ async function recoveredFrom(build: typeof thisBuild, options = {}) {
   return { room, cluster, first, second }
 }
 
-test('ROOM16 a device that recovers the room does not stop its server', async () => {
+test('ROOM17 a device that recovers the room does not stop its server', async () => {
   const { cluster, first, second } = await recoveredFrom(thisBuild, { role: 'server' })
   await cluster.run(first.db.put('side', 'server'))
   await expect(cluster.run(second.db.put('side', 'device'))).rejects.toMatchObject({ code: 'NO_QUORUM' })
@@ -165,7 +165,7 @@ test('ROOM16 a device that recovers the room does not stop its server', async ()
   expect(await cluster.run(second.db.get('side'))).toBe('server')
 })
 
-test('ROOM16 the last release goes on writing: the winner shows that, and newcomers ignore it', async () => {
+test('ROOM17 the last release goes on writing: the winner shows that, and newcomers ignore it', async () => {
   const { room, cluster, first, second } = await recoveredFrom(await releasedBuild(lastRelease))
   expect(second.status).toMatchObject({ health: 'ok', roomConflict: true })
   await cluster.run(second.enter({ onConflict: 'discard-local' }))

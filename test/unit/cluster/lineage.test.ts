@@ -13,7 +13,7 @@ function expectOrder(clusters: readonly ClusterId[]): void {
       expect([areRelated(one, other), supersedes(one, other), supersedes(other, one)]).toEqual([true, true, false])
 }
 
-test.each(['0', '7', 'f'])('ROOM16 more recoveries come first, then the lower id, from generation %s…', digit => {
+test.each(['0', '7', 'f'])('ROOM17 more recoveries come first, then the lower id, from generation %s…', digit => {
   const root = clusterId(random(digit))
   const [low, high] = [successorId(root, random('1')), successorId(root, random('2'))]
   const second = successorId(high, random('3'))
@@ -22,7 +22,7 @@ test.each(['0', '7', 'f'])('ROOM16 more recoveries come first, then the lower id
   expect(areRelated(second, successorId(clusterId(random('5')), random('6')))).toBe(false)
 })
 
-test('ROOM16 a recovery by release 0.10 is ordered with its parent, its siblings and its successors', () => {
+test('ROOM17 a recovery by release 0.10 is ordered with its parent, its siblings and its successors', () => {
   const root = clusterId(random('1'))
   const old = oldSuccessor(root, '5')
   expectOrder([successorId(root, random('4')), old, successorId(root, random('6')), root])

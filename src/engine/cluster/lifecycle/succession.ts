@@ -1,7 +1,7 @@
 /**
  * Decides which cluster has a room after a recovery, when the old side is there too.
  *
- * ROOM16 Of the clusters with data that recoveries relate (`recovery/lineage.ts`), one has the
+ * ROOM17 Of the clusters with data that recoveries relate (`recovery/lineage.ts`), one has the
  *        room,
  *       whatever options their peers have: the one with a linked server, and otherwise the one that
  *       supersedes. Its members ignore the others, and so do newcomers. A member of another one

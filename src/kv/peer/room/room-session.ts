@@ -18,7 +18,7 @@
  * For example, a laptop and a phone each recover the room while the other is off, so it has two
  * clusters. The phone starts, and calls `join(link, { onConflict: 'merge' })`. It is a member
  * already, of its own cluster. So the call waits a moment for connections (`discoverRival`), and
- * finds the laptop's cluster. If that has the room (ROOM16), the phone merges into it. If the
+ * finds the laptop's cluster. If that has the room (ROOM17), the phone merges into it. If the
  * laptop is still off, the call succeeds. A phone without other members then keeps the decision
  * (`decided`) until a rival appears.
  *
