@@ -255,7 +255,8 @@ describe.each(['peers', 'witness', 'host'] as const)('with %s', kind => {
     await room.edit('b=lost')
     await room.visit('phone')
     await putBack()
-    await room.visit('phone', async () => (await room.hub.db.get(keys[0]!)) === undefined)
+    // A witness confirms no read until the phone has decided (WIT11).
+    await room.visit('phone', async () => (await room.hub.db.get(keys[0]!, { consistency: 'local' })) === undefined)
     expect(await room.hub.db.get(keys.at(-1)!)).toBe(0)
     await putBackFurther()
     await room.edit('c=room')
