@@ -29,7 +29,7 @@ export interface PeerDeps {
   hasStagedData(): boolean
   /** The peer has dropped its data for a room's. A copy of them answers until the room's arrive. */
   awaitsRoom(): boolean
-  /** The store is not yet the room's, and the join brings no writes along (INVITE7, INVITE8). */
+  /** The store is not the room's, and no join brings its writes along (INVITE7, INVITE8). */
   awaitsJoin(): boolean
   soloBan(): SoloBan | undefined
   /** The option `servers` of the join, also before that reaches the lifecycle machine. */

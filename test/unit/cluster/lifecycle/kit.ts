@@ -44,7 +44,6 @@ export function viewOf(state: State, sight: Sight, now = 0): View {
       awaitsData: () => false,
       awaitsJoin: () => false,
       soloBan: () => undefined,
-      servers: () => 0,
       membership: () => membership,
       isElecting: () => false,
       now: () => now,
