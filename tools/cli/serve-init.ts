@@ -5,10 +5,7 @@
 import { setTimeout } from 'node:timers/promises'
 import type { OperationTable } from '../../platform/node/control/operations.ts'
 import type { NodeCore } from '../../platform/node/open.ts'
-import { isAtHome, roomHash } from '../../src/engine/cluster/lifecycle/home.ts'
-import { waitMs } from '../../src/engine/cluster/lifecycle/timing.ts'
-import { isInNoRoom, type View } from '../../src/engine/cluster/lifecycle/view.ts'
-import { HarmonyError, type JoinOptions } from '../../src/index.ts'
+import { HarmonyError, isAtHome, isInNoRoom, type JoinOptions, roomHash, type View, waitMs } from '../../src/index.ts'
 
 export interface InitRequest {
   readonly room: string

@@ -8,7 +8,7 @@ import { openDatabase } from '../../../platform/node/entry.ts'
 import { lastRelease } from '../../released/fixture.ts'
 import { secret } from '../../support/room-secret.ts'
 import { load } from '../any-build.ts'
-import { bundle, eventOf, runHere, startServe, temporaryFolder, type Watched } from '../cli-kit.ts'
+import { bundle, eventOf, initRoom, runHere, startServe, temporaryFolder, type Watched } from '../cli-kit.ts'
 
 const folder = temporaryFolder()
 afterAll(() => folder.remove())
@@ -60,8 +60,9 @@ test('each server of the room warns once, and the restore resumes through one of
     return server
   }
   await restorePart('first')
+  await initRoom(folder.in('first'), 'shop')
   const first = await serve('first')
-  const second = await serve('second', '--signaling', first.signal, '--no-bootstrap')
+  const second = await serve('second', '--signaling', first.signal)
   expect(await warningIn('second')).toContain('a restore is unfinished')
 
   expect((await inDir('first', 'restore', whole)).status).toBe(0)

@@ -310,6 +310,21 @@ it.each(['leader', 'follower'])('without the option, a closing %s gives its vote
 })
 
 describe('SERVERS4', () => {
+  it('no server is ok as a spare while peers that are no servers have the votes', async () => {
+    const { cluster, a, b, c, start, ready } = site()
+    const visitors = ['u', 'v', 'w'].map(name => cluster.peer(name))
+    await start(visitors, {})
+    await advanceUntil(cluster, () => visitors.every(one => votesOf(one) === 3))
+    await start([a, b, c])
+    const roles = new Set<string>()
+    for (const { db } of [a, b, c])
+      db.cluster.subscribe(({ health, role }) => void (health === 'ok' && roles.add(role)))
+    await ready(a, b, c)
+    await cluster.advance(100)
+    expect(roles).toContain('follower')
+    expect(roles).not.toContain('learner')
+  })
+
   it('the join of a replacement resolves once it votes in every space', async () => {
     const { cluster, a, c, d, three } = site()
     await three()
