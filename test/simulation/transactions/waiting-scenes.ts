@@ -309,11 +309,13 @@ export const scenes: Scenes = {
     await creator.open()
     await cluster.advance(30_000)
     await cluster.run(creator.db.cluster.recover({ confirmDataLoss: true }))
+    creator.db.cluster.partition(true)
     // Right after its start, a peer does not know yet that it has no quorum.
     const db = await payer.open()
     const adding = follow(db.add('budget', -7, forever))
     await cluster.advance(30_000)
     expect(adding.end).toBeUndefined()
+    creator.db.cluster.partition(false)
     await cluster.run(db.cluster.join(link, { onConflict: 'merge' }))
     await cluster.run(adding.call)
     expect([adding.end?.error?.maybeCommitted, await cluster.run(db.get('budget'))]).toEqual([false, 100])
