@@ -310,19 +310,24 @@ it.each(['leader', 'follower'])('without the option, a closing %s gives its vote
 })
 
 describe('SERVERS4', () => {
-  it('no server is ok as a spare while peers that are no servers have the votes', async () => {
-    const { cluster, a, b, c, start, ready } = site()
-    const visitors = ['u', 'v', 'w'].map(name => cluster.peer(name))
-    await start(visitors, {})
-    await advanceUntil(cluster, () => visitors.every(one => votesOf(one) === 3))
-    await start([a, b, c])
-    const roles = new Set<string>()
-    for (const { db } of [a, b, c])
-      db.cluster.subscribe(({ health, role }) => void (health === 'ok' && roles.add(role)))
-    await ready(a, b, c)
-    await cluster.advance(100)
-    expect(roles).toContain('follower')
-    expect(roles).not.toContain('learner')
+  it('no server is ok as a spare beside a voter that is no server', async () => {
+    const { cluster, a, b, c, d, start, ready, three } = site()
+    await three()
+    await start([d])
+    await ready(d)
+    const demoted = [a, b, c].find(({ db }) => db.cluster.status().role === 'follower')!
+    await start([demoted], { bootstrap: false })
+    const spare = insideOf(d)!
+    const voter = insideOf(demoted)!.id
+    const votes = (id: typeof voter) => spare.progress().raft.configuration.voters.includes(id)
+    const shown = new Set<string>()
+    const hasVote = (): boolean => {
+      const isBack = spare.links.adverts.has(voter) && spare.links.adverts.get(voter)!.server !== true
+      if (isBack && votes(voter) && !votes(spare.id)) shown.add(spare.servers.shown('ok'))
+      return votes(spare.id)
+    }
+    await advanceUntil(cluster, hasVote, 30_000, 1)
+    expect([...shown]).toEqual(['electing'])
   })
 
   it('the join of a replacement resolves once it votes in every space', async () => {
