@@ -70,6 +70,8 @@ export class DeclaredServers {
   private readonly deps: PeerDeps
   private readonly parts: Parts
   private lastShown: string | undefined
+  /** As of the last poll in the room. A server that was removed must still say so. */
+  private lastCount = 0
 
   constructor(deps: PeerDeps, parts: Parts) {
     this.deps = deps
@@ -182,7 +184,7 @@ export class DeclaredServers {
 
   /** @param shown The health that the application is told, which may also wait for a merge. */
   status(health: PeerHealth, shown: PeerHealth): Servers | undefined {
-    const declared = this.count
+    const declared = this.count || (health === 'left' ? this.lastCount : 0)
     const vacant = configurationOf(this.parts.home()).voters.filter(isVacant).length
     if (declared === 0) return vacant === 0 ? undefined : { declared, vacant }
     return { declared, vacant, unready: shown === 'ok' ? undefined : (this.unready(health) ?? { type: 'joining' }) }
@@ -194,6 +196,7 @@ export class DeclaredServers {
    */
   hasChanged(health: PeerHealth): boolean {
     const before = this.lastShown
+    if (health !== 'left' && this.deps.state().desired.type === 'room') this.lastCount = this.count
     this.lastShown = this.count > 0 ? JSON.stringify([health, this.isPaused, this.unready(health)]) : undefined
     return this.lastShown !== before
   }
