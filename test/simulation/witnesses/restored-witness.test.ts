@@ -4,6 +4,7 @@ import { expect, test } from 'vitest'
 import { coreOf } from '../../../platform/simulation/cluster.ts'
 import type { SimulatedPeer } from '../../../platform/simulation/entry.ts'
 import { joinOnOpen } from '../../../src/kv/database/cluster/joins.ts'
+import { decodeLink } from '../../../src/kv/encoding/link.ts'
 import { witnessWorld } from './witness-world.ts'
 
 const buy = ({ db, name }: SimulatedPeer): Promise<string> =>
@@ -133,4 +134,28 @@ test('WIT11 a lost device that is opened with merge has decided', async () => {
   await w.until(laptop, { witness: 'ok', health: 'ok', merge: undefined })
   await w.ready(tablet)
   expect(await w.run(buy(tablet))).toBe('laptop')
+})
+
+test.each(['first', 'second'])('WIT11 a lost member that joins by name decides by its %s join', async when => {
+  const { laptop, link, ...w } = await witnessWorld(`by name, ${when}`)
+  const { room, secret } = decodeLink(link)
+  const desk = w.cluster.peer('desk')
+  await desk.open()
+  await desk.join({ room, secret })
+  await laptop.close()
+  const putBack = w.backUp('witness')
+  await w.run(buy(desk))
+  await desk.close()
+  await w.restart(putBack)
+  await laptop.open()
+  await w.run(laptop.db.put('note', 'tea'))
+  await desk.open()
+  if (when === 'second') {
+    await desk.join({ room, secret })
+    await w.until(desk, { witness: 'lost' })
+    await w.until(laptop, { witness: 'refused' })
+  }
+  await desk.join({ room, secret, onConflict: 'merge' })
+  await w.ready(laptop)
+  expect(await w.run(buy(laptop))).toBe('desk')
 })

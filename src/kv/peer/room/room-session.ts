@@ -97,8 +97,30 @@ export class RoomSessions {
 
   /** Begins a room session. @param given The join that the lifecycle gets, if that differs. */
   enter(join: CoreJoin, given = join): Promise<void> {
-    this.last = { join, sinceMs: this.deps.platform.clock.now(), joined: this.deps.join(given) }
+    const sinceMs = this.deps.platform.clock.now()
+    const joining = this.deps.join(given)
+    this.last = { join, sinceMs, joined: join.background === true ? joining : this.unlessDiverged(join, joining) }
     return this.last.joined
+  }
+
+  /**
+   * The lifecycle completes no join while the witness lacks commits of this peer, and a timeout
+   * would end the hold on the room (WIT11). So the join decides, or the member is in as it is.
+   */
+  private unlessDiverged(join: CoreJoin, joining: Promise<void>): Promise<void> {
+    const decides = join.onConflict !== 'fail'
+    return new Promise((resolve, reject) => {
+      const look = (): void => {
+        const { peer } = this.deps.lifecycle
+        if (!peer.witness.isDiverged || peer.isForked || !(decides || this.statusIn(join.room) === 'member')) return
+        this.waiting.delete(look)
+        // The waiting join then repairs the fork (FORK5).
+        if (decides) peer.forked(false)
+        else resolve()
+      }
+      this.waiting.add(look)
+      void joining.then(resolve, reject).then(() => this.waiting.delete(look))
+    })
   }
 
   /** Forgets the `onConflict` of earlier joins, so that it cannot take effect later. */
