@@ -45,9 +45,9 @@ it('a linearizable export during a merge may have only the data of the room', ()
   expect(violationsOf({}, exported(['theirs'], { isOfRoom: true }))).toEqual([])
 })
 
-it('an export may be empty after a discard only if the device is in no room', () => {
+it('an export is not empty after a discard, even if the device is in no room', () => {
   const facts = { ...exported([], { isInRoom: false }), discarding: new Set(['eve']) }
-  expect(violationsOf({ way: 'discard-local' }, facts)).toEqual([])
+  expect(violationsOf({ way: 'discard-local' }, facts)).toHaveLength(1)
   expect(violationsOf({ way: 'discard-local' }, { ...facts, ...exported([]) })).toHaveLength(1)
 })
 
@@ -59,10 +59,10 @@ it.each(['nothing', 'no answer'] as const)('a page is not ok while a local read 
   expect(violationsOf({}, { reports: [{ viewer, atMs: 1, answer }] })).toEqual([expect.stringContaining('reports ok')])
 })
 
-it('a ticket needs the counter of the room, until the join is given up', () => {
+it('a ticket needs the counter of the room, also after a join that was given up', () => {
   const tickets = [{ isFound: false, atMs: 2 }]
   expect(violationsOf({ tickets })).toEqual([expect.stringContaining('gives out a ticket')])
-  expect(violationsOf({ tickets, givenUpMs: 1 })).toEqual([])
+  expect(violationsOf({ tickets, givenUpMs: 1 })).toHaveLength(1)
 })
 
 it.each(['update', 'delete'] as const)('the %s of an entry reaches the one that its user saw', type => {

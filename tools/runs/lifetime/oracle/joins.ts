@@ -14,7 +14,6 @@ export function* faultsOfJoins(history: History, standing: Standing, allowance: 
   for (const backup of backups) {
     const lack = lackOfNotes(history, standing, backup) ?? lackOfDiary(history, allowance, backup)
     if (lack === undefined) continue
-    if (mayBeEmptied(history, backup) && allowance.allows('discarded data')) continue
     yield `Restore: ${at(backup.madeMs)}, ${backup.call} succeeds, but lacks ${lack}`
     break
   }
@@ -22,22 +21,11 @@ export function* faultsOfJoins(history: History, standing: Standing, allowance: 
   if (wrong !== undefined)
     yield `Agreement: ${at(wrong.atMs)}, ${wrong.viewer.name} reports ok, but a local read gives ${wrong.answer}`
   if (newcomer === undefined) return
-  const { tickets, givenUpMs = Number.POSITIVE_INFINITY } = newcomer
-  const ticket = tickets.find(({ isFound, atMs }) => !isFound && atMs < givenUpMs)
+  const ticket = newcomer.tickets.find(({ isFound }) => !isFound)
   if (ticket !== undefined)
     yield `Strict serializability: ${at(ticket.atMs)}, ${newcomer.device} gives out a ticket without the room's counter`
   if (end?.diary !== undefined)
     for (const fault of faultsOfDiary(history, allowance, end.diary)) yield `Intent: ${fault}`
-}
-
-/**
- * A join that is given up after it has dropped the data leaves an empty database. What its user
- * writes there are the device's own data, until the next join drops them.
- */
-function mayBeEmptied({ discarding, newcomer }: History, { viewer, isInRoom, has, atMs }: Backup): boolean {
-  if (!discarding.has(viewer.device)) return false
-  const isGivenUp = newcomer?.device === viewer.device && (newcomer.givenUpMs ?? Number.POSITIVE_INFINITY) <= atMs
-  return !isInRoom || (isGivenUp && !has.includes('notes/a'))
 }
 
 function lackOfNotes({ edits, deletedElsewhere }: History, standing: Standing, backup: Backup): string | undefined {
@@ -61,19 +49,19 @@ function lackOfDiary(history: History, allowance: Allowance, backup: Backup): st
   const { newcomer } = history
   const { viewer, has, madeMs, atMs, isOfRoom } = backup
   if (newcomer?.device !== viewer.device) return undefined
-  const { way, albums, fromMs, givenUpMs = Number.POSITIVE_INFINITY } = newcomer
+  const { way, albums, fromMs } = newcomer
   const [own, theirs] = [albums.newcomer, albums.room].map(ids =>
     ids
       .filter(id => !has.includes(`diary/${id}`) && !isLeftOut(history, allowance, id, atMs))
       .map(id => `diary/${id}`)
       .at(0),
   )
-  if (way === 'empty') return fromMs < madeMs && atMs < givenUpMs ? theirs : undefined
+  if (way === 'empty') return fromMs < madeMs ? theirs : undefined
   return way === 'merge' && !isOfRoom ? own : own && theirs
 }
 
 function* faultsOfDiary(history: History, allowance: Allowance, diary: readonly Entry[]): Iterable<string> {
-  const { way, days, albums, edits, written, givenUpMs } = history.newcomer!
+  const { way, days, albums, edits, written } = history.newcomer!
   const own = way === 'merge' ? [...albums.newcomer, ...written] : []
   for (const id of new Set([...days, ...albums.room, ...own])) {
     const author = own.includes(id) ? 'newcomer' : 'room'
@@ -82,13 +70,10 @@ function* faultsOfDiary(history: History, allowance: Allowance, diary: readonly 
     const edit = edits.find(({ seen }) => seen.id === id)
     const isDone = edit?.type === 'delete' ? entry === undefined : entry !== undefined && entry.mark === edit?.mark
     const name = `the entry ${id} by the ${author}`
-    // Another `discard-local` drops what was committed after a join that was given up.
-    const mayBeDropped = way !== 'merge' && givenUpMs !== undefined
     if (isDone && edit!.seen.author !== author)
       yield `the ${edit!.type} of an entry by the ${edit!.seen.author} has reached ${name}`
     else if (!isDone && entry?.author !== author) yield `in the end the room lacks ${name}`
-    else if (!isDone && edit?.isKept && edit.seen.author === author && !mayBeDropped)
-      yield `in the end ${name} lacks its ${edit.type}`
+    else if (!isDone && edit?.isKept && edit.seen.author === author) yield `in the end ${name} lacks its ${edit.type}`
   }
   if (way === 'discard-local' && diary.some(({ id }) => albums.newcomer.includes(id)))
     yield 'the room has entries that were discarded'
