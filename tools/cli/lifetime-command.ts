@@ -2,6 +2,7 @@
  * `harmonydb simulate --workload lifetime`. `tools/runs/lifetime` implements a run; this file
  * handles options and the report.
  */
+import type { LifetimeRun } from '../runs/lifetime/drive.ts'
 import {
   drawLifetimePlan,
   type EventKind,
@@ -10,7 +11,7 @@ import {
   type LifetimePlan,
   setups,
 } from '../runs/lifetime/plan.ts'
-import { type LifetimeRun, runLifetime } from '../runs/lifetime/run.ts'
+import { runLifetime } from '../runs/lifetime/run.ts'
 import { runShrunk } from '../runs/shrink.ts'
 import { CommandExit, exitStatus, usage } from './exit-status.ts'
 import { evenUnread, type Output } from './output.ts'
@@ -68,11 +69,12 @@ function readPlan(path: string): LifetimePlan {
 async function one(drawn: LifetimePlan, { shrink, json }: LifetimeOptions, output: Output): Promise<void> {
   const { plan, run } = await runShrunk(drawn, shrink, runLifetime)
   const isClean = run.violations.length === 0
+  const judged = Object.entries(run.judged).map(([what, count]) => `${count} ${what}`)
   const lines = [
     ...run.story,
     `seed ${run.seed}, ${run.setup}: ${isClean ? 'clean' : 'BROKEN'}`,
     ...run.violations.map(violation => `  ${violation}`),
-    `${run.judged.edits} edits, ${run.judged.screens} screens; ${run.days} days and ${seconds(run.virtualMs)}, hash ${run.hash}`,
+    `${judged.join(', ')}; ${run.days} days and ${seconds(run.virtualMs)}, hash ${run.hash}`,
   ]
   const again = 'Plan (to run it again, save it to a file: harmonydb simulate --workload lifetime --schedule FILE):'
   if (!isClean) lines.push(again, JSON.stringify(plan))
@@ -113,7 +115,7 @@ async function many(
       `${seeds} seeds from ${from}: ${verdict}; ${seconds(virtualMs)} simulated in ${tookS.toFixed(1)} s`,
     )
     await printCounts('Judged', judged, output)
-    await printCounts('Excuses', excused, output)
+    await printCounts(setup === 'seats' ? 'Cases and excuses' : 'Excuses', excused, output)
     await printCounts('Events', faults, output)
     for (const command of again) await output.line(`again: ${command}`)
   }

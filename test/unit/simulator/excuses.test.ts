@@ -64,6 +64,10 @@ it('no event gains an excuse, and no excuse gains a code', () => {
     'expired export: SNAPSHOT_TOO_OLD',
     'fenced backup: LOCKED directory-put-back second-host',
     'refused restore: ABSENT VALIDATION EXISTS room-replaced restore-left-over',
+    'seat of a merge: late-device failed-join recovery two-recoveries witness-restored',
+    'seat of a second room: late-device',
+    'seat of a recovery: recovery two-recoveries witness-restored',
+    'seat of a restore: witness-restored',
   ])
 })
 

@@ -6,37 +6,46 @@
 import { seededRandom } from '../../../src/base/random.ts'
 import { type Change, changes } from './releases.ts'
 
-export const setups = ['alone', 'link', 'host', 'cell', 'witness'] as const
+const apps = ['alone', 'link', 'host', 'cell', 'witness'] as const
+/** `seats` has an app of its own (`seats/`), and runs only if it is asked for. */
+export const setups = [...apps, 'seats'] as const
 export type Setup = (typeof setups)[number]
 
 const shared = ['link', 'host', 'cell', 'witness'] as const
 const hosted = ['host', 'cell'] as const
 
-/** The set-ups in which each kind of event can happen. `events.ts` says what it does. */
-const kinds = {
-  type: setups,
-  paste: setups,
-  withdraw: setups,
-  'weeks-pass': setups,
+/** The events of the set-up `seats`. Scenes take turns, and mishaps come at any time. */
+const seatScenes = ['late-device', 'failed-join', 'recovery', 'two-recoveries', 'witness-restored'] as const
+const seatMishaps = ['restart', 'outage', 'new-holder'] as const
+export type SeatScene = (typeof seatScenes)[number]
+export type SeatMishap = (typeof seatMishaps)[number]
+const seatKinds = [...seatScenes, ...seatMishaps]
 
-  release: setups,
-  'release-rolled-back': setups,
+/** The other set-ups in which each kind of event can happen. `events/` says what it does. */
+const kinds = {
+  type: apps,
+  paste: apps,
+  withdraw: apps,
+  'weeks-pass': apps,
+
+  release: apps,
+  'release-rolled-back': apps,
   'version-rolled-back': hosted,
 
-  reload: setups,
-  close: setups,
-  kill: setups,
-  'power-failure': setups,
-  freeze: setups,
-  'second-tab': setups,
+  reload: apps,
+  close: apps,
+  kill: apps,
+  'power-failure': apps,
+  freeze: apps,
+  'second-tab': apps,
   eviction: shared,
-  'device-restored': setups,
+  'device-restored': apps,
   'device-copied': ['host', 'cell', 'witness'],
   'import-interrupted': ['alone', 'link', 'witness'],
   'large-import': ['alone', 'link', 'witness'],
-  'full-quota': setups,
-  'storage-error': setups,
-  'wrong-clock': setups,
+  'full-quota': apps,
+  'storage-error': apps,
+  'wrong-clock': apps,
   'new-device': shared,
   recover: ['link', 'witness'],
   'new-link': ['link', 'witness'],
@@ -98,8 +107,13 @@ const kinds = {
   'never-together': ['witness'],
 } as const satisfies Record<string, readonly Setup[]>
 
-export type EventKind = keyof typeof kinds
-export const eventKinds = Object.keys(kinds) as readonly EventKind[]
+export type AppEvent = keyof typeof kinds
+export type EventKind = AppEvent | SeatScene | SeatMishap
+const appEvents = Object.keys(kinds) as readonly AppEvent[]
+export const eventKinds: readonly EventKind[] = [...appEvents, ...seatKinds]
+
+const kindsIn = (setup: Setup): readonly EventKind[] =>
+  setup === 'seats' ? seatKinds : appEvents.filter(kind => kinds[kind].some(one => one === setup))
 
 /** The ways in which apps differ, each with the share of the seeds that draw it. */
 const traitShares = {
@@ -134,15 +148,18 @@ const traitShares = {
   openRoom: 0,
 }
 
-export type Trait = keyof typeof traitShares
-const traits = Object.keys(traitShares) as readonly Trait[]
+/** The same for the set-up `seats`. */
+const seatTraits = ['a witness', 'offline sales', 'a merge at each start'] as const
+
+export type Trait = keyof typeof traitShares | (typeof seatTraits)[number]
+const traits = Object.keys(traitShares) as readonly (keyof typeof traitShares)[]
 
 export const deviceNames = ['ada', 'bob', 'cy'] as const
 
 export interface LifeEvent {
   readonly atMs: number
   readonly kind: EventKind
-  /** The position of its device, or of its host. */
+  /** The position of its device, or of its host. For a scene of `seats`, its variant. */
   readonly target: number
   /** How long it lasts, if it is of a kind that ends. */
   readonly forMs: number
@@ -224,10 +241,12 @@ const kindsOfOneDatabase: readonly EventKind[] = [
 
 export function drawLifetimePlan(seed: number, shape: LifetimeShape = {}): LifetimePlan {
   const random = seededRandom(`lifetime ${seed}`)
-  const drawn = random.pick(setups.flatMap(one => Array<Setup>(shares[one]).fill(one)))
+  const drawn = random.pick(apps.flatMap(one => Array<Setup>(shares[one]).fill(one)))
   const { setup = drawn, events, durationMs = setup === 'witness' ? 15_000 : 25_000 } = shape
+  if (setup === 'seats') return drawSeatPlan(seed, shape)
+  const fitting = kindsIn(setup)
   const possible = (events ?? eventKinds).filter(
-    kind => kind !== 'new-link' && !added.includes(kind) && kinds[kind].some(one => one === setup),
+    (kind): kind is AppEvent => kind !== 'new-link' && !added.includes(kind) && fitting.includes(kind),
   )
   const common = possible.filter(kind => everyday.includes(kind) && random.chance(0.6))
   const chosen = [...common, ...random.shuffle(possible).slice(0, random.between(2, 6))]
@@ -252,7 +271,7 @@ export function drawLifetimePlan(seed: number, shape: LifetimeShape = {}): Lifet
   for (const kind of added) {
     const own = seededRandom(`${kind} ${seed}`)
     const share = kind === 'newcomer' ? 0.4 : 0.1
-    if (!kinds[kind].some(one => one === setup) || !(events?.includes(kind) ?? own.chance(share))) continue
+    if (!fitting.includes(kind) || !(events?.includes(kind) ?? own.chance(share))) continue
     if (kind === 'newcomer') app.push('diaries')
     const at = own.below(schedule.length)
     schedule.splice(at, 0, { ...schedule[at]!, kind, seed: own.below(1_000_000) })
@@ -262,6 +281,33 @@ export function drawLifetimePlan(seed: number, shape: LifetimeShape = {}): Lifet
     ['link', 'witness'].includes(setup) && !schedule.some(({ kind }) => kindsOfOneDatabase.includes(kind))
   if (staysInRoom && seededRandom(`opens rooms ${seed}`).chance(0.6)) app.push('openRoom')
   return { seed, setup, traits: app, guests, changes: random.shuffle([...changes]), schedule }
+}
+
+/** Seeds take the scenes in turn, and then their variants, so that few seeds reach all. */
+function drawSeatPlan(seed: number, { events = seatKinds, durationMs = 60_000 }: LifetimeShape): LifetimePlan {
+  const random = seededRandom(`seats ${seed}`)
+  const scenes = seatScenes.filter(kind => events.includes(kind))
+  const mishaps = seatMishaps.filter(kind => events.includes(kind))
+  const first = scenes[seed % scenes.length]
+  // A witness is the only voter, so its room loses no majority.
+  const needsVoters = (kind: SeatScene | undefined) => kind === 'recovery' || kind === 'two-recoveries'
+  const hasWitness = first === 'witness-restored' || (!needsVoters(first) && random.chance(0.3))
+  const fitting = scenes.filter(kind => (hasWitness ? !needsVoters(kind) : kind !== 'witness-restored'))
+  const eventOf = (kind: EventKind, atMs: number): LifeEvent => ({
+    atMs,
+    kind,
+    target: random.below(6),
+    forMs: random.between(100, 8000),
+    seed: random.below(1_000_000),
+  })
+  const schedule = first === undefined ? [] : [{ ...eventOf(first, 2000), target: Math.floor(seed / 5) % 6 }]
+  if (first !== undefined && random.chance(0.4)) schedule.push(eventOf(random.pick(fitting), 3000))
+  for (let left = mishaps.length === 0 ? 0 : random.pick([0, 3, 10]); left > 0; left--)
+    schedule.push(eventOf(random.pick(mishaps), random.below(durationMs)))
+  const traits: Trait[] = hasWitness ? ['a witness'] : []
+  if (random.chance(0.3)) traits.push('offline sales')
+  if (random.chance(0.15)) traits.push('a merge at each start')
+  return { seed, setup: 'seats', traits, changes: [], schedule: schedule.sort((a, b) => a.atMs - b.atMs) }
 }
 
 /** A move needs one history. The other events of a seed are the same with and without it. */
@@ -292,7 +338,7 @@ export function isLifetimePlan(value: unknown): value is LifetimePlan {
   const isUpTo = (most: number, ...all: unknown[]) =>
     all.every(one => typeof one === 'number' && Number.isInteger(one) && one >= 0 && one <= most)
   const isEvent = (event: Partial<LifeEvent> | null): boolean =>
-    eventKinds.some(kind => kind === event?.kind && kinds[kind].some(one => one === plan.setup)) &&
+    kindsIn(plan.setup!).some(kind => kind === event?.kind) &&
     isUpTo(hourMs, event?.atMs, event?.forMs, event?.target, event?.seed)
   const areAmong = (known: readonly string[], list: unknown = []) =>
     Array.isArray(list) && list.every(one => known.includes(one))
@@ -300,7 +346,7 @@ export function isLifetimePlan(value: unknown): value is LifetimePlan {
   return (
     isUpTo(Number.MAX_SAFE_INTEGER, plan.seed) &&
     setups.some(one => one === plan.setup) &&
-    areAmong(traits, plan.traits) &&
+    areAmong(plan.setup === 'seats' ? seatTraits : traits, plan.traits) &&
     areAmong(deviceNames, plan.guests) &&
     Array.isArray(plan.changes) &&
     plan.changes.every((change, at, all) => changes.includes(change) && all.indexOf(change) === at) &&

@@ -14,6 +14,7 @@ import { insertCards, readCards } from './cards.ts'
 import { Context, said } from './context.ts'
 import { Device, type Place } from './device.ts'
 import { diaryOf, entryOf } from './diary.ts'
+import { drive, type LifetimeRun } from './drive.ts'
 import { bodyOf, essayId } from './essay.ts'
 import { appEvents } from './events/app.ts'
 import { connectionEvents } from './events/connection.ts'
@@ -36,31 +37,15 @@ import { via } from './open.ts'
 import { isSettled, judge } from './oracle/verdict.ts'
 import type { Page } from './page.ts'
 import { pay, readTill, waitingOn } from './payments.ts'
-import { deviceNames, kindsWithLookups, type LifeEvent, type LifetimePlan, type Setup } from './plan.ts'
+import { type AppEvent, deviceNames, kindsWithLookups, type LifeEvent, type LifetimePlan } from './plan.ts'
 import { postId } from './post.ts'
 import { checkQueries } from './queries.ts'
 import { columnsOf, type Fields, type Release, valuesOf, versionsOf } from './releases.ts'
+import { runSeats } from './seats/run.ts'
 import { Server } from './server.ts'
 import { hasTurn, readTicks, takeTurn } from './turns.ts'
 import { watch } from './watchful.ts'
 import { Witness } from './witness.ts'
-
-export interface LifetimeRun {
-  readonly seed: number
-  readonly setup: Setup
-  readonly violations: readonly string[]
-  readonly story: readonly string[]
-  /** The events of the plan, by kind. */
-  readonly faults: Readonly<Record<string, number>>
-  /** What the oracle has judged. */
-  readonly judged: Readonly<Record<'edits' | 'refusals' | 'screens' | 'restores' | 'calls', number>>
-  /** As `Verdict.counts`. */
-  readonly counts: Readonly<Record<string, number>>
-  /** Without the days that the calendar has skipped. */
-  readonly virtualMs: number
-  readonly days: number
-  readonly hash: string
-}
 
 const events: Required<Events> = {
   ...appEvents,
@@ -88,15 +73,9 @@ const lookEveryMs = 1500
 const patienceMs = 5000
 /** Longer than any backoff. Each waiting draft adds its own time. */
 const settleMs = 150_000
-const overtimeMs = 3_600_000
 
-/**
- * Node runs such a callback when no promise can continue. So computing takes no virtual time,
- * however long a chain of promises is, and no event of the real world comes between.
- */
-const { nextTick } = (globalThis as unknown as { process: { nextTick(run: () => void): void } }).process
-
-export const runLifetime = (plan: LifetimePlan): Promise<LifetimeRun> => new Life(plan).run()
+export const runLifetime = (plan: LifetimePlan): Promise<LifetimeRun> =>
+  plan.setup === 'seats' ? runSeats(plan) : new Life(plan).run()
 
 class Life {
   private readonly context: Context
@@ -119,7 +98,7 @@ class Life {
   async run(): Promise<LifetimeRun> {
     const { context, faults } = this
     const { plan, cluster, history } = context
-    await this.drive().catch(context.crash)
+    await drive(context, () => this.live()).catch(context.crash)
     for (const error of this.witness?.machine.errors ?? []) context.crash(error)
     const { edits, screens, restores } = history
     const refusals = edits.filter(({ outcome }) => outcome?.type === 'refused').length
@@ -145,25 +124,6 @@ class Life {
     }
     for (const device of this.devices) device.dispose()
     return run
-  }
-
-  private async drive(): Promise<void> {
-    const { cluster, plan, crash, probes } = this.context
-    const endMs = overtimeMs + Math.max(0, ...plan.schedule.map(({ atMs }) => atMs))
-    let isOver = false
-    // From a callback, `nextTick` would run before the promises.
-    await undefined
-    void this.live()
-      .catch(crash)
-      .then(() => {
-        isOver = true
-      })
-    for (;;) {
-      await new Promise<void>(nextTick)
-      if (isOver) return
-      for (const probe of probes) probe()
-      if (cluster.nowMs > endMs || !cluster.world.step()) throw new Error('an event does not end')
-    }
   }
 
   private readonly placeOf = (user: string): Place => {
@@ -228,7 +188,17 @@ class Life {
     context.history.events.add(kind)
     const device = devices[target % devices.length]!
     if (witness !== undefined) this.useLedger(seed).catch(context.crash)
-    await events[kind]({ kind, context, devices, server, witness, placeOf, device, forMs, random: seededRandom(seed) })
+    await events[kind as AppEvent]({
+      kind,
+      context,
+      devices,
+      server,
+      witness,
+      placeOf,
+      device,
+      forMs,
+      random: seededRandom(seed),
+    })
   }
 
   /** The read follows the commit at once, when another device is most likely to lack it. */

@@ -5,7 +5,7 @@
 import type { SeededRandom } from '../../../../src/base/random.ts'
 import type { Context } from '../context.ts'
 import type { Device, Place } from '../device.ts'
-import type { EventKind } from '../plan.ts'
+import type { AppEvent, EventKind } from '../plan.ts'
 import type { Server } from '../server.ts'
 import type { Witness } from '../witness.ts'
 
@@ -24,7 +24,7 @@ export interface Scene {
   readonly random: SeededRandom
 }
 
-export type Events = Partial<Record<EventKind, (scene: Scene) => unknown>>
+export type Events = Partial<Record<AppEvent, (scene: Scene) => unknown>>
 
 export const planHas = ({ context }: Scene, kinds: readonly EventKind[]): boolean =>
   context.plan.schedule.some(({ kind }) => kinds.includes(kind))

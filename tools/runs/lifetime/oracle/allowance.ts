@@ -5,11 +5,11 @@ import type { History } from './history.ts'
 export class Allowance {
   /** The excuses that it has allowed. Another one may have covered the same case. */
   readonly used = new Set<Excuse>()
-  private readonly history: History
+  private readonly history: Pick<History, 'events'>
   private readonly offered: ReadonlySet<Excuse> | undefined
 
   /** @param offered Default: all. */
-  constructor(history: History, offered?: ReadonlySet<Excuse>) {
+  constructor(history: Pick<History, 'events'>, offered?: ReadonlySet<Excuse>) {
     this.history = history
     this.offered = offered
   }

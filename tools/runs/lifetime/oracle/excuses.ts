@@ -258,6 +258,26 @@ export const excuses = {
     sentence:
       'A restore to a moment is refused if the backup lacks that moment, its clock was wrong, or a repetition would undo newer commits.',
   },
+  'seat of a merge': {
+    codes: [],
+    events: ['late-device', 'failed-join', 'recovery', 'two-recoveries', 'witness-restored'],
+    sentence: "A device that joins with `onConflict: 'merge'` commits alone until it has found its room.",
+  },
+  'seat of a second room': {
+    codes: [],
+    events: ['late-device'],
+    sentence: 'A new device that passes `bootstrap: true` while no member is online creates the room again.',
+  },
+  'seat of a recovery': {
+    codes: [],
+    events: ['recovery', 'two-recoveries', 'witness-restored'],
+    sentence: 'A device that has not met the recovered side may go on committing, and that side lacks its commits.',
+  },
+  'seat of a restore': {
+    codes: [],
+    events: ['witness-restored'],
+    sentence: 'A restored witness cannot know of commits that only absent devices have.',
+  },
 } as const satisfies Record<string, Terms>
 
 export type Excuse = keyof typeof excuses
