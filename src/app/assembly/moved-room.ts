@@ -3,7 +3,7 @@
  * former rooms by hashes, so a page loads this file only for such a link.
  */
 import { roomPrefix } from '../../base/database-name.ts'
-import { roomHash } from '../../engine/cluster/lifecycle/home.ts'
+import { roomHash } from '../../base/room-hash.ts'
 import type { FoundRoom } from './open-room.ts'
 
 /**

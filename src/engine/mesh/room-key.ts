@@ -14,20 +14,13 @@ import { scrypt } from '@noble/hashes/scrypt.js'
 import { sha256 } from '@noble/hashes/sha2.js'
 import { concatBytes } from '../../base/bytes.ts'
 import { hexEncode } from '../../base/hex.ts'
+import { hashRoom } from '../../base/room-hash.ts'
 import { isGeneratedSecret } from '../../base/secret.ts'
 import { encodeText } from '../../base/text.ts'
 import { pairForms } from '../../base/text-forms.ts'
 
 const label = encodeText('harmonydb room key v1')
-const hashLabel = encodeText('harmonydb room hash v1')
 const domainLabel = encodeText('harmonydb domain v1')
-
-/**
- * Peers compare this hash to check that they mean the same room. It is neither a key nor a secret.
- */
-export function hashRoom(room: string): Uint8Array {
-  return sha256(concatBytes(hashLabel, encodeText(room)))
-}
 
 /**
  * The name under which a failure domain is known in this room: it tells members nothing in another

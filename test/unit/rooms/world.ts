@@ -3,7 +3,8 @@
  * the lifecycle and the staged copy are models, and each of their moves can come at any time.
  */
 import { HarmonyError } from '../../../src/base/errors.ts'
-import { type Home, roomHash } from '../../../src/engine/cluster/lifecycle/home.ts'
+import { roomHash } from '../../../src/base/room-hash.ts'
+import type { Home } from '../../../src/engine/cluster/lifecycle/home.ts'
 import { decodeLink, encodeLink } from '../../../src/kv/encoding/link.ts'
 import type { Links } from '../../../src/kv/peer/room/link-file.ts'
 import {

@@ -4,9 +4,10 @@
  */
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { clusterId, type PeerId, peerId } from '../../../src/base/ids.ts'
+import { roomHash } from '../../../src/base/room-hash.ts'
 import type { LeftStore } from '../../../src/engine/cluster/adoption/adopted-replica.ts'
 import { type AdoptionMode, OtherSlots, type OwnPeer } from '../../../src/engine/cluster/adoption/other-slots.ts'
-import { encodeHome, roomHash } from '../../../src/engine/cluster/lifecycle/home.ts'
+import { encodeHome } from '../../../src/engine/cluster/lifecycle/home.ts'
 import type { PeerJoin, PeerSummary } from '../../../src/engine/cluster/peer-types.ts'
 import type { Directory, SlotEntry, SlotEvents, Slots } from '../../../src/platform.ts'
 

@@ -5,11 +5,12 @@
  * This file makes the entries, from a closed store or from a running peer.
  */
 
+import { roomHash } from '../../../base/room-hash.ts'
 import type { Cancel, Clock, SlotEntry, Slots } from '../../../platform.ts'
 import type { RestoredGroup } from '../../raft-group/group-log.ts'
 import type { Store } from '../../recovery/store.ts'
 import type { Lifecycle } from '../lifecycle/driver.ts'
-import { decodeHome, encodeHome, isAtHome, roomHash } from '../lifecycle/home.ts'
+import { decodeHome, encodeHome, isAtHome } from '../lifecycle/home.ts'
 
 /**
  * Progress alone is recorded at most this often. Each record is a write to the platform's storage.

@@ -7,8 +7,7 @@
  *   bit 1      the peer is a member there, or was. 0: it has only asked for admission
  *   bits 2…31  of a hash of the room's name. Two names with the same bits count as one room.
  */
-import { viewOf } from '../../../base/bytes.ts'
-import { hashRoom } from '../../mesh/room-key.ts'
+import { hashIn, roomHash } from '../../../base/room-hash.ts'
 
 export type RoomHash = number
 
@@ -24,10 +23,6 @@ export type Home = KnownHome | { readonly status: 'none'; readonly room?: undefi
 
 const bitsOf = { asked: 0, member: 2, left: 3 } as const
 const partialBits = 1
-const hashIn = (bits: number): RoomHash => (bits & ~3) >>> 0
-
-/** The same for all Unicode forms of the room's name. */
-export const roomHash = (name: string): RoomHash => hashIn(viewOf(hashRoom(name.normalize())).getUint32(0))
 
 /**
  * A cache, because every request and draft needs the hash. It is no field of the join, because

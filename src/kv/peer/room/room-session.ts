@@ -35,8 +35,9 @@
  *       then come along. INVITE8 (`machine.ts`) says what follows if the join fails.
  */
 import { databaseClosed, HarmonyError } from '../../../base/errors.ts'
+import { roomHash } from '../../../base/room-hash.ts'
 import type { Lifecycle } from '../../../engine/cluster/lifecycle/driver.ts'
-import { decodeHome, type KnownHome, roomHash } from '../../../engine/cluster/lifecycle/home.ts'
+import { decodeHome, type KnownHome } from '../../../engine/cluster/lifecycle/home.ts'
 import type { Decision } from '../../../engine/cluster/lifecycle/machine.ts'
 import { leftWhileJoining, notAdmitted } from '../../../engine/cluster/lifecycle/messages.ts'
 import { admissionMsMax, linkingMsMax, waitMs } from '../../../engine/cluster/lifecycle/timing.ts'

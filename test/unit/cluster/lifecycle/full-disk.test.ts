@@ -1,7 +1,7 @@
 /** What the lifecycle machine still aims for after a full disk has ended a call. */
 import { expect, it } from 'vitest'
 import { HarmonyError } from '../../../../src/base/errors.ts'
-import { roomHash } from '../../../../src/engine/cluster/lifecycle/home.ts'
+import { roomHash } from '../../../../src/base/room-hash.ts'
 import { type Effect, type Event, initialState } from '../../../../src/engine/cluster/lifecycle/machine.ts'
 import { joinOf, type Sight, send, viewOf } from './kit.ts'
 

@@ -3,7 +3,8 @@
  * of jobs, failures and crashes. The model checks the LIFE rules from what it sees of the effects.
  */
 import { HarmonyError } from '../../../../src/base/errors.ts'
-import { type Home, roomHash } from '../../../../src/engine/cluster/lifecycle/home.ts'
+import { roomHash } from '../../../../src/base/room-hash.ts'
+import type { Home } from '../../../../src/engine/cluster/lifecycle/home.ts'
 import {
   type Call,
   type Effect,

@@ -1,5 +1,7 @@
 /** The situations from which the searches start. */
-import { type Home, roomHash } from '../../../../src/engine/cluster/lifecycle/home.ts'
+
+import { roomHash } from '../../../../src/base/room-hash.ts'
+import type { Home } from '../../../../src/engine/cluster/lifecycle/home.ts'
 import type { PeerJoin } from '../../../../src/engine/cluster/peer-types.ts'
 import { joinOf } from './kit.ts'
 import type { Disk, Scene } from './one-peer.ts'

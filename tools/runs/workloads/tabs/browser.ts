@@ -19,7 +19,6 @@ import {
   SharedRoom,
   serveClient,
 } from '../../../../src/index.ts'
-import type { SharedCore } from '../../../../src/kv/rpc/shared-room.ts'
 import type { Clock } from '../../../../src/platform.ts'
 
 const { structuredClone } = globalThis as unknown as {
@@ -130,7 +129,7 @@ export class SimulatedBrowser {
     throw error
   }
   /** What a new holder runs on the process of `store`. */
-  startPeer = async (): Promise<SharedCore> => {
+  startPeer = async (): Promise<ConstructorParameters<typeof SharedRoom>[0]> => {
     await this.store.start()
     return coreOf(this.store)
   }
