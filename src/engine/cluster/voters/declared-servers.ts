@@ -11,8 +11,7 @@
  * The number is neither stored nor sent, so the rules hold once all servers declare it.
  *
  * SERVERS1  Only an initialised server founds the room (ROOM16). It does so, and any newcomer
- *           enters
- *       a cluster without a linked server, only while N newcomer servers are linked, itself
+ *       enters a cluster without a linked server, only while N newcomer servers are linked, itself
  *       included. An empty one never founds it beside a server with data. All wait without a limit
  *       (`lifecycle/machine.ts`).
  * SERVERS2  A group with fewer than N votes takes no command but its dissolution. Its leader still
