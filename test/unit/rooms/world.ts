@@ -97,6 +97,7 @@ function viewOf(world: World): View {
       session?.background === true && phase === 'looking' && !(isHome(world, session) && home.status === 'member'),
     isMember: phase === 'member',
     isAdmitted: phase !== 'asking',
+    isDeparting: false,
     hasLeft: session === undefined && last !== undefined && isHome(world, last) && home.status === 'left',
     holdsRequests: phase === 'looking' && !hasData,
     hasOtherMembers: hasData && world.room !== 'f',

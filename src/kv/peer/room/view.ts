@@ -37,6 +37,9 @@ export const viewOf = ({ lifecycle, platform: { random }, copy }: Seen, sessions
   get isMember() {
     return lifecycle.current.phase.type === 'member'
   },
+  get isDeparting() {
+    return lifecycle.current.phase.type === 'departing'
+  },
   get hasLeft() {
     const { desired, phase } = lifecycle.current
     return desired.type === 'left' && phase.type === 'outside' && desired.room === (this.last && roomHashOf(this.last))
