@@ -3,7 +3,7 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { z } from 'zod'
 import { openDatabase } from '../../../platform/node/entry.ts'
 import { testHost } from '../../../platform/node/hosting/entry.ts'
-import type { Transaction } from '../../../src/api/types.ts'
+import type { Reader, Transaction } from '../../../src/api/types.ts'
 import { defineRules } from '../../../src/hosting/sync/rules/typed-rules.ts'
 import { patiently } from '../../support/patiently.ts'
 
@@ -93,6 +93,23 @@ test('a host refuses such functions, and their writes through db', async () => {
   expect(await host.db.getMany(['order', 'stock'])).toEqual(nothing)
 })
 
+test('a rule may decide without a read that it has begun', async () => {
+  const allow = (_who: unknown, _change: unknown, read: Reader): Promise<boolean> => {
+    const isShared = async (): Promise<boolean> => {
+      for await (const { value } of read.scan({ prefix: 'share' })) if (value === 'ada') return true
+      return false
+    }
+    return Promise.any([read.get('role').then(role => role === 'admin'), isShared()])
+  }
+  const write = { order: { prefix: ['order'], allow } }
+  const host = await testHost(defineRules({ strict: true, version: 1, access: 'guest', write }))
+  onTestFinished(host.close)
+  await host.db.put('role', 'admin')
+  await host.db.batch(Array.from({ length: 2000 }, (_, n) => ({ type: 'put', key: ['share', n], value: 'bob' })))
+  await (await host.as('app:ada')).put('order', 1)
+  expect(await host.db.get('order')).toBe(1)
+})
+
 test('STEP2 a read stays open while the function returns through others', async () => {
   const { db } = await opened()
   const inner = async (tx: Transaction) => code.failing(tx)
@@ -145,4 +162,34 @@ test('writes of documents that no code waits for any more are committed', async 
     lamps.insert({ id: 'd' }).catch(() => {})
   })
   expect(await db.collections.lamps.count()).toBe(4)
+})
+
+describe('STEP5 the function of an update that no code awaits', () => {
+  type Lamp = { id: string }
+  async function updated(change: (tx: Transaction, lamp: Lamp) => Lamp | Promise<Lamp>) {
+    const { db, written } = await opened()
+    await db.collections.lamps.put({ id: 'a' })
+    await db.transaction(tx => {
+      void tx.collections.lamps.update('a', (lamp: Lamp) => change(tx, lamp))
+      void tx.collections.lamps.updateMany({}, (lamp: Lamp) => change(tx, lamp))
+    })
+    return written()
+  }
+
+  test('may read and write through tx', async () => {
+    const ordering = async (tx: Transaction, lamp: Lamp): Promise<Lamp> => {
+      tx.add('stock', -1)
+      tx.put('order', [await tx.get('price'), await tx.get('stock')])
+      return lamp
+    }
+    expect(await updated(ordering)).toEqual([[undefined, -2], -2])
+  })
+
+  test('must await its own steps', async () => {
+    const failing = (tx: Transaction, lamp: Lamp): Lamp => {
+      code.failing(tx)
+      return lamp
+    }
+    await expect(updated(failing)).rejects.toMatchObject(refusal)
+  })
 })

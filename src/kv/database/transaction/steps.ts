@@ -14,6 +14,8 @@
  *        if one of them writes, or goes on to read after the function has written.
  * STEP4  A function that has written nothing waits for its open steps, because it may have left
  *        them on purpose, as with `Promise.race`. Then STEP3 applies.
+ * STEP5  The function of an `update` may run after the end, because the commit waits for writes
+ *        that no code awaits. Its steps are not late, but it must not leave one open.
  *
  * A step that first awaits something else, such as a timer, cannot be seen.
  */
@@ -47,12 +49,14 @@ export class Steps {
   /** `refused`: a step has come after the end. */
   private state: 'running' | 'ended' | 'refused' = 'running'
   private onIdle: (() => void) | undefined
+  /** The functions of updates that are running. */
+  private changeCount = 0
 
   /** Call `close` when the step has its answer. */
   open(): void {
     this.hasOverlap ||= this.openCount > 0
     this.openCount++
-    if (this.state === 'ended' && this.hasWritten) this.refuse()
+    if (this.hasWritten) this.refuseIfLate()
   }
 
   readonly close = (): void => {
@@ -63,7 +67,24 @@ export class Steps {
   onWrite(): void {
     this.hasOverlap ||= this.openCount > 0
     this.hasWritten = true
-    if (this.state === 'ended') this.refuse()
+    this.refuseIfLate()
+  }
+
+  /** Runs the function of an update (STEP5). */
+  change(run: () => unknown): unknown {
+    const leave = (): void => {
+      this.changeCount--
+      if (this.openCount > 0) this.refuseIfLate()
+    }
+    let result: unknown
+    this.changeCount++
+    try {
+      result = run()
+      return result
+    } finally {
+      if (result instanceof Promise) result.then(leave, leave)
+      else leave()
+    }
   }
 
   /** Returns the promise for the app. */
@@ -110,6 +131,10 @@ export class Steps {
       throw invalid(
         'nothing was written: the transaction ended while one of its steps was still running. Await each read and each function that gets tx, even an unused read. In place of forEach(async …), use for … of, or await Promise.all',
       )
+  }
+
+  private refuseIfLate(): void {
+    if (this.state === 'ended' && this.changeCount === 0) this.refuse()
   }
 
   /** Most functions write after their reads, which then cost only one more microtask. */
