@@ -69,7 +69,7 @@ export function encodeRange(range: Range | undefined, other?: string): ByteRange
   }
   if (from !== undefined && to !== undefined && compareBytes(from, to) > 0)
     throw invalid(
-      'range.start lies above range.end: swap them. Also with reverse: true, start is the lower key, and end the upper one',
+      'range.start lies above range.end: swap them. Also with reverse: true, start is the lower key, and end the upper one. If computed bounds may cross, skip the call',
     )
   return { from: from ?? firstKey, to: to ?? behindKeys }
 }
