@@ -88,6 +88,18 @@ describe('an empty device', () => {
     expect([await run(db.get('seat')), await run(buy(db))]).toEqual([undefined, 'sold'])
   })
 
+  test('goes on after leave, also if its join has ended amid a snapshot', async () => {
+    const { cluster, run, laptop, phone, link } = await world('amid a snapshot')
+    for (let n = 0; n < 20; n++) await run(laptop.db.put('photo', `${n}`.repeat(5000)))
+    cluster.shape('phone', { roundTripMs: 100, bytesPerMs: 5 })
+    const { db } = phone
+    expect(await run(db.cluster.join(link, { timeoutMs: 3000, compress: false }).catch(codeOf))).toBe('TIMEOUT')
+    await cluster.advance(5000)
+    expect([coreOf(phone).peer.isAdmitted, await run(buy(db))]).toEqual([false, 'NOT_MEMBER'])
+    await run(db.cluster.leave())
+    expect([healthOf(db), await run(buy(db))]).toEqual(['solo', 'sold'])
+  })
+
   test('stays out if a later merge fails, too', async () => {
     const { run, db, link } = await afterFailedJoin('merge fails')
     await run(db.cluster.join(link, { onConflict: 'merge', timeoutMs: 1000 }).catch(codeOf))
@@ -102,7 +114,10 @@ describe('a database that is opened for a room', () => {
     await run(openFor(coreOf(phone), way === 'link' ? link : byName))
     const held = buy(phone.db, patiently)
     await cluster.advance(10_000)
-    expect(await run(buy(phone.db))).toBe('NO_QUORUM')
+    await expect(run(phone.db.put('seat', 'bob'))).rejects.toMatchObject({
+      code: 'NO_QUORUM',
+      message: expect.stringContaining("join with onConflict: 'merge', or call cluster.leave()"),
+    })
     cluster.heal()
     expect(await run(held)).toBe('NOT_MEMBER')
     expect([healthOf(phone.db), await run(callsOf(phone.db))]).toEqual(['left', allRefused])
