@@ -126,6 +126,21 @@ describe('a database that is opened for a room', () => {
     expect(await run(phone.db.getMany(['theme', 'seat']))).toEqual(['dark', 'ada'])
   })
 
+  test.each(['link', 'name'])('by its %s is merged by a join that comes while it still looks', async way => {
+    const { cluster, run, laptop, phone, link, byName } = await world('early merge', { hasOwnData: true })
+    const given = way === 'link' ? { link } : byName
+    cluster.isolate('phone')
+    await run(openFor(coreOf(phone), given))
+    const { cluster: calls } = phone.db
+    const merge = { onConflict: 'merge' } as const
+    const merging = way === 'link' ? calls.join(link, merge) : calls.join({ ...byName, ...merge })
+    await cluster.advance(1000)
+    expect(await run(phone.db.put('font', 'serif').then(() => 'written', codeOf))).toBe('written')
+    cluster.heal()
+    await run(merging)
+    expect(await run(laptop.db.getMany(['theme', 'font']))).toEqual(['dark', 'serif'])
+  })
+
   test('stays out at each opening while it remembers the link, until it leaves', async () => {
     const { run, phone, link, until } = await world('remembered', { hasOwnData: true })
     await run(openFor(coreOf(phone), link))

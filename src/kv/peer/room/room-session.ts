@@ -141,7 +141,8 @@ export class RoomSessions {
     const { verdict } = this.deps.lifecycle.peer.voteCheck
     if (verdict !== undefined && join.background !== true && !this.hasConflict)
       return Promise.reject(lostVoteError('ROOM_CONFLICT', verdict))
-    const decides = join.onConflict !== 'fail'
+    // A search would go on without this `onConflict`, so the join must not pass for done.
+    const decides = join.onConflict !== 'fail' && (!this.isSearching || this.hasConflict)
     // The lifecycle refuses any other join, with the right error.
     return (hasLink || decides) && isIn(session.join, join) ? this.joinAgain(session, join) : this.deps.join(join)
   }
