@@ -10,6 +10,9 @@
  *       `resync`, and a read at it is refused. No key has it, so a condition on it fails.
  * BASE3  A restored witness takes its rooms back in time, so their next leaders take a new base.
  *       They learn of the restore from a leap of the term (`raft/random-terms.ts`).
+ * BASE4  No epoch begins with a leap. An epoch lasts until the next one's first version, so the one
+ *       before would seem to have the skipped versions, and a merge would leave lost commits out.
+ *       So the leader begins its epoch with an empty command, whose version counts as skipped too.
  *
  * A write asks for the base with a condition that always holds, and the base is just the timestamp
  * of its entry. So followers of every release apply it. A leader of 0.10 ignores the request.
@@ -36,7 +39,7 @@ const isRequest = ({ key }: WriteCheck): boolean => equalBytes(key, asksForBase.
 export const wantsBase = (command: Command): boolean =>
   command.type === 'writes' && command.writes.some(({ checks }) => checks.some(isRequest))
 
-export const hasBase = (at: Timestamp): boolean => at >= baseMin
+export const hasBase = (at: number): boolean => at >= baseMin
 
 /** @param random 32 bits. They shift the base by up to 16 seconds' worth of versions. */
 export const newBase = (wallMs: number, random: number): Timestamp =>
@@ -52,13 +55,24 @@ export interface Skip {
 const skipMin = 2 ** 20
 const skipsMax = 16
 
+export const isLeap = (last: Timestamp, at: Timestamp): boolean => at - last >= skipMin
+
+/** The empty command of BASE4. No client has this session. */
+export const beforeLeap = { type: 'openSession', session: 'f'.repeat(32) } as const
+
+const added = (skips: readonly Skip[], skip: Skip): readonly Skip[] => [...skips.slice(1 - skipsMax), skip]
+
+/** The skips once `beforeLeap` has taken the version `at`, which a lost commit may have had. */
+export const withSkipOf = (skips: readonly Skip[], at: Timestamp): readonly Skip[] =>
+  added(skips, { after: at - 1, before: at + 1 })
+
 /**
  * The newest skips of a group, once the command `at` has followed `last`. A recovery from a lost
  * majority skips versions, too.
  */
 export const withSkip = (skips: readonly Skip[], last: Timestamp, at: Timestamp): readonly Skip[] =>
   // The version before a commit stands for the state before it.
-  at - last < skipMin ? skips : [...skips.slice(1 - skipsMax), { after: last, before: at - 1 }]
+  isLeap(last, at) ? added(skips, { after: last, before: at - 1 }) : skips
 
 export const isSkipped = (skips: readonly Skip[], at: Timestamp): boolean =>
   skips.some(({ after, before }) => after < at && at < before)

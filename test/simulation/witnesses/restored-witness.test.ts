@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { expect, test } from 'vitest'
 import { coreOf } from '../../../platform/simulation/cluster.ts'
 import type { SimulatedPeer } from '../../../platform/simulation/entry.ts'
+import { markRestored } from '../../../src/hosting/witness/store.ts'
 import { joinOnOpen } from '../../../src/kv/database/cluster/joins.ts'
 import { decodeLink } from '../../../src/kv/encoding/link.ts'
 import { witnessWorld } from './witness-world.ts'
@@ -158,4 +159,38 @@ test.each(['first', 'second'])('WIT11 a lost member that joins by name decides b
   await desk.join({ room, secret, onConflict: 'merge' })
   await w.ready(laptop)
   expect(await w.run(buy(laptop))).toBe('desk')
+})
+
+/** As after `harmonydb witness restore`. The tablet comes first, and so its versions leap. */
+async function leapt(seed: string) {
+  const w = await witnessWorld(seed)
+  const { laptop, run } = w
+  const tablet = await w.join('tablet')
+  await w.cluster.advance(1000)
+  await tablet.close()
+  // So the epoch of the lost commit has begun before the backup.
+  await run(laptop.db.put('note', 'coffee'))
+  const putBack = w.backUp('witness')
+  const { version } = await run(laptop.db.put('seat', 'laptop'))
+  await laptop.close()
+  await w.restart(putBack)
+  await run(markRestored(w.witness.running!.db))
+  await w.restart()
+  await tablet.open()
+  await run(tablet.db.put('note', 'tea'))
+  return { ...w, tablet, version }
+}
+
+test('BASE4 a leap of the versions does not make a lost commit look like one of the room', async () => {
+  const { laptop, tablet, link, run, ...w } = await leapt('leap')
+  await laptop.open()
+  await w.until(laptop, { witness: 'lost' })
+  await run(laptop.db.cluster.join(link, { onConflict: 'merge' }))
+  await w.ready(tablet)
+  expect(await run(tablet.db.getMany(['seat', 'note']))).toEqual(['laptop', 'tea'])
+})
+
+test('BASE2 a watch from the first lost version gets resync', async () => {
+  const { tablet, run, version: since } = await leapt('first lost')
+  expect((await run(tablet.db.watch({}, { since }).next())).value?.resync).toBe(true)
 })
