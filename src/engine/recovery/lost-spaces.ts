@@ -10,10 +10,20 @@ import type { Entry } from '../raft/types.ts'
 import { counterKey, encodeCounter, rowKey, type SpaceRow, type SpaceRows } from '../raft-group/space-rows.ts'
 import type { ApplyMachine } from '../raft-group/state-machine/apply.ts'
 import { type Command, encodeBody, noRanges, type SessionId, stampBody } from '../raft-group/state-machine/command.ts'
+import { hasBase } from '../raft-group/version-base.ts'
 import type { OpenedGroup } from './groups.ts'
 
 /** More versions than the lost members can have issued beyond the newest one known here. */
 export const unknownVersions = 2 ** 32
+
+/**
+ * Whether a recovery after the version `since` may have lost a space. Each recovery has an epoch of
+ * its own, with exactly `unknownVersions` versions unless the entries of `removalOf` follow. The
+ * epoch in which an import has leapt to its base is longer, too, but is no recovery.
+ * @param history The epochs of space 0.
+ */
+export const mayHaveLostSpaces = (history: readonly { first: number; last: number }[], since: number): boolean =>
+  history.some(({ first, last }) => last > since && last - first >= unknownVersions && hasBase(first) === hasBase(last))
 
 /** Divides the spaces that are listed by whether the survivor has their groups. */
 export function spacesOf(

@@ -8,12 +8,21 @@ import { via, witnessWorld } from '../witnesses/witness-world.ts'
 const epochsKept = 2
 const merging = { onConflict: 'merge' } as const
 
-async function household(seed: string, witness = false) {
+async function household(seed: string, witness = false, isRestored = false) {
   const w = await witnessWorld(seed, { witness })
   const { laptop, run, cluster } = w
   const diary = ({ db }: SimulatedPeer = laptop) => db.space('diary')
   for (const key of ['kept', 'deleted']) await run(laptop.db.put(key, 1))
   if (!witness) await run(diary().put('monday', 1))
+  const restore = async () => {
+    const chunks: Uint8Array[] = []
+    for await (const chunk of laptop.db.export()) chunks.push(chunk)
+    const file = (async function* () {
+      yield* chunks
+    })()
+    await laptop.db.import(file, { replace: true })
+  }
+  if (isRestored) await run(restore())
   const phone = await w.join('phone')
   await cluster.advance(2000)
   /** Returns the phone's conflicts. */
@@ -31,7 +40,7 @@ async function household(seed: string, witness = false) {
   const move = () => run(laptop.db.cluster.move())
   const days = () => run(diary().getMany(['monday', 'tuesday']))
   const told = () => w.errors.filter(({ device }) => device === 'phone').map(({ code }) => code)
-  return { ...w, phone, diary, follow, move, days, told }
+  return { ...w, phone, diary, follow, move, restore, days, told }
 }
 
 describe.each([{}, merging])('a join with %j', options => {
@@ -91,8 +100,17 @@ describe.each([{}, merging])('a join with %j', options => {
   })
 })
 
-test('FORK11 a merge brings back a space that the mover had yet to receive', async () => {
-  const { laptop, phone, run, cluster, ...w } = await household('lost')
+test.each(['before', 'while'])('FORK11 a dropped space stays away after a restore %s the phone is off', async when => {
+  const { laptop, phone, run, diary, ...w } = await household(when, false, when === 'before')
+  await phone.close()
+  if (when === 'while') await run(w.restore())
+  await run(diary().drop())
+  expect(await w.follow(await run(laptop.db.cluster.move({ force: when === 'before' })), merging)).toEqual([])
+  expect(await w.days()).toEqual([undefined, undefined])
+})
+
+test.each([false, true])('FORK11 a merge brings back a space that the mover lacked; restored: %s', async isRestored => {
+  const { laptop, phone, run, cluster, ...w } = await household('lost', false, isRestored)
   const tablet = await w.join('tablet')
   await cluster.advance(10_000)
   await tablet.close()

@@ -18,10 +18,10 @@ import { HarmonyError } from '../../../base/errors.ts'
 import { keyText } from '../../../base/key-map.ts'
 import type { Lifecycle } from '../../../engine/cluster/lifecycle/driver.ts'
 import { readSpaces, type SpaceRows } from '../../../engine/raft-group/space-rows.ts'
-import { unknownVersions } from '../../../engine/recovery/lost-spaces.ts'
+import { mayHaveLostSpaces, unknownVersions } from '../../../engine/recovery/lost-spaces.ts'
 import type { FormerRoom } from '../../encoding/link.ts'
 import type { Item, PlacedBatch } from '../../merge/batch.ts'
-import { type Divergence, isShared } from '../../merge/branch.ts'
+import { type Divergence, historyUpTo, isShared } from '../../merge/branch.ts'
 import { collectionName, prefixIn } from '../../merge/own-batches.ts'
 import { readDefaults, storeReads } from '../../options/options.ts'
 import { latestVersion } from '../../ports/latest-version.ts'
@@ -29,7 +29,6 @@ import type { Data, Spaces } from '../../ports/ports.ts'
 import { catalogRow, isUsers } from '../../rows/backup-rows.ts'
 import { rawRows } from '../../rows/own-row.ts'
 import { timerIdOf } from '../../rows/timer-rows.ts'
-import { wholeMovesSince } from '../move/history-end.ts'
 import { isApart, isCopyFor, keepSplits, splitsRow } from '../move/splits.ts'
 import { outcome } from '../outcome.ts'
 import { finderIn } from './former-state.ts'
@@ -206,7 +205,7 @@ export class Comparison {
     const { home, deps } = this
     if (!deps.isAlone) return false
     const latest = await latestVersion(deps.core, readDefaults)
-    // Each recovery skips that many versions, so this cluster was recovered, and is not new.
+    // Only a recovery or a restore skips that many versions, so this cluster is not new.
     if (latest >= unknownVersions) return false
     return home === undefined || divergenceOf(deps.lifecycle.peer, home, latest).shared.every(at => at === 0)
   }
@@ -229,7 +228,7 @@ export class Comparison {
     branch: SpaceBranch,
     splits: Uint8Array | undefined,
   ): Promise<'dropped' | 'unproven' | undefined> {
-    const { core, lifecycle, former } = this.deps
+    const { core, lifecycle } = this.deps
     const { home } = this
     const shared = (await this.relationOf(none)).fork?.shared[0]
     if (home === undefined || !shared || (branch.createdAt ?? endOf(home)) > shared) return undefined
@@ -238,12 +237,10 @@ export class Comparison {
     )
     const row = list.byName.get(keyText(branch.space))
     if (row !== undefined && row.at <= shared) return undefined
-    // Each recovery skips that many versions. One that loses a space also adds them to the floor.
-    const recoveries = Math.floor((list.at - shared) / unknownVersions)
-    if (list.floor >= unknownVersions && recoveries > wholeMovesSince(this.file.origin, former)) {
-      // The link of an independent copy does not say whether the copy has taken all spaces along.
-      return (await isCopyFor(splits, core)) ? 'unproven' : undefined
-    }
+    // A copy begins with a recovery. What it has dropped since then may live on in the old room.
+    if (list.floor >= unknownVersions && (await isCopyFor(splits, core))) return 'unproven'
+    // Every removal of a space writes the list, so later versions do not matter.
+    if (mayHaveLostSpaces(historyUpTo(lifecycle.peer.replica?.epochs ?? [], list.at), shared)) return undefined
     // A drop raises the floor to the last version of its space, so a device at or below the floor
     // has no later commit. After a fork that proves nothing, because versions were used twice.
     const isBehind = endOf(branch) <= list.floor && (!branch.isForked || this.end !== undefined)

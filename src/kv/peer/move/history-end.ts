@@ -5,12 +5,10 @@
  */
 import * as advice from '../../../base/advice.ts'
 import { HarmonyError } from '../../../base/errors.ts'
-import { clusterId } from '../../../base/ids.ts'
 import type { Lifecycle } from '../../../engine/cluster/lifecycle/driver.ts'
 import { decodeHome } from '../../../engine/cluster/lifecycle/home.ts'
 import type { Peer } from '../../../engine/cluster/peer.ts'
 import { manifestIn } from '../../../engine/cluster/witness/finding.ts'
-import { isSuccessor } from '../../../engine/recovery/lineage.ts'
 import type { FormerRoom } from '../../encoding/link.ts'
 import { historyUpTo, lacksEndOf } from '../../merge/branch.ts'
 
@@ -34,17 +32,6 @@ export function isBeyond(peer: Peer, former: readonly FormerRoom[]): boolean {
   const own = peer.replica?.position()
   const isWithin = end !== undefined && own !== undefined && (own.index <= end.index || own.at <= end.at)
   return !isWithin && peer.summary().hasData
-}
-
-/**
- * How many of the recoveries since this cluster were moves that took all spaces along. It counts
- * from the first one, and stops at any other recovery.
- */
-export function wholeMovesSince(origin: string, former: readonly FormerRoom[]): number {
-  const moves = former.slice(0, former.findIndex(({ cluster }) => cluster === origin) + 1).reverse()
-  const isWhole = ({ cluster, index }: FormerRoom, n: number): boolean =>
-    index > 0 && (n === 0 || isSuccessor(clusterId(cluster), clusterId(moves[n - 1]!.cluster)))
-  return [...moves.map(isWhole), false].indexOf(false)
 }
 
 /** Whether the witness of the new room has answered with a history that lacks this peer's end. */
