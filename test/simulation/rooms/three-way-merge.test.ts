@@ -8,6 +8,7 @@ import type { Device } from '../../../src/hosting/sync/client/guest-core.ts'
 import { loadOwnMerge, Replica } from '../../../src/hosting/sync/replica/replica.ts'
 import { collection, type Database } from '../../../src/index.ts'
 import { encodeValue } from '../../../src/kv/encoding/value-encode.ts'
+import { hasUnfinishedImport } from '../../../src/kv/peer/unfinished-imports.ts'
 import { importRow } from '../../../src/kv/rows/backup-rows.ts'
 import { sleepIn } from '../../support/virtual-time.ts'
 import { GuestWorld } from '../guests/guest-world.ts'
@@ -237,9 +238,11 @@ describe.each(['peers', 'witness', 'host'] as const)('with %s', kind => {
       await room.edit('a=0 b=0')
       const putBack = room.backUp()
       await room.edit('-a b=lost')
+      await room.visit('phone')
       const ops = [{ type: 'put', key: importRow, value: encodeValue({}) } as const]
       await coreOf(room.hub).write({ ops, checks: [], idempotencyKey: undefined, timeoutMs: 5000 })
-      await room.visit('phone')
+      // A join with `merge` does not end while the room has only a part of its data (WHOLE1).
+      await room.visit('phone', () => hasUnfinishedImport(coreOf(room.cluster.peer('phone'))))
       await putBack()
       await room.visit('phone')
       await room.expect('a=0 b=lost')
