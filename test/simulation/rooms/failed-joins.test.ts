@@ -1,6 +1,7 @@
 /** A device commits nothing alone around a join, and after one that has failed (INVITE8). */
 import { describe, expect, test } from 'vitest'
 import { coreOf } from '../../../platform/simulation/cluster.ts'
+import { type SimulatedPeer, simulate } from '../../../platform/simulation/entry.ts'
 import type { Database } from '../../../src/index.ts'
 import { Joins } from '../../../src/kv/database/cluster/joins.ts'
 import { decodeLink } from '../../../src/kv/encoding/link.ts'
@@ -69,6 +70,31 @@ describe('an empty device', () => {
     await expect(run(db.put('seat', 'bob'))).rejects.toThrow(
       "this peer's join has failed: join again, or call cluster.leave() to use this database alone",
     )
+  })
+
+  test('gives up on a resting leader that admits it, and has lost its majority', async () => {
+    const cluster = simulate('nq')
+    const run = <T>(work: Promise<T>) => cluster.run(work)
+    const [laptop, phone, ...others] = ['l', 'p', 't', 'u'].map(name => cluster.peer(name)) as [
+      SimulatedPeer,
+      SimulatedPeer,
+      ...SimulatedPeer[],
+    ]
+    await run((await laptop.open()).put('seat', 'ada'))
+    const link = await run(laptop.db.cluster.share({ via }))
+    for (const other of others) await other.open()
+    for (const { db } of others) await run(db.cluster.join(link))
+    await cluster.advance(30_000)
+    for (const other of others) other.crash()
+    await cluster.advance(5000)
+    const joining = (await phone.open()).cluster.join(link).catch(codeOf)
+    await cluster.advance(3000)
+    expect(phone.db.cluster.members()).toHaveLength(4)
+    expect(await run(joining)).toBe('NO_QUORUM')
+    expect([healthOf(phone.db), await run(buy(phone.db))]).toEqual(['left', 'NOT_MEMBER'])
+    for (const other of others) await other.open()
+    await run(phone.db.cluster.join(link))
+    expect(await run(buy(phone.db))).toBe('CONFLICT')
   })
 
   test('joins later', async () => {
