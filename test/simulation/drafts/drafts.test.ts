@@ -112,7 +112,7 @@ it('a draft for a room is not committed to other data while its database looks f
   await cluster.advance(12_000)
   // It has data of its own, so it has not been admitted.
   expect([me.db.cluster.status().room, draft.state]).toEqual([undefined, 'kept'])
-  expect(await cluster.run(me.db.getMany(['of me', 'a']))).toEqual([1, undefined])
+  expect(await cluster.run(me.db.getMany(['of me', 'a'], { consistency: 'local' }))).toEqual([1, undefined])
 })
 
 it('drafts of a user who is always alone in the room are committed at once, also without a network', async () => {

@@ -93,14 +93,15 @@ export function transact<T>(style: Style, body: (tx: Transaction) => Promise<T>)
   const { random, isolation } = style
   const isByHand = random.chance(0.1)
   const isGivenUp = random.chance(0.06)
-  const options: TransactionOptions = { isolation, timeoutMs, retries: random.pick([0, 3, 30]), ...lockingOf(style) }
+  const retries = random.pick([0, 3, 30])
+  const options: TransactionOptions = { isolation, timeoutMs, ...lockingOf(style) }
   const whole = async (tx: Transaction): Promise<T> => {
     const result = await body(tx)
     if (isGivenUp) throw new GivenUp()
     return result
   }
   if (style.prepares && random.chance(0.6)) return preparing(style, whole, options)
-  if (!isByHand) return db => db.transaction(whole, options)
+  if (!isByHand) return db => db.transaction(whole, { ...options, retries })
   return async db => {
     const tx = await db.begin(options)
     try {
