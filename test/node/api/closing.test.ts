@@ -125,7 +125,7 @@ describe('no timer remains', () => {
 
   it('of an open that has failed', async () => {
     await using site = await startHosted(rulesFor('guest'))
-    const cluster = { room: 'none', secret, signaling: site.url.replace('http', 'ws'), timeoutMs: 20 }
+    const cluster = { room: 'none', secret, signaling: site.url.replace('http', 'ws'), bootstrap: true, timeoutMs: 20 }
     const timers = await timersOf(async () => {
       expect(await codeOf(site.guest('a', { token: () => 'bad' }))).toBe('UNAUTHORIZED')
       expect(await codeOf(openDatabase({ name: 'closing', storage: 'memory', cluster }))).toBe('TIMEOUT')

@@ -43,7 +43,7 @@ test('a backup is restored whole, and each refusal has its exit status', async (
   expect(linesOf((await harmonydb(['verify', file])).out).at(-1)).toBe('whole')
 
   const restored = await harmonydb(['restore', file, '--json', ...copy()])
-  expect(restored).toMatchObject({ status: 0, err: '' })
+  expect(restored).toMatchObject({ status: 0, err: expect.stringMatching(/^[^\n]*harmonydb init [^\n]*\n$/) })
   expect(JSON.parse(restored.out)).toMatchObject({ entries: 3 })
   await isWhole()
 
