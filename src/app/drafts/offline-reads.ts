@@ -7,7 +7,7 @@
  *      A device that has never had its room's data does not fall back: its empty store would show
  *      a sold seat as free.
  */
-import { isHarmonyError } from '../../base/errors.ts'
+import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import type { ReadFallback } from '../../kv/database/reads/reader.ts'
 import type { Backend, CoreReadOptions, StatusSnapshot } from '../../kv/ports/ports.ts'
 
@@ -19,6 +19,13 @@ const hasNoQuorum = ({ cluster: { health, witness } }: StatusSnapshot): boolean 
   health === 'no-quorum' || (health === 'electing' && (witness === undefined || witness === 'unreachable'))
 
 const locally = <O extends CoreReadOptions>(read: O): O => ({ ...read, consistency: 'local' })
+
+const withoutCopy = (cause: HarmonyError): HarmonyError =>
+  new HarmonyError(
+    cause.code,
+    `this device has no copy of its room yet: show a loading state, or read with consistency: 'local' (${cause.message})`,
+    { cause },
+  )
 
 export class OfflineReads implements ReadFallback {
   private readonly core: Backend
@@ -94,7 +101,7 @@ export class OfflineReads implements ReadFallback {
         error => {
           end()
           if (isHarmonyError(error, 'NO_QUORUM') || isHarmonyError(error, 'TIMEOUT'))
-            fallBack().catch(() => reject(error))
+            fallBack().catch(() => reject(this.hasData ? error : withoutCopy(error)))
           else reject(error)
         },
       )

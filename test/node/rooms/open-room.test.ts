@@ -222,6 +222,16 @@ describe('LINKED6 the link of a move', () => {
     expect(events.filter(({ type }) => type === 'roomMoved' || type === 'error')).toEqual([])
   })
 
+  test('says to close the database of the old link first', async () => {
+    await using ada = await openRoom({ ...device('ada'), via, witness: true, create })
+    await using old = await openRoom({ ...device('bob'), link: await ada.cluster.share(), onEvent() {} })
+    await old.transaction(tx => tx.get('seats'), wait)
+    await expect(openRoom({ ...device('bob'), link: await ada.cluster.move() })).rejects.toMatchObject({
+      code: 'LOCKED',
+      message: `this link opens "${old.name}", from before the move: close that first`,
+    })
+  })
+
   test('opens the database of the last release without a network, with its data', async () => {
     const server = await startSignalingServer({ port: 0, witness: { dir: folder.in('other') } })
     const released = (await buildOf(lastRelease)) as unknown as { openRoom: typeof openRoom }

@@ -80,6 +80,12 @@ describe.each([
   })
 })
 
+test('D12 with offline, the error of such a read says what to do', async () => {
+  const { cluster, bob, open } = await hall(drafts)
+  await open()
+  await expect(cluster.run(bob.get(['seat', 12]))).rejects.toThrow(/no copy of its room yet: show a loading state/)
+})
+
 test('L8 a draft shows in the results that read it, and the others go on loading', async () => {
   const { cluster, bob, open, seat, arrive } = await hall(drafts)
   await open()
