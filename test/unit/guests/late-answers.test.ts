@@ -318,7 +318,8 @@ it('a call whose function is always too slow is refused in the end, but not by a
   }
   let end = (): void => {}
   const slow = () => new Promise<void>(resolve => (end = resolve))
-  const tx = { defaults: {}, parts: [], rollback: async () => end() } as unknown as CoreTransaction
+  const runWhole = (_: unknown, code: () => unknown) => code()
+  const tx = { defaults: {}, parts: [], runWhole, rollback: async () => end() } as unknown as CoreTransaction
   const rules = { ...strict, version: 1, calls: { slow: { args: null, run: slow } } }
   const calls = new GuestCalls({ rules, limits: defaultLimits, clock, report: () => {} })
   const call = {
