@@ -85,7 +85,7 @@ it('what a call waits for first is a part of its time', () => {
 })
 
 it('a watch from a version ends with its time if the log that it searches is given up', () => {
-  const replica = { applied: index(9), stateTimestamp: timestamp(4), history: { find() {} } }
+  const replica = { applied: index(9), stateTimestamp: timestamp(4), hasSkipped: () => false, history: { find() {} } }
   const { clients, time, answers } = clientsOver(replica)
   clients.watchFrom(timestamp(3), 1000, result => answers.push(result instanceof HarmonyError ? result.code : 'begun'))
   expect(answers).toEqual([])
