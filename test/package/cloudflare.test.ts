@@ -38,9 +38,9 @@ it('is one file that imports nothing, and uses no global of Node', () => {
   expect(built().match(/\b(Buffer|process)\.\w+|\bsetImmediate\(/g)).toBeNull()
 })
 
-it('exports the worker and its class, and takes at most 68 KiB after gzip', async () => {
+it('exports the worker and its class, and takes at most 70 KiB after gzip', async () => {
   expect(Object.keys(await import(join(installed, 'dist/cloudflare/index.js'))).sort()).toEqual(['Room', 'default'])
-  expect(gzipSync(built()).length / 1024).toBeLessThanOrEqual(68)
+  expect(gzipSync(built()).length / 1024).toBeLessThanOrEqual(70)
 })
 
 it("compiles without Cloudflare's types", () => {

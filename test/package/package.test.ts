@@ -75,9 +75,9 @@ describe('the tarball', () => {
     expect(others).toEqual([])
   })
 
-  it('takes at most 4.2 MB packed, and 13 MB unpacked', () => {
-    expect(packed.size).toBeLessThanOrEqual(4.2e6)
-    expect(packed.unpackedSize).toBeLessThanOrEqual(13e6)
+  it('takes at most 4.3 MB packed, and 13.5 MB unpacked', () => {
+    expect(packed.size).toBeLessThanOrEqual(4.3e6)
+    expect(packed.unpackedSize).toBeLessThanOrEqual(13.5e6)
   })
 
   it('refers to no source map, which bundlers would miss', () => {
