@@ -453,7 +453,7 @@ export function transactionSuite(name: string, open: Opening, numRuns = 60, riva
     })
 
     test('TX7 invalid input is refused, and what was right stays', async () => {
-      const db = await fresh({ a: 1 })
+      const db = await fresh({ a: 1, b: 1 })
       const bad = <T>(value: T) => value as never
       expect(await harmonyCodeOf(db.transaction(bad('no function')))).toBe('VALIDATION')
       for (const options of [
@@ -473,10 +473,12 @@ export function transactionSuite(name: string, open: Opening, numRuns = 60, riva
       expect(() => tx.put('a', () => 1)).toThrowError(expect.objectContaining({ code: 'INVALID_VALUE' }))
       expect(await harmonyCodeOf(tx.get('a', { consistency: 'local' }))).toBe('VALIDATION')
       expect(await harmonyCodeOf(tx.getMany(bad('a')))).toBe('VALIDATION')
+      // A cursor of a later state than the one that the transaction reads.
+      await tx.get('a')
+      await db.put('b', 2)
       const whole = db.scan(undefined, { limit: 1 })
       await whole.toArray()
-      if (whole.cursor !== '')
-        expect(await harmonyCodeOf(tx.scan(undefined, { cursor: whole.cursor }).toArray())).toBe('VALIDATION')
+      expect(await harmonyCodeOf(tx.scan(undefined, { cursor: whole.cursor }).toArray())).toBe('VALIDATION')
       tx.put('a', 2)
       await tx.commit()
       expect(await db.get('a')).toBe(2)

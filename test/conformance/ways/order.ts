@@ -58,5 +58,7 @@ export async function cancelledBeforeItsTurn({ db }: Way): Promise<void> {
   const stop = new AbortController()
   const joining = db.cluster.join({ room: 'nobody', secret, signaling: [], bootstrap: false, signal: stop.signal })
   stop.abort()
-  expect([await endOf(joining), await endOf(db.put(note, 1))]).toEqual(['ABORTED', 'ok'])
+  expect([await endOf(joining), await endOf(db.put(note, 1))]).toEqual(['ABORTED', 'NOT_MEMBER'])
+  await db.cluster.leave()
+  expect(await endOf(db.put(note, 1))).toBe('ok')
 }

@@ -344,7 +344,7 @@ const rules: readonly WayRule[] = [
   { title: 'ENTER1 shares and leaves take effect in the order of their calls', needs: 'sharing', run: sharesInOrder },
   { title: 'ENTER1 a leave ends a join that nobody has awaited', needs: 'joining by link', run: joinsInOrder },
   {
-    title: 'ENTER1 a join that is cancelled before its turn fails no write',
+    title: 'ENTER1 after a join that is cancelled before its turn, a leave lets the peer write again',
     only: 'Node',
     run: cancelledBeforeItsTurn,
   },

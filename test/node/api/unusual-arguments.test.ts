@@ -51,15 +51,17 @@ test('a batch of 10,000 operations fits with their conditions', async ({ site })
   expect(await codeOf((await opened(site)).batch(ops))).toBe('done')
 })
 
-test('a helper gives the same options to db and tx', async ({ site }) => {
+test('a helper that gives tx the options of db is refused, because its condition would have no effect', async ({
+  site,
+}) => {
   const db = await opened(site)
   async function increment(writer: Pick<Database, 'getEntry'> & { put(...given: unknown[]): unknown }) {
     const { value, version } = (await writer.getEntry<number>('a'))!
     await writer.put('a', value + 1, { ifVersion: version })
   }
   await increment(db)
-  await db.transaction(increment)
-  expect(await db.get('a')).toBe(3)
+  await expect(db.transaction(increment)).rejects.toMatchObject({ code: 'VALIDATION' })
+  expect(await db.get('a')).toBe(2)
 })
 
 test('watchAll obeys a prefix that a getter returns', async ({ site }) => {
