@@ -96,7 +96,9 @@ test('documents and drafts refuse a condition, which they would not check', asyn
     async () => Reflect.apply(db.mutate.book, undefined, [12, { ifVersion: null }]),
   ]
   for (const mistake of mistakes) await expect(mistake()).rejects.toMatchObject({ code: 'VALIDATION' })
-  await db.transaction(({ collections: { seats } }) => Promise.all([{ id: 1 }].map(seats.put as (seat: { id: number }) => unknown, seats)))
+  await db.transaction(({ collections: { seats } }) =>
+    Promise.all([{ id: 1 }].map(seats.put as (seat: { id: number }) => unknown, seats)),
+  )
   await Promise.all([{ id: 2 }].map(db.draft.seats.put).map(draft => draft.committed))
   expect(await db.collections.seats.find()).toEqual([{ id: 1 }, { id: 2 }])
 })

@@ -55,10 +55,7 @@ export class SavedRows {
  * Decodes the catalog of a file.
  * @throws CORRUPT; VERSION_MISMATCH or VALIDATION if the app could not read one of its collections.
  */
-export function usableCollections(
-  catalog: Uint8Array,
-  declared: readonly DeclaredCollection[],
-): readonly StoredCollection[] {
+function usableCollections(catalog: Uint8Array, declared: readonly DeclaredCollection[]): readonly StoredCollection[] {
   const { collections, next } = decodeCatalog(catalog, 0, catalog.length)
   if (!Number.isInteger(next) || !isArray(collections) || !collections.every(isCollection))
     throw damaged('the definition of a collection is not valid')
