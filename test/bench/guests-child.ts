@@ -53,7 +53,10 @@ async function host(dir: string): Promise<(order: Order) => Promise<void>> {
     secret,
     rules: {
       version: 1,
-      read: () => ['seat'],
+      strict: true,
+      visitors: true,
+      access: () => 'guest',
+      read: () => [['seat']],
       write: { own: { prefix: 'booking', allow: (who, { key }) => key[1] === who.id } },
       // All guests come from one address, and at once.
       guests: { limits: { links: many, linksPerAddress: many, handshakesPerSecond: many } },

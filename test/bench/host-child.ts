@@ -13,6 +13,8 @@ let host: Host
 
 const rules: Rules = {
   version: 1,
+  strict: true,
+  access: () => false,
   jobs: {
     count: async (tx: Transaction, { n }: { n: number }) =>
       tx.put(['count', n], ((await tx.get<number>(['count', n])) ?? 0) + 1),

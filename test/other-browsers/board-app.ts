@@ -3,9 +3,11 @@
 export const boardServer = `import { createServer } from 'node:http'
 import { defineRules } from 'harmonydb'
 import { createHost } from 'harmonydb/host'
+import { z } from 'zod'
 
 const rules = defineRules({
   version: 1,
+  strict: true,
   logins: { app: { issuer: 'https://login.example', audience: 'boards', jwks: 'https://login.example/jwks' } },
   create: who => who.id.startsWith('app:'), // everybody who has signed in
   setUp: (tx, who) => tx.put(['role', who.id], 'owner'),
@@ -17,7 +19,10 @@ const rules = defineRules({
     },
   },
   calls: {
-    addCard: (tx, card: { id: string; text: string }) => tx.put(['card', card.id], card.text),
+    addCard: {
+      args: z.object({ id: z.string(), text: z.string() }),
+      run: (tx, card) => tx.put(['card', card.id], card.text),
+    },
   },
 })
 

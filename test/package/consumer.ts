@@ -94,7 +94,7 @@ export const hostProgram = `
 import { defineRules, generateSecret, isHarmonyError } from 'harmonydb'
 import { createHost } from 'harmonydb/host'
 
-const options = { dir: './rooms', key: generateSecret(), rules: defineRules({ version: 1, setUp: tx => tx.put('born', true) }) }
+const options = { dir: './rooms', key: generateSecret(), rules: defineRules({ version: 1, strict: true, access: 'guest', setUp: tx => tx.put('born', true) }) }
 const host = await createHost(options)
 await host.rooms.create('acme.hall', { limits: { bytes: 1000 } })
 await host.use('acme.hall', db => db.put(['seat', 1], null))
@@ -118,6 +118,8 @@ const rowOf = async (db: Database<typeof collections>) => (await db.collections.
 
 const rules = defineRules({
   version: 1,
+  strict: true,
+  access: 'guest',
   collections,
   create: (who, room) => room.startsWith(who.id),
   setUp: (tx, who) => tx.put(['member', who.id], true),
@@ -161,7 +163,8 @@ declare function sendMail(args: { to: string }, id: string): Promise<void>
 const collections = { shows: collection({ schema: z.object({ id: z.string() }), key: 'id' }) }
 
 const rules = defineRules({
-  version: 1, logins, collections,
+  version: 1, strict: true, logins, collections,
+  claims: z.object({ team: z.string() }),
   create: (who, room) => room.startsWith(\`\${who.claims.team}.\`),
   setUp: (tx, who) => tx.put(['member', who.id], true),
   access: async (who, read) => (await read.get(['member', who.id])) ? 'member' : 'guest',
@@ -169,7 +172,7 @@ const rules = defineRules({
   write: { closed: { prefix: ['member'], allow: () => 'ask the owner' } },
   calls: {
     hold: { args: z.object({ seat: z.number() }), run: async (tx, { seat }) => {
-      if (await tx.get(['seat', seat])) throw new Error('taken')
+      if (await tx.get(['seat', seat])) throw tx.abort('taken')
       tx.put(['seat', seat], { by: tx.who.id, untilMs: tx.nowMs + 600_000 })
       tx.schedule('release', { seat }, { afterMs: 600_000, id: \`hold \${seat}\` })
       return { untilMs: tx.nowMs + 600_000 }

@@ -28,7 +28,7 @@ function build(name: string): string {
 }
 
 it('builds an app without its secrets and rooms, whose command serves behind a balancer', async () => {
-  add('rules.ts', 'export default { version: 1 }')
+  add('rules.ts', 'export default { version: 1, strict: true, access: "guest" }')
   for (const path of ['.npmrc', 'host.key', '.harmonydb/rooms/register/pages.pages', 'rooms/register/pages.pages'])
     add(path)
   cpSync(join(root, 'deploy'), join(app, 'deploy'), { recursive: true })

@@ -17,7 +17,9 @@ const prelude = `
   const rowsWith = (migrations, migrate) => ({ rows: { schema, key: 'id', migrations, migrate } })
   const mutators = { save: (tx, row) => tx.collections.rows.put(row) }
   const key = generateSecret()
-  const startHost = collections => createHost({ dir, key, rules: { version: 1, collections, calls: mutators } })
+  const calls = { save: { args: schema, run: mutators.save } }
+  const rulesOf = collections => ({ version: 1, strict: true, access: 'guest', collections, calls })
+  const startHost = collections => createHost({ dir, key, rules: rulesOf(collections) })
   function hasLegacy() {
     const [session, urls] = [new Session(), []]
     session.connect()
@@ -44,7 +46,7 @@ const uses = {
     await db.mutate.save({ id: 1 }).committed
     await db.close()`,
   'a host': `
-    const host = await testHost({ version: 1, collections, calls: mutators })
+    const host = await testHost(rulesOf(collections))
     const db = await host.as('app:ada')
     await db.mutate.save({ id: 1 }).committed
     loaded.push(hasLegacy())

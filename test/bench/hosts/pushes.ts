@@ -8,6 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { HostLimits } from '../../../src/hosting/host/types.ts'
 import type { GuestLimits } from '../../../src/hosting/sync/rules/limits.ts'
 import type { Rules, Transaction } from '../../../src/index.ts'
+import { withAnyArgs } from '../../support/rule-modes.ts'
 
 interface Call {
   readonly name: string
@@ -58,17 +59,19 @@ export const pushes: Readonly<Record<string, Push>> = {
 
 export const rulesFor = ({ guests }: Push): Rules => ({
   version: 1,
+  strict: true,
+  visitors: true,
   authenticate: async sub => ({ sub, expiresMs: sub.startsWith('expired') ? 1 : Date.now() + 3_600_000 }),
   create: () => true,
   access: () => 'member',
   guests: { limits: { ruleMs: 10_000, ...guests } },
-  calls: {
+  calls: withAnyArgs({
     put: (tx: Transaction) => void tx.put('n', 1),
     slow: (tx: Transaction) => sleep(100).then(() => void tx.put('n', 1)),
     schedule(tx: Transaction) {
       for (let i = 0; i < 8; i++) tx.schedule('wait', {}, { afterMs: 0 })
     },
-  },
+  }),
   jobs: { wait: () => sleep(200) },
 })
 

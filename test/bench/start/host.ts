@@ -16,6 +16,8 @@ export async function attachHost(options: SuiteOptions, engine: string, server: 
   const schema = z.object({ id: z.number(), name: z.string() })
   const rules = defineRules({
     version: 1,
+    strict: true,
+    members: { write: 'allow' },
     collections: { items: collection({ schema, key: 'id', indexes: { byName: ['name'] } }) },
     authenticate: async (sub: string) => ({ sub, expiresMs: Date.now() + 86_400_000 }),
     access: () => 'member',

@@ -23,8 +23,8 @@ if (engine === 'witness') {
   const { createHost }: typeof hosting = await import(new URL('host.js', build).href)
   const authenticate = async (sub: string) => ({ sub, expiresMs: Date.now() + 86_400_000 })
   // The cases of the disk write without a pause, and measure sizes, not rates.
-  const members = { limits: { writesBurst: 10_000 } }
-  const rules = defineRules({ version: 1, authenticate, access: () => 'member', members })
+  const members = { write: 'allow', limits: { writesBurst: 10_000 } } as const
+  const rules = defineRules({ version: 1, strict: true, authenticate, access: () => 'member', members })
   const host = await createHost({ dir, key: generateSecret(), rules })
   const server = createServer()
   host.attach(server, { path: '/db' })

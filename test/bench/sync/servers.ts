@@ -49,7 +49,14 @@ export async function serve(room: Target['room'], roundTripMs: number, options: 
   if (room === 'member') {
     const { createHost }: typeof hosting = await import(new URL('host.js', entry).href)
     const authenticate = async (sub: string) => ({ sub, expiresMs: Date.now() + 86_400_000 })
-    const rules = defineRules({ version: 1, collections, authenticate, access: () => 'member' })
+    const rules = defineRules({
+      version: 1,
+      strict: true,
+      collections,
+      authenticate,
+      access: 'member',
+      members: { write: 'allow' },
+    })
     const host = await createHost({ dir, key: generateSecret(), rules })
     host.attach(server, { path: '/db' })
     await host.rooms.create('cards')

@@ -48,7 +48,14 @@ async function member(): Promise<System> {
   const { createHost }: typeof hosting = await import(new URL('host.js', entry).href)
   const { server, address, bytes } = await listening()
   const authenticate = async (sub: string) => ({ sub, expiresMs: Date.now() + 86_400_000 })
-  const rules = defineRules({ version: 1, collections, authenticate, access: () => 'member' })
+  const rules = defineRules({
+    version: 1,
+    strict: true,
+    collections,
+    authenticate,
+    access: 'member',
+    members: { write: 'allow' },
+  })
   const host = await createHost({ dir: join(dir, 'host'), key: generateSecret(), rules, control: false })
   host.attach(server, { path: '/db' })
   await host.rooms.create('budget')

@@ -15,6 +15,7 @@ import { listen } from '../../../platform/node/listener.ts'
 import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
 import { putFiles } from '../../released/fixture.ts'
 import { secret } from '../../support/room-secret.ts'
+import { withAnyArgs } from '../../support/rule-modes.ts'
 import { install } from '../vite-site.ts'
 import { releaseOf } from './migrations-app.ts'
 
@@ -86,11 +87,10 @@ async function startSite(access: 'member' | 'guest') {
     const { collections, mutators } = releaseOf(harmony, number)
     const anyone = (collection: string) => ({ collection, allow: () => true })
     const rules = {
-      ...{ version: number, collections, calls: mutators },
+      ...{ version: number, strict: true, collections, calls: withAnyArgs(mutators) },
       authenticate: async (sub: string) => ({ sub, expiresMs: Date.now() + 3_600_000 }),
       create: () => true,
       access: () => access,
-      members: { write: 'deny' },
       read: () => [{ trips: true, settings: true }],
       write: { trips: anyone('trips'), settings: anyone('settings') },
     } as Rules

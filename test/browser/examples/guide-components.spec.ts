@@ -22,7 +22,7 @@ type Show = (elements: string, host?: Host, via?: string) => Promise<void>
 async function withShop(visit: (host: Host, token: string) => Promise<void>): Promise<void> {
   const rules = defineRules({
     version: 1,
-    members: { write: 'deny' },
+    strict: true,
     access: async (who, read) => ((await read.get(['role', who.id])) ? 'member' : false),
   })
   const host = await createHost({ dir: test.info().outputPath('rooms'), key: generateSecret(), rules })

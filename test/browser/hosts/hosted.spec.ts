@@ -9,6 +9,7 @@ import { expect, type Page, test } from '@playwright/test'
 import type { Host, HostOptions } from '../../../platform/node/hosting/entry.ts'
 import type { Transaction } from '../../../src/api/types.ts'
 import { secret } from '../../support/room-secret.ts'
+import { strict } from '../../support/rule-modes.ts'
 
 const root = new URL('../../../', import.meta.url)
 const html = `<!doctype html><link rel="icon" href="data:,"><script type="module">
@@ -31,7 +32,8 @@ test('a page creates its room, calls it, and gets the result of a draft that ano
     createHost(options: HostOptions): Promise<Host>
   }
   const dir = await mkdtemp(join(tmpdir(), 'harmonydb-hosted-'))
-  const host = await createHost({ dir, key: secret, rules: { version: 1, create: () => true, calls: { add } } })
+  const rules = { ...strict, version: 1, create: () => true, calls: { add: { args: null, run: add } } }
+  const host = await createHost({ dir, key: secret, rules })
   const server = http.createServer(async ({ url = '' }, response) => {
     const isScript = /^\/dist\/browser\/[\w-]+\.js$/.test(url)
     const body = isScript ? await readFile(new URL(url.slice(1), root)) : html

@@ -9,6 +9,7 @@ import { expect, type Page, test } from '@playwright/test'
 import { createHost } from '../../../platform/node/hosting/entry.ts'
 import { defineRules } from '../../../src/hosting/sync/rules/typed-rules.ts'
 import { secret } from '../../support/room-secret.ts'
+import { withAnyArgs } from '../../support/rule-modes.ts'
 import { callsTo } from '../page-calls.ts'
 import { type PageServer, startPageServer } from '../page-server.ts'
 import { collections, mutators } from './inputs-app.ts'
@@ -78,8 +79,10 @@ for (const access of ['member', 'guest'] as const) {
   test(`a controlled input of a ${access} keeps its caret and every key`, async ({ page }) => {
     const rules = defineRules({
       version: 1,
+      strict: true,
+      visitors: true,
       collections,
-      calls: mutators,
+      calls: withAnyArgs(mutators),
       create: () => true,
       access: () => access,
       read: () => [{ notes: true }],

@@ -12,6 +12,7 @@ import { build } from 'esbuild'
 import { z } from 'zod'
 import { root } from '../../manual/markdown.ts'
 import { secret } from '../../support/room-secret.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { appStyle, appText } from './devtools-page.ts'
 
 const policy = "default-src 'self'; img-src data:; require-trusted-types-for 'script'"
@@ -163,7 +164,7 @@ test('inspect lets the user choose a room of a host and edit it, and keeps its t
   )) as typeof import('../../../platform/node/hosting/entry.ts')
   const dir = await mkdtemp(join(tmpdir(), 'harmonydb-inspect-'))
   const seats = { schema: z.object({ id: z.number(), holder: z.string() }), key: 'id' }
-  const host = await createHost({ dir, key: secret, rules: { version: 1, collections: { seats } } })
+  const host = await createHost({ dir, key: secret, rules: { ...strict, version: 1, collections: { seats } } })
   await host.rooms.create('hall')
   await host.use('hall', db => db.collections.seats.insert({ id: 1, holder: markup }))
   const command = spawn(process.execPath, [`${root}dist/node/cli.js`, 'inspect', '--dir', dir])

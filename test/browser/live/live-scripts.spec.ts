@@ -56,6 +56,9 @@ test('so do those of a guest', async ({ page }) => {
   const site = new Site(folder.path)
   const rules = defineRules({
     version: 1,
+    strict: true,
+    visitors: true,
+    access: 'guest',
     collections: { people: collection({ schema: z.object({ id: z.string() }), key: 'id' }) },
     read: () => ({ people: true }),
     write: { people: { collection: 'people', allow: () => true } },

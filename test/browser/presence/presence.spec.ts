@@ -41,7 +41,7 @@ test('shared tabs see each other, through a freeze and the end of their holder',
 })
 
 test('members of a host see each other under the names that the host knows', async ({ browser }) => {
-  await using hosted = await startHosted({ version: 1, authenticate, access: () => 'member' })
+  await using hosted = await startHosted({ version: 1, strict: true, authenticate, access: () => 'member' })
   await hosted.host.rooms.create('flat')
   const [ada, bob] = [await browser.newPage(), await browser.newPage()]
   for (const page of [ada, bob]) await page.goto(server.url)
