@@ -22,7 +22,7 @@ import type { Rules, WriteRule } from '../../../src/hosting/sync/rules/rules.ts'
 import { encodeKey } from '../../../src/kv/encoding/key.ts'
 import { encodeValue } from '../../../src/kv/encoding/value-encode.ts'
 import type { CoreOp } from '../../../src/kv/ports/ports.ts'
-import { modeOf, withAnyArgs } from '../../support/rule-modes.ts'
+import { strict, withAnyArgs } from '../../support/rule-modes.ts'
 import { GuestWorld } from './guest-world.ts'
 
 /** Only errors of the system have it. */
@@ -105,9 +105,8 @@ export async function runGateway(seed: number): Promise<{ violations: string[]; 
       approved.push(await tx.collections[name]!.put(document))
     },
   }
-  const mode = modeOf(seed)
   const rules: Rules = {
-    ...mode,
+    ...strict,
     version: 1,
     collections,
     read: () => [['count']],
@@ -115,7 +114,7 @@ export async function runGateway(seed: number): Promise<{ violations: string[]; 
       ...Object.fromEntries(names.slice(0, -1).map(name => [name, { collection: name, allow }])),
       count: { prefix: 'count', allow: () => true },
     },
-    calls: mode.strict ? withAnyArgs(calls) : calls,
+    calls: withAnyArgs(calls),
     guests: { limits: { writesPerSecond: many, requestsPerSecond: many, bytesPerDay: 1e9, messageBytes: many } },
   }
 

@@ -12,7 +12,7 @@ import { seededRandom } from '../../../src/base/random.ts'
 import type { GuestCore } from '../../../src/hosting/sync/client/guest-core.ts'
 import { draftsOf } from '../../../src/hosting/sync/client/guest-drafts.ts'
 import { defineRules } from '../../../src/hosting/sync/rules/typed-rules.ts'
-import { type Mode, strict, withAnyArgs } from '../../support/rule-modes.ts'
+import { strict, withAnyArgs } from '../../support/rule-modes.ts'
 import { advance, GuestWorld } from './guest-world.ts'
 
 const schema = z.object({
@@ -40,16 +40,15 @@ export interface Setting {
   readonly opens: true | object
   readonly hasDrafts?: boolean
   readonly seed?: number
-  readonly mode?: Mode
 }
 
-export async function planScene({ indexes, opens, hasDrafts = false, seed = 0, mode = strict }: Setting) {
+export async function planScene({ indexes, opens, hasDrafts = false, seed = 0 }: Setting) {
   const collections = { tasks: collection({ schema, key: 'id', indexes: indexes as never }) } as unknown as Loose
   const cluster = simulate(`plans ${seed}`)
   const [host] = (await cluster.peers(1, { collections })) as unknown as [SimulatedPeer]
   const world = new GuestWorld(cluster, `${seed}`)
   const rules = defineRules({
-    ...mode,
+    ...strict,
     version: 1,
     collections,
     calls: withAnyArgs(mutators),

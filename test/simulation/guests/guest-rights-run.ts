@@ -8,7 +8,7 @@ import type { Op } from '../../../src/api/types.ts'
 import { isHarmonyError } from '../../../src/base/errors.ts'
 import { seededRandom } from '../../../src/base/random.ts'
 import { defineRules } from '../../../src/hosting/sync/rules/typed-rules.ts'
-import { modeOf } from '../../support/rule-modes.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { GuestWorld } from './guest-world.ts'
 
 const note = ['board', 'note']
@@ -21,7 +21,7 @@ export async function runRights(seed: number): Promise<{ violations: string[]; s
   const [member, host] = (await cluster.peers(2)) as [SimulatedPeer, SimulatedPeer]
   const world = new GuestWorld(cluster, `${seed}`)
   const rules = defineRules({
-    ...modeOf(seed),
+    ...strict,
     version: 1,
     read: async (_who, read) => {
       const isOpen = await read.get('open')

@@ -13,7 +13,7 @@ import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
 import { decodeKey } from '../../../src/kv/encoding/key.ts'
 import { decodeValue } from '../../../src/kv/encoding/value-decode.ts'
 import { type CoreBatch, unpackBatches } from '../../../src/kv/ports/watch-batches.ts'
-import { type Mode, modeOf } from '../../support/rule-modes.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { GuestWorld, type SimulatedGuest } from './guest-world.ts'
 
 const seats = 6
@@ -38,8 +38,8 @@ const isAllowed = (version: number, who: string, next: Seat | undefined, before:
 
 const gateOf = (seat: KeyPart | undefined): Key => ['gate', Number(seat) % gates]
 
-const rulesOf = (version: number, mode: Mode): Rules => ({
-  ...mode,
+const rulesOf = (version: number): Rules => ({
+  ...strict,
   version,
   read: who => [['seat'], ['log', who.id], ['once', who.id]],
   write: {
@@ -82,7 +82,7 @@ export async function runRules(seed: number): Promise<RulesRun> {
 
   const world = new GuestWorld(cluster, `${seed}`)
   let version = 1
-  const serve = (peer: SimulatedPeer): Promise<void> => world.serve(peer, rulesOf(version, modeOf(seed)))
+  const serve = (peer: SimulatedPeer): Promise<void> => world.serve(peer, rulesOf(version))
   await cluster.run(Promise.all(hosts.map(serve)))
   const guests = await cluster.run(Promise.all([world.guest(), world.guest(), world.guest()]))
 

@@ -1,6 +1,5 @@
 /** The simulations of guests, as the test of mutations bundles them. */
 
-import { modeOf, strict } from '../../support/rule-modes.ts'
 import { runMembers } from '../members/member-run.ts'
 import { runForgeries } from './guest-forgeries-run.ts'
 import { runGateway } from './guest-gateway-run.ts'
@@ -14,8 +13,8 @@ export const guestRuns = {
   gateway: async (seed: number) => (await runGateway(seed)).violations,
   forgeries: () => runForgeries(),
   members: async (seed: number) => (await runMembers(seed)).violations,
-  plans: (seed: number) => runSecretPlans(seed, strict),
+  plans: runSecretPlans,
   rights: async (seed: number) => (await runRights(seed)).violations,
   rules: async (seed: number) => (await runRules(seed)).violations,
-  secrets: async (seed: number) => (await runSecrets(seed, modeOf(seed))).violations,
+  secrets: async (seed: number) => (await runSecrets(seed)).violations,
 }

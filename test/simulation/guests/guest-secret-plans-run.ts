@@ -7,7 +7,6 @@
 import { hexEncode } from '../../../src/base/hex.ts'
 import { seededRandom } from '../../../src/base/random.ts'
 import { decodeHostMessage } from '../../../src/hosting/sync/protocol/answers.ts'
-import type { Mode } from '../../support/rule-modes.ts'
 import { planScene, tooLong } from './guest-plans-scene.ts'
 
 const indexes = { byRank: ['owner', 'rank'], byDue: ['owner', 'due'], byReader: ['readers'] }
@@ -22,8 +21,8 @@ const queries: readonly object[] = [
 ]
 const count = 12
 
-async function received(seed: number, mode: Mode, isOther: boolean): Promise<string[]> {
-  const scene = await planScene({ indexes, opens, seed, mode, hasDrafts: seed % 2 === 0 })
+async function received(seed: number, isOther: boolean): Promise<string[]> {
+  const scene = await planScene({ indexes, opens, seed, hasDrafts: seed % 2 === 0 })
   const { db, tasks, former, run, pass, shown } = scene
   const random = seededRandom(`secret plans ${seed}`)
   const closed = seededRandom(`closed ${seed} ${isOther}`)
@@ -65,8 +64,8 @@ function textOf(bytes: Uint8Array): string {
   return message?.type === 'answer' ? JSON.stringify(message.answer, hex) : hexEncode(bytes)
 }
 
-export async function runSecretPlans(seed: number, mode: Mode): Promise<readonly string[]> {
-  const [one, other] = [await received(seed, mode, false), await received(seed, mode, true)]
+export async function runSecretPlans(seed: number): Promise<readonly string[]> {
+  const [one, other] = [await received(seed, false), await received(seed, true)]
   const at = [...one, undefined].findIndex((message, i) => message !== other[i])
   return at < 0 ? [] : [`a guest can tell two databases apart: message ${at}: ${one[at]} | ${other[at]}`]
 }

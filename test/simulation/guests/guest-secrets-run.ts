@@ -17,13 +17,12 @@ import { encodeGuestHello, guestTranscript, ownVersions, proveGuest } from '../.
 import { makeIdentity } from '../../../src/engine/mesh/identity.ts'
 import { decodeHostMessage } from '../../../src/hosting/sync/protocol/answers.ts'
 import { encodeRequest, type GuestRequest, helloType, proofType } from '../../../src/hosting/sync/protocol/requests.ts'
-import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
 import { defineRules } from '../../../src/hosting/sync/rules/typed-rules.ts'
 import { encodeKey } from '../../../src/kv/encoding/key.ts'
 import { encodeRange } from '../../../src/kv/encoding/range.ts'
 import { encodeValue } from '../../../src/kv/encoding/value-encode.ts'
 import { unpackBatches } from '../../../src/kv/ports/watch-batches.ts'
-import type { Mode } from '../../support/rule-modes.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { GuestWorld } from './guest-world.ts'
 
 const orders = collection({
@@ -39,6 +38,7 @@ const keysOfAKind = 12
 
 const many = 1e6
 const shop = defineRules({
+  ...strict,
   version: 1,
   collections,
   read: who => [['seat'], { orders: { byOwner: [who.id] } }],
@@ -66,7 +66,7 @@ interface Received {
   readonly leaks: number
 }
 
-async function received(rules: Rules, seed: number, isOther: boolean): Promise<Received> {
+async function received(seed: number, isOther: boolean): Promise<Received> {
   const cluster = simulate(`secrets ${seed}`)
   const random = seededRandom(`secrets ${seed}`)
   const closedRandom = seededRandom(`closed ${seed} ${isOther}`)
@@ -77,7 +77,7 @@ async function received(rules: Rules, seed: number, isOther: boolean): Promise<R
   const world = new GuestWorld(cluster, `${seed}`)
   const seen: Uint8Array[] = []
   world.onBytes = (_guest, bytes) => seen.push(bytes)
-  await cluster.run(world.serve(host as unknown as SimulatedPeer, rules))
+  await cluster.run(world.serve(host as unknown as SimulatedPeer, shop))
 
   const visitor = makeIdentity(new Uint8Array(32).fill(seed % 251))
   const who = `visitor:${visitor.id}`
@@ -260,10 +260,9 @@ export interface SecretsRun {
   readonly answers: number
 }
 
-export async function runSecrets(seed: number, mode: Mode): Promise<SecretsRun> {
-  const rules = { ...mode, ...shop }
-  const one = await received(rules, seed, false)
-  const other = await received(rules, seed, true)
+export async function runSecrets(seed: number): Promise<SecretsRun> {
+  const one = await received(seed, false)
+  const other = await received(seed, true)
   const violations: string[] = []
   if (one.leaks + other.leaks > 0) violations.push('a guest has received a closed value')
   for (const about of new Set([...one.told.keys(), ...other.told.keys()])) {

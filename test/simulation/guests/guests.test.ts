@@ -1,6 +1,5 @@
 /** Guests in simulated clusters, whose hosts die, and whose rules change. */
 import { expect, it } from 'vitest'
-import { modes } from '../../support/rule-modes.ts'
 import { seedsOf } from '../../support/seeds.ts'
 import { runClients } from './guest-clients-run.ts'
 import { runForgeries } from './guest-forgeries-run.ts'
@@ -22,18 +21,18 @@ it('commits of guests are allowed by the rules in force in the state before them
   expect(refused).toBeGreaterThan(0)
 })
 
-it.each(modes)('guests get the same bytes from databases that differ in what is closed (%s)', async (_, mode) => {
+it('guests get the same bytes from databases that differ in what is closed', async () => {
   let all = 0
   for (const seed of seedsOf(2, 500)) {
-    const { violations, answers } = await runSecrets(seed, mode)
+    const { violations, answers } = await runSecrets(seed)
     expect(violations, `seed ${seed}`).toEqual([])
     all += answers
   }
   expect(all).toBeGreaterThan(10)
 })
 
-it.each(modes)('U12 U19 the plans of queries tell a guest nothing of what is closed to it (%s)', async (_, mode) => {
-  for (const seed of seedsOf(2, 200)) expect(await runSecretPlans(seed, mode), `seed ${seed}`).toEqual([])
+it('U12 U19 the plans of queries tell a guest nothing of what is closed to it', async () => {
+  for (const seed of seedsOf(2, 200)) expect(await runSecretPlans(seed), `seed ${seed}`).toEqual([])
 })
 
 it('U13 guests get no version in which they did not have the right', async () => {

@@ -8,6 +8,7 @@ import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
 import type { Core } from '../../../src/kv/ports/ports.ts'
 import { Profile } from '../../../tools/runs/lifetime/profile.ts'
 import { room } from '../../released/app.ts'
+import { strict, withAnyArgs } from '../../support/rule-modes.ts'
 import { sleepIn } from '../../support/virtual-time.ts'
 import { runDrained } from '../drained-run.ts'
 import { GuestWorld } from '../guests/guest-world.ts'
@@ -140,12 +141,13 @@ export class Site {
 
   protected rulesOf(app: App): Rules {
     return {
+      ...strict,
       version: ++this.rulesVersion,
       collections: this.collectionsOf(app),
       access: () => (this.role === 'member' ? 'member' : 'guest'),
       read: () => ({ things: true }),
       write: { things: { collection: 'things', allow: () => true } },
-      calls: mutators as never,
+      calls: withAnyArgs(mutators),
       guests: { limits },
     }
   }
