@@ -5,8 +5,7 @@ import { z } from 'zod'
 export const strict = {
   strict: true,
   visitors: true,
-  // The type `Rules` hides the constant.
-  access: 'guest' as unknown as () => 'guest',
+  access: 'guest',
 } as const
 
 export type Mode = Partial<typeof strict>
