@@ -59,7 +59,11 @@ export const uncaptioned = { collections, mutators }
 export type Captioned = node.Database<typeof captionedNotes, { caption: [string, string] }>
 
 export const rulesOf = ({ collections, mutators }: typeof captioned | typeof uncaptioned): node.Rules =>
-  ({ ...albumRules, collections, calls: mutators }) as node.Rules
+  ({
+    ...albumRules,
+    collections,
+    calls: { caption: { args: z.tuple([z.string(), z.string()]), run: mutators.caption } },
+  }) as node.Rules
 
 export const noteOf = (id: string): Note => ({ id, likes: 1, tags: ['new', 'sun'], place: { name: id, visits: 1 } })
 

@@ -46,7 +46,7 @@ export const mutators = {
     await tx.collections.people.insert({ id, mail: `${id}@example.com`, team: 'new', joined })
   },
   async book(tx: AppTransaction, { seat }: { seat: number }): Promise<void> {
-    if (await tx.get(['booked', seat])) throw new Error('taken')
+    if (await tx.get(['booked', seat])) throw tx.abort('taken')
     tx.put(['booked', seat], tx.who.id)
   },
 }
@@ -60,8 +60,12 @@ export type App = Database<typeof collections, Arguments>
 export const login = { issuer: 'https://login.example', audience: 'shop' }
 export const loginKey = { kty: 'OKP', crv: 'Ed25519', x: '6kpsY-KcUgq-9VB7Ey7F-ZVHdq6-vnuSQh7qaRRG0iw' }
 
+/** The hosts of releases up to 0.10 have stored version 1, which lacked `strict`. */
 export const rules: Rules = {
-  version: 1,
+  version: 2,
+  strict: true,
+  visitors: true,
+  access: 'guest',
   collections,
   read: who => [['notes'], ['booked'], ['own', who.id], { people: true, orders: { byOwner: [who.id] } }],
   write: {
@@ -72,7 +76,11 @@ export const rules: Rules = {
         [before, value].every(order => !order || (order as { owner: string }).owner === who.id),
     },
   },
-  calls: mutators,
+  calls: {
+    note: { args: z.object({ list: z.string(), text: z.string() }), run: mutators.note },
+    hire: { args: z.object({ id: z.string(), joined: z.date() }), run: mutators.hire },
+    book: { args: z.object({ seat: z.number() }), run: mutators.book },
+  },
   logins: { shop: { ...login, jwks: { keys: [loginKey] } } },
 }
 

@@ -36,10 +36,9 @@ export const nextCollections = {
   }),
 }
 
-interface Line {
-  readonly list: string
-  readonly text: string
-}
+const line = z.object({ list: z.string(), text: z.string() })
+
+type Line = z.output<typeof line>
 
 /** Shows the order of the calls, and each one that takes effect twice. */
 async function log(tx: Pick<Transaction, 'get' | 'put'>, { list, text }: Line): Promise<number> {
@@ -50,24 +49,30 @@ async function log(tx: Pick<Transaction, 'get' | 'put'>, { list, text }: Line): 
 
 export const timerCode = {
   jobs: { log },
-  actions: { mail: (line: Line, { db }: { db: Pick<Database, 'put'> }) => db.put(['mailed', line.list], line.text) },
+  actions: { mail: ({ list, text }: Line, { db }: { db: Pick<Database, 'put'> }) => db.put(['mailed', list], text) },
 }
 
 export const board = { collections, mutators: { log }, offline: true } as const
 
 export type Board = Database<typeof collections, { log: Line }>
 
-/** A token is the name of its user. All but `guest` are members. */
+/**
+ * A token is the name of its user. All but `guest` are members. The hosts of releases up to 0.10
+ * have stored version 1, which lacked `strict`.
+ */
 export const rules: Rules = {
-  version: 1,
+  version: 2,
+  strict: true,
+  visitors: true,
   collections,
   authenticate: async sub => ({ sub, expiresMs: Date.now() + 3_600_000 }),
   setUp: (tx, who) => tx.put('owner', who.id),
   access: who => (who.id === 'token:guest' ? 'guest' : 'member'),
   read: () => [['log'], { cards: true }],
   write: { cards: { collection: 'cards', allow: () => true } },
-  calls: { log },
+  members: { write: 'allow' },
+  calls: { log: { args: line, run: log } },
   ...timerCode,
 }
 
-export const nextRules: Rules = { ...rules, version: 2, collections: nextCollections }
+export const nextRules: Rules = { ...rules, version: 3, collections: nextCollections }

@@ -11,11 +11,13 @@ import { createPrivateKey, sign } from 'node:crypto'
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { build as bundle } from 'esbuild'
 import type { Signaling } from '../../src/api/types.ts'
 import { type App, app, type Build, collections, encryptionKey, login, loginKey, room } from './app.ts'
 import { decideDrafts, fillApp, leaveDrafts } from './app-content.ts'
 import { startHost } from './builds.ts'
 import { roomOptions } from './content.ts'
+import { releases } from './fixture.ts'
 import { leaveUnfinished } from './unfinished.ts'
 
 export async function openAlone({ openDatabase }: Build, folder: string, name: string): Promise<App> {
@@ -94,11 +96,23 @@ import { rules } from './app.js'
 export default defineRules(rules)
 `
 
+async function writeAppCode(project: string): Promise<void> {
+  const files = { absWorkingDir: import.meta.dirname, entryPoints: ['app.ts'], outfile: join(project, 'app.js') }
+  await bundle({ ...files, bundle: true, format: 'esm', target: 'es2022', external: ['zod'] })
+}
+
+/** Whether the project `host` of this release has rules without `strict`, which a host refuses. */
+export const lacksStrict = (release: string): boolean => releases.indexOf(release) <= releases.indexOf('0.10')
+
+/** Gives the project `host` of a release the ported rules, if it needs them. Its data stay. */
+export async function portRules(release: string, project: string): Promise<void> {
+  if (lacksStrict(release)) await writeAppCode(project)
+}
+
 /** @param visit Lets browsers use the host. */
 export async function makeHost(
   { openDatabase }: Build,
   dist: string,
-  appCode: string,
   project: string,
   visit: (guest: string) => Promise<void>,
 ): Promise<void> {
@@ -107,7 +121,7 @@ export async function makeHost(
   await db.close()
   writeFileSync(join(project, 'package.json'), '{ "type": "module" }')
   writeFileSync(join(project, 'rules.js'), rulesFile)
-  writeFileSync(join(project, 'app.js'), appCode)
+  await writeAppCode(project)
   const host = await startHost({ index: join(dist, 'node/index.js'), cli: join(dist, 'node/cli.js') }, project)
   try {
     const member = await openDatabase({ name: 'member', storage: 'memory' })

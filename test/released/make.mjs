@@ -63,16 +63,10 @@ const { createHost } = await import(pathToFileURL(join(dist, 'node/host.js')).hr
 const { filesIn, writeFixture } = await import('./fixture.ts')
 const { fill, roomOptions } = await import('./content.ts')
 
-async function bundled(name, external = []) {
+async function bundled(name) {
   const entryPoints = [join(here, name)]
-  const options = { bundle: true, write: false, format: 'esm', target: 'es2022', external }
+  const options = { bundle: true, write: false, format: 'esm', target: 'es2022' }
   return (await build({ entryPoints, absWorkingDir: here, ...options })).outputFiles[0].text
-}
-
-// The applications have open rules on purpose. Each host warns of them, which buries the progress.
-const { warn } = console
-console.warn = (first, ...rest) => {
-  if (!/^harmonydb host: WARNING: .*\bmembers\b/.test(first)) warn(first, ...rest)
 }
 
 if (killedFolder === undefined) await makeAll()
@@ -130,8 +124,7 @@ async function writeApp(folder) {
   await makeApp(released, folder)
   await inChromium(async (browser, url) => {
     const visitors = []
-    const appCode = await bundled('app.ts', ['zod'])
-    await makeHost(released, dist, appCode, join(folder, 'host'), async guest => {
+    await makeHost(released, dist, join(folder, 'host'), async guest => {
       for (const storage of ['opfs', 'indexeddb']) visitors.push(await visit(browser, url, storage, guest))
     })
     for (const { storage, page } of visitors) {

@@ -3,6 +3,7 @@ import { z } from 'zod'
 import { collection } from '../../platform/node/entry.ts'
 import type { Database, Transaction } from '../../src/api/types.ts'
 import type { Rules } from '../../src/hosting/sync/rules/rules.ts'
+import { withAnyArgs } from '../support/rule-modes.ts'
 
 export const collections = {
   books: collection({ schema: z.object({ id: z.string() }), key: 'id' }),
@@ -40,14 +41,16 @@ export async function deleteBook({ collections }: NotebookTransaction): Promise<
 export const app = { collections, mutators: { deleteBook } }
 
 /** The default limits of time would depend on the load of the machine. */
-export const rulesWith = (calls: object = { deleteBook }, ruleMs = 60_000) =>
+export const rulesWith = (calls: Parameters<typeof withAnyArgs>[0] = { deleteBook }, ruleMs = 60_000) =>
   ({
     version: 1,
+    strict: true,
     collections,
     authenticate: async sub => ({ sub, expiresMs: Date.now() + 3_600_000 }),
     access: who => (who.id === 'token:guest' ? 'guest' : 'member'),
     read: () => [{ books: true }, { notes: true }],
     write: { books: { collection: 'books', allow: () => true }, notes: { collection: 'notes', allow: () => true } },
-    calls,
+    members: { write: 'allow' },
+    calls: withAnyArgs(calls),
     guests: { limits: { ruleMs, busyMsBurst: 600_000 } },
   }) as Rules

@@ -60,9 +60,12 @@ export type Shop = Database<typeof collections, { plan: Meal; buy: string }>
 export const shopRules: Rules = {
   ...boardRules,
   collections,
-  read: () => ['kitchen', { lists: true, items: true }],
+  read: () => [['kitchen'], { lists: true, items: true }],
   write: { lists: { collection: 'lists', allow: () => true }, items: { collection: 'items', allow: () => true } },
-  calls: mutators,
+  calls: {
+    plan: { args: z.object({ owner: z.string(), name: z.string(), needs: z.array(z.string()) }), run: mutators.plan },
+    buy: { args: z.string(), run: mutators.buy },
+  },
   guests: { limits: { writesBurst: 1000, requestsBurst: 1000 } },
 }
 

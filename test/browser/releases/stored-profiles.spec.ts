@@ -5,6 +5,7 @@ import { temporaryFolder } from '../../node/cli-kit.ts'
 import type { StoredDatabase, StoredFiles, StoredProfile } from '../../released/browser-stores.ts'
 import { startHost } from '../../released/builds.ts'
 import { type Files, putFiles, readFixture, releases, releasesWith } from '../../released/fixture.ts'
+import { portRules } from '../../released/make-app.ts'
 import { serveTabs, tab } from '../open-tabs.ts'
 import { callsTo } from '../page-calls.ts'
 
@@ -52,6 +53,7 @@ for (const storage of ['opfs', 'indexeddb']) {
     test(`release ${release}, ${storage}: a guest is the same visitor, and sends its drafts`, async ({ context }) => {
       const folder = temporaryFolder()
       putFiles(folder.path, readFixture<Files>(release, 'app'))
+      await portRules(release, folder.in('host'))
       const host = await startHost({ index: built('index'), cli: built('cli') }, folder.in('host'))
       try {
         expect(await call(await firstTab(context), 'inProfile', 'guestDifferences', storage, host.guest)).toEqual([])

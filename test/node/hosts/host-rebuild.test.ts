@@ -245,7 +245,7 @@ test.each(['lost', 'older'])('HOST8: old rules are refused after the rebuild of 
   await (await site.user(current, 'ada', listener, { collections: nextRules.collections })).close()
   await host.close()
   const refusal = await start().catch(error => error.message)
-  expect(refusal).toContain('version 2 of the rules')
+  expect(refusal).toContain(`version ${nextRules.version} of the rules`)
   if (how === 'lost') lose('register')
   else putBack()
   await rebuild()

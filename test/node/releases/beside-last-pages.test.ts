@@ -243,7 +243,9 @@ describe.each(pairs)('a page of %s, a host of %s', (ofPage, ofHost) => {
   })
 
   test('a large value goes up, comes down over a cut, and is part of a first opening', async () => {
-    const { user } = await start({ members: { limits: { valueBytes: 2 ** 21, messageBytes: 2 ** 22 } } })
+    const { user } = await start({
+      members: { write: 'allow', limits: { valueBytes: 2 ** 21, messageBytes: 2 ** 22 } },
+    })
     const [ada, bob] = [await user('ada'), await user('bob')]
     const bytes = randomBytes(1_500_000)
     proxy.cutAfter(5)

@@ -16,6 +16,9 @@ import { bundle, temporaryFolder, Watched } from '../cli-kit.ts'
 
 const rules = `export default {
   version: 1,
+  strict: true,
+  visitors: true,
+  access: 'guest',
   read: () => [['account']],
   write: { accounts: { prefix: ['account'], allow: () => true } },
 }`

@@ -61,7 +61,14 @@ test('D18 a draft that has a base is converted after 0.3 has shown it', async ()
   const migrate = (old: Old) => ({ ...old, name: `${old.first} ${old.last}` })
   const collections = rowsWith(declaring('name'), { version: 2, migrate })
   const { host, enter } = await started('based', {
-    rules: { version: 2, collections, authenticate: rules.authenticate!, access: () => 'member' },
+    rules: {
+      version: 3,
+      strict: true,
+      collections,
+      authenticate: rules.authenticate!,
+      access: () => 'member',
+      members: { write: 'allow' },
+    },
   })
   await host.use('home', room => (room as unknown as Database<Rows>).collections.rows.update('a', {}))
   const db = await enter<Database<Rows>>({ collections, mutators: undefined, offline: true })

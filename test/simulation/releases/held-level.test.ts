@@ -9,6 +9,7 @@ import { createLivePage } from '../../../src/app/live/live-page.ts'
 import { CellWorld } from '../../../tools/runs/hosts/cell.ts'
 import { room as roomOptions } from '../../released/app.ts'
 import { codeOf } from '../../support/outcomes.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { toLatest, world } from '../hosts/saved-host.ts'
 import { type Device, MixedRoom, thisBuild } from './mixed-builds.ts'
 
@@ -125,7 +126,7 @@ describe('a hosted room', () => {
     ['a total', 2, counted, 'text'],
     ['a Blob', 2, plain, new Blob(['a'])],
   ])('with %s has level %i after a restore', async (_, level, seats, value) => {
-    const w = await world({ rules: { version: 1, collections: { seats } } })
+    const w = await world({ rules: { ...strict, version: 1, collections: { seats } } })
     await w.use(db => Promise.all([db.put('k', value), seatsIn(db).insert(seat(1))]))
     await w.cluster.advance(3000)
     await w.restore(undefined, 'copy')
@@ -136,7 +137,7 @@ describe('a hosted room', () => {
   })
 
   it('keeps its level and its bounds in a cell, also at a host that was refilled', async () => {
-    const rules = { version: 1, collections: { seats: counted } }
+    const rules = { ...strict, version: 1, collections: { seats: counted } }
     const cell = await new CellWorld(1, { sleepAfterMs: 2000, rules }).start()
     const { cluster, machines } = cell
     await cluster.run(machines[0].host.rooms.create('hall'))
