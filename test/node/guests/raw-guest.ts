@@ -4,8 +4,16 @@ import { nodeRandom } from '../../../platform/node/host.ts'
 import { concatBytes } from '../../../src/base/bytes.ts'
 import { encodeGuestHello, guestTranscript, ownVersions, proveGuest } from '../../../src/engine/mesh/guest-handshake.ts'
 import { makeIdentity } from '../../../src/engine/mesh/identity.ts'
+import { ChunkedTransport } from '../../../src/hosting/sync/client/transport.ts'
 import { type Answer, decodeHostMessage, type HostMessage } from '../../../src/hosting/sync/protocol/answers.ts'
-import { encodeRequest, type GuestRequest, helloType, proofType } from '../../../src/hosting/sync/protocol/requests.ts'
+import { isAck } from '../../../src/hosting/sync/protocol/chunks.ts'
+import { type HandshakeOptions, withHandshakeOptions } from '../../../src/hosting/sync/protocol/handshake-options.ts'
+import {
+  encodeRequest,
+  type GuestRequest,
+  helloType,
+  proofWithOptionsType,
+} from '../../../src/hosting/sync/protocol/requests.ts'
 
 const filled = (length: number): Uint8Array => {
   const bytes = new Uint8Array(length)
@@ -13,8 +21,19 @@ const filled = (length: number): Uint8Array => {
   return bytes
 }
 
+/** Gives a write or a draft the head that a client sends when all earlier ones are answered. */
+export const pipelined = (request: GuestRequest): GuestRequest =>
+  request.type === 'write' || request.type === 'call'
+    ? {
+        type: 'pipelined',
+        sequence: { acknowledged: Math.max(0, request.serial - 1), predecessor: 0, isRepeated: false },
+        write: request,
+      }
+    : request
+
 export class RawGuest {
   readonly socket: WebSocket
+  /** All messages except `ancestry`, which may come at any time. */
   readonly received: HostMessage[] = []
   /** All bytes from the host. */
   readonly bytes: Uint8Array[] = []
@@ -24,16 +43,25 @@ export class RawGuest {
   readonly hello: Uint8Array
   private readonly visitor = makeIdentity(filled(32))
   private wake: () => void = () => {}
+  /** Joins and acknowledges the host's chunks. This guest's own messages bypass it. */
+  private readonly transport = new ChunkedTransport({
+    clock: performance,
+    timeouts: { pause: () => {} },
+    write: frame => this.send(frame),
+  })
 
   constructor(address: string, headers: Readonly<Record<string, string>> = {}) {
     const { publicKey } = this.visitor
     this.hello = encodeGuestHello({ ...ownVersions, publicKey, nonce: filled(32), run: '0'.repeat(32) })
     this.socket = new WebSocket(address.split('#')[0]!, { perMessageDeflate: false, headers })
     this.socket.on('message', (data: Buffer) => {
-      this.bytes.push(new Uint8Array(data))
-      const message = decodeHostMessage(new Uint8Array(data))
+      const frame = new Uint8Array(data)
+      this.bytes.push(frame)
+      const whole = isAck(frame) ? undefined : this.transport.receive(frame)
+      if (whole === undefined) return
+      const message = whole === 'malformed' ? undefined : decodeHostMessage(whole)
       if (message === undefined) throw new Error('a host has sent what no guest understands')
-      this.received.push(message)
+      if (message.type !== 'ancestry') this.received.push(message)
       this.wake()
     })
     this.opened = new Promise(resolve => {
@@ -61,11 +89,12 @@ export class RawGuest {
   }
 
   /** The answer to the host's hello. */
-  proof(token = new Uint8Array(0)): Uint8Array {
+  proof(token: Uint8Array = new Uint8Array(0), options: HandshakeOptions = {}): Uint8Array {
     const [hello] = this.received
     if (hello?.type !== 'hello') throw new Error('the host has not said hello')
     const transcript = guestTranscript(this.hello, hello.hello)
-    return concatBytes(Uint8Array.of(proofType), proveGuest(this.visitor, transcript, token))
+    const signed = withHandshakeOptions(options, token)
+    return concatBytes(Uint8Array.of(proofWithOptionsType), proveGuest(this.visitor, transcript, signed))
   }
 
   send(bytes: Uint8Array | string): void {
@@ -74,7 +103,7 @@ export class RawGuest {
 
   /** Undefined if the host closes the connection instead. */
   async ask(request: GuestRequest & { readonly number: number }): Promise<Answer | undefined> {
-    this.send(encodeRequest(request))
+    this.send(encodeRequest(pipelined(request)))
     return this.answerTo(request.number)
   }
 

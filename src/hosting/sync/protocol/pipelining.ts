@@ -1,13 +1,13 @@
 /**
  * Pipelining lets a client send its next write without waiting for the answer to the last one. This
- * file has the format and the limits that both ends share. A host offers it with
- * `About.writeWindow`. A client then puts a head before each `write`, `invoke` and `call`:
+ * file has the format and the limits that both ends share. A client puts a head before each
+ * `write`, `invoke` and `call`, and leaves at most `About.writeWindow` of them unanswered:
  *
  *   head   41 | varint acknowledged | varint predecessor | bool repeated | varint maxWaitMs
  */
 import { type ByteReader, ByteWriter } from '../../../base/byte-codec.ts'
 import type { ErrorCode } from '../../../base/errors.ts'
-import type { Answer } from './answers.ts'
+import type { Compact } from './answers.ts'
 
 export interface Sequence {
   /** The client needs no outcome up to this serial any more. */
@@ -62,7 +62,5 @@ export const refusesDraft = ({ code }: { readonly code: ErrorCode }): boolean =>
 const prefetchBytesMax = 128 * 1024
 
 /** A large answer ends the requests `moreChanges` that wait behind it. */
-export const endsPrefetch = (answer: Answer & { readonly type: 'changes' | 'compact' }): boolean =>
-  answer.type === 'changes'
-    ? answer.batches.length >= prefetchBytesMax
-    : answer.offer !== undefined || answer.bytes.length >= prefetchBytesMax
+export const endsPrefetch = (answer: Compact): boolean =>
+  answer.offer !== undefined || answer.bytes.length >= prefetchBytesMax

@@ -17,13 +17,9 @@ import { assert } from '../../../base/assert.ts'
 import { Backoff } from '../../../base/backoff.ts'
 import { type ErrorCode, HarmonyError, isHarmonyError } from '../../../base/errors.ts'
 import { headBytes } from '../../../engine/raft-group/versioned.ts'
-import { EntryReader, type PackedEntries } from '../../../kv/ports/entries.ts'
-import type { CoreOp } from '../../../kv/ports/ports.ts'
-import type { CoreBatch } from '../../../kv/ports/watch-batches.ts'
 import type { HostLink } from '../client/host-link.ts'
 import { isFollowing } from '../client/machine.ts'
 import type { Position } from '../protocol/ancestry.ts'
-import { wrongAnswer } from '../protocol/answers.ts'
 import { ChangeRequests, type Changes, requestsAhead } from './change-requests.ts'
 import { type Downloads, undecodable } from './downloads.ts'
 import { stage } from './forks.ts'
@@ -251,10 +247,9 @@ export class Follower {
   private async page({ connectionId }: MemberConnection, after: Uint8Array | undefined) {
     const { link } = this.deps
     this.requests.reset()
-    const page = await link.ask(undefined, number => ({ type: 'rows', number, after }), { connectionId })
-    if (page.type !== 'rows' && page.type !== 'compact') throw wrongAnswer()
+    const page = await link.ask('compact', number => ({ type: 'rows', number, after }), { connectionId })
     const { ancestry } = link.seen
-    const rows = page.type === 'rows' ? rowsOf(page.entries) : await this.downloads.rowsOf(page, connectionId)
+    const rows = await this.downloads.rowsOf(page, connectionId)
     let bytes = 0
     for (const { ops } of rows)
       for (const op of ops) if (op.type === 'put') bytes += op.key.length + headBytes + op.value.length
@@ -271,13 +266,4 @@ export class Follower {
       }
     })
   }
-}
-
-function rowsOf(entries: PackedEntries): readonly Pick<CoreBatch, 'version' | 'ops'>[] {
-  const rows: { version: number; ops: readonly CoreOp[] }[] = []
-  for (const reader = new EntryReader(entries); reader.next(); ) {
-    const value = reader.bytes.subarray(reader.valueFrom, reader.valueTo)
-    rows.push({ version: reader.timestamp(), ops: [{ type: 'put', key: reader.key(), value }] })
-  }
-  return rows
 }

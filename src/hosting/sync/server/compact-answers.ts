@@ -11,7 +11,7 @@ import { copyBytes, isInRange } from '../../../base/bytes.ts'
 import { encodeDelta } from '../../../base/compression/delta.ts'
 import { partBytesMax, partsOf, stagedBytesMin } from '../../../base/compression/parts.ts'
 import { keyText } from '../../../base/key-map.ts'
-import { EntryReader } from '../../../kv/ports/entries.ts'
+import { EntryReader, type PackedEntries } from '../../../kv/ports/entries.ts'
 import type { CoreOp } from '../../../kv/ports/ports.ts'
 import type { CoreBatch } from '../../../kv/ports/watch-batches.ts'
 import type { Answer, Compact } from '../protocol/answers.ts'
@@ -61,7 +61,7 @@ export class CompactAnswers {
     this.offer = new Held(deps)
   }
 
-  page({ version, last, entries }: Answer & { readonly type: 'rows' }): Promise<Compact> {
+  page(version: number, last: Compact['last'], entries: PackedEntries): Promise<Compact> {
     const rows: CompactCommit[] = []
     for (const reader = new EntryReader(entries); reader.next(); ) {
       const value = reader.bytes.subarray(reader.valueFrom, reader.valueTo)
