@@ -15,6 +15,8 @@ const key = generateSecret()
 const signer = newSigner('key')
 const rules: Rules = {
   version: 1,
+  strict: true,
+  access: () => 'guest',
   logins: { app: { issuer, audience: 'shop', jwks: { keys: [signer.jwk] } } },
   read: () => [['seat']],
 }

@@ -22,7 +22,7 @@ const collections = { notes }
 const rulesText = (version = 1) => `
 const validate = value => (typeof value.slug === 'string' ? { value } : { issues: [{ message: 'needs text', path: ['slug'] }] })
 const schema = { '~standard': { version: 1, vendor: 'test', validate } }
-export default { version: 1, collections: { notes: { schema, key: 'id', version: ${version} } } }`
+export default { version: 1, strict: true, access: 'guest', collections: { notes: { schema, key: 'id', version: ${version} } } }`
 
 let folder: TemporaryFolder
 let dir: string
@@ -339,7 +339,11 @@ describe('inspect', () => {
   })
 
   test('it lists the rooms of a host, checks edits with the rules, and outlasts a restart', async () => {
-    const options = { dir: folder.in('rooms'), key: generateSecret(), rules: defineRules({ version: 1, collections }) }
+    const options = {
+      dir: folder.in('rooms'),
+      key: generateSecret(),
+      rules: defineRules({ version: 1, strict: true, access: 'guest', collections }),
+    }
     let host = await createHost(options)
     onTestFinished(() => host.close())
     for (const name of ['hall', 'yard']) await host.rooms.create(name)

@@ -23,8 +23,12 @@ async function serve(...args: readonly string[]): Promise<Watched & Listening> {
 test('a host runs TypeScript, has metrics, lets watches outlast SIGTERM, and notices a changed import', async () => {
   const [rules, shared] = [folder.in('rules.ts'), folder.in('shared.ts')]
   const write = '{ all: { prefix: "seat", allow: (): boolean => true } }'
-  writeFileSync(rules, `import { read } from './shared'; export default { version: 1, read, write: ${write} }`)
-  writeFileSync(shared, 'export const read = (): string[] => ["seat"]')
+  const entry = "strict: true, access: 'guest', visitors: true"
+  writeFileSync(
+    rules,
+    `import { read } from './shared'; export default { version: 1, ${entry}, read, write: ${write} }`,
+  )
+  writeFileSync(shared, 'export const read = (): string[][] => [["seat"]]')
   await initRoom(folder.in('db'), 'shop')
   const args = [
     '--room',

@@ -9,11 +9,13 @@ import { bundle, eventOf, runHere, type TemporaryFolder, temporaryFolder, Watche
 
 const rules = `export default {
   version: 1,
+  strict: true,
+  access: 'guest',
   guests: { limits: { ruleMs: 60_000 } },
-  read: (): string[] => ['seat'],
+  read: (): string[][] => [['seat']],
   calls: {
-    book: (tx) => void tx.put('seat', tx.who.id),
-    stray: () => void Promise.reject(new Error('forgotten')),
+    book: { args: null, run: (tx) => void tx.put('seat', tx.who.id) },
+    stray: { args: null, run: () => void Promise.reject(new Error('forgotten')) },
   },
 }`
 
@@ -90,7 +92,7 @@ test('it serves rooms and pages, hides its files, survives its rules, and change
 /** Runs the command in this process, and resolves once commands reach it. */
 async function startHere(...args: readonly string[]) {
   const [rules, key] = [folder.in('rules.mjs'), folder.in('host.key')]
-  writeFileSync(rules, 'export default { version: 1 }')
+  writeFileSync(rules, "export default { version: 1, strict: true, access: 'guest' }")
   await runHere(['host-key', key])
   let signal = (_: string): void => {}
   const stopped = new Promise<string>(resolve => (signal = resolve))

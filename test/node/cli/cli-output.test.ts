@@ -95,7 +95,10 @@ test.runIf(hasScript)('get --raw escapes them on a terminal, and nowhere else', 
 
 test('serve prints what a rule throws, in lines that look like no event', async () => {
   const rule = 'prefix: "a", allow: (who, { value }) => { throw new Error("oops " + value) }'
-  writeFileSync(folder.in('rules.mjs'), `export default { version: 1, write: { one: { ${rule} } } }`)
+  writeFileSync(
+    folder.in('rules.mjs'),
+    `export default { version: 1, strict: true, access: 'guest', visitors: true, write: { one: { ${rule} } } }`,
+  )
   const room = ['--room', 'shop', '--secret', secret, '--rules', folder.in('rules.mjs')]
   await initRoom(folder.in('served'), 'shop')
   const host = new Watched(built.cli, ['serve', '--port', '0', '--dir', folder.in('served'), ...room])
@@ -124,7 +127,7 @@ test('serve names options that have no effect', async () => {
   server.close()
 })
 
-test('rules explain names the option of strict rules that keeps a user out', async () => {
+test('rules explain names the option of the rules that keeps a user out', async () => {
   const write = '{ all: { prefix: [], allow: () => true } }'
   writeFileSync(
     folder.in('strict.mjs'),
@@ -168,7 +171,7 @@ test('rules explain parses the claims that it is given with the schema of the ru
 })
 
 test('rules explain takes no value for a deletion', async () => {
-  writeFileSync(folder.in('none.mjs'), 'export default { version: 1 }')
+  writeFileSync(folder.in('none.mjs'), "export default { version: 1, strict: true, access: 'guest' }")
   const explain = ['rules', 'explain', folder.in('none.mjs'), 'delete', 'k', '1', '--as', 'a', '--dir', folder.in('db')]
   expect(await runHere(explain)).toMatchObject({ status: 2, err: 'harmonydb: delete takes no value\n' })
 })

@@ -1,9 +1,11 @@
 /** The commands of an operator, against a host that runs in an app's own process. */
+
 import { once } from 'node:events'
 import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import http from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest'
+import { z } from 'zod'
 import { connectControl } from '../../../platform/node/control/client.ts'
 import { defineRules, generateSecret } from '../../../platform/node/entry.ts'
 import { createHost, type Host, type HostOptions } from '../../../platform/node/hosting/entry.ts'
@@ -14,6 +16,9 @@ import { linesOf, runHere, type TemporaryFolder, temporaryFolder } from '../cli-
 const key = generateSecret()
 const rules = defineRules({
   version: 1,
+  strict: true,
+  access: 'guest',
+  claims: z.object({ team: z.string().optional() }),
   setUp: (tx, who) => {
     if (who.id === 'login:nobody') throw new Error('nobody has no rooms')
     tx.put('owner', [who.id, who.claims])
@@ -103,7 +108,8 @@ test('commands on data wake their room, work in it alone, and let it sleep again
   await out('restore', folder.in('a.backup'), '--replace', '--room', 'b')
   writeFileSync(folder.in('more.jsonl'), '{"key":["more"],"value":1}\n')
   await out('import', folder.in('more.jsonl'), '--room', 'b')
-  const inItsRoom = 'export default { version: 1, write: { all: { prefix: [], allow: who => "in " + who.room } } }'
+  const inItsRoom = `export default { version: 1, strict: true, access: 'guest',
+    write: { all: { prefix: [], allow: who => "in " + who.room } } }`
   writeFileSync(folder.in('rules.mjs'), inItsRoom)
   const explain = ['rules', 'explain', folder.in('rules.mjs'), 'delete', 'seat', '--as', 'login:ada']
   expect((await harmonydb(...explain, '--room', 'b')).out).toContain('in b')

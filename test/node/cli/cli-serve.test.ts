@@ -434,7 +434,8 @@ describe('serve --rules', () => {
       const rules = folder.in('rules.mjs')
       writeFileSync(
         rules,
-        'export default { version: 4, read: () => ["seat"], write: { all: { prefix: "seat", allow: () => true } } }',
+        `export default { version: 4, strict: true, access: 'guest', visitors: true,
+          read: () => [['seat']], write: { all: { prefix: 'seat', allow: () => true } } }`,
       )
       expect((await harmonydb(['put', '["seat",1]', 'free', '--dir', folder.in('db')])).status).toBe(0)
       const args = ['--room', 'shop', ...generated, '--rules', rules]
@@ -472,7 +473,10 @@ describe('serve --rules', () => {
   test('explains which rule decides about a write', async () => {
     const rules = folder.in('explained.mjs')
     const allow = 'async (who, change, read) => (await read.get(change.key)) === null || "not free"'
-    writeFileSync(rules, `export default { version: 1, write: { seats: { prefix: 'seat', allow: ${allow} } } }`)
+    writeFileSync(
+      rules,
+      `export default { version: 1, strict: true, access: 'guest', write: { seats: { prefix: 'seat', allow: ${allow} } } }`,
+    )
     const at = ['--dir', folder.in('db')]
     expect((await harmonydb(['put', '["seat",1]', 'null', ...at])).status).toBe(0)
     const explain = (key: string) => harmonydb(['rules', 'explain', rules, 'put', key, 'me', '--as', 'shop:ada', ...at])
@@ -497,12 +501,14 @@ describe('serve --rules', () => {
       return err
     }
     const room = ['--room', 'shop', ...generated]
-    expect(await refused('export default { version: 1 }')).toContain('--rules needs --room')
+    const valid = "export default { version: 1, strict: true, access: 'guest' }"
+    expect(await refused(valid)).toContain('--rules needs --room')
     expect(await refused('export const rules = 1', ...room)).toContain('export default')
     expect(await refused('export default { version: 1, reads: 1 }', ...room)).toContain('did you mean "read"?')
+    expect(await refused('export default { version: 1 }', ...room)).toContain('strict: true')
     expect(await refused('throw new Error("oops")', ...room)).toContain('oops')
     const phrase = ['--room', 'shop', '--secret', 'correct horse battery staple']
-    expect(await refused('export default { version: 1 }', ...phrase)).toContain('generated secret')
+    expect(await refused(valid, ...phrase)).toContain('generated secret')
   })
 })
 

@@ -4,20 +4,23 @@ import { writeFileSync } from 'node:fs'
 import { expect, it, onTestFinished } from 'vitest'
 import { openDatabase, type Transaction } from '../../../platform/node/entry.ts'
 import { secret } from '../../support/room-secret.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { bundle, eventOf, initRoom, startServe, temporaryFolder } from '../cli-kit.ts'
 import { startHost } from '../guests/guest-kit.ts'
 
+const entry = "strict: true, access: 'guest', visitors: true"
+const anything = "{ '~standard': { version: 1, validate: value => ({ value }) } }"
 const calls = `{
-  reject: (tx, seats) => seats.forEach(async seat => tx.get(['seat', seat])),
-  later: (tx, text) => void setTimeout(() => { throw new Error(text) }),
-  odd: () => void Promise.reject(Object.create(null)),
-  note: (tx, value) => tx.put('note', value),
+  reject: { args: ${anything}, run: (tx, seats) => seats.forEach(async seat => tx.get(['seat', seat])) },
+  later: { args: ${anything}, run: (tx, text) => void setTimeout(() => { throw new Error(text) }) },
+  odd: { args: ${anything}, run: () => void Promise.reject(Object.create(null)) },
+  note: { args: ${anything}, run: (tx, value) => tx.put('note', value) },
 }`
 
 it('serve reports what a function throws outside of its promise, and goes on', async () => {
   const folder = temporaryFolder()
   const rules = folder.in('stray.mjs')
-  writeFileSync(rules, `export default { version: 1, read: () => [['note']], calls: ${calls} }`)
+  writeFileSync(rules, `export default { version: 1, ${entry}, read: () => [['note']], calls: ${calls} }`)
   await initRoom(folder.in('db'), 'shop')
   const args = ['--dir', folder.in('db'), '--room', 'shop', '--rules', rules]
   const host = await startServe((await bundle()).cli, args, { env: { HARMONYDB_SECRET: secret } })
@@ -49,7 +52,10 @@ it('serve ends at a failed assertion of its own, also in a promise', async () =>
   const folder = temporaryFolder()
   const rules = folder.in('bug.mjs')
   const bug = `Object.assign(new Error('bug'), { name: 'AssertionError', stack: 'bug\\n    at ' + process.argv[1] + ':1:2' })`
-  writeFileSync(rules, `export default { version: 1, calls: { bug: () => void Promise.reject(${bug}) } }`)
+  writeFileSync(
+    rules,
+    `export default { version: 1, ${entry}, calls: { bug: { args: null, run: () => void Promise.reject(${bug}) } } }`,
+  )
   await initRoom(folder.in('db'), 'shop')
   const args = ['--dir', folder.in('db'), '--room', 'shop', '--rules', rules]
   const host = await startServe((await bundle()).cli, args, { env: { HARMONYDB_SECRET: secret } })
@@ -71,7 +77,7 @@ it('serve ends at a failed assertion of its own, also in a promise', async () =>
 it('a host in another program leaves such errors to that program', async () => {
   const handlers = () => [process.listenerCount('unhandledRejection'), process.listenerCount('uncaughtException')]
   const before = handlers()
-  const host = await startHost({ version: 1 })
+  const host = await startHost({ ...strict, version: 1 })
   await host.guest()
   expect(handlers()).toEqual(before)
   await host.close()

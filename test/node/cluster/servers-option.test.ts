@@ -43,7 +43,7 @@ test('without the flag, there is no /ready', async () => {
 })
 
 test('under --rules, /ready answers 503 until all three run', async () => {
-  writeFileSync(folder.in('rules.mjs'), 'export default { version: 1 }')
+  writeFileSync(folder.in('rules.mjs'), "export default { version: 1, strict: true, access: 'guest' }")
   const flags = ['--servers', '3', '--rules', 'rules.mjs', '--signaling', roomOf('shop').signaling]
   await initRoom(folder.in('a'), 'shop')
   const early = await Promise.all([serve('a', ...flags), serve('b', ...flags)])

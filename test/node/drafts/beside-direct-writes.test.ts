@@ -33,10 +33,10 @@ async function hosted(site: Site, access: 'member' | 'guest', mutators: object =
   const listener = await site.listen()
   const rules = {
     version: 1,
+    strict: true,
     collections,
     authenticate: (sub: string) => ({ sub, expiresMs: Date.now() + 3_600_000 }),
     access: () => access,
-    members: { write: 'deny' },
     ...(access === 'guest' && { read: () => ({ notes: true }) }),
     write: { notes: { collection: 'notes', allow: () => true } },
   }

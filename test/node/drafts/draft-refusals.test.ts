@@ -9,6 +9,7 @@ import { openDatabase } from '../../../platform/node/entry.ts'
 import { collection, type Draft, defineRules, type HarmonyError, type Transaction } from '../../../src/index.ts'
 import { encryptionKey } from '../../released/app.ts'
 import { type Files, putFiles, readFixture } from '../../released/fixture.ts'
+import { withAnyArgs } from '../../support/rule-modes.ts'
 import { shownBy } from '../../unit/drafts/device.ts'
 import { authenticate, startHosted } from '../hosts/hosted-kit.ts'
 
@@ -29,8 +30,9 @@ const mutators = {
 const rulesFor = (access: 'guest' | 'member') =>
   defineRules({
     version: 1,
+    strict: true,
     collections,
-    calls: mutators,
+    calls: withAnyArgs(mutators),
     authenticate,
     access: () => access,
     read: () => [{ people: true }],

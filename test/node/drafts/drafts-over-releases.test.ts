@@ -11,14 +11,18 @@ describe.each(['member', 'guest'] as const)('a %s', access => {
   const rulesWith = (collections: Rows, version = 1) =>
     defineRules({
       version,
+      strict: true,
       collections,
       authenticate,
       guests: { limits: { writesBurst: 100, requestsBurst: 500 } },
       calls: {
-        insert: (tx, row: { id: string }) => tx.collections.rows.insert(row),
-        put: (tx, row: { id: string }) => tx.collections.rows.put(row),
-        update: (tx, change: Row) => tx.collections.rows.update('a', change),
-        compute: (tx, change: Row) => tx.collections.rows.update('a', row => ({ ...row, ...change })),
+        insert: { args: z.any(), run: (tx, row: { id: string }) => tx.collections.rows.insert(row) },
+        put: { args: z.any(), run: (tx, row: { id: string }) => tx.collections.rows.put(row) },
+        update: { args: z.any(), run: (tx, change: Row) => tx.collections.rows.update('a', change) },
+        compute: {
+          args: z.any(),
+          run: (tx, change: Row) => tx.collections.rows.update('a', row => ({ ...row, ...change })),
+        },
         checked: { args: collections.rows.schema, run: (tx, row: { id: string }) => tx.collections.rows.put(row) },
       },
       access: () => access,

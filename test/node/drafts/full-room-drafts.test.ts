@@ -14,6 +14,7 @@ import {
 } from '../../../platform/node/entry.ts'
 import { createHost } from '../../../platform/node/hosting/entry.ts'
 import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
+import { withAnyArgs } from '../../support/rule-modes.ts'
 import { temporaryFolder } from '../cli-kit.ts'
 import { closeAll, toClose } from '../network/signaling-kit.ts'
 
@@ -55,12 +56,14 @@ async function fullRoom(kind: 'witness' | 'member' | 'guest') {
 async function hosted(dir: string, access: 'member' | 'guest') {
   const rules: Rules = {
     version: 1,
+    strict: true,
     collections,
-    calls: mutators as never,
+    calls: withAnyArgs(mutators),
     authenticate: async sub => ({ sub, expiresMs: Date.now() + 3_600_000 }),
     create: () => true,
     write: { notes: { collection: 'notes', allow: () => true } },
-    ...(access === 'member' ? { access: () => access } : { read: () => [{ notes: true }] }),
+    access: () => access,
+    ...(access === 'guest' && { read: () => [{ notes: true }] }),
   }
   const host = await createHost({ dir, key: generateSecret(), rules, roomLimits: { bytes } })
   const server = createServer()

@@ -5,6 +5,7 @@ import { arrayRemove, arrayUnion, collection, patch } from '../../../platform/no
 import type { CollectionDefinitions, Database, Transaction } from '../../../src/api/types.ts'
 import { until } from '../../released/board-content.ts'
 import type { Site } from '../../released/board-site.ts'
+import { withAnyArgs } from '../../support/rule-modes.ts'
 import { current } from '../any-build.ts'
 import { test } from '../site-kit.ts'
 
@@ -38,11 +39,11 @@ async function travel(site: Site, trip: Trip) {
   const hostWith = (collections: CollectionDefinitions, version: number) => {
     const rules = {
       version,
+      strict: true,
       collections,
-      calls: mutators,
+      calls: withAnyArgs(mutators),
       authenticate: (sub: string) => ({ sub, expiresMs: Date.now() + 3_600_000 }),
       access: () => access,
-      members: { write: 'deny' },
       ...(access === 'guest' && { read: () => ({ rows: true }) }),
       write: { rows: { collection: 'rows', allow: () => true } },
     }

@@ -25,10 +25,10 @@ async function withSlowDrafts(site: Site, access: 'member' | 'guest') {
   const opened = new Promise<true>(resolve => (open = resolve))
   const rules = {
     version: 1,
+    strict: true,
     collections,
     authenticate: (sub: string) => ({ sub, expiresMs: Date.now() + 3_600_000 }),
     access: () => access,
-    members: { write: 'deny' },
     ...(access === 'guest' && { read: () => ({ notes: true }) }),
     write: {
       notes: { collection: 'notes', allow: (_: unknown, { key }: { key: unknown[] }) => !key.includes(0) || opened },

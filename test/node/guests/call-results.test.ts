@@ -11,14 +11,15 @@ import { resultRows } from '../../../src/hosting/sync/server/call-results.ts'
 import { OldRows } from '../../../src/hosting/sync/server/old-rows.ts'
 import type { Data } from '../../../src/kv/ports/ports.ts'
 import { patiently } from '../../support/patiently.ts'
-import { modes, strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { authenticate, type Hosted, post, startHosted } from '../hosts/hosted-kit.ts'
 import { startHost } from './guest-kit.ts'
 
 let onRun = (): void => {}
 const large = (tx: Transaction, bytes: number) => [tx.put('count', -1), 'x'.repeat(bytes)][1]
 const mutator = (tx: Transaction) => [tx.put('count', 7), () => {}]
-const common = defineRules({
+const rules = defineRules({
+  ...strict,
   version: 1,
   authenticate,
   read: () => [['count']],
@@ -41,7 +42,6 @@ const common = defineRules({
     bug: { args: null, run: () => (undefined as unknown as { secret: 1 }).secret },
   },
 })
-const rules = { ...common, ...strict }
 type Room = DatabaseOf<typeof rules>
 
 async function start(given: Parameters<typeof startHosted>[0] = rules) {
@@ -63,27 +63,24 @@ async function countOfResults(core: Data): Promise<number> {
 }
 
 describe('a call', () => {
-  it.each(modes)(
-    'gets what its schema makes of the argument, and tells its result or why it refuses (%s)',
-    async (_, mode) => {
-      await using hosted = await start({ ...common, ...mode })
-      const db = await enter(hosted)
-      expect(await db.call.add({})).toEqual({ count: 1 })
-      expect(await db.mutate.add({ by: 2 }).committed).toMatchObject({ result: { count: 3 } })
-      const issues = [{ path: ['by'] }]
-      await expect(db.call.add({ by: '1' as never })).rejects.toMatchObject({ code: 'VALIDATION', issues })
-      await expect(db.mutate.add({ by: '1' as never }).committed).rejects.toMatchObject({
-        code: 'REFUSED',
-        cause: { issues },
-      })
-      await expect(db.call.add({ by: -9 })).rejects.toMatchObject({ code: 'REFUSED', message: 'too few' })
-      await expect(db.call.bug()).rejects.toMatchObject({ code: 'REFUSED', message: 'bug has failed' })
-      await expect(db.call['none' as 'who']()).rejects.toMatchObject({ code: 'FORBIDDEN' })
-      expect(await db.get('count')).toBe(3)
-      // Neither of them asks the host.
-      expect([await db.call, JSON.stringify(db.mutate)]).toEqual([db.call, '{}'])
-    },
-  )
+  it('gets what its schema makes of the argument, and tells its result or why it refuses', async () => {
+    await using hosted = await start()
+    const db = await enter(hosted)
+    expect(await db.call.add({})).toEqual({ count: 1 })
+    expect(await db.mutate.add({ by: 2 }).committed).toMatchObject({ result: { count: 3 } })
+    const issues = [{ path: ['by'] }]
+    await expect(db.call.add({ by: '1' as never })).rejects.toMatchObject({ code: 'VALIDATION', issues })
+    await expect(db.mutate.add({ by: '1' as never }).committed).rejects.toMatchObject({
+      code: 'REFUSED',
+      cause: { issues },
+    })
+    await expect(db.call.add({ by: -9 })).rejects.toMatchObject({ code: 'REFUSED', message: 'too few' })
+    await expect(db.call.bug()).rejects.toMatchObject({ code: 'REFUSED', message: 'bug has failed' })
+    await expect(db.call['none' as 'who']()).rejects.toMatchObject({ code: 'FORBIDDEN' })
+    expect(await db.get('count')).toBe(3)
+    // Neither of them asks the host.
+    expect([await db.call, JSON.stringify(db.mutate)]).toEqual([db.call, '{}'])
+  })
 
   it('changes nothing if its result cannot be stored, unless it is a draft whose result is too large', async () => {
     await using hosted = await start()
@@ -95,18 +92,6 @@ describe('a call', () => {
     expect(await db.mutate.large(16 * 1024).committed).toEqual({ version: expect.any(String) })
     expect(await db.get('count')).toBe(-1)
     expect(await db.call.large(16_000)).toHaveLength(16_000)
-  })
-
-  it('of lenient rules changes nothing if its result cannot be stored, unless it is a draft of a plain function', async () => {
-    await using hosted = await start({ ...common, calls: { large: { run: large }, mutator } })
-    const db = await enter(hosted)
-    await expect(db.call.large(16 * 1024)).rejects.toMatchObject({ code: 'TOO_LARGE' })
-    await expect(db.mutate.large(16 * 1024).committed).rejects.toThrow('at most 16384')
-    await expect(db.call.mutator()).rejects.toMatchObject({ code: 'REFUSED' })
-    expect(await db.get('count')).toBeUndefined()
-    expect(await db.call.large(16_000)).toHaveLength(16_000)
-    expect(await db.mutate.mutator().committed).toEqual({ version: expect.any(String) })
-    expect(await db.get('count')).toBe(7)
   })
 
   it('returns its result after its answer was lost, and takes effect once', async () => {
@@ -218,8 +203,8 @@ describe('a call', () => {
 })
 
 describe('a call over HTTP', () => {
-  it.each(modes)('has JSON in and out, and a status for each error (%s)', async (_, mode) => {
-    await using hosted = await start({ ...common, ...mode })
+  it('has JSON in and out, and a status for each error', async () => {
+    await using hosted = await start()
     const failed = (status: number, code: string) => ({ status, body: { code, retryable: false } })
     expect(await call(hosted, 'who', undefined, ada)).toMatchObject({ status: 200, body: 'token:ada' })
     expect((await call(hosted, 'who', undefined, { cookie: 'token=good:ada' })).body).toMatch(/^visitor:[\da-f]{32}$/)
@@ -251,22 +236,18 @@ describe('a call over HTTP', () => {
     expect(hosted.host.stats().links).toBe(0)
   })
 
-  it.each(modes)(
-    'USER3 asks `access` first, and is answered if it takes the right of its own caller away (%s)',
-    async (_, mode) => {
-      await using hosted = await start(
-        defineRules({
-          ...common,
-          ...mode,
-          access: async (who, read) => who.id === 'token:ada' && !(await read.get('left')) && 'member',
-          calls: { leave: { args: null, run: tx => [tx.put('left', true), 'bye'][1] } },
-        }),
-      )
-      expect(await call(hosted, 'leave')).toMatchObject({ status: 403, body: { code: 'FORBIDDEN' } })
-      expect(await call(hosted, 'leave', undefined, ada)).toMatchObject({ status: 200, body: 'bye' })
-      expect(await call(hosted, 'leave', undefined, ada)).toMatchObject({ status: 403 })
-    },
-  )
+  it('USER3 asks `access` first, and is answered if it takes the right of its own caller away', async () => {
+    await using hosted = await start(
+      defineRules({
+        ...rules,
+        access: async (who, read) => who.id === 'token:ada' && !(await read.get('left')) && 'member',
+        calls: { leave: { args: null, run: tx => [tx.put('left', true), 'bye'][1] } },
+      }),
+    )
+    expect(await call(hosted, 'leave')).toMatchObject({ status: 403, body: { code: 'FORBIDDEN' } })
+    expect(await call(hosted, 'leave', undefined, ada)).toMatchObject({ status: 200, body: 'bye' })
+    expect(await call(hosted, 'leave', undefined, ada)).toMatchObject({ status: 403 })
+  })
 
   it('runs once, however many others its user makes at the same time', async () => {
     await using hosted = await start()

@@ -17,6 +17,8 @@ const collections = { notes: collection({ schema: z.object({ id: z.string(), tex
 
 const rules = defineRules({
   version: 1,
+  strict: true,
+  access: 'guest',
   collections,
   calls: {
     hold: {
@@ -32,9 +34,8 @@ const rules = defineRules({
       run: (_, count) => count.toFixed(),
     },
     note: { args: type({ id: 'string' }), run: async (tx, { id }) => (await tx.collections.notes.get(id))?.text },
-    plain: (tx, text: string) => void tx.put('text', text),
-    count: async tx => (await tx.collections.notes.find()).length,
-    unchecked: { run: (_, flag: boolean) => !flag },
+    plain: { args: z.string(), run: (tx, text) => void tx.put('text', text) },
+    count: { args: null, run: async tx => (await tx.collections.notes.find()).length },
   },
 })
 /** Rules can be the base of others. */
@@ -57,7 +58,6 @@ async function typed(open: typeof openDatabase & typeof browser.openDatabase): P
   expectTypeOf(await db.call.note({ id: 'a' })).toEqualTypeOf<string | undefined>()
   expectTypeOf(await db.call.plain('a')).toEqualTypeOf<undefined>()
   expectTypeOf(await db.call.count()).toEqualTypeOf<number>()
-  expectTypeOf(await db.call.unchecked(true)).toEqualTypeOf<boolean>()
   expectTypeOf((await db.mutate.hold({ seat: 1 }).committed).result).toEqualTypeOf<{ untilMs: number }>()
   expectTypeOf((await db.collections.notes.get('a'))?.text).toEqualTypeOf<string | undefined>()
   db satisfies Database
@@ -84,15 +84,16 @@ async function typed(open: typeof openDatabase & typeof browser.openDatabase): P
 
 void typed
 
-it('defineRules refuses calls that are neither functions nor have a schema and `run`', () => {
+it('defineRules refuses calls that lack a schema or `run`', () => {
   const withCall =
     (call: unknown, name = 'a') =>
     () =>
-      defineRules({ version: 1, calls: { [name]: call as never } })
+      defineRules({ version: 1, strict: true, access: 'guest', calls: { [name]: call as never } })
   expect(Object.keys(rules.calls!)).toContain('hold')
   expect(withCall(1)).toThrow('calls.a must be a function, or { args, run }')
+  for (const call of [() => {}, { run() {} }]) expect(withCall(call)).toThrow('calls.a has no args')
   expect(withCall({ args: z.string() })).toThrow('calls.a.run must be a function')
   expect(withCall({ args: {}, run() {} })).toThrow('Standard Schema')
   expect(withCall({ arg: z.string(), run() {} })).toThrow('did you mean "args"')
-  expect(withCall({ run() {} }, 'then')).toThrow('cannot have the name')
+  expect(withCall({ args: null, run() {} }, 'then')).toThrow('cannot have the name')
 })

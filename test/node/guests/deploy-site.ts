@@ -41,11 +41,17 @@ export async function deployed(site: Site, options: object = {}) {
   })
   const rulesOf = (version: number) => ({
     version,
+    strict: true,
+    access: 'guest',
     collections: collectionsOf(version),
     authenticate: (sub: string) => ({ sub, expiresMs: Date.now() + 3_600_000 }),
     read: (who: Who) => ({ news: true, notes: { mine: [who.id] } }),
     write: { notes: { collection: 'notes', allow: () => true } },
-    calls: { write, kept: write, join: (tx: Transaction) => tx.put('team', 'red') },
+    calls: {
+      write: { args: z.string(), run: write },
+      kept: { args: z.string(), run: write },
+      join: { args: null, run: (tx: Transaction) => tx.put('team', 'red') },
+    },
     guests: { limits: { snapshots: 8, ruleMs: 60_000 } },
     ...options,
   })

@@ -46,7 +46,7 @@ test('a user for whom read throws joins a team behind a refused edit', async ({ 
 
 test('an operator knows a lookup by a missing value from the beginning of its error', async ({ site }) => {
   const run = ({ collections }: App) => collections.notes.find({ where: { owner: undefined } })
-  const app = await deployed(site, { strict: true, access: 'guest', calls: { mine: { args: null, run } } })
+  const app = await deployed(site, { calls: { mine: { args: null, run } } })
   await expect((await app.page(1)).call.mine!()).rejects.toMatchObject({ code: 'REFUSED' })
   const told = (site.errors as Error[]).map(({ message, cause }) => `${message} ${cause}`).join()
   expect(told).toContain('where.owner is undefined in a lookup of "notes"; check the value first, ')

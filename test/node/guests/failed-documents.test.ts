@@ -47,6 +47,8 @@ async function start(build: string, documents: readonly object[], steps: Steps, 
   const hostOf = (version: number) => {
     const rules = {
       version,
+      strict: true,
+      access: 'guest',
       collections: collectionsOf(current, version),
       authenticate: (sub: string) => ({ sub, expiresMs: Date.now() + 3_600_000 }),
       read: (_: Who) => ({ posts: scope, links: true }),

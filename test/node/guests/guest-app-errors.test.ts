@@ -8,7 +8,7 @@ import { nextTurn } from '../../../platform/node/host.ts'
 import type { Database, Transaction } from '../../../src/api/types.ts'
 import type { Rules, WriteRule } from '../../../src/hosting/sync/rules/rules.ts'
 import type { Core } from '../../../src/kv/ports/ports.ts'
-import { lenient, type Mode, modes, strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 
 let host: TestHost
@@ -26,12 +26,7 @@ const anything = collection({
 const limits = { writesPerSecond: 1000, requestsPerSecond: 1000 }
 
 /** The page accepts every document. `inspect` is the schema of the host. */
-async function served(
-  mode: Mode,
-  inspect: (value: unknown) => unknown,
-  allow?: WriteRule['allow'],
-  more?: Partial<Rules>,
-) {
+async function served(inspect: (value: unknown) => unknown, allow?: WriteRule['allow'], more?: Partial<Rules>) {
   const validated: unknown[] = []
   const validate = (value: unknown) => {
     validated.push(value)
@@ -39,9 +34,9 @@ async function served(
   }
   const schema = { '~standard': { version: 1, vendor: 'test', validate } } as unknown as z.ZodType<{ id: number }>
   host = await startHost({
-    ...mode,
+    ...strict,
     version: 1,
-    ...(mode.strict && { claims: z.object({ admin: z.boolean().optional() }) }),
+    claims: z.object({ admin: z.boolean().optional() }),
     collections: { orders: collection({ schema, key: 'id' }) },
     read: () => [{ orders: true }],
     write: allow === undefined ? {} : { orders: { collection: 'orders', allow } },
@@ -52,12 +47,12 @@ async function served(
   return { orders: await page(), page, validated }
 }
 
-describe.each(modes)('a document of a guest (%s)', (_, mode) => {
+describe('a document of a guest', () => {
   it.each([
     ['there is no rule', undefined],
     ['its rule refuses without a look at it', (who => who.claims.admin === true) as WriteRule['allow']],
   ])('is not validated if %s', async (_, allow) => {
-    const { orders, validated } = await served(mode, () => undefined, allow)
+    const { orders, validated } = await served(() => undefined, allow)
     await expect(orders.insert({ id: 1 })).rejects.toMatchObject({ code: 'FORBIDDEN' })
     expect(validated).toEqual([])
   })
@@ -66,7 +61,6 @@ describe.each(modes)('a document of a guest (%s)', (_, mode) => {
     const seen: unknown[] = []
     const schema = z.object({ id: z.number(), state: z.string().default('new') })
     const { orders } = await served(
-      mode,
       value => schema['~standard'].validate(value),
       (_who, change) => {
         try {
@@ -86,7 +80,6 @@ describe.each(modes)('a document of a guest (%s)', (_, mode) => {
   it('interrupts no rule, so that what a rule counts or catches happens once', async () => {
     const steps: unknown[] = []
     const { orders } = await served(
-      mode,
       () => undefined,
       (_who, change) => {
         steps.push('asked')
@@ -104,7 +97,6 @@ describe.each(modes)('a document of a guest (%s)', (_, mode) => {
 
   it('waits for an async schema, which runs once', async () => {
     const { orders, validated } = await served(
-      mode,
       async value => ({ value }),
       (_who, { value }) => (value as { id: number }).id === 1,
     )
@@ -119,7 +111,6 @@ describe.each(modes)('a document of a guest (%s)', (_, mode) => {
       path: ['lines', i],
     }))
     const { orders } = await served(
-      mode,
       () => ({ issues }),
       () => true,
     )
@@ -131,7 +122,6 @@ describe.each(modes)('a document of a guest (%s)', (_, mode) => {
 
   it('is refused for good if the schema throws, and only the operator learns why', async () => {
     const { orders } = await served(
-      mode,
       () => readFileSync('no/such/marker'),
       () => true,
     )
@@ -152,7 +142,7 @@ describe('the time that the code of the app takes', () => {
 
   it('for a document is charged to its guest, and to no other one', async () => {
     const inspect = (value: unknown) => ((value as { isHard?: true }).isHard ? compute() : undefined)
-    const { orders, page, validated } = await served(strict, inspect, () => true, { guests: busy })
+    const { orders, page, validated } = await served(inspect, () => true, { guests: busy })
     await orders.insert({ id: 1, isHard: true })
     const count = validated.length
     const refusal = { code: 'TIMEOUT', retryable: true, message: expect.stringContaining('limit busyMsPerSecond') }
@@ -202,8 +192,8 @@ describe('what a function throws', () => {
     }
   }
   const thrown = (error: unknown) => () => Promise.reject(error)
-  async function reasonOf(mode: Mode, run: (tx: Transaction) => unknown): Promise<string | undefined> {
-    host = await startHost({ ...mode, version: 1, calls: { run: mode.strict ? { args: null, run } : run } })
+  async function reasonOf(run: (tx: Transaction) => unknown): Promise<string | undefined> {
+    host = await startHost({ ...strict, version: 1, calls: { run: { args: null, run } } })
     const guest: Database<never, { run: undefined }> = (await host.guest({ run() {} })) as never
     const draft = guest.mutate.run(undefined)
     await expect(draft.committed).rejects.toMatchObject({ code: 'REFUSED' })
@@ -225,18 +215,12 @@ describe('what a function throws', () => {
     ['a text', thrown('sold out')],
   ]
 
-  describe.each(modes)('under %s rules', (_, mode) => {
-    it.each(mode.strict ? [...ofSystem, ...ofApp] : ofSystem)('goes to the operator alone: %s', async (_, run) => {
-      expect(await reasonOf(mode, run)).toBe('run has failed')
-      expect(host.reports).toHaveLength(1)
-    })
-
-    it('is the reason that the visitor reads, if it comes from tx.abort', async () => {
-      expect(await reasonOf(mode, tx => Promise.reject(tx.abort('sold out')))).toBe('sold out')
-    })
+  it.each([...ofSystem, ...ofApp])('goes to the operator alone: %s', async (_, run) => {
+    expect(await reasonOf(run)).toBe('run has failed')
+    expect(host.reports).toHaveLength(1)
   })
 
-  it.each(ofApp)('is the reason that the visitor reads under lenient rules: %s', async (_, run) => {
-    expect(await reasonOf(lenient, run)).toBe('sold out')
+  it('is the reason that the visitor reads, if it comes from tx.abort', async () => {
+    expect(await reasonOf(tx => Promise.reject(tx.abort('sold out')))).toBe('sold out')
   })
 })

@@ -13,7 +13,7 @@ import type { GuestLimits } from '../../../src/hosting/sync/rules/limits.ts'
 import { encodeKey } from '../../../src/kv/encoding/key.ts'
 import { encodeRange } from '../../../src/kv/encoding/range.ts'
 import { encodeValue } from '../../../src/kv/encoding/value-encode.ts'
-import { type Mode, modes, strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 import { RawGuest } from './raw-guest.ts'
 
@@ -124,8 +124,8 @@ const samples: { readonly [Type in RequestType]: GuestRequest & { type: Type ext
 }
 
 let host: TestHost
-const start = async (limits: Partial<GuestLimits>, mode: Mode = strict): Promise<void> => {
-  host = await startHost({ ...mode, version: 1, read: () => [['seat']], guests: { limits } })
+const start = async (limits: Partial<GuestLimits>): Promise<void> => {
+  host = await startHost({ ...strict, version: 1, read: () => [['seat']], guests: { limits } })
   await host.db.put(['seat', 1], 'Ada')
   await host.db.put(['phone', 'Ada'], 'marker')
 }
@@ -177,10 +177,9 @@ async function sendMalformed(): Promise<void> {
 }
 
 /** Returns all that the host has sent. */
-async function sendAnything(mode: Mode): Promise<Buffer> {
+async function sendAnything(): Promise<Buffer> {
   const before = await state()
-  // These take a connection each, and reach no rule. So one mode is enough.
-  if (mode.strict) await sendMalformed()
+  await sendMalformed()
 
   // Whole and mutated requests get an answer, or close the connection.
   let guest = await admitted()
@@ -203,11 +202,11 @@ async function sendAnything(mode: Mode): Promise<Buffer> {
   return bytes
 }
 
-describe.each(modes)('a hostile member (%s)', (_, mode) => {
+describe('a hostile member', () => {
   const reserved = Array.from({ length: 15 }, (_, i) => Uint8Array.of(0x60, 0, i + 1, 0x7e))
   beforeEach(async () => {
     const write = { all: { prefix: [], allow: () => 'closed' } }
-    host = await startHost({ ...mode, version: 1, access: () => 'member', write, guests: { limits: roomy } })
+    host = await startHost({ ...strict, version: 1, access: () => 'member', write, guests: { limits: roomy } })
     await host.db.put(['seat', 1], 'Ada')
   })
   /** Leaves out the rows that a host reads, or deletes when they are old. */
@@ -223,7 +222,7 @@ describe.each(modes)('a hostile member (%s)', (_, mode) => {
 
   it('breaks no rule and learns nothing of the rows of the host, whatever it sends', async () => {
     await mark()
-    const bytes = await sendAnything(mode)
+    const bytes = await sendAnything()
     expect([bytes.includes('Ada'), bytes.includes('marker')]).toEqual([true, false])
   })
 
@@ -252,11 +251,11 @@ describe.each(modes)('a hostile member (%s)', (_, mode) => {
   })
 })
 
-describe.each(modes)('a hostile guest (%s)', (_, mode) => {
-  beforeEach(() => start(roomy, mode))
+describe('a hostile guest', () => {
+  beforeEach(() => start(roomy))
 
   it('changes nothing and learns nothing, whatever it sends', async () => {
-    expect((await sendAnything(mode)).includes('marker')).toBe(false)
+    expect((await sendAnything()).includes('marker')).toBe(false)
   })
 
   it('gets no copy', async () => {
@@ -292,7 +291,7 @@ describe.each(modes)('a hostile guest (%s)', (_, mode) => {
 
   it('U11 cannot continue a scan from one readable prefix to another, past what is closed', async () => {
     await host.close()
-    host = await startHost({ ...mode, version: 1, read: () => [['order'], ['seat']], guests: { limits: roomy } })
+    host = await startHost({ ...strict, version: 1, read: () => [['order'], ['seat']], guests: { limits: roomy } })
     await host.db.put(['phone', 'Ada'], 'marker')
     const guest = await admitted()
     const page = { ...samples.page, limit: 100 }

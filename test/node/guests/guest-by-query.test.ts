@@ -6,7 +6,7 @@ import { testHost } from '../../../platform/node/hosting/entry.ts'
 import type { Database } from '../../../src/api/types.ts'
 import type { GuestLimits } from '../../../src/hosting/sync/rules/limits.ts'
 import type { Rules, WriteRule } from '../../../src/hosting/sync/rules/rules.ts'
-import { type Mode, modes, strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/rule-modes.ts'
 
 const schema = z.object({
   id: z.number(),
@@ -27,13 +27,13 @@ type App = Database<typeof collections>
 const mine = { index: 'byUser', eq: ['ada'] } as const
 
 describe.each(['guest', 'member'] as const)('a %s', access => {
-  async function start(mode: Mode, count: number, limits: Partial<GuestLimits> = {}, readsAll = false) {
+  async function start(count: number, limits: Partial<GuestLimits> = {}, readsAll = false) {
     const allow: WriteRule['allow'] = (_, { before }) => {
       const { by, text } = schema.parse(before)
       return (by === 'ada' && text !== 'locked') || 'not yours'
     }
     const rules: Rules = {
-      ...mode,
+      ...strict,
       version: 1,
       collections,
       access: () => access,
@@ -49,22 +49,20 @@ describe.each(['guest', 'member'] as const)('a %s', access => {
     return { all, db, notes: db.collections.notes }
   }
 
-  describe.each(modes)('under %s rules', (_, mode) => {
-    test.each([true, false])('changes no document that its rules close (atomic: %s)', async atomic => {
-      const { all, notes } = await start(mode, 3)
-      await all.update(1, { text: 'locked' })
-      const before = await all.find()
-      for (const query of [{}, mine, { where: { by: 'bob' } }, { ...mine, eq: ['bob'] }] as const) {
-        await expect(notes.deleteMany(query, { atomic })).rejects.toMatchObject({ code: 'FORBIDDEN' })
-        await expect(notes.updateMany(query, { text: 'x' }, { atomic })).rejects.toMatchObject({ code: 'FORBIDDEN' })
-      }
-      expect(await all.find()).toEqual(before)
-      expect(await notes.deleteMany({ where: { by: 'ada', text: '' } }, { atomic })).toEqual({ count: 2 })
-    })
+  test.each([true, false])('changes no document that its rules close (atomic: %s)', async atomic => {
+    const { all, notes } = await start(3)
+    await all.update(1, { text: 'locked' })
+    const before = await all.find()
+    for (const query of [{}, mine, { where: { by: 'bob' } }, { ...mine, eq: ['bob'] }] as const) {
+      await expect(notes.deleteMany(query, { atomic })).rejects.toMatchObject({ code: 'FORBIDDEN' })
+      await expect(notes.updateMany(query, { text: 'x' }, { atomic })).rejects.toMatchObject({ code: 'FORBIDDEN' })
+    }
+    expect(await all.find()).toEqual(before)
+    expect(await notes.deleteMany({ where: { by: 'ada', text: '' } }, { atomic })).toEqual({ count: 2 })
   })
 
   test('deletes a cycle of references, unless another user refers to it', async () => {
-    const { all, notes } = await start(strict, 5)
+    const { all, notes } = await start(5)
     await all.updateMany({}, note => ({ ...note, next: (note.id + 1) % 3 }))
     await expect(notes.deleteMany(mine)).rejects.toMatchObject({ code: 'REFERENCED' })
     await all.delete(5)
@@ -72,7 +70,7 @@ describe.each(['guest', 'member'] as const)('a %s', access => {
   })
 
   test('selects what ready gives, after a draft on a document that it has not loaded', async () => {
-    const { db, notes } = await start(strict, 3, {}, true)
+    const { db, notes } = await start(3, {}, true)
     const query = { index: 'place', gte: 0 } as const
     expect(await notes.liveCount(query).ready).toBe(0)
     db.draft.notes.update(1, { place: 1 })
@@ -82,7 +80,7 @@ describe.each(['guest', 'member'] as const)('a %s', access => {
   })
 
   test('shifts and swaps unique values, unless another user has one of them', async () => {
-    const { all, notes } = await start(strict, 3)
+    const { all, notes } = await start(3)
     await all.updateMany({}, note => ({ ...note, place: note.by === 'ada' ? note.id : 4 }))
     expect(await notes.updateMany(mine, { place: increment(1) })).toEqual({ count: 3 })
     await expect(notes.updateMany(mine, { place: increment(1) })).rejects.toMatchObject({ code: 'UNIQUE' })
@@ -91,7 +89,7 @@ describe.each(['guest', 'member'] as const)('a %s', access => {
   })
 
   test('fits its batches to the size of a message, and to the rate of writes', async () => {
-    const { all, notes } = await start(strict, 300, { messageBytes: 20_000, writesBurst: 1, writesPerSecond: 4 })
+    const { all, notes } = await start(300, { messageBytes: 20_000, writesBurst: 1, writesPerSecond: 4 })
     const change = { text: 'x'.repeat(150) }
     await expect(notes.updateMany(mine, change)).rejects.toMatchObject({ code: 'TOO_LARGE' })
     expect(await notes.updateMany(mine, change, { atomic: false })).toEqual({ count: 300 })

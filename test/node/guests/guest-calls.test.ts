@@ -4,7 +4,7 @@ import { z } from 'zod'
 import { collection, defineRules } from '../../../platform/node/entry.ts'
 import { openDatabase } from '../../../platform/node/open.ts'
 import type { Database, Transaction } from '../../../src/api/types.ts'
-import { modes, strict, withAnyArgs } from '../../support/rule-modes.ts'
+import { strict, withAnyArgs } from '../../support/rule-modes.ts'
 import { sleep } from '../../support/waiting.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 
@@ -148,33 +148,30 @@ describe('calls of guests', () => {
     expect(await host.db.get(['sum', idOf(db)])).toBe(2 ** 12 - 1)
   })
 
-  it.each(modes)(
-    'are refused with a reason that shows no code, and need a function of that name (%s)',
-    async (_, mode) => {
-      const late = (): Promise<void> => new Promise(() => {})
-      const broken = (tx: Transaction): void => void (tx as unknown as { marker: { a: 1 } }).marker.a
-      host = await startHost({
-        ...mode,
-        version: 1,
-        calls: withAnyArgs({ late, broken }),
-        guests: { limits: { ruleMs: 50 } },
-      })
-      const db = await host.guest({ broken, late, other: () => {} })
-      await expect(db.mutate.broken().committed).rejects.toThrow('broken has failed')
-      expect(host.reports).toEqual([expect.objectContaining({ cause: expect.any(TypeError) })])
-      await expect(db.mutate.other().committed).rejects.toThrow('no function "other"')
-      const draft = db.mutate.late()
-      while (host.reports.length < 2) await sleep(10)
-      expect(String(host.reports[1])).toContain('the function "late" has taken longer than 50 ms (limit ruleMs)')
-      // It may work later, for example on a host that has less to do.
-      expect(draft.state).not.toBe('refused')
-    },
-  )
+  it('are refused with a reason that shows no code, and need a function of that name', async () => {
+    const late = (): Promise<void> => new Promise(() => {})
+    const broken = (tx: Transaction): void => void (tx as unknown as { marker: { a: 1 } }).marker.a
+    host = await startHost({
+      ...strict,
+      version: 1,
+      calls: withAnyArgs({ late, broken }),
+      guests: { limits: { ruleMs: 50 } },
+    })
+    const db = await host.guest({ broken, late, other: () => {} })
+    await expect(db.mutate.broken().committed).rejects.toThrow('broken has failed')
+    expect(host.reports).toEqual([expect.objectContaining({ cause: expect.any(TypeError) })])
+    await expect(db.mutate.other().committed).rejects.toThrow('no function "other"')
+    const draft = db.mutate.late()
+    while (host.reports.length < 2) await sleep(10)
+    expect(String(host.reports[1])).toContain('the function "late" has taken longer than 50 ms (limit ruleMs)')
+    // It may work later, for example on a host that has less to do.
+    expect(draft.state).not.toBe('refused')
+  })
 
-  it.each(modes)('change documents, which the host validates (%s)', async (_, mode) => {
+  it('change documents, which the host validates', async () => {
     const seats = collection({ schema: z.object({ id: z.number(), by: z.string().max(50) }), key: 'id' })
     const rules = defineRules({
-      ...mode,
+      ...strict,
       version: 1,
       collections: { seats },
       calls: { take: { args: z.any(), run: (tx, id: number) => tx.collections.seats.insert({ id, by: tx.who.id }) } },

@@ -7,7 +7,7 @@ import { z } from 'zod'
 import { openDatabase } from '../../../platform/node/entry.ts'
 import { collection, type Database, type Draft, defineRules } from '../../../src/index.ts'
 import { slowFile } from '../../conformance/ways/blobs.ts'
-import { modes, strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { sleep } from '../../support/waiting.ts'
 import { authenticate, startHosted } from '../hosts/hosted-kit.ts'
 
@@ -24,76 +24,71 @@ const reasonsOf = async (drafts: readonly Draft[]) => {
   return drafts.map(({ reason }) => reason)
 }
 
-test.each(modes)(
-  'a draft can do what the same write could, and tells nothing of closed documents (%s)',
-  async (_, mode) => {
-    await using hosted = await startHosted(
-      defineRules({
-        ...mode,
-        version: 1,
-        collections,
-        authenticate,
-        read: who => [{ notes: { byOwner: [who.id] } }],
-        write: {
-          notes: {
-            collection: 'notes',
-            allow: (who, { value }) => (value as { owner: string } | undefined)?.owner === who.id || 'only your own',
-          },
+test('a draft can do what the same write could, and tells nothing of closed documents', async () => {
+  await using hosted = await startHosted(
+    defineRules({
+      ...strict,
+      version: 1,
+      collections,
+      authenticate,
+      read: who => [{ notes: { byOwner: [who.id] } }],
+      write: {
+        notes: {
+          collection: 'notes',
+          allow: (who, { value }) => (value as { owner: string } | undefined)?.owner === who.id || 'only your own',
         },
-        guests: { limits: { valueBytes: 1000 } },
-      }),
-    )
-    await hosted.host.rooms.create('app')
-    const secret = { id: 'closed', owner: 'token:bob', text: 'secret' }
-    await hosted.host.use('app', db => (db as unknown as App).collections.notes.insert(secret))
-    const given = { collections: { notes, others: notes }, offline: true }
-    const db = (await hosted.guest('app', { token: 'good:ada' }, given)) as unknown as Database<
-      typeof given.collections
-    >
-    const { draft } = db
-    const owner = 'token:ada'
-    const reasons = await reasonsOf([
-      draft.notes.insert({ id: 'own', owner }),
-      draft.notes.update('own', { text: 'mine' }),
-      draft.notes.update('own', { owner: 'token:bob' }),
-      draft.notes.delete('own'),
-      draft.notes.update('own', { text: 'x'.repeat(1000) }),
-      draft.notes.update('closed', { owner }),
-      draft.notes.delete('closed'),
-      draft.notes.delete('absent'),
-      draft.notes.put({ id: 'closed', owner }),
-      draft.others.insert({ id: 'own', owner }),
-      (db as Database<object, Record<string, object>>).mutate['draft.notes.put']!({
-        version: 1,
-        document: { id: 'raw', owner, text: 1 },
-      }),
-    ])
-    const expected = [
-      undefined,
-      undefined,
-      'only your own',
-      'only your own',
-      'valueBytes',
-      'has no document',
-      undefined,
-      undefined,
-      'with this id already',
-      'no collection',
-      'schema',
-    ]
-    expect(reasons).toEqual(expected.map(text => text && expect.stringContaining(text)))
-    const stored = await hosted.host.use('app', db => (db as unknown as App).collections.notes.find())
-    expect([stored, hosted.reports]).toEqual([[secret, { id: 'own', owner, text: 'mine' }], []])
+      },
+      guests: { limits: { valueBytes: 1000 } },
+    }),
+  )
+  await hosted.host.rooms.create('app')
+  const secret = { id: 'closed', owner: 'token:bob', text: 'secret' }
+  await hosted.host.use('app', db => (db as unknown as App).collections.notes.insert(secret))
+  const given = { collections: { notes, others: notes }, offline: true }
+  const db = (await hosted.guest('app', { token: 'good:ada' }, given)) as unknown as Database<typeof given.collections>
+  const { draft } = db
+  const owner = 'token:ada'
+  const reasons = await reasonsOf([
+    draft.notes.insert({ id: 'own', owner }),
+    draft.notes.update('own', { text: 'mine' }),
+    draft.notes.update('own', { owner: 'token:bob' }),
+    draft.notes.delete('own'),
+    draft.notes.update('own', { text: 'x'.repeat(1000) }),
+    draft.notes.update('closed', { owner }),
+    draft.notes.delete('closed'),
+    draft.notes.delete('absent'),
+    draft.notes.put({ id: 'closed', owner }),
+    draft.others.insert({ id: 'own', owner }),
+    (db as Database<object, Record<string, object>>).mutate['draft.notes.put']!({
+      version: 1,
+      document: { id: 'raw', owner, text: 1 },
+    }),
+  ])
+  const expected = [
+    undefined,
+    undefined,
+    'only your own',
+    'only your own',
+    'valueBytes',
+    'has no document',
+    undefined,
+    undefined,
+    'with this id already',
+    'no collection',
+    'schema',
+  ]
+  expect(reasons).toEqual(expected.map(text => text && expect.stringContaining(text)))
+  const stored = await hosted.host.use('app', db => (db as unknown as App).collections.notes.find())
+  expect([stored, hosted.reports]).toEqual([[secret, { id: 'own', owner, text: 'mine' }], []])
 
-    await db.collections.notes.putMany(['moved', 'gone'].map(id => ({ id, owner })))
-    await hosted.host.use('app', async room => {
-      await (room as unknown as App).collections.notes.update('moved', { owner: 'token:bob' })
-      await (room as unknown as App).collections.notes.delete('gone')
-    })
-    const [moved, gone] = await reasonsOf([draft.notes.delete('moved'), draft.notes.delete('gone')])
-    expect([moved, gone]).toEqual([expect.stringContaining('that this guest may read'), moved])
-  },
-)
+  await db.collections.notes.putMany(['moved', 'gone'].map(id => ({ id, owner })))
+  await hosted.host.use('app', async room => {
+    await (room as unknown as App).collections.notes.update('moved', { owner: 'token:bob' })
+    await (room as unknown as App).collections.notes.delete('gone')
+  })
+  const [moved, gone] = await reasonsOf([draft.notes.delete('moved'), draft.notes.delete('gone')])
+  expect([moved, gone]).toEqual([expect.stringContaining('that this guest may read'), moved])
+})
 
 test('an app that began alone goes on as a member, also while its host is away', async () => {
   const rules = defineRules({

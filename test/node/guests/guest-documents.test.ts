@@ -17,7 +17,7 @@ import { encodeValue } from '../../../src/kv/encoding/value-encode.ts'
 import { readDefaults } from '../../../src/kv/options/options.ts'
 import { type CoreBatch, unpackBatches } from '../../../src/kv/ports/watch-batches.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
-import { modes, strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 
 let host: TestHost
@@ -41,6 +41,7 @@ interface Order {
   readonly owner: string
 }
 const rules = defineRules({
+  ...strict,
   version: 1,
   collections,
   read: who => [{ orders: { byOwner: [who.id] }, people: true }, ['news']],
@@ -59,8 +60,8 @@ const idOf = (db: Pick<Database, 'cluster'>): string => db.cluster.status().gues
 const forbidden = (text: string) =>
   expect.objectContaining({ code: 'FORBIDDEN', message: expect.stringContaining(text) })
 
-it.each(modes)('a burst of a guest keeps its order, and the rule judges each call (%s)', async (_, mode) => {
-  host = await startHost({ ...mode, ...rules })
+it('a burst of a guest keeps its order, and the rule judges each call', async () => {
+  host = await startHost(rules)
   const ada = await host.guest({}, collections)
   const owner = idOf(ada)
   await ada.collections.people.insert({ id: owner })
@@ -83,11 +84,11 @@ it.each(modes)('a burst of a guest keeps its order, and the rule judges each cal
   expect(await own.get(1)).toEqual({ id: 1, owner, item: 'a small brass lamp', code: 'b' })
 })
 
-it.each(modes)('an entry that an earlier build has left behind shows a guest nothing (%s)', async (_, mode) => {
+it('an entry that an earlier build has left behind shows a guest nothing', async () => {
   const schema = z.object({ id: z.number(), owner: z.string(), tags: z.array(z.string()) })
   const own = { notes: collection({ schema, key: 'id', indexes: { byOwner: ['owner', 'tags'] } }) }
   host = await startHost(
-    defineRules({ ...mode, version: 1, collections: own, read: who => [{ notes: { byOwner: [who.id] } }] }),
+    defineRules({ ...strict, version: 1, collections: own, read: who => [{ notes: { byOwner: [who.id] } }] }),
   )
   const ada = await host.guest({}, own)
   const member = host.db as unknown as Database<typeof own>
@@ -100,8 +101,8 @@ it.each(modes)('an entry that an earlier build has left behind shows a guest not
   expect(await ada.collections.notes.find(query)).toEqual([])
 })
 
-it.each(modes)('guests find, change and follow their own documents, and see no others (%s)', async (_, mode) => {
-  host = await startHost({ ...mode, ...rules })
+it('guests find, change and follow their own documents, and see no others', async () => {
+  host = await startHost(rules)
   const member = host.db as unknown as Database<typeof collections>
   const [ada, bob] = [await host.guest({}, collections), await host.guest({}, collections)]
   const [a, b] = [idOf(ada), idOf(bob)]
@@ -216,8 +217,8 @@ it('live results follow what the rules let a guest read', async () => {
   expect(watches.at(-1)?.status).toBe('fulfilled')
 })
 
-it.each(modes)('a guest that forges rows writes documents at most (%s)', async (_, mode) => {
-  host = await startHost({ ...mode, ...rules })
+it('a guest that forges rows writes documents at most', async () => {
+  host = await startHost(rules)
   const member = host.db as unknown as Database<typeof collections>
   await member.collections.people.insert({ id: 'bob' })
   await member.collections.orders.insert({ id: 7, owner: 'bob', item: 'desk' })
@@ -273,7 +274,7 @@ it('a page can show more than a guest may read at once', async () => {
 })
 
 it('live results of guests go on after an import that replaces all documents', async () => {
-  host = await startHost({ ...strict, ...rules })
+  host = await startHost(rules)
   const member = host.db as unknown as Database<typeof collections>
   const guest = await host.guest({}, collections)
   await member.collections.people.insert({ id: 'ada' })
@@ -296,7 +297,7 @@ it('live results of guests go on after an import that replaces all documents', a
   await expect.poll(() => found.error ?? found.current).toEqual([{ id: 'ada' }])
 })
 
-it.each(modes)('guests see no restored documents under the numbers of former collections (%s)', async (_, mode) => {
+it('guests see no restored documents under the numbers of former collections', async () => {
   // In the file, mail has the number that people have here, and people have that of mail.
   const other = await openLoneCore()
   const source = createDatabase(other, undefined, { collections: collectionLayer({ mail, people }) })
@@ -307,7 +308,7 @@ it.each(modes)('guests see no restored documents under the numbers of former col
   await source.close()
 
   host = await startHost(
-    defineRules({ ...mode, version: 1, collections: { people, mail }, read: () => [{ people: true }] }),
+    defineRules({ ...strict, version: 1, collections: { people, mail }, read: () => [{ people: true }] }),
   )
   const member = host.db as unknown as Database<{ people: typeof people; mail: typeof mail }>
   await member.collections.mail.insert({ id: 1, text: 'secret' })

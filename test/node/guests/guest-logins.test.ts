@@ -4,7 +4,7 @@ import { openDatabase } from '../../../platform/node/entry.ts'
 import type { Database, GuestOptions } from '../../../src/api/types.ts'
 import type { Login, Rules } from '../../../src/hosting/sync/rules/rules.ts'
 import { revokeGuest } from '../../../src/kv/database/cluster/guest-access.ts'
-import { type Mode, modes, strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 import { issuer, newSigner, startKeyServer } from './login-kit.ts'
 import { RawGuest } from './raw-guest.ts'
@@ -19,9 +19,9 @@ afterEach(async () => {
   await host.close()
 })
 
-async function start(mode: Mode, login: Partial<Login> = {}, more: Partial<Rules> = {}): Promise<void> {
+async function start(login: Partial<Login> = {}, more: Partial<Rules> = {}): Promise<void> {
   host = await startHost({
-    ...mode,
+    ...strict,
     version: 1,
     logins: { shop: { issuer, audience: 'shop', jwks: { keys: [signer.jwk] }, ...login } },
     read: who => [['own', who.id]],
@@ -41,12 +41,12 @@ const idOf = (db: Database): string | undefined => db.cluster.status().guest?.id
 const unauthorized = (text: string) => ({ code: 'UNAUTHORIZED', message: expect.stringContaining(text) })
 const inSeconds = (seconds: number): number => Date.now() / 1000 + seconds
 
-describe.each(modes)('a token (%s)', (_, mode) => {
+describe('a token', () => {
   it('needs a header and claims that are understood, and a key that is meant for it', async () => {
     const rsa = newSigner('rsa', 'rsa')
     const others = [{ use: 'enc' }, { alg: 'PS256' }, { key_ops: ['wrapKey'] }]
     const keys = [signer.jwk, rsa.jwk, ...others.map((other, i) => ({ ...rsa.jwk, ...other, kid: `other ${i}` }))]
-    await start(mode, { jwks: { keys } })
+    await start({ jwks: { keys } })
     for (const token of [rsa.token(), signer.token({}, { alg: 'Ed25519' }), signer.token({ nbf: inSeconds(30) })])
       expect(idOf(await guest(token))).toBe('shop:ada')
     const refused = [
@@ -64,7 +64,7 @@ describe.each(modes)('a token (%s)', (_, mode) => {
   })
 
   it('without aud is for the page in its azp', async () => {
-    await start(mode, { audience: 'https://shop.example', authorizedParties: ['http://localhost:5173'] })
+    await start({ audience: 'https://shop.example', authorizedParties: ['http://localhost:5173'] })
     for (const azp of ['https://shop.example', 'http://localhost:5173'])
       expect(idOf(await guest(signer.token({ aud: undefined, azp })))).toBe('shop:ada')
     const wrong = [{ azp: 'https://other.example' }, {}, { aud: 'other', azp: 'https://shop.example' }]
@@ -73,7 +73,7 @@ describe.each(modes)('a token (%s)', (_, mode) => {
   })
 
   it('with aud is refused if it names a client that authorizedParties lacks', async () => {
-    await start(mode, { audience: 'api', authorizedParties: ['web'] })
+    await start({ audience: 'api', authorizedParties: ['web'] })
     for (const claim of ['azp', 'client_id', 'cid', 'appid']) {
       const token = (client: unknown) => signer.token({ aud: ['api', 'more'], [claim]: client })
       for (const client of ['web', 'api', undefined]) expect(idOf(await guest(token(client)))).toBe('shop:ada')
@@ -83,7 +83,7 @@ describe.each(modes)('a token (%s)', (_, mode) => {
   })
 
   it('without aud and azp is for its client_id', async () => {
-    await start(mode, { audience: 'web' })
+    await start({ audience: 'web' })
     for (const claims of [
       { aud: undefined, client_id: 'web' },
       { aud: 'web', azp: 'any' },
@@ -96,19 +96,19 @@ describe.each(modes)('a token (%s)', (_, mode) => {
   })
 
   it('of a pending session is refused', async () => {
-    await start(mode)
+    await start()
     expect(idOf(await guest(signer.token({ sts: 'active' })))).toBe('shop:ada')
     await expect(guest(signer.token({ sts: 'pending' }))).rejects.toMatchObject(unauthorized('sts'))
   })
 
   it('may be larger than a request, and is refused by name above 32 KiB', async () => {
-    await start(mode, {}, { guests: { limits: { messageBytes: 1_000 } } })
+    await start({}, { guests: { limits: { messageBytes: 1_000 } } })
     expect(idOf(await guest(signer.token({ groups: 'g'.repeat(20_000) })))).toBe('shop:ada')
     await expect(guest(signer.token({ groups: 'g'.repeat(30_000) }))).rejects.toMatchObject(unauthorized('32768 bytes'))
   })
 
   it('that is too large is refused by the host, too', async () => {
-    await start(mode)
+    await start()
     const raw = await RawGuest.in(host.address, 'greeted')
     raw.send(raw.proof(new Uint8Array(40_000)))
     await raw.until(() => false)
@@ -119,7 +119,7 @@ describe.each(modes)('a token (%s)', (_, mode) => {
     [61, 61],
     [600, 540],
   ])('that lasts %i s is renewed after %i s', async (lasts, renewed) => {
-    await start(mode)
+    await start()
     const after = vi.spyOn(host.core.clock, 'after')
     await guest(signer.token({ exp: inSeconds(lasts) }))
     const delays = after.mock.calls.map(([ms]) => ms / 1000)
@@ -131,7 +131,7 @@ describe('an outage', () => {
   it('of the key server delays a sign-in, and only the operator learns its address', async () => {
     using keys = await startKeyServer(signer)
     keys.failures = 2
-    await start(strict, { jwks: keys.url })
+    await start({ jwks: keys.url })
     const raw = await RawGuest.in(host.address, 'greeted')
     raw.send(raw.proof(Buffer.from(signer.token())))
     await raw.until(() => false)
@@ -148,7 +148,7 @@ describe('an outage', () => {
       if (outages.length > 0) throw outages.pop()
       return { sub: 'ada', expiresMs: Date.now() + 600_000 }
     }
-    await start(strict, {}, { authenticate })
+    await start({}, { authenticate })
     const token = vi.fn<() => Promise<string>>().mockResolvedValue('good')
     token.mockRejectedValueOnce(new TypeError('Failed to fetch'))
     expect([idOf(await guest(token)), token.mock.calls.length]).toEqual(['token:ada', 3])
@@ -159,13 +159,13 @@ describe('an outage', () => {
 
 describe('a token of null', () => {
   it('makes a visitor', async () => {
-    await start(strict)
+    await start()
     for (const token of [null, () => null, async () => undefined]) expect(idOf(await guest(token))).toMatch(/^visitor:/)
     await expect(guest((() => ({})) as never)).rejects.toMatchObject(unauthorized('a string or null'))
   })
 
   it('signs the user out with the next connection', async () => {
-    await start(strict)
+    await start()
     let token: string | null = signer.token()
     const db = await guest(() => token)
     await db.put(['own', 'shop:ada'], 1)
@@ -176,11 +176,11 @@ describe('a token of null', () => {
   })
 })
 
-describe.each(modes)('revoke (%s)', (_, mode) => {
+describe('revoke', () => {
   const blocked = unauthorized('blocked')
 
   it.each(['connected', 'away'])("holds for a user who is %s, if the login's clock is ahead", async state => {
-    await start(mode)
+    await start()
     const ahead = (): string => signer.token({ iat: inSeconds(40) })
     const token = ahead()
     const db = await guest(token)
@@ -193,7 +193,7 @@ describe.each(modes)('revoke (%s)', (_, mode) => {
   })
 
   it('holds if the clock of the member that calls it is behind', async () => {
-    await start(mode)
+    await start()
     const token = signer.token()
     const db = await guest(token)
     const clock = { ...host.core.clock, wall: () => Date.now() - 600_000 }
@@ -209,7 +209,7 @@ describe.each(modes)('revoke (%s)', (_, mode) => {
   })
 
   it('is forbidden to guests at once, like the other calls of members', async () => {
-    await start(mode)
+    await start()
     const db = await guest(null)
     const { cluster } = db
     expect(cluster.guests()).toEqual([])

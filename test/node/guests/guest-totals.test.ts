@@ -14,7 +14,7 @@ import { encodeKey } from '../../../src/kv/encoding/key.ts'
 import { readDefaults } from '../../../src/kv/options/options.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 import { resultOrCode } from '../../support/outcomes.ts'
-import { type Mode, modes, strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 
 const schema = z.object({ id: z.number(), event: z.string(), user: z.string(), price: z.number().default(1) })
@@ -34,10 +34,10 @@ const collections = { bookings }
 let host: TestHost
 afterEach(() => host.close())
 
-async function start(scope: ReadScope, mode: Mode = strict) {
+async function start(scope: ReadScope) {
   host = await startHost(
     defineRules({
-      ...mode,
+      ...strict,
       version: 1,
       collections,
       read: () => scope,
@@ -90,43 +90,40 @@ it('a guest reads a total that the rules open, live, and none of its documents',
   expect(await Promise.all(reads.map(resultOrCode))).toEqual([0, ...Array(4).fill('FORBIDDEN')])
 })
 
-it.each(modes)(
-  'a guest reads the groups whose documents it may all read, and cannot list groups or entries (%s)',
-  async (_, mode) => {
-    const { db, guest } = await start({ bookings: { byUser: ['me'], totals: { taken: true } } }, mode)
-    await db.transaction(tx => tx.collections.bookings.insert({ id: 2, event: 'gig', user: 'me', price: 3 }))
-    const reads = [
-      guest.total('spent', ['gig', 'me']),
-      guest.total('spent', ['gig', 'ada']),
-      guest.total('revenue', ['gig']),
-    ]
-    expect(await Promise.all(reads.map(resultOrCode))).toEqual([3, 'FORBIDDEN', 'FORBIDDEN'])
+it('a guest reads the groups whose documents it may all read, and cannot list groups or entries', async () => {
+  const { db, guest } = await start({ bookings: { byUser: ['me'], totals: { taken: true } } })
+  await db.transaction(tx => tx.collections.bookings.insert({ id: 2, event: 'gig', user: 'me', price: 3 }))
+  const reads = [
+    guest.total('spent', ['gig', 'me']),
+    guest.total('spent', ['gig', 'ada']),
+    guest.total('revenue', ['gig']),
+  ]
+  expect(await Promise.all(reads.map(resultOrCode))).toEqual([3, 'FORBIDDEN', 'FORBIDDEN'])
 
-    const { core } = spaceRefOf(db)
-    // After the collection and its two indexes.
-    const taken = 19
-    const sum = sumKeyOf(taken, groupOf({ name: '', by: ['event'], sum: undefined, min: 0, max: 0 }, ['gig']))
-    const entry = concatBytes(rowsOf(taken).from, Uint8Array.of(2), encodeKey(1))
-    const page = {
-      ...readDefaults,
-      ...rowsOf(taken),
-      reverse: false,
-      keysOnly: true,
-      limit: 9,
-      continuation: undefined,
-    }
-    const raw = [
-      async () => (await core.getMany([sum], readDefaults)).count,
-      async () => core.getMany([entry], readDefaults),
-      async () => core.scan(page),
-      async () => core.watch({ ranges: [rowsOf(taken)], since: undefined, timeoutMs: 5000 }),
-    ]
-    expect(await Promise.all(raw.map(read => resultOrCode(read())))).toEqual([1, ...Array(3).fill('FORBIDDEN')])
-  },
-)
+  const { core } = spaceRefOf(db)
+  // After the collection and its two indexes.
+  const taken = 19
+  const sum = sumKeyOf(taken, groupOf({ name: '', by: ['event'], sum: undefined, min: 0, max: 0 }, ['gig']))
+  const entry = concatBytes(rowsOf(taken).from, Uint8Array.of(2), encodeKey(1))
+  const page = {
+    ...readDefaults,
+    ...rowsOf(taken),
+    reverse: false,
+    keysOnly: true,
+    limit: 9,
+    continuation: undefined,
+  }
+  const raw = [
+    async () => (await core.getMany([sum], readDefaults)).count,
+    async () => core.getMany([entry], readDefaults),
+    async () => core.scan(page),
+    async () => core.watch({ ranges: [rowsOf(taken)], since: undefined, timeoutMs: 5000 }),
+  ]
+  expect(await Promise.all(raw.map(read => resultOrCode(read())))).toEqual([1, ...Array(3).fill('FORBIDDEN')])
+})
 
-it.each(modes)('SUM8 a refusal names only a group that the guest has sent, or may read (%s)', async (_, mode) => {
-  const { member, db, guest } = await start({ bookings: { byUser: ['me'], totals: { taken: ['gig'] } } }, mode)
+it('SUM8 a refusal names only a group that the guest has sent, or may read', async () => {
+  const { member, db, guest } = await start({ bookings: { byUser: ['me'], totals: { taken: ['gig'] } } })
   await member.insert({ id: 2, event: 'gig', user: 'bob' })
   for (const id of [3, 4]) await member.insert({ id, event: 'secret', user: 'bob' })
   const refusalOf = (call: Promise<unknown>) => call.then(String, (error: Error) => error.message)

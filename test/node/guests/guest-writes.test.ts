@@ -16,7 +16,7 @@ import { usedKeyRows, visitorRows } from '../../../src/hosting/sync/server/guest
 import { OldRows } from '../../../src/hosting/sync/server/old-rows.ts'
 import type { CoreTransaction } from '../../../src/kv/database/transaction/transaction.ts'
 import { readDefaults } from '../../../src/kv/options/options.ts'
-import { type Mode, modes, strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { sleep } from '../../support/waiting.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 import { issuer, newSigner } from './login-kit.ts'
@@ -24,8 +24,8 @@ import { issuer, newSigner } from './login-kit.ts'
 let host: TestHost
 afterEach(() => host.close())
 
-const shopIn = (mode: Mode): Rules => ({
-  ...mode,
+const shop: Rules = {
+  ...strict,
   version: 1,
   read: who => [['seat'], ['own', who.id]],
   write: {
@@ -43,19 +43,18 @@ const shopIn = (mode: Mode): Rules => ({
     },
     pairs: {
       prefix: ['pair'],
-      ...(mode.strict && { wholeWrite: true }),
+      wholeWrite: true,
       allow: async (_who, _change, read) => (await read.after(['pair', 1])) === 1,
     },
   },
-})
-const shop = shopIn(strict)
+}
 const idOf = (db: Database): string => db.cluster.status().guest!.id
 const forbidden = (text: string) =>
   expect.objectContaining({ code: 'FORBIDDEN', message: expect.stringContaining(text) })
 
 describe('writes of guests', () => {
-  it.each(modes)('U7 need a rule that says true, and name the rule that refuses (%s)', async (_, mode) => {
-    host = await startHost(shopIn(mode))
+  it('U7 need a rule that says true, and name the rule that refuses', async () => {
+    host = await startHost(shop)
     await host.db.put(['seat', 12], null)
     const db = await host.guest()
     const { version } = await db.put(['seat', 12], idOf(db))
@@ -98,8 +97,8 @@ describe('writes of guests', () => {
     expect(await db.get(['board', 'plans', 1])).toBe('x')
   })
 
-  it.each(modes)('U6 sell the last seat once, however many ask at the same time (%s)', async (_, mode) => {
-    host = await startHost({ ...shopIn(mode), guests: { limits: { handshakesPerSecond: 1000 } } })
+  it('U6 sell the last seat once, however many ask at the same time', async () => {
+    host = await startHost({ ...shop, guests: { limits: { handshakesPerSecond: 1000 } } })
     await host.db.put(['seat', 1], null)
     const guests = await Promise.all(Array.from({ length: 10 }, () => host.guest()))
     const results = await Promise.allSettled(guests.map(db => db.put(['seat', 1], idOf(db))))
@@ -109,8 +108,8 @@ describe('writes of guests', () => {
     for (const result of results) if (result.status === 'rejected') expect(result.reason.message).toContain('not free')
   })
 
-  it.each(modes)('run transactions in the page, whose reads are checked by the host (%s)', async (_, mode) => {
-    host = await startHost(shopIn(mode))
+  it('run transactions in the page, whose reads are checked by the host', async () => {
+    host = await startHost(shop)
     const db = await host.guest()
     const counter = ['own', idOf(db), 'n']
     let runs = 0
@@ -214,10 +213,10 @@ describe('writes of guests', () => {
     await write(next, 1)
   })
 
-  it.each(modes)('name a rule that takes too long, and its limit (%s)', async (_, mode) => {
+  it('name a rule that takes too long, and its limit', async () => {
     const allow = () => new Promise(() => {})
     host = await startHost({
-      ...mode,
+      ...strict,
       version: 1,
       write: { slow: { prefix: 'a', allow } },
       guests: { limits: { ruleMs: 20 } },
@@ -258,24 +257,24 @@ it('U12 errors of the host tell a guest whether its write may have taken effect,
   expect(texts.filter(text => text.includes('marker'))).toEqual([])
 })
 
-it.each(modes)('testRules tells which rule decides, why, and what it has read (%s)', async (_, mode) => {
-  host = await startHost(shopIn(mode))
+it('testRules tells which rule decides, why, and what it has read', async () => {
+  host = await startHost(shop)
   const book = (who: string, holder: string | null) => {
     const write = { type: 'put' as const, key: ['seat', 1], value: 'shop:ada' }
-    return testRules(shopIn(mode), { who, state: [[['seat', 1], holder]], write })
+    return testRules(shop, { who, state: [[['seat', 1], holder]], write })
   }
   const free = await book('shop:ada', null)
   expect(free).toMatchObject({ allowed: true, verdicts: [{ rule: 'seats', reads: [['seat', 1]] }] })
   expect(await book('shop:ada', 'shop:bob')).toMatchObject({ allowed: false, rule: 'seats', reason: 'not free' })
   const allow = (_: unknown, { type, value }: { type: string; value: unknown }) => `${type} ${value}`
-  const counted = { ...mode, version: 1, write: { likes: { prefix: 'likes', allow } } }
+  const counted = { ...strict, version: 1, write: { likes: { prefix: 'likes', allow } } }
   const like = { type: 'add', key: 'likes', delta: 1 } as const
   expect(await testRules(counted, { who: 'a', state: [['likes', 4]], write: like })).toMatchObject({ reason: 'put 5' })
   const write = [{ type: 'delete' as const, key: 'phone' }]
-  expect(await testRules(shopIn(mode), { who: 'a', write })).toMatchObject({ allowed: false, rule: undefined })
-  await expect(
-    testRules(shopIn(mode), { who: 'a', write: { type: 'delete', key: ['own', 'broken'] } }),
-  ).rejects.toThrow('marker')
+  expect(await testRules(shop, { who: 'a', write })).toMatchObject({ allowed: false, rule: undefined })
+  await expect(testRules(shop, { who: 'a', write: { type: 'delete', key: ['own', 'broken'] } })).rejects.toThrow(
+    'marker',
+  )
 })
 
 it('defineRules refuses two rules for the same keys, because only one can decide', async () => {
@@ -287,7 +286,7 @@ it('defineRules refuses two rules for the same keys, because only one can decide
   defineRules({ ...strict, version: 1, write: { ...write, other: { prefix: ['seat', 1], allow } } })
 })
 
-describe.each(modes)('users with a token (%s)', (_, mode) => {
+describe('users with a token', () => {
   const signedIn = async (token: string): Promise<Database> =>
     openDatabase({ name: 'guest', cluster: { guest: host.address, token: () => token } })
 
@@ -297,8 +296,8 @@ describe.each(modes)('users with a token (%s)', (_, mode) => {
     const signers = [signer, newSigner(undefined, 'ec'), newSigner(undefined, 'rsa')]
     const login = { issuer, audience: 'shop', jwks: { keys: signers.map(({ jwk }) => jwk) } }
     host = await startHost({
-      ...shopIn(mode),
-      ...(mode.strict && { claims: z.object({ role: z.string().optional() }) }),
+      ...shop,
+      claims: z.object({ role: z.string().optional() }),
       read: who => [['role', String(who.claims.role)]],
       logins: { shop: login },
     })
@@ -324,7 +323,7 @@ describe.each(modes)('users with a token (%s)', (_, mode) => {
   it('stay blocked with a token of another kind, unless a newer one is known to be newer', async () => {
     const expiresMs = Date.now() + 600_000
     const authenticate = async (token: string) => ({ sub: 'ada', claims: JSON.parse(token), expiresMs })
-    host = await startHost({ ...shopIn(mode), authenticate })
+    host = await startHost({ ...shop, authenticate })
     const db = await signedIn('{}')
     expect(idOf(db)).toBe('token:ada')
     await db.close()
@@ -334,7 +333,7 @@ describe.each(modes)('users with a token (%s)', (_, mode) => {
   })
 
   it('are invited by any member, and blocked with everything that they have open', async () => {
-    host = await startHost(shopIn(mode))
+    host = await startHost(shop)
     const token = await host.invite({ sub: 'ada', claims: { table: 4 } })
     const db = await signedIn(token)
     expect(idOf(db)).toBe('invite:ada')

@@ -6,16 +6,16 @@ import type { Live } from '../../../src/api/types.ts'
 import { encodeGuestKey } from '../../../src/engine/mesh/guest-key.ts'
 import { parseGuestAddress } from '../../../src/hosting/sync/protocol/guest-address.ts'
 import { secret } from '../../support/room-secret.ts'
-import { modes } from '../../support/rule-modes.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { sleep } from '../../support/waiting.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 
 let host: TestHost
 const forbidden = expect.objectContaining({ code: 'FORBIDDEN', retryable: false })
 
-describe.each(modes)('a guest (%s)', (_, mode) => {
+describe('a guest', () => {
   beforeEach(async () => {
-    host = await startHost({ ...mode, version: 3, read: who => [['seat'], ['order', who.id], ['news']] })
+    host = await startHost({ ...strict, version: 3, read: who => [['seat'], ['order', who.id], ['news']] })
     await host.db.batch([
       { type: 'put', key: ['seat', 1], value: 'Ada' },
       { type: 'put', key: ['seat', 2], value: null },
@@ -158,10 +158,10 @@ describe.each(modes)('a guest (%s)', (_, mode) => {
   })
 })
 
-describe.each(modes)('a rule that reads the database (%s)', (_, mode) => {
+describe('a rule that reads the database', () => {
   it('runs again when that changes, and ends watches on what is lost', async () => {
     host = await startHost({
-      ...mode,
+      ...strict,
       version: 1,
       read: async (_who, read) => ((await read.get<string[]>('open')) ?? []).map(board => ['board', board]),
     })
@@ -182,7 +182,7 @@ describe.each(modes)('a rule that reads the database (%s)', (_, mode) => {
 
   it('shows live results that it opens, also if the guest was away meanwhile', async () => {
     host = await startHost({
-      ...mode,
+      ...strict,
       version: 1,
       read: async (_who, read) => ((await read.get<string[]>('open')) ?? ['a']).map(name => ['board', name]),
     })
@@ -204,7 +204,7 @@ describe.each(modes)('a rule that reads the database (%s)', (_, mode) => {
 
   it('keeps live results open over many prefixes, between which other keys are closed', async () => {
     const boards = Array.from({ length: 150 }, (_, i) => ['board', 2 * i])
-    host = await startHost({ ...mode, version: 1, read: () => boards })
+    host = await startHost({ ...strict, version: 1, read: () => boards })
     const db = await host.guest()
     let runs = 0
     const last = db.live(['boards'], async state => {
@@ -224,7 +224,7 @@ describe.each(modes)('a rule that reads the database (%s)', (_, mode) => {
 
   it('closes everything if it fails, and tells only the operator why', async () => {
     host = await startHost({
-      ...mode,
+      ...strict,
       version: 1,
       read: () => {
         throw new Error('marker')

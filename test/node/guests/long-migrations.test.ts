@@ -64,11 +64,15 @@ async function start(build: string) {
   const hostOf = (fits?: Fits) => {
     const rules = {
       version: fits === undefined ? 1 : 2,
+      strict: true,
+      access: 'guest',
       collections: collectionsOf(current, fits),
       authenticate: (sub: string) => ({ sub, expiresMs: Date.now() + 3_600_000 }),
       read: (who: Who) => ({ posts: { mine: [who.id] }, pages: { mine: [who.id] }, news: true }),
       write: { posts: { collection: 'posts', allow: () => true } },
-      calls: { look: (tx: Transaction<Collections>, id: string) => tx.collections.posts.get(id) },
+      calls: {
+        look: { args: z.string(), run: (tx: Transaction<Collections>, id: string) => tx.collections.posts.get(id) },
+      },
       guests: { limits: { snapshots: 8, ruleMs: 60_000 } },
     }
     return site.host(current, 'host', { rules } as never, listener)

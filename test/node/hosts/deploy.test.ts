@@ -2,6 +2,7 @@
  * The files of `deploy/`. Their commands must fit the grammar. With `--deep`, the programs that
  * read the files check them. No container is run.
  */
+
 import { type ChildProcess, execFile, spawn, spawnSync } from 'node:child_process'
 import { generateKeyPairSync } from 'node:crypto'
 import { once } from 'node:events'
@@ -11,6 +12,7 @@ import { dirname, join } from 'node:path'
 import { text as textIn } from 'node:stream/consumers'
 import { promisify } from 'node:util'
 import { afterAll, describe, expect, onTestFinished, test } from 'vitest'
+import { z } from 'zod'
 import { defineRules, generateSecret } from '../../../platform/node/entry.ts'
 import { createHost } from '../../../platform/node/hosting/entry.ts'
 import { listen } from '../../../platform/node/listener.ts'
@@ -167,9 +169,11 @@ describe.runIf(isDeep)('the programs that read them', () => {
     const plenty = 2 ** 30
     const rules = defineRules({
       version: 1,
+      strict: true,
+      access: 'guest',
       authenticate: async () => ({ sub: 'ada', expiresMs: Date.now() + 3_600_000 }),
       guests: { limits: { messageBytes: plenty, ruleMs: plenty, busyMsPerSecond: plenty, busyMsBurst: plenty } },
-      calls: { measure: (_, text: string) => text.length },
+      calls: { measure: { args: z.string(), run: (_, text) => text.length } },
     })
     const host = await createHost({ dir: folder.in(title), key: generateSecret(), rules, control: false })
     const server = http.createServer()

@@ -7,13 +7,14 @@ import { createServer as createVite } from 'vite'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { WebSocket, WebSocketServer } from 'ws'
 import { defineRules } from '../../../platform/node/entry.ts'
+import { strict, withAnyArgs } from '../../support/rule-modes.ts'
 import { type Hosted, originOf, post, startHosted } from './hosted-kit.ts'
 
 let hosted: Hosted
 const servers: http.Server[] = []
 beforeAll(async () => {
-  const calls = { echo: (_: unknown, given: unknown) => ({ given }), health: () => 'a call' }
-  hosted = await startHosted(defineRules({ version: 1, calls, guests: { limits: { writesBurst: 1_000 } } }))
+  const calls = withAnyArgs({ echo: (_: unknown, given: unknown) => ({ given }), health: () => 'a call' })
+  hosted = await startHosted(defineRules({ ...strict, version: 1, calls, guests: { limits: { writesBurst: 1_000 } } }))
   await hosted.host.rooms.create('hall')
 })
 afterAll(async () => {

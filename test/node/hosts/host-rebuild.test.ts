@@ -8,6 +8,7 @@ import { boardDifferences, sentDifferences } from '../../released/board-content.
 import { hostKey, Site, secondHostKey, storedPorts, untilSaved } from '../../released/board-site.ts'
 import { putFiles, readFixture } from '../../released/fixture.ts'
 import type { StoredBoard } from '../../released/make-board.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { runHere, type TemporaryFolder, temporaryFolder } from '../cli-kit.ts'
 
 const current = { openDatabase, createHost }
@@ -219,7 +220,7 @@ test('a room stays although the older register has it in creation', async () => 
   const setUp = (): void => {
     putBack = saved('register')
   }
-  const host = await start({ rules: { version: 1, setUp } })
+  const host = await start({ rules: { ...strict, version: 1, setUp } })
   const { id } = await host.rooms.create('hall')
   await host.close()
   putBack()

@@ -1,17 +1,20 @@
 /** What `/metrics` says of the requests of users. */
+
 import { once } from 'node:events'
 import http from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { expect, it, onTestFinished } from 'vitest'
+import { z } from 'zod'
 import { defineRules, generateSecret, openDatabase, type Transaction } from '../../../platform/node/entry.ts'
 import { createHost } from '../../../platform/node/hosting/entry.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { sleep } from '../../support/waiting.ts'
 import { temporaryFolder } from '../cli-kit.ts'
 
 it('counts each request once, by its kind and outcome, in a histogram', async () => {
   const folder = temporaryFolder()
-  const slow = () => sleep(30)
-  const rules = defineRules({ version: 1, read: () => [['open']], calls: { slow } })
+  const slow = { args: null, run: () => sleep(30) }
+  const rules = defineRules({ ...strict, version: 1, read: () => [['open']], calls: { slow } })
   const host = await createHost({ dir: folder.in('rooms'), key: generateSecret(), rules })
   const server = http.createServer().listen(0, '127.0.0.1')
   host.attach(server)
@@ -45,8 +48,8 @@ it('counts each request once, by its kind and outcome, in a histogram', async ()
 it("counts each refusal by a user's limit once, from 0", async () => {
   const folder = temporaryFolder()
   const limits = { writesPerSecond: 0.001, writesBurst: 2 }
-  const calls = { store: (tx: Transaction) => tx.put('a', 1) }
-  const rules = defineRules({ version: 1, calls, guests: { limits } })
+  const calls = { store: { args: z.unknown(), run: (tx: Transaction) => tx.put('a', 1) } }
+  const rules = defineRules({ ...strict, version: 1, calls, guests: { limits } })
   const host = await createHost({ dir: folder.in('rooms'), key: generateSecret(), rules })
   const server = http.createServer().listen(0, '127.0.0.1')
   host.attach(server)

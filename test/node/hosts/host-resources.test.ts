@@ -49,9 +49,10 @@ test('memoryBytes bounds what watched rooms keep of their writes, and a late wat
 test.each(['access', 'call'])('damage that the %s meets is CORRUPT, and is counted', async reader => {
   const rules: HostOptions['rules'] = {
     version: 1,
+    strict: true,
     authenticate: async sub => ({ sub, expiresMs: Date.now() + 60_000 }),
     access: async (_, db) => (reader !== 'access' || (await db.get('photo')) !== undefined) && 'member',
-    calls: { look: async (tx: Transaction) => void (await tx.get('photo')) },
+    calls: { look: { args: null, run: async (tx: Transaction) => void (await tx.get('photo')) } },
   }
   const options = { ...newOptions(), rules }
   const first = await createHost(options)
@@ -71,7 +72,7 @@ test.each(['access', 'call'])('damage that the %s meets is CORRUPT, and is count
   await once(server, 'listening')
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/rooms/hall/calls/look`
   for (const _ of [1, 2]) {
-    const answer = await fetch(url, { method: 'POST', body: '0', headers: { authorization: 'Bearer ada' } })
+    const answer = await fetch(url, { method: 'POST', headers: { authorization: 'Bearer ada' } })
     expect(await answer.json()).toMatchObject({ code: 'CORRUPT', retryable: false })
   }
   expect(host.metrics()).toContain('corruptions_total 1')

@@ -28,9 +28,11 @@ const item = (id: string) => ({ id, list: 'home' })
 async function start(allow?: (change: Change) => boolean) {
   const rules = (version: number): Rules => ({
     version,
+    strict: true,
     collections: release(version, ofHost),
     authenticate,
     access: ({ id }) => (id === 'token:member' ? 'member' : 'guest'),
+    members: { write: 'allow' },
     read: () => [{ items: { byList: ['home'] } }],
     write: allow ? { items: { collection: 'items', allow: (_, change) => allow(change) } } : {},
   })

@@ -11,11 +11,16 @@ import { startHosted } from './hosted-kit.ts'
 
 const rules = defineRules({
   version: 1,
-  access: who => (who.id === 'app:eve' ? false : who.claims['isStaff'] ? 'member' : 'guest'),
-  members: { write: 'deny' },
+  strict: true,
+  claims: z.object({ isStaff: z.boolean().optional() }),
+  access: who => (who.id === 'app:eve' ? false : who.claims.isStaff ? 'member' : 'guest'),
   read: who => [['own', who.id]],
   write: { own: { prefix: ['own'], allow: (who, { key }) => key[1] === who.id } },
-  calls: { who: tx => tx.who, note: tx => tx.put('note', tx.who.id), count: tx => tx.add('count', 1) },
+  calls: {
+    who: { args: null, run: tx => tx.who },
+    note: { args: null, run: tx => tx.put('note', tx.who.id) },
+    count: { args: null, run: tx => tx.add('count', 1) },
+  },
 })
 const bob = { as: 'app:bob' }
 const own = ['own', 'app:bob']

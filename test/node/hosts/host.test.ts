@@ -7,6 +7,7 @@ import { z } from 'zod'
 import { collection, defineRules, generateSecret } from '../../../platform/node/entry.ts'
 import { createHost, type Host, type HostOptions } from '../../../platform/node/hosting/entry.ts'
 import { refusal } from '../../support/refusal.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { bundle, type TemporaryFolder, temporaryFolder, Watched } from '../cli-kit.ts'
 import { post, startHosted } from './hosted-kit.ts'
 
@@ -42,8 +43,8 @@ test.each<[object, string]>([
   [{ limits: { awakemax: 1 } }, 'did you mean "awakeMax"'],
   [{ roomLimits: { bytes: '1 MB' } }, 'roomLimits.bytes'],
   [{ sleepAfterMs: -1 }, 'sleepAfterMs'],
-  [{ rules: { version: 1, setUp: true } }, 'setUp must be a function'],
-  [{ rules: { version: 1, collections: { seats: {} } } }, 'collections.seats'],
+  [{ rules: { ...strict, version: 1, setUp: true } }, 'setUp must be a function'],
+  [{ rules: { ...strict, version: 1, collections: { seats: {} } } }, 'collections.seats'],
   [{ onError: 'log' }, 'onError'],
 ])('refuses wrong options before it touches the disk: %#', async (options, text) => {
   const error = await start(options).catch(error => error)
@@ -114,7 +115,7 @@ test('the database of a room has the collections of the rules, and stays with it
       indexes: { byRow: ['row'] },
     }),
   }
-  const rules = defineRules({ version: 1, collections })
+  const rules = defineRules({ ...strict, version: 1, collections })
   const host = await createHost({ dir: folder.path, key, rules })
   hosts.push(host)
   await host.rooms.create('hall')
@@ -148,11 +149,15 @@ test('memoryBytes bounds the caches of all rooms together', async () => {
 
 test('HOST6: a full room refuses data on each way in, and a guest can delete there', async () => {
   const rules = defineRules({
+    ...strict,
     version: 1,
     collections: { notes: collection({ schema: z.object({ id: z.string() }), key: 'id' }) },
     read: () => [['k'], { notes: true }],
     write: { k: { prefix: ['k'], allow: () => true }, notes: { collection: 'notes', allow: () => true } },
-    calls: { add: tx => tx.put(['k', 'called'], 1), remove: tx => tx.delete(['k', 2]) },
+    calls: {
+      add: { args: null, run: tx => tx.put(['k', 'called'], 1) },
+      remove: { args: null, run: tx => tx.delete(['k', 2]) },
+    },
     guests: { limits: { writesPerSecond: 100 } },
   })
   await using hosted = await startHosted(rules)

@@ -1,7 +1,9 @@
 /** The way into a host: which rooms a connection may wake, create and see. */
+
 import { readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, vi } from 'vitest'
+import { z } from 'zod'
 import {
   type DatabaseEvent,
   defineRules,
@@ -11,9 +13,11 @@ import {
 } from '../../../platform/node/entry.ts'
 import { coreOfHost } from '../../../platform/node/hosting/create-host.ts'
 import { patiently } from '../../support/patiently.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { authenticate, type Hosted, post, startHosted } from './hosted-kit.ts'
 
 const rules = defineRules({
+  ...strict,
   version: 1,
   authenticate,
   create: (who, room) => who.id === `token:${room.split('.')[0]}` || 'it is not yours',
@@ -21,9 +25,9 @@ const rules = defineRules({
   read: who => (who.room === 'closed' ? [] : [['k']]),
   write: { k: { prefix: ['k'], allow: () => true } },
   calls: {
-    where: tx => [tx.who.room, tx.who.id],
-    put: (tx, value: unknown) => tx.put(['k', 1], value),
-    get: tx => tx.get(['k', 1]),
+    where: { args: null, run: tx => [tx.who.room, tx.who.id] },
+    put: { args: z.string(), run: (tx, value) => tx.put(['k', 1], value) },
+    get: { args: null, run: tx => tx.get(['k', 1]) },
   },
 })
 const filesOf = ({ dir }: Hosted) =>
@@ -126,7 +130,7 @@ describe('a guest of a host', () => {
   })
 
   it('HOST6 stores no results of calls in a full room, and lets a call with a key delete', async () => {
-    const calls = { ...rules.calls, clear: (tx: Transaction) => tx.delete(['k', 1]) }
+    const calls = { ...rules.calls, clear: { args: null, run: (tx: Transaction) => tx.delete(['k', 1]) } }
     await using hosted = await startHosted({ ...rules, calls } as Rules, { roomLimits: { bytes: 30_000 } })
     await hosted.host.rooms.create('a')
     await hosted.host.use('a', db => db.put(['k', 1], 'x'.repeat(8_000)))

@@ -9,13 +9,15 @@ import { authenticate, startHosted } from './hosted-kit.ts'
 
 const rules = defineRules({
   version: 1,
+  strict: true,
+  access: 'guest',
   authenticate,
   create: () => true,
   calls: {
-    take: () => true,
+    take: { args: z.unknown(), run: () => true },
     texts: { args: z.array(z.string()), run: () => true },
-    fill: (tx, key: number) => tx.put(['k', key], new Uint8Array(60_000)),
-    large: { run: () => new Uint8Array(5_000_000) },
+    fill: { args: z.number(), run: (tx, key) => tx.put(['k', key], new Uint8Array(60_000)) },
+    large: { args: null, run: () => new Uint8Array(5_000_000) },
   },
   guests: {
     limits: {

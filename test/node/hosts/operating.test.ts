@@ -12,6 +12,7 @@ import { collection } from '../../../src/app/collections/define.ts'
 import { nameOf, newestFirst, registryFolder, roomFolder } from '../../../src/hosting/host/backup/names.ts'
 import { hostBuildOf } from '../../released/builds.ts'
 import { lastRelease } from '../../released/fixture.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { startS3Mock } from '../backups/s3-mock.ts'
 import { startSeaweed, usesSeaweed } from '../backups/seaweed.ts'
 import { runHere } from '../cli-kit.ts'
@@ -171,7 +172,7 @@ for (const count of [1, 3] as const) {
     operator.lose(...hosts.map(at => `${at}/register`))
     await operator.run('rooms', 'rebuild-register', '--host-key-file', operator.keyFile())
     operator.useNewPrefix()
-    await operator.start(hosts, { rules: { version: 1, read: rules.read! } })
+    await operator.start(hosts, { rules: { ...strict, version: 1, read: rules.read! } })
     await operator.expectUserToEnter(invitation)
   })
 }

@@ -15,6 +15,8 @@ import { runHere, temporaryFolder } from '../cli-kit.ts'
 export const current = { openDatabase, createHost }
 export const rules: Rules = {
   version: 1,
+  strict: true,
+  access: () => 'guest',
   authenticate: async sub => ({ sub, expiresMs: Date.now() + 3_600_000 }),
   read: () => [['step']],
 }

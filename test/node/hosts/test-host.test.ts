@@ -3,12 +3,19 @@ import { describe, expect, test, vi } from 'vitest'
 import { z } from 'zod'
 import { collection, defineRules, type Rules, type Transaction, testRules } from '../../../platform/node/entry.ts'
 import { testHost } from '../../../platform/node/hosting/entry.ts'
+import { strict, withAnyArgs } from '../../support/rule-modes.ts'
 import { sleep } from '../../support/waiting.ts'
 
 const day = 86_400_000
 const forbidden = { code: 'FORBIDDEN' }
 const collections = { cards: collection({ schema: z.object({ id: z.string() }), key: 'id' }) }
-const open: Rules = { version: 1, collections, read: () => [[]], write: { all: { prefix: [], allow: () => true } } }
+const open: Rules = {
+  ...strict,
+  version: 1,
+  collections,
+  read: () => [[]],
+  write: { all: { prefix: [], allow: () => true } },
+}
 const bug = (): never => {
   throw new TypeError('a bug')
 }
@@ -50,11 +57,12 @@ describe('advance', () => {
     const endMs = Date.now() + day
     const isEarly = () => Date.now() < endMs
     const rules = defineRules({
+      ...strict,
       version: 1,
       access: who => (who.id !== 'app:trial' || isEarly() || Date.now() > endMs + 40 * day) && 'guest',
       read: () => [isEarly() ? 'bid' : 'result'],
       write: { bid: { prefix: 'bid', allow: isEarly } },
-      calls: { today: () => new Date() },
+      calls: { today: { args: null, run: () => new Date() } },
     })
     const [host, other] = [await testHost(rules), await testHost(rules)]
     const [bob, trial] = [await host.as('app:bob'), await host.as('app:trial')]
@@ -77,9 +85,9 @@ describe('advance', () => {
   })
 
   test('begins after the drafts that were made before it', async () => {
-    const calls = { hold: (tx: Transaction) => tx.schedule('ring', null, { afterMs: day }) }
+    const calls = { hold: { args: null, run: (tx: Transaction) => tx.schedule('ring', null, { afterMs: day }) } }
     const ring = vi.fn()
-    await using host = await testHost({ version: 1, calls, actions: { ring } })
+    await using host = await testHost({ ...strict, version: 1, calls, actions: { ring } })
     const bob = await host.as('app:bob')
     for (let i = 0; i < 20; i++) bob.mutate.hold()
     await host.advance(day)
@@ -90,7 +98,7 @@ describe('advance', () => {
     vi.useFakeTimers()
     onTestFinished(() => void vi.useRealTimers())
     const ring = vi.fn()
-    await using host = await testHost({ version: 1, actions: { ring } })
+    await using host = await testHost({ ...strict, version: 1, actions: { ring } })
     await host.db.transaction(tx => tx.schedule('ring', null, { afterMs: 1000 }))
     await host.advance(999)
     expect(ring).not.toHaveBeenCalled()
@@ -102,8 +110,10 @@ describe('advance', () => {
 test('users keep their claims, presence and reasons for a month', async () => {
   await using host = await testHost(
     defineRules({
+      ...strict,
       version: 1,
       collections,
+      claims: z.object({ card: z.string().optional() }),
       read: () => ({ cards: true }),
       presence: ({ claims }) => ({ claims }),
       write: {
@@ -139,10 +149,10 @@ describe('a bug is no refusal', () => {
     ['read', { read: bug }, 'a bug'],
     ['the name of a collection', { read: () => ({ crads: true }) }, 'crads'],
     ['allow', { write }, 'a bug'],
-    ['a call', { calls: { go: bug } }, 'a bug'],
+    ['a call', { calls: withAnyArgs({ go: bug }) }, 'a bug'],
     ['a job', { jobs: { bug }, setUp: (tx: Transaction) => tx.schedule('bug', 0, { afterMs: day }) }, 'a bug'],
   ])('in %s', async (_, broken, text) => {
-    const host = await testHost({ ...open, calls: { go() {} }, ...broken })
+    const host = await testHost({ ...open, calls: withAnyArgs({ go() {} }), ...broken })
     const visit = async () => {
       const bob = await host.as('app:bob')
       await bob.get('k')
@@ -157,8 +167,9 @@ describe('a bug is no refusal', () => {
 
   test('in a draft, and the next draft goes on', async () => {
     const write = { cards: { collection: 'cards', allow: bug } } as const
+    const calls = { bug: { args: null, run: bug }, go: { args: null, run() {} } }
     const host = await testHost(
-      defineRules({ version: 1, collections, access: () => 'member', write, calls: { bug, go() {} } }),
+      defineRules({ ...strict, version: 1, collections, access: () => 'member', write, calls }),
     )
     const bob = await host.as('app:bob')
     const drafts = [bob.draft.cards.insert({ id: 'a' }), bob.mutate.bug()]
@@ -171,12 +182,12 @@ describe('a bug is no refusal', () => {
   })
 
   test('in create', () =>
-    expect(testHost({ version: 1, create: bug }, { creator: 'app:bob' })).rejects.toThrow('a bug'))
+    expect(testHost({ ...strict, version: 1, create: bug }, { creator: 'app:bob' })).rejects.toThrow('a bug'))
 
   test('but an error that the rule has thrown on purpose is one, as in production', async () => {
     using logged = vi.spyOn(console, 'error').mockReturnValue()
     const allow = () => Promise.reject(new Error('not yours'))
-    await using host = await testHost({ version: 1, write: { all: { prefix: [], allow } } })
+    await using host = await testHost({ ...strict, version: 1, write: { all: { prefix: [], allow } } })
     await expect((await host.as('app:bob')).put('k', 1)).rejects.toMatchObject({ code: 'FORBIDDEN' })
     expect(logged).toHaveBeenCalledOnce()
   })
@@ -201,6 +212,8 @@ describe('testRules gives no verdict', () => {
     ['if access crashes', { access: bug }, {}, 'a bug'],
     ['if a rule rejects with nothing', { write: { k: { prefix: 'k', allow: () => Promise.reject() } } }, {}, 'thrown'],
   ])('%s', (_, rules, given, text) =>
-    expect(testRules({ version: 1, collections, ...rules }, { who: 'app:bob', write, ...given })).rejects.toThrow(text),
+    expect(
+      testRules({ ...strict, version: 1, collections, ...rules }, { who: 'app:bob', write, ...given }),
+    ).rejects.toThrow(text),
   )
 })

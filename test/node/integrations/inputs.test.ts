@@ -27,10 +27,10 @@ async function hosted(site: Site, access: 'member' | 'guest') {
   const listener = await site.listen()
   const rules = {
     version: 1,
+    strict: true,
     collections,
     authenticate: (sub: string) => ({ sub, expiresMs: Date.now() + 3_600_000 }),
     access: () => access,
-    members: { write: 'deny' },
     ...(access === 'guest' && { read: () => ({ items: true }) }),
     write: { items: { collection: 'items', allow: () => true } },
   }

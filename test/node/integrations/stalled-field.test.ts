@@ -14,6 +14,7 @@ test('behind a stalled line, the last text that a rule allows is stored', async 
   const allow = (_: unknown, { value }: { value: { text: string } }) => value.text.length <= 6
   const rules = {
     version: 1,
+    strict: true,
     collections,
     authenticate: (sub: string) => ({ sub, expiresMs: Date.now() + 3_600_000 }),
     access: () => 'guest',

@@ -10,7 +10,7 @@ import { type HarmonyPluginOptions, harmonydb } from '../../../integrations/vite
 import { defineRules, openDatabase, startSignalingServer } from '../../../platform/node/entry.ts'
 import { createHost } from '../../../platform/node/hosting/entry.ts'
 
-const rules = defineRules({ version: 1 })
+const rules = defineRules({ version: 1, strict: true, access: 'guest' })
 
 async function start(options: HarmonyPluginOptions): Promise<ViteDevServer> {
   const root = realpathSync(mkdtempSync(join(tmpdir(), 'harmonydb-vite-')))

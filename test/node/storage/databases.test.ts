@@ -22,6 +22,7 @@ import { probeFile } from '../../../src/engine/recovery/disk-space-probe.ts'
 import { linkFile, mergeFile, pairOf } from '../../../src/engine/recovery/files.ts'
 import { spoolFile } from '../../../src/kv/peer/witness/spool.ts'
 import { secret } from '../../support/room-secret.ts'
+import { strict, withAnyArgs } from '../../support/rule-modes.ts'
 import { bundle, runText, type TemporaryFolder, temporaryFolder, Watched } from '../cli-kit.ts'
 import { startHost } from '../guests/guest-kit.ts'
 
@@ -233,7 +234,9 @@ describe('deleteDatabase', () => {
   })
 
   test('removes the visitor and the drafts of a guest', async () => {
-    const host = await startHost(defineRules({ version: 1, read: () => ['said'], calls: mutators }))
+    const host = await startHost(
+      defineRules({ ...strict, version: 1, read: () => [['said']], calls: withAnyArgs(mutators) }),
+    )
     try {
       const db = await openDatabase({ ...at('db'), cluster: { guest: host.address }, mutators })
       await db.mutate.say('hello').committed

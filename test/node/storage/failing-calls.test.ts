@@ -7,6 +7,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { deleteDatabase, listDatabases, openDatabase } from '../../../platform/node/entry.ts'
 import { createHost } from '../../../platform/node/hosting/entry.ts'
 import { secret } from '../../support/room-secret.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { startHosted } from '../hosts/hosted-kit.ts'
 
 type Fails = 'once' | 'onward'
@@ -108,6 +109,7 @@ describe.each(['once', 'onward'] as const)('each call fails %s', { timeout: 300_
   it('while a member opens, who stays the same visitor', async () => {
     const visitors = new Set<string>()
     await using hosted = await startHosted({
+      ...strict,
       version: 1,
       setUp: tx => tx.put('note', 'kept'),
       access(who) {
@@ -124,7 +126,7 @@ describe.each(['once', 'onward'] as const)('each call fails %s', { timeout: 300_
   })
 
   it('while a host starts and wakes a room', async () => {
-    const options = { dir: newDir(), key: secret, rules: { version: 1 }, onError() {} }
+    const options = { dir: newDir(), key: secret, rules: { ...strict, version: 1 }, onError() {} }
     await readFrom(await createHost(options), async host => {
       await host.rooms.create('a')
       await host.use('a', db => db.put('note', 'kept'))

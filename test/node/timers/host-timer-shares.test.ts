@@ -3,6 +3,7 @@ import { expect, it, onTestFinished } from 'vitest'
 import { generateSecret, type Transaction } from '../../../platform/node/entry.ts'
 import { createHost } from '../../../platform/node/hosting/entry.ts'
 import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
+import { strict, withAnyArgs } from '../../support/rule-modes.ts'
 import { until } from '../../support/waiting.ts'
 import { temporaryFolder } from '../cli-kit.ts'
 
@@ -13,7 +14,7 @@ const order = (tx: Transaction, { name, count }: { name: string; count: number }
 
 async function hostWith(code: Partial<Rules>) {
   const folder = temporaryFolder()
-  const rules = { version: 1, calls: { order }, ...code } as Rules
+  const rules = { ...strict, version: 1, calls: withAnyArgs({ order }), ...code } as Rules
   const host = await createHost({ dir: folder.in('rooms'), key: generateSecret(), rules, control: false })
   onTestFinished(() => host.close().then(folder.remove))
   /** The timers wait for `resume`. */

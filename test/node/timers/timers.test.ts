@@ -11,6 +11,7 @@ import {
 import { createHost } from '../../../platform/node/hosting/entry.ts'
 import { patiently } from '../../support/patiently.ts'
 import { secret } from '../../support/room-secret.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { bundle, eventOf, initRoom, type Listening, runText, startServe, temporaryFolder } from '../cli-kit.ts'
 
 const folder = temporaryFolder()
@@ -31,7 +32,9 @@ test('wrong code and wrong timers are refused with the reason', async () => {
   await expect(openWith({ jobs: { a: 1 } })).rejects.toThrow('jobs.a must be a function')
   await expect(openWith({ jobs: { a: run }, actions: { a: run } })).rejects.toThrow('of a job and of an action')
   await expect(openWith({ jobs: {}, cluster: { guest: 'ws://127.0.0.1:9' } })).rejects.toThrow('a guest runs no jobs')
-  expect(() => defineRules({ version: 1, actions: { a: 1 as never } })).toThrow('actions.a must be a function')
+  expect(() => defineRules({ ...strict, version: 1, actions: { a: 1 as never } })).toThrow(
+    'actions.a must be a function',
+  )
   await using db = await openWith({})
   const wrong: readonly [Parameters<Transaction['schedule']>, string][] = [
     [[''], 'VALIDATION'],
@@ -55,8 +58,13 @@ test('serve runs what the call of a guest schedules, and tells of failures', asy
     rules,
     `export default {
       version: 1,
-      read: () => ['seat'],
-      calls: { hold: tx => void [tx.put(['seat'], 'held'), tx.schedule('release'), tx.schedule('mail')] },
+      strict: true,
+      access: 'guest',
+      visitors: true,
+      read: () => [['seat']],
+      calls: {
+        hold: { args: null, run: tx => void [tx.put(['seat'], 'held'), tx.schedule('release'), tx.schedule('mail')] },
+      },
       jobs: { release: tx => tx.put(['seat'], 'free') },
       actions: { mail: () => { throw new Error('no mail today') } },
     }`,
@@ -84,10 +92,11 @@ test('a host runs what setUp has scheduled, after a restart and without a visito
   const dir = folder.in('rooms')
   const key = generateSecret()
   const setUp = (tx: Transaction) => tx.schedule('welcome', 'ada')
-  await using first = await createHost({ dir, key, rules: defineRules({ version: 1, setUp }) })
+  await using first = await createHost({ dir, key, rules: defineRules({ ...strict, version: 1, setUp }) })
   await first.rooms.create('hall')
   await first.close()
   const rules = defineRules({
+    ...strict,
     version: 2,
     jobs: { welcome: (tx, to: string) => tx.schedule('mail', to, { afterMs: 200 }) },
     actions: { mail: (to: string, { room, signal }: ActionContext) => mails.push([to, room, signal.aborted]) },

@@ -37,6 +37,8 @@ const rulesWith = (jobLog: string): string => `
   }
   export default {
     version: 1,
+    strict: true,
+    access: 'guest',
     logins: { app: ${JSON.stringify({ issuer, audience: 'shop', jwks: { keys: [signer.jwk] } })} },
     guests: { limits: Object.fromEntries(['requestsPerSecond', 'requestsBurst', 'writesPerSecond', 'writesBurst',
       'bytesPerDay', 'busyMsPerSecond', 'busyMsBurst', 'links', 'linksPerAddress', 'handshakesPerSecond']
@@ -45,14 +47,20 @@ const rulesWith = (jobLog: string): string => `
     read: () => [['account']],
     setUp: tx => { for (const n of [${accounts}]) tx.put(['account', n], { sum: 100, ledger: [] }) },
     calls: {
-      transfer(tx, { from, to, serial, feeAfterMs }) {
-        if (feeAfterMs !== undefined) tx.schedule('fee', serial, { afterMs: feeAfterMs })
-        return move(tx, from, to, [serial])
+      transfer: {
+        args: { '~standard': { version: 1, validate: value => ({ value }) } },
+        run(tx, { from, to, serial, feeAfterMs }) {
+          if (feeAfterMs !== undefined) tx.schedule('fee', serial, { afterMs: feeAfterMs })
+          return move(tx, from, to, [serial])
+        },
       },
-      audit: async tx => ({
-        accounts: await Promise.all([${accounts}].map(n => account(tx, n))),
-        fees: (await tx.get('fees')) ?? [],
-      }),
+      audit: {
+        args: null,
+        run: async tx => ({
+          accounts: await Promise.all([${accounts}].map(n => account(tx, n))),
+          fees: (await tx.get('fees')) ?? [],
+        }),
+      },
     },
     jobs: {
       async fee(tx, serial) {
