@@ -6,7 +6,6 @@ export class ShapedLine {
   readonly shape: { bytesPerMs: number; roundTripMs: number }
   readonly bytes = { up: 0, down: 0 }
   connections = 0
-  largestFrame = 0
   private readonly clock: Clock
   private stalledUntilMs = 0
 
@@ -36,7 +35,6 @@ export class ShapedLine {
     let freeMs = 0
     return (bytes, arrive) => {
       this.bytes[name] += bytes
-      this.largestFrame = Math.max(this.largestFrame, bytes)
       freeMs = Math.max(freeMs, clock.now(), this.stalledUntilMs) + bytes / shape.bytesPerMs
       underWay.push(arrive)
       clock.after(freeMs + shape.roundTripMs / 2 - clock.now(), () => underWay.shift()!())

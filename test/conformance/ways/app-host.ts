@@ -21,18 +21,18 @@ export function appRules(rights: 'wide' | 'narrow' | 'member', beforeAdd?: () =>
     await beforeAdd?.()
     await mutators.stock(tx, line)
   }
+  const read = () => (rights === 'narrow' ? [['k'], lockPrefix, ...scopes] : [[], forEach(() => true as const)])
   return defineRules({
     ...strict,
     version: 1,
     collections,
     access: rights === 'member' ? 'member' : 'guest',
-    ...(rights !== 'member' && { presence: true }),
+    ...(rights !== 'member' && { presence: true, read }),
     calls: {
       ...withAnyArgs({ ...mutators, add, stock }),
       twice: { args: z.instanceof(Blob), run: (_, blob) => new Blob([blob, blob], { type: blob.type }) },
       count: { args: null, run: async tx => (await tx.collections.tasks.find()).length },
     },
-    read: () => (rights === 'narrow' ? [['k'], lockPrefix, ...scopes] : [[], forEach(() => true as const)]),
     write: {
       keys: { prefix: ['k'], allow: () => true },
       lock: { prefix: lockPrefix, allow: () => true },

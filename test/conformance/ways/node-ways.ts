@@ -15,6 +15,7 @@ import type { Core } from '../../../src/kv/ports/ports.ts'
 import { HostMachine } from '../../../tools/runs/hosts/machine.ts'
 import { startHosted } from '../../node/hosts/hosted-kit.ts'
 import { openLoneCore, smallCacheBytes } from '../../support/lone-core.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { serveControl } from '../../support/served-control.ts'
 import { sleepIn } from '../../support/virtual-time.ts'
 import { type App, tasksApp } from './app.ts'
@@ -88,7 +89,7 @@ async function throughControl({ collections } = tasksApp): Promise<Way> {
 /** The database that `host.use` gives. */
 async function inHostedRoom({ collections } = tasksApp): Promise<Way> {
   const cluster = simulate('ways')
-  const machine = new HostMachine(cluster, 'host', { rules: { version: 1, collections } })
+  const machine = new HostMachine(cluster, 'host', { rules: { ...strict, version: 1, collections } })
   const host = await cluster.run(machine.start())
   await cluster.run(host.rooms.create('app'))
   const db = (await cluster.run(host.enter('app'))).room.db as unknown as App

@@ -216,7 +216,7 @@ const rules: readonly WayRule[] = [
       expect(await one.ready).toBeNull()
       await way.db.collections.tasks.insert(taskOf('a'))
       expect(one.current).toEqual(taskOf('a'))
-      // Pages of 0.4 ask for this range.
+      // A guest with narrow rights may read the range of one document.
       expect(await way.db.collections.tasks.find({ gte: 'a', lte: 'a' })).toEqual([taskOf('a')])
       await way.elsewhere.collections.tasks.update('a', { title: 'new' })
       await eventually(way, () => expect(one.current).toEqual(taskOf('a', 0, 'new')))

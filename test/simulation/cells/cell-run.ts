@@ -12,6 +12,7 @@ import type { HostCore } from '../../../src/hosting/host/host.ts'
 import type { AwakeRoom, RoomService } from '../../../src/hosting/host/ports.ts'
 import { roomTimers } from '../../../src/hosting/host/room-timers.ts'
 import { type CellMachine, CellWorld } from '../../../tools/runs/hosts/cell.ts'
+import { strict } from '../../support/rule-modes.ts'
 
 export const faultKinds = ['kill', 'power', 'blackout', 'wipe', 'lose room', 'isolate', 'cut', 'restart'] as const
 export type FaultKind = (typeof faultKinds)[number]
@@ -35,6 +36,7 @@ export async function runCell(seed: number, faultCount = 4): Promise<CellRun> {
   const tried = new Set<number>()
   const cell = new CellWorld(seed, {
     rules: {
+      ...strict,
       version: 1,
       setUp: (tx: Transaction) => tx.put('name', tx.who.room!),
       jobs: {

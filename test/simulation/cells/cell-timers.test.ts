@@ -3,6 +3,7 @@ import { expect, it } from 'vitest'
 import { roomTimers } from '../../../src/hosting/host/room-timers.ts'
 import type { ActionContext } from '../../../src/index.ts'
 import { CellWorld } from '../../../tools/runs/hosts/cell.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { sleepIn } from '../../support/virtual-time.ts'
 
 it('TIME4: an action of a sleeping room runs on one host, and on another only if that one dies', async () => {
@@ -14,7 +15,7 @@ it('TIME4: an action of a sleeping room runs on one host, and on another only if
     return sleepIn(cell.cluster, isFirst ? 25_000 : 0)
   }
   const cell: CellWorld = new CellWorld(1, {
-    rules: { version: 1, actions: { mail } },
+    rules: { ...strict, version: 1, actions: { mail } },
     sleepAfterMs: 1000,
     services: host => [roomTimers(host, () => new AbortController())],
   })
@@ -43,7 +44,7 @@ it.each(['cut off', 'frozen'])('TIME10: the signal fires on a host that was %s a
   const sync = (_: unknown, context: ActionContext) =>
     new Promise(resolve => void (tries.push(context) && context.signal.addEventListener('abort', resolve)))
   const cell = new CellWorld(1, {
-    rules: { version: 1, actions: { sync } },
+    rules: { ...strict, version: 1, actions: { sync } },
     sleepAfterMs: 1000,
     services: host => [roomTimers(host, () => new AbortController())],
   })
@@ -69,7 +70,7 @@ it("FAIR1: the hosts of a cell together give one user's slow actions half of the
   const hook = (_: unknown, { room }: ActionContext) =>
     new Promise<void>(resolve => void (started.push(room!) && cell.cluster.world.after(40_000, 'hook', resolve)))
   const cell: CellWorld = new CellWorld(1, {
-    rules: { version: 1, actions: { hook } },
+    rules: { ...strict, version: 1, actions: { hook } },
     sleepAfterMs: 1000,
     limits: { awakeMax: 4 },
     services: host => [roomTimers(host, () => new AbortController())],

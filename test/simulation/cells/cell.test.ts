@@ -5,6 +5,7 @@ import { vacantVoters } from '../../../src/engine/cluster/voters/voting.ts'
 import type { MakeService } from '../../../src/hosting/host/ports.ts'
 import { type CellMachine, CellWorld } from '../../../tools/runs/hosts/cell.ts'
 import { hostKey, type MachineOptions } from '../../../tools/runs/hosts/machine.ts'
+import { strict } from '../../support/rule-modes.ts'
 
 const names = (count: number): string[] => Array.from({ length: count }, (_, n) => `r${n}`)
 const messagesOf = ({ reports }: CellMachine): string => reports.map(({ error }) => String(error)).join('\n')
@@ -15,7 +16,11 @@ const readName = (db: Database) => db.get('name')
 
 /** Each room has its name under the key `name`. */
 async function cellWith(rooms: number, options: MachineOptions = {}, seed = 1): Promise<CellWorld> {
-  const rules = { version: 1, setUp: (tx, who) => tx.put('name', who.room!) } satisfies MachineOptions['rules']
+  const rules = {
+    ...strict,
+    version: 1,
+    setUp: (tx, who) => tx.put('name', who.room!),
+  } satisfies MachineOptions['rules']
   const cell = await new CellWorld(seed, { rules, sleepAfterMs: 200, ...options }).start()
   await cell.cluster.run(Promise.all(names(rooms).map(name => cell.machines[0].host.rooms.create(name))))
   return cell

@@ -21,6 +21,7 @@ import { pause } from '../../../src/kv/clocks/pause.ts'
 import { Profile } from '../../../tools/runs/lifetime/profile.ts'
 import { fixedKey } from '../../support/fixed-key.ts'
 import { codeOfDraft } from '../../support/outcomes.ts'
+import { strict, withAnyArgs } from '../../support/rule-modes.ts'
 import { GuestWorld } from '../guests/guest-world.ts'
 
 const [id, text] = [z.number(), z.string().optional()]
@@ -74,9 +75,10 @@ async function scene(kind: Kind, ofRoom: Release) {
   const world = new GuestWorld(cluster, 'draft authors')
   world.latencyMs = 50
   const rules = {
+    ...strict,
     version: 1,
     collections: ofRoom,
-    calls: { ...mutators, checked: { args: ofRoom.notes.schema, run: mutators.save } },
+    calls: { ...withAnyArgs(mutators), checked: { args: ofRoom.notes.schema, run: mutators.save } },
     guests: { limits: { writesBurst: 100, requestsBurst: 500 } },
     read: () => [{ notes: true }],
     write: { notes: { collection: 'notes', allow: () => true } },

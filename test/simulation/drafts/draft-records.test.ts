@@ -1,4 +1,4 @@
-/** A draft reaches the document that its author meant, or is refused (D22 to D25). */
+/** A draft reaches the document that its author meant, or is refused (D22 to D24). */
 import { describe, expect, it } from 'vitest'
 import { z } from 'zod'
 import { coreOf, type SimulatedPeer, simulate } from '../../../platform/simulation/cluster.ts'
@@ -7,8 +7,7 @@ import { createDatabase } from '../../../src/app/assembly/create-database.ts'
 import { collection } from '../../../src/app/collections/define.ts'
 import { collectionLayer } from '../../../src/app/collections/layer.ts'
 import { openDrafts } from '../../../src/app/drafts/open-drafts.ts'
-import { EncryptedOutbox } from '../../../src/app/drafts/outbox/encrypted-outbox.ts'
-import type { Outbox, OutboxChange } from '../../../src/app/drafts/outbox/outbox.ts'
+import type { OutboxChange } from '../../../src/app/drafts/outbox/outbox.ts'
 import { createLivePage } from '../../../src/app/live/live-page.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { seededRandom } from '../../../src/base/random.ts'
@@ -18,7 +17,7 @@ import { Replica } from '../../../src/hosting/sync/replica/replica.ts'
 import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
 import { pause } from '../../../src/kv/clocks/pause.ts'
 import { Profile } from '../../../tools/runs/lifetime/profile.ts'
-import { fixedKey } from '../../support/fixed-key.ts'
+import { strict, withAnyArgs } from '../../support/rule-modes.ts'
 import { GuestWorld } from '../guests/guest-world.ts'
 
 const uuid = z.string().default(() => crypto.randomUUID())
@@ -55,7 +54,7 @@ const mutators = {
   create: (tx: Tx, id: string) => tx.collections.items.insert({ id }),
   createLower: (tx: Tx, id: string) => tx.collections.items.insert({ id: id.toLowerCase() }),
   async drop(tx: Tx, id: string) {
-    if ((await tx.collections.items.get(id))?.count !== 0) throw Object.assign(new Error('in use'), { code: 'REFUSED' })
+    if ((await tx.collections.items.get(id))?.count !== 0) throw tx.abort('in use')
     await tx.collections.items.delete(id)
   },
   choose: (tx: Tx, { id }: { id: string }) => tx.put(['chosen'], id),
@@ -71,9 +70,10 @@ async function scene(kind: Kind) {
   const world = new GuestWorld(cluster, 'draft records')
   world.latencyMs = 50
   const rules = {
+    ...strict,
     version: 1,
     collections,
-    calls: { ...mutators, createOnHost: mutators.create },
+    calls: withAnyArgs({ ...mutators, createOnHost: mutators.create }),
     guests: { limits: { writesBurst: 100, requestsBurst: 500 } },
     authenticate: async (token: string) => ({ sub: token.split(' ')[0], expiresMs: 1e15 }),
     access: ({ id }: { id: string }) => id !== 'token:eve' && (kind === 'guest' ? 'guest' : 'member'),
@@ -110,20 +110,19 @@ async function scene(kind: Kind) {
   async function open(
     token: GuestCoreOptions['token'] = 'ada',
     hasScreen = true,
-    { tab = 0, isEncrypted = false } = {},
+    { tab = 0, user }: { tab?: number; user?: string } = {},
   ) {
     const openSocket: GuestCoreOptions['openSocket'] = (_, events) => world.connect('page', events)
-    const options = { clock, random, openSocket, device: devices[tab]!, token }
+    const options = { clock, random, openSocket, device: devices[tab]!, token, user }
     const client = kind === 'peer' ? undefined : await openGuestCore(world.address, new Uint8Array(32), options)
     const core = client ?? Object.assign(coreOf(host), { close: async () => {} })
     const layers = { collections: collectionLayer(collections, () => {}, false), live: createLivePage }
     const db = createDatabase(core, undefined, layers) as unknown as App
-    const shared = await profile.openOutbox('outbox', { clock, ended: new Promise(() => {}) })
-    const { exclusively } = shared
+    const outbox = await profile.openOutbox('outbox', { clock, ended: new Promise(() => {}) })
+    const { exclusively } = outbox
     let release = (): void => {}
     const released = new Promise<void>(resolve => (release = resolve))
-    shared.exclusively = work => released.then(() => exclusively(work))
-    const outbox: Outbox = isEncrypted ? new EncryptedOutbox(shared, fixedKey(1)) : shared
+    outbox.exclusively = work => released.then(() => exclusively(work))
     await openDrafts(db, { core, outbox, mutators, random, onEvent, elsewhere: client && draftsOf(client, note) })
     const [items, orders] = hasScreen ? [db.collections.items.live(), db.collections.orders.live()] : []
     for (const list of [items, orders]) list?.subscribe(() => {})
@@ -139,7 +138,7 @@ async function scene(kind: Kind) {
   const room = host.db as unknown as App
   const need = (needs: readonly Need[]) => room.put(['needs'], needs)
   const line = { cut: () => world.leave(host), mend: () => world.serve(host, rules) }
-  return { cluster, open, sleep, room, stored: room.collections.items, need, errors, line, disk: process.disk }
+  return { cluster, open, sleep, room, stored: room.collections.items, need, errors, line }
 }
 
 const codeOf = ({ committed }: Draft): Promise<string> =>
@@ -641,102 +640,46 @@ describe('a late token', () => {
     await expect(open(() => sleep(8000).then(() => 'eve'))).rejects.toMatchObject({ code: 'FORBIDDEN' })
   })
 
-  for (const [token, isReachable, expected] of [
-    ['eve', false, []],
-    ['ada renewed', true, ['new']],
-  ] as const)
-    story(`D25 that only the host can read, "${token}", is decided at the closing`, async given => {
-      const { open, sleep, line, stored } = given
-      await (await open()).db.close()
-      line.cut()
-      const late = sleep(30_000).then(() => token)
-      const { db, send } = await open(() => late)
-      db.draft.items.insert({ id: 'new' })
-      send().catch(() => {})
-      await sleep(30_000)
-      if (isReachable) await line.mend()
-      await db.close()
-      if (!isReachable) await line.mend()
-      await (await open()).send()
-      expect((await stored.find()).map(({ id }) => id)).toEqual(expected)
-    })
-
   story("of another user shows none of the first user's drafts", async ({ open, sleep, line }) => {
     const first = await open()
     first.db.draft.items.insert({ id: 'unsent' })
     await first.db.close()
     line.cut()
     const late = sleep(8000).then(() => 'bob')
-    const { items } = await open(() => late)
+    const opening = open(() => late)
+    await sleep(7000)
     await line.mend()
-    await sleep(30_000)
-    expect(items.current).toEqual([])
+    const { db, items } = await opening
+    expect([db.cluster.status().guest?.id, items.current]).toEqual(['token:bob', []])
   })
 
-  for (const isEncrypted of [false, true])
-    for (const user of ['ada', 'bob', undefined])
-      story(`D25 of ${user ?? 'no user'} is awaited by other tabs${isEncrypted ? ', with a key' : ''}`, async given => {
-        const { open, sleep, stored, errors } = given
-        const ids = async () => (await stored.find()).map(({ id }) => id)
-        await (await open()).db.close()
-        const other = await open('ada', true, { tab: 1, isEncrypted })
-        let answer = (_: string): void => {}
-        const token = new Promise<string>(resolve => (answer = resolve))
-        const { db } = await open(() => token, true, { isEncrypted })
-        await other.db.draft.items.insert({ id: 'a' }).kept
-        await db.draft.items.insert({ id: 'b' }).kept
-        await other.db.draft.items.insert({ id: 'c' }).kept
-        const codes = other.send()
-        await sleep(12_000)
-        expect([await ids(), errors]).toEqual([['a'], [expect.stringContaining('login is pending')]])
-        if (user === undefined) await db.close()
-        else answer(user)
-        expect(await codes).toEqual(['ok', user === 'bob' ? 'UNAUTHORIZED' : 'ok', 'ok'])
-        expect(await ids()).toEqual(user === 'bob' ? ['a', 'c'] : ['a', 'b', 'c'])
-      })
-
-  for (const when of ['while it is open', 'at the closing'])
-    story(`D25 on a full disk has its refusals stored ${when}`, async ({ open, sleep, stored, disk }) => {
-      await (await open()).db.close()
-      const late = sleep(30_000).then(() => 'bob')
-      const { db } = await open(() => late)
-      await db.draft.items.insert({ id: 'new' }).kept
-      disk.full = true
-      await sleep(60_000)
-      disk.full = false
-      await (when === 'at the closing' ? db.close() : sleep())
-      const owner = await open('ada', true, { tab: 1 })
-      expect(owner.db.drafts.current).toMatchObject([{ state: 'refused' }])
-      owner.db.draft.items.insert({ id: 'own' })
-      await owner.send()
-      expect(await stored.find()).toMatchObject([{ id: 'own' }])
-    })
-
   const jwt = `e30.${Buffer.from('{"sub":"bob"}').toString('base64url')}.x`
-  for (const [user, token, expected] of [
-    ['the same user', 'ada', 'ok'],
-    ['no user', '', 'ok'],
-    ['another member', 'bob', 'UNAUTHORIZED'],
-    ['a user without access', 'eve', 'UNAUTHORIZED'],
-    ['another user while offline', jwt, 'UNAUTHORIZED'],
+  for (const [name, token, isSent] of [
+    ['the same user', 'ada', true],
+    ['the same user in a way that only the host can read', 'ada renewed', true],
+    ['no user', '', false],
+    ['another member', 'bob', false],
+    ['a user without access', 'eve', false],
+    ['another user while offline', jwt, false],
   ] as const)
-    story(`D25 that names ${user} decides about the drafts before it`, async ({ open, sleep, line, stored }) => {
+    story(`that names ${name} lets only the owner send the drafts before it`, async ({ open, sleep, line, stored }) => {
+      const ids = async () => (await stored.find()).map(({ id }) => id)
       const first = await open()
       first.db.draft.items.insert({ id: 'earlier' })
       await first.db.close()
       line.cut()
       const late = sleep(8000).then(() => token)
-      const { db, send } = await open(() => late)
-      const outcome = codeOf(db.draft.items.insert({ id: 'new' })).catch(() => 'ok')
+      const { db, send } = await open(() => late, true, { user: 'token:ada' })
+      await db.draft.items.insert({ id: 'new' }).kept
       send().catch(() => {})
       if (token !== jwt) await line.mend()
       await sleep(30_000)
-      if (expected !== 'ok') expect(() => db.draft.items.insert({})).toThrow('another user')
+      expect(await ids()).toEqual(isSent ? ['earlier', 'new'] : [])
+      if (!isSent && token !== '') expect(() => db.draft.items.insert({})).toThrow('another user')
       await db.close()
       if (token === jwt) await line.mend()
       await (await open()).send()
-      expect(await outcome).toBe(expected)
-      expect((await stored.find()).map(({ id }) => id)).toEqual(expected === 'ok' ? ['earlier', 'new'] : ['earlier'])
+      expect(await ids()).toEqual(['earlier', 'new'])
     })
 })
 

@@ -14,6 +14,7 @@ import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
 import { defineRules } from '../../../src/hosting/sync/rules/typed-rules.ts'
 import { collection } from '../../../src/index.ts'
 import { type App, collections, mine, mutators, owner, taskOf } from '../../conformance/ways/app.ts'
+import { strict, withAnyArgs } from '../../support/rule-modes.ts'
 import { GuestWorld } from '../guests/guest-world.ts'
 
 const fillWith = (letter: string) => (tx: Transaction, length: number) => tx.put(['text'], letter.repeat(length))
@@ -28,7 +29,9 @@ async function drafting(limits: Partial<GuestLimits>, read: NonNullable<Rules['r
     hooks.onCall()
     return fillWith('h')(tx, length)
   }
-  await cluster.run(world.serve(host, defineRules({ version: 1, read, guests: { limits }, calls: { fill } })))
+  await cluster.run(
+    world.serve(host, defineRules({ ...strict, version: 1, read, guests: { limits }, calls: withAnyArgs({ fill }) })),
+  )
   const db = (await cluster.run(world.guest())).db as unknown as Database<NoNames, { fill: number }>
   const { core } = db as unknown as { readonly core: GuestCore }
   const errors: unknown[] = []
@@ -116,7 +119,9 @@ test('a waiting draft that has read what its guest may not watch does not make t
   const world = new GuestWorld(cluster, 'narrow drafts')
   const read = () => [{ tasks: { byOwner: [owner] } }]
   const guests = { limits: { writesBurst: 1, writesPerSecond: 0.001 } }
-  await cluster.run(world.serve(host, defineRules({ version: 1, collections, calls: mutators, read, guests })))
+  await cluster.run(
+    world.serve(host, defineRules({ ...strict, version: 1, collections, calls: withAnyArgs(mutators), read, guests })),
+  )
   const db = (await cluster.run(world.guest(collections))).db as unknown as App
   const { core } = db as unknown as { readonly core: GuestCore }
   const random = seededRandom('outbox')
@@ -146,7 +151,7 @@ test('a draft for a newer schema than that of its host says so, and can be withd
   const world = new GuestWorld(cluster, 'older host')
   const write = { notes: { collection: 'notes', allow: () => true } } as const
   await cluster.run(
-    world.serve(host, defineRules({ version: 1, collections: older, read: () => [{ notes: true }], write })),
+    world.serve(host, defineRules({ ...strict, version: 1, collections: older, read: () => [{ notes: true }], write })),
   )
   const db = (await cluster.run(world.guest(newer))).db as unknown as Database<typeof newer>
   const { core } = db as unknown as { readonly core: GuestCore }

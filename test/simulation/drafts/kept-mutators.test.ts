@@ -20,6 +20,7 @@ import { pause } from '../../../src/kv/clocks/pause.ts'
 import { Profile } from '../../../tools/runs/lifetime/profile.ts'
 import { fixedKey } from '../../support/fixed-key.ts'
 import { codeOfDraft } from '../../support/outcomes.ts'
+import { strict, withAnyArgs } from '../../support/rule-modes.ts'
 import { GuestWorld } from '../guests/guest-world.ts'
 
 type Row = Record<string, unknown>
@@ -70,7 +71,14 @@ async function scene(kind: 'peer' | 'guest') {
   async function start({ collections, mutators }: Release): Promise<App> {
     ;[host] = (await cluster.peers(1, { ...(collections && { collections }) })) as unknown as [SimulatedPeer]
     const write = { rows: { collection: 'rows', allow: () => true } }
-    const rules = { version: 1, collections, calls: mutators, read: () => [{ rows: true }], write }
+    const rules = {
+      ...strict,
+      version: 1,
+      collections,
+      calls: withAnyArgs(mutators),
+      read: () => [{ rows: true }],
+      write,
+    }
     if (kind === 'guest') await cluster.run(world.serve(host, rules as unknown as Rules))
     return host.db as unknown as App
   }
@@ -334,7 +342,7 @@ describe('a missing keepMutators', () => {
     const cluster = simulate('missing')
     const { collections } = release(declaring('name price'), { migrations: { 2: steps } })
     const [host] = (await cluster.peers(1, { collections: collections! })) as unknown as [SimulatedPeer]
-    const rules = { version: 1, collections, calls: { save } } as unknown as Rules
+    const rules = { ...strict, version: 1, collections, calls: withAnyArgs({ save }) } as unknown as Rules
     const serve = async () => new GuestWorld(cluster, 'missing').serve(host, rules)
     await expect(cluster.run(serve)).rejects.toThrow('needs the step keepMutators')
   })

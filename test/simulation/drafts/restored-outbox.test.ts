@@ -9,6 +9,7 @@ import { draftsOf } from '../../../src/hosting/sync/client/guest-drafts.ts'
 import { Replica } from '../../../src/hosting/sync/replica/replica.ts'
 import { defineRules } from '../../../src/hosting/sync/rules/typed-rules.ts'
 import { joinOnOpen } from '../../../src/index.ts'
+import { strict, withAnyArgs } from '../../support/rule-modes.ts'
 import { GuestWorld } from '../guests/guest-world.ts'
 
 type App = Database<NoNames, { add: string }>
@@ -25,7 +26,7 @@ async function household(kind: 'peer' | 'member' | 'guest') {
   const [home] = (await cluster.peers(1)) as [SimulatedPeer]
   const guests = new GuestWorld(cluster, 'restored outbox')
   const access = () => (kind === 'member' ? kind : 'guest')
-  const rules = defineRules({ version: 1, access, read: () => [[]], calls: { add } })
+  const rules = defineRules({ ...strict, version: 1, access, read: () => [[]], calls: withAnyArgs({ add }) })
   const phone = cluster.peer('phone')
   const process = cluster.world.process('phone')
   const { disk: backup } = cluster.world.process('backup')

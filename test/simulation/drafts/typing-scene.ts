@@ -15,6 +15,7 @@ import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
 import { collection, editText } from '../../../src/index.ts'
 import { pause } from '../../../src/kv/clocks/pause.ts'
 import { Profile } from '../../../tools/runs/lifetime/profile.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { GuestWorld } from '../guests/guest-world.ts'
 
 const schema = z
@@ -44,7 +45,7 @@ async function sceneOf(allows: (text: string) => boolean) {
   const judged = new Set<string>()
   const allow = (_: unknown, { value: { text } }: { value: { text: string } }) => judged.add(text) && allows(text)
   const write = { notes: { collection: 'notes', allow } }
-  const rules = { version: 1, collections, read: () => [{ notes: true }], write }
+  const rules = { ...strict, version: 1, collections, read: () => [{ notes: true }], write }
   await cluster.run(world.serve(host, rules as unknown as Rules))
   await cluster.run(notes.put({ id: 1, text: '', banned: '!' }))
   const process = cluster.world.process('page')

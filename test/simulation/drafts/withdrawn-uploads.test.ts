@@ -11,6 +11,7 @@ import type { Device, GuestCore } from '../../../src/hosting/sync/client/guest-c
 import { draftsOf } from '../../../src/hosting/sync/client/guest-drafts.ts'
 import { Replica } from '../../../src/hosting/sync/replica/replica.ts'
 import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
+import { strict, withAnyArgs } from '../../support/rule-modes.ts'
 import { GuestWorld } from '../guests/guest-world.ts'
 import { ShapedLine } from '../shaped-line.ts'
 import { witnessWorld } from '../witnesses/witness-world.ts'
@@ -49,7 +50,14 @@ async function hosted(access: 'member' | 'guest') {
   const { clock, random } = cluster.world.process('page').platform
   const line = new ShapedLine(world, clock, slow)
   const limits = { valueBytes: 2 ** 21, messageBytes: 2 ** 22, bytesBurst: 2 ** 24, bytesPerSecond: 2 ** 24 }
-  const rules: Rules = { version: 1, access: () => access, calls: mutators, guests: { limits }, members: { limits } }
+  const rules: Rules = {
+    ...strict,
+    version: 1,
+    access: () => access,
+    calls: withAnyArgs(mutators),
+    guests: { limits },
+    members: { limits },
+  }
   await cluster.run(world.serve(host, rules))
   const device: Device = {
     hasReplica: async () => false,

@@ -13,6 +13,7 @@ import { draftsOf } from '../../../src/hosting/sync/client/guest-drafts.ts'
 import { draftBase } from '../../../src/hosting/sync/protocol/draft-deltas.ts'
 import { decodeRequest, type UploadRequest } from '../../../src/hosting/sync/protocol/requests.ts'
 import { DeltaReceiver } from '../../../src/hosting/sync/server/delta-receiver.ts'
+import { strict, withAnyArgs } from '../../support/rule-modes.ts'
 import { ShapedLine } from '../shaped-line.ts'
 import { GuestWorld } from './guest-world.ts'
 
@@ -27,7 +28,7 @@ it('a key in 20 kB costs a few hundred bytes, and a new connection starts afresh
   const line = new ShapedLine(world, clock, { bytesPerMs: 60, roundTripMs: 100 })
   const mutators = { save: (tx: Transaction, text: string) => void tx.put('note', text) }
   await cluster.run(async () => {
-    await world.serve(host, { version: 1, calls: mutators })
+    await world.serve(host, { ...strict, version: 1, calls: withAnyArgs(mutators) })
     const { db } = await world.guest()
     const { core } = db as unknown as { readonly core: GuestCore }
     const outbox = await openFileOutbox(createMemoryDirectory(), random)
@@ -58,9 +59,10 @@ it('guests who have saved long drafts do not fill a small memoryBytes', async ()
   const mutators = { save: (tx: Transaction, text: string) => void tx.put('note', text) }
   await cluster.run(async () => {
     await world.serve(host, {
+      ...strict,
       version: 1,
       read: () => [['a']],
-      calls: mutators,
+      calls: withAnyArgs(mutators),
       guests: { limits: { memoryBytes: 100_000 } },
     })
     const { db: reader } = await world.guest()

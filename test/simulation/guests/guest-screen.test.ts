@@ -1,6 +1,6 @@
 /** What a guest's screen keeps, and shows of its drafts, while its line and its rights change. */
 
-import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { z } from 'zod'
 import { createMemoryDirectory } from '../../../platform/memory/directory.ts'
 import { type SimulatedPeer, simulate } from '../../../platform/simulation/cluster.ts'
@@ -10,7 +10,6 @@ import { openDrafts } from '../../../src/app/drafts/open-drafts.ts'
 import { openFileOutbox } from '../../../src/app/drafts/outbox/file-outbox.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { seededRandom } from '../../../src/base/random.ts'
-import { Connection } from '../../../src/hosting/sync/client/connection.ts'
 import type { GuestCore } from '../../../src/hosting/sync/client/guest-core.ts'
 import { draftsOf } from '../../../src/hosting/sync/client/guest-drafts.ts'
 import { defineRules } from '../../../src/hosting/sync/rules/typed-rules.ts'
@@ -103,64 +102,48 @@ async function board({ rights = 'all', count = 8, seed = 0, hasDrafts = true } =
   }
 }
 
-/** A host offers nothing that the guest has not asked for, and then speaks as 0.4 does. */
-function withoutWatermarks(): void {
-  const { prove } = Connection.prototype
-  const spy = vi.spyOn(Connection.prototype, 'prove').mockImplementation(function (this: Connection, token, asked) {
-    prove.call(this, token, { ...asked, live: undefined })
-  })
-  onTestFinished(() => spy.mockRestore())
-}
-
-describe.each(['with', 'without'])('%s watermarks in the feed', feed => {
-  it.each(seedsOf(4, 200))('every result counts each draft once, over any line (seed %i)', async seed => {
-    if (feed === 'without') withoutWatermarks()
-    const app = await board({ seed, rights: seed % 2 === 0 ? 'all' : 'own' })
-    const { db, tasks, projects, room, shown, pass, random, world } = app
-    const [list, one] = [shown(tasks.live(of('home'))), shown(tasks.liveOne(0))]
-    const sum = shown(db.live(['sum'], state => state.collections.tasks.find({ ...of('home'), limit: 3 })))
-    const added = [{ live: shown(tasks.liveCount(of('home'))), project: 'home', count: 8 }]
-    shown(projects.live({ index: 'byOwner', eq: ['ada'] }))
-    await pass(2000)
-    let raised = 0
-    const seen: number[] = []
-    one.subscribe(task => void seen.push(task!.n))
-    for (let step = 0, isOnline = true; step < 80; step++) {
-      const roll = random.below(20)
-      if (roll < 8) {
-        db.mutate.raise(0)
-        raised++
-      } else if (roll < 10) {
-        const target = random.pick(added)
-        db.draft.tasks.insert({ id: 100 + step, project: target.project, code: `${step}` })
-        target.count++
-      } else if (roll < 11 && !isOnline) {
-        const project = db.draft.projects.insert({ id: `new ${step}` }).document.id
-        added.push({ live: shown(tasks.liveCount(of(project))), project, count: 0 })
-      } else if (roll < 13) void room.tasks.update(1, { n: step })
-      else if (roll < 14) void room.projects.put({ id: `given ${step}` })
-      else if (roll < 15) void tasks.liveOne(1000 + step).ready
-      else if (roll < 17) world.cut()
-      else {
-        await (isOnline ? app.goOffline() : app.goOnline())
-        isOnline = !isOnline
-      }
-      await pass(60 + random.below(200))
-      expect([list.current![0]!.n, one.current!.n, sum.current![0]!.n], `step ${step}`).toEqual([
-        raised,
-        raised,
-        raised,
-      ])
-      expect(
-        added.map(({ live }) => live.current),
-        `step ${step}`,
-      ).toEqual(added.map(({ count }) => count))
+it.each(seedsOf(4, 200))('every result counts each draft once, over any line (seed %i)', async seed => {
+  const app = await board({ seed, rights: seed % 2 === 0 ? 'all' : 'own' })
+  const { db, tasks, projects, room, shown, pass, random, world } = app
+  const [list, one] = [shown(tasks.live(of('home'))), shown(tasks.liveOne(0))]
+  const sum = shown(db.live(['sum'], state => state.collections.tasks.find({ ...of('home'), limit: 3 })))
+  const added = [{ live: shown(tasks.liveCount(of('home'))), project: 'home', count: 8 }]
+  shown(projects.live({ index: 'byOwner', eq: ['ada'] }))
+  await pass(2000)
+  let raised = 0
+  const seen: number[] = []
+  one.subscribe(task => void seen.push(task!.n))
+  for (let step = 0, isOnline = true; step < 80; step++) {
+    const roll = random.below(20)
+    if (roll < 8) {
+      db.mutate.raise(0)
+      raised++
+    } else if (roll < 10) {
+      const target = random.pick(added)
+      db.draft.tasks.insert({ id: 100 + step, project: target.project, code: `${step}` })
+      target.count++
+    } else if (roll < 11 && !isOnline) {
+      const project = db.draft.projects.insert({ id: `new ${step}` }).document.id
+      added.push({ live: shown(tasks.liveCount(of(project))), project, count: 0 })
+    } else if (roll < 13) void room.tasks.update(1, { n: step })
+    else if (roll < 14) void room.projects.put({ id: `given ${step}` })
+    else if (roll < 15) void tasks.liveOne(1000 + step).ready
+    else if (roll < 17) world.cut()
+    else {
+      await (isOnline ? app.goOffline() : app.goOnline())
+      isOnline = !isOnline
     }
-    await app.goOnline()
-    await pass(20_000)
-    expect(list.current).toEqual(await app.cluster.run(room.tasks.find(of('home'))))
-    expect([seen, app.errors, db.drafts.current]).toEqual([seen.toSorted((a, b) => a - b), [], []])
-  })
+    await pass(60 + random.below(200))
+    expect([list.current![0]!.n, one.current!.n, sum.current![0]!.n], `step ${step}`).toEqual([raised, raised, raised])
+    expect(
+      added.map(({ live }) => live.current),
+      `step ${step}`,
+    ).toEqual(added.map(({ count }) => count))
+  }
+  await app.goOnline()
+  await pass(20_000)
+  expect(list.current).toEqual(await app.cluster.run(room.tasks.find(of('home'))))
+  expect([seen, app.errors, db.drafts.current]).toEqual([seen.toSorted((a, b) => a - b), [], []])
 })
 
 it('SCREEN4 a list that was left is there offline, with the commits since', async () => {

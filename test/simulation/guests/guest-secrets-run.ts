@@ -15,8 +15,16 @@ import { timestamp } from '../../../src/base/ids.ts'
 import { seededRandom } from '../../../src/base/random.ts'
 import { encodeGuestHello, guestTranscript, ownVersions, proveGuest } from '../../../src/engine/mesh/guest-handshake.ts'
 import { makeIdentity } from '../../../src/engine/mesh/identity.ts'
+import type { GuestSocket } from '../../../src/hosting/sync/client/guest-core.ts'
+import { ChunkedTransport } from '../../../src/hosting/sync/client/transport.ts'
 import { decodeHostMessage } from '../../../src/hosting/sync/protocol/answers.ts'
-import { encodeRequest, type GuestRequest, helloType, proofType } from '../../../src/hosting/sync/protocol/requests.ts'
+import { withHandshakeOptions } from '../../../src/hosting/sync/protocol/handshake-options.ts'
+import {
+  encodeRequest,
+  type GuestRequest,
+  helloType,
+  proofWithOptionsType,
+} from '../../../src/hosting/sync/protocol/requests.ts'
 import { defineRules } from '../../../src/hosting/sync/rules/typed-rules.ts'
 import { encodeKey } from '../../../src/kv/encoding/key.ts'
 import { encodeRange } from '../../../src/kv/encoding/range.ts'
@@ -35,6 +43,7 @@ const collections = { orders }
 const [documents, byOwner] = [16, 17]
 const marker = 'marker'
 const keysOfAKind = 12
+const sequence = { acknowledged: 0, predecessor: 0, isRepeated: false }
 
 const many = 1e6
 const shop = defineRules({
@@ -87,26 +96,30 @@ async function received(seed: number, isOther: boolean): Promise<Received> {
     nonce: new Uint8Array(32),
     run: '1'.repeat(32),
   })
-  let isAdmitted = false
+  let transport: ChunkedTransport | undefined
   let isOver = false
   const answered = new Set<number>()
   const watchOf = new Map<number, number>()
-  const socket = world.connect(who, {
+  const { clock } = cluster.world.process('guests').platform
+  const socket: GuestSocket = world.connect(who, {
     onOpen: () => socket.send(concatBytes(Uint8Array.of(helloType), hello)),
-    onMessage(bytes) {
-      const message = decodeHostMessage(bytes)
+    onMessage(frame) {
+      const bytes = transport === undefined ? frame : transport.receive(frame)
+      const message = typeof bytes === 'object' ? decodeHostMessage(bytes) : undefined
       if (message?.type === 'hello') {
         const transcript = guestTranscript(hello, message.hello)
-        socket.send(concatBytes(Uint8Array.of(proofType), proveGuest(visitor, transcript, new Uint8Array(0))))
+        const proof = proveGuest(visitor, transcript, withHandshakeOptions({}, new Uint8Array(0)))
+        socket.send(concatBytes(Uint8Array.of(proofWithOptionsType), proof))
       }
-      isAdmitted ||= message?.type === 'welcome'
+      if (message?.type === 'welcome')
+        transport = new ChunkedTransport({ clock, timeouts: { pause() {} }, write: socket.send })
       if (message?.type === 'answer') answered.add(message.number)
     },
     onClose() {
       isOver = true
     },
   })
-  while (!isAdmitted && !isOver) await cluster.advance(5)
+  while (transport === undefined && !isOver) await cluster.advance(5)
 
   // Writes of the member take the same way in both worlds, so that answers take the same time.
   const closed100 = Array.from({ length: 100 }, (_, n) => n)
@@ -239,7 +252,7 @@ async function received(seed: number, isOther: boolean): Promise<Received> {
   for (let number = 1; number <= 90 && !isOver; number++) {
     const request = requestOf(number)
     if (request.type === 'next') watchOf.set(number, request.watch)
-    socket.send(encodeRequest(request))
+    transport!.send(encodeRequest(request.type === 'write' ? { type: 'pipelined', sequence, write: request } : request))
     await cluster.advance(random.below(100))
     if (random.chance(0.2)) await write()
   }

@@ -1,5 +1,5 @@
 /** Large values between a host and its clients, on slow and on far lines, in virtual time. */
-import { beforeEach, describe, expect, it, vi } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { createMemoryDirectory } from '../../../platform/memory/directory.ts'
 import { coreOf, simulate } from '../../../platform/simulation/cluster.ts'
 import type { Database, DatabaseEvent, NoNames, Transaction } from '../../../src/api/types.ts'
@@ -7,7 +7,6 @@ import { openDrafts } from '../../../src/app/drafts/open-drafts.ts'
 import { openFileOutbox } from '../../../src/app/drafts/outbox/file-outbox.ts'
 import { equalBytes } from '../../../src/base/bytes.ts'
 import { randomBytes, seededRandom } from '../../../src/base/random.ts'
-import { Connection } from '../../../src/hosting/sync/client/connection.ts'
 import type { Device, GuestCore } from '../../../src/hosting/sync/client/guest-core.ts'
 import { draftsOf } from '../../../src/hosting/sync/client/guest-drafts.ts'
 import { Replica } from '../../../src/hosting/sync/replica/replica.ts'
@@ -169,31 +168,4 @@ story('the refusal of a removed user follows the answer that was due', async ({ 
   expect(isFile(await reading, photo)).toBe(true)
   await sleep(1_000)
   expect(db.cluster.status().health).toBe('left')
-})
-
-describe('at a host that takes no chunks', () => {
-  beforeEach(() => {
-    const { prove } = Connection.prototype
-    const spy = vi.spyOn(Connection.prototype, 'prove').mockImplementation(function (this: Connection, token) {
-      prove.call(this, token, {})
-    })
-    return () => spy.mockRestore()
-  })
-
-  story('an upload of 50 s is sent once', async ({ enter, line, expectOnce }) => {
-    line.shape.bytesPerMs = photo.length / 50_000
-    await (await enter('guest', 1e9)).mutate.attach(photo).committed
-    expectOnce(photo)
-    expect(line.largestFrame).toBeGreaterThan(photo.length)
-  })
-
-  story('an upload that outlasts two connections waits, and says why', async ({ enter, line, sleep, troubles }) => {
-    line.shape.bytesPerMs = 20
-    const { committed } = (await enter('guest', 1e9)).mutate.attach(photo)
-    await sleep(400_000)
-    expect(Math.round(line.bytes.up / photo.length)).toBe(2)
-    expect(troubles.map(event => event.type === 'error' && event.error.message).join()).toContain('update the host')
-    line.shape.bytesPerMs = 1_000
-    await committed
-  })
 })

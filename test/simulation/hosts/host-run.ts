@@ -8,6 +8,7 @@ import { isHarmonyError } from '../../../src/base/errors.ts'
 import type { HostCore } from '../../../src/hosting/host/host.ts'
 import type { AwakeRoom, RoomRow, RoomService } from '../../../src/hosting/host/ports.ts'
 import { HostMachine } from '../../../tools/runs/hosts/machine.ts'
+import { strict } from '../../support/rule-modes.ts'
 
 const local = { consistency: 'local' } as const
 
@@ -79,6 +80,7 @@ export async function runHost(seed: number, kills = 6): Promise<HostRun> {
   const bellService = bellsWith(bell => rung.add(bell))
   const machine = new HostMachine(cluster, 'host', {
     rules: {
+      ...strict,
       version: 1,
       setUp: async (tx: Transaction) => {
         if ((await tx.get('creator')) !== undefined) violations.push('setUp has found data')

@@ -4,9 +4,15 @@ import { useAs } from '../../../src/hosting/host/local-user.ts'
 import { RoomGuests } from '../../../src/hosting/host/room-guests.ts'
 import { defineRules } from '../../../src/hosting/sync/rules/typed-rules.ts'
 import { CellWorld } from '../../../tools/runs/hosts/cell.ts'
+import { strict } from '../../support/rule-modes.ts'
 
 it('each host of a cell gives a user the rights and the data of all earlier commits', async () => {
-  const rules = defineRules({ version: 1, access: async (who, read) => (await read.get('in')) === who.id && 'member' })
+  const rules = defineRules({
+    ...strict,
+    version: 1,
+    access: async (who, read) => (await read.get('in')) === who.id && 'member',
+    members: { write: 'allow' },
+  })
   const cell = await new CellWorld(1, { rules, sleepAfterMs: 1000 }).start()
   const [first] = cell.machines
   const hosts = cell.machines.map(({ host }) => new RoomGuests(host))

@@ -1,15 +1,21 @@
 /** One host in virtual time: rooms, their sleep, their limits, its keys, and lost directories. */
 import { describe, expect, it } from 'vitest'
+import { z } from 'zod'
 import { simulate } from '../../../platform/simulation/cluster.ts'
 import type { Database, Who } from '../../../src/api/types.ts'
 import { encodeText } from '../../../src/base/text.ts'
+import type { HostCore } from '../../../src/hosting/host/host.ts'
 import type { RoomService, SleepNote } from '../../../src/hosting/host/ports.ts'
 import { HostMachine, hostKey, type MachineOptions } from '../../../tools/runs/hosts/machine.ts'
 import { harmonyCodeOf } from '../../support/errors.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { bellsWith } from './host-run.ts'
 
 const newKey = `hs1_${'n'.repeat(26)}`
-const user = (id: string): Who => ({ id, claims: {} })
+
+/** Enters as a user who asks for the room to be created, unless `create` is false. */
+const visitAs = async (host: HostCore, id: string, room: string, create = true) =>
+  host.enter(room, { who: await host.identify({ id, claims: {} }, room), create })
 
 async function started(options: MachineOptions = {}, ...rooms: string[]) {
   const cluster = simulate(1)
@@ -37,9 +43,9 @@ function gate(): { readonly passed: Promise<void>; open(): void } {
 
 describe('creating and deleting', () => {
   it('HOST1: an unknown name creates nothing', async () => {
-    const { host, machine, run } = await started({ rules: { version: 1, create: () => true } })
+    const { host, machine, run } = await started({ rules: { ...strict, version: 1, create: () => true } })
     const before = host.registry.db.status().log.lastIndex
-    expect(await run(harmonyCodeOf(host.enter('none', { who: user('a:1') })))).toBe('ABSENT')
+    expect(await run(harmonyCodeOf(visitAs(host, 'a:1', 'none', false)))).toBe('ABSENT')
     expect(await run(harmonyCodeOf(host.use('none', () => {})))).toBe('ABSENT')
     expect(await run(host.rooms.delete('none'))).toBe(false)
     expect(await run(harmonyCodeOf(host.rooms.update('none', {})))).toBe('ABSENT')
@@ -53,7 +59,9 @@ describe('creating and deleting', () => {
     const creators: Who[] = []
     const { host, cluster, run } = await started({
       rules: {
+        ...strict,
         version: 1,
+        claims: z.object({}),
         create: () => true,
         setUp: async (tx, who) => {
           creators.push(who)
@@ -64,7 +72,7 @@ describe('creating and deleting', () => {
     })
     const owners: unknown[] = []
     const visits = ['a:1', 'a:2', 'a:3'].map(async id => {
-      const { room } = await host.enter('hall', { who: user(id), create: true })
+      const { room } = await visitAs(host, id, 'hall')
       owners.push(await room.db.get('owner'))
     })
     await cluster.advance(1_000)
@@ -81,10 +89,13 @@ describe('creating and deleting', () => {
       if (room === 'throws') throw new Error('a secret of the app')
       return room === 'hangs' ? new Promise(() => {}) : undefined
     }
-    const { host, machine, run, ids } = await started({ rules: { version: 1, create: () => true, setUp } }, 'good')
+    const { host, machine, run, ids } = await started(
+      { rules: { ...strict, version: 1, create: () => true, setUp } },
+      'good',
+    )
     await expect(run(host.rooms.create('throws'))).rejects.toThrow('a secret of the app')
     expect(await run(harmonyCodeOf(host.rooms.create('hangs')))).toBe('TIMEOUT')
-    await expect(run(host.enter('throws', { who: user('a:1'), create: true }))).rejects.toMatchObject({
+    await expect(run(visitAs(host, 'a:1', 'throws'))).rejects.toMatchObject({
       code: 'REFUSED',
       message: 'the room "throws" could not be set up',
     })
@@ -100,10 +111,10 @@ describe('creating and deleting', () => {
       return verdicts[room] ?? true
     }
     const limits = { creationsPerUser: 2, roomsMax: 3 }
-    const { host, run, restart } = await started({ rules: { version: 1, create }, limits })
-    const visit = (id: string, room: string) => run(harmonyCodeOf(host.enter(room, { who: user(id), create: true })))
+    const { host, run, restart } = await started({ rules: { ...strict, version: 1, create }, limits })
+    const visit = (id: string, room: string) => run(harmonyCodeOf(visitAs(host, id, room)))
     for (const room of ['no', 'truthy', 'why', 'throws']) expect(await visit('a:1', room), room).toBe('FORBIDDEN')
-    await expect(run(host.enter('why', { who: user('a:1'), create: true }))).rejects.toThrow(': pay first')
+    await expect(run(visitAs(host, 'a:1', 'why'))).rejects.toThrow(': pay first')
     expect(await visit('a:1', 'hangs')).toBe('TIMEOUT')
     expect([await visit('a:1', 'one'), await visit('a:1', 'two'), await visit('a:1', 'three')]).toEqual([
       'done',
@@ -117,8 +128,8 @@ describe('creating and deleting', () => {
       'QUOTA',
     ])
     expect(host.counters.refusals).toMatchObject({ creationsPerUser: 1, roomsMax: 1 })
-    const without = await restart({ rules: { version: 1 }, limits: {} })
-    expect(await run(harmonyCodeOf(without.enter('six', { who: user('a:3'), create: true })))).toBe('FORBIDDEN')
+    const without = await restart({ rules: { ...strict, version: 1 }, limits: {} })
+    expect(await run(harmonyCodeOf(visitAs(without, 'a:3', 'six')))).toBe('FORBIDDEN')
   })
 
   it('creates more rooms at once than may be awake', async () => {
@@ -166,7 +177,9 @@ describe('creating and deleting', () => {
 
   it('HOST5: a deletion ends a creation', async () => {
     const setUp = gate()
-    const { host, machine, cluster, run } = await started({ rules: { version: 1, setUp: () => setUp.passed } })
+    const { host, machine, cluster, run } = await started({
+      rules: { ...strict, version: 1, setUp: () => setUp.passed },
+    })
     const creating = harmonyCodeOf(host.rooms.create('hall'))
     await cluster.advance(500)
     await run(host.rooms.delete('hall'))

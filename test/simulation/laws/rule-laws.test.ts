@@ -1,27 +1,39 @@
 /** The laws Batch and Index, on drawn rules: see docs/internals/laws.md. */
-import fc from 'fast-check'
-import { afterAll, beforeAll, expect, test } from 'vitest'
-import { seedsOf } from '../../support/seeds.ts'
-import { thisBuild } from '../releases/mixed-builds.ts'
-import { ruleCases } from './rules/draw.ts'
-import { checkRuleLaws } from './rules/laws.ts'
-import type { Verdict } from './rules/model.ts'
-import { preload } from './site.ts'
+import { afterAll, describe, expect, test } from 'vitest'
+import { bundle, expectToApply, type Mutation, removeBundles } from '../../support/mutated-bundle.ts'
+import { isDeep, seedsOf } from '../../support/seeds.ts'
+import * as ruleRun from './rules/run.ts'
 
-const casesPerSeed = 25
-const writes: Partial<Record<Verdict, number>> = {}
+const file = (name: string): string => `src/hosting/sync/rules/strict/${name}.ts`
 
-beforeAll(() => preload(thisBuild))
+const mutations: readonly (Mutation & { readonly name: string })[] = [
+  {
+    name: 'include does not count',
+    file: file('traced-reads'),
+    edits: [['if (include === undefined) return read', 'if (true) return read']],
+  },
+  { name: 'get does not count', file: file('traced-reads'), edits: [['this.noteEach(name, [id])', '']] },
+  { name: 'the last turn is left out', file: file('write-judge'), edits: [['turn <= last', 'turn < last']] },
+]
 
-afterAll(() => void process.stdout.write(`writes, by the model's verdict: ${JSON.stringify(writes)}\n`))
+afterAll(removeBundles)
 
-test.each(seedsOf(1, 300))('the laws hold for the rules of seed %i', async seed => {
-  const property = fc.asyncProperty(ruleCases, async drawn => {
-    for (const verdict of await checkRuleLaws(drawn)) writes[verdict] = (writes[verdict] ?? 0) + 1
+test.each(seedsOf(1, 300))('U20 the laws hold for the rules of seed %i', async seed => {
+  const verdicts = await ruleRun.checkSeed(seed)
+  // A generator that draws no such writes would not test Batch and Cause.
+  expect(verdicts).toContain('refused in its turn')
+  expect(verdicts).toContain('allowed')
+})
+
+describe.each(mutations)('if $name', mutation => {
+  test('the mutation still applies', () => expectToApply(mutation))
+
+  test.runIf(isDeep)('Batch fails', async () => {
+    const path = await bundle('test/simulation/laws/rules/run.ts', mutation)
+    const { checkSeed } = (await import(path)) as typeof ruleRun
+    const search = async (): Promise<void> => {
+      for (let seed = 1; seed <= 20; seed++) await checkSeed(seed, { endOnFailure: true })
+    }
+    await expect(search()).rejects.toThrow('a write has passed that is refused in its turn')
   })
-  const { failed, errorInstance } = await fc.check(property, { seed, numRuns: casesPerSeed, unbiased: true })
-  // The transcript of the shrunk case says more than its seeds.
-  if (failed) throw errorInstance
-  // A generator that draws no such write would not test Batch.
-  expect(writes['refused in every order']).toBeGreaterThan(0)
 })

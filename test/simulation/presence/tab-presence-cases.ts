@@ -1,5 +1,6 @@
 /** Presence in simulated rooms, browsers, hosts and cells. A case for each rule and each way. */
 import { expect, vi } from 'vitest'
+import { z } from 'zod'
 import { coreOf, type SimulatedCluster, type SimulatedPeer, simulate } from '../../../platform/simulation/cluster.ts'
 import type { Database } from '../../../src/api/types.ts'
 import { createDatabase } from '../../../src/app/assembly/create-database.ts'
@@ -19,6 +20,7 @@ import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
 import { encodeValue } from '../../../src/kv/encoding/value-encode.ts'
 import { CellWorld } from '../../../tools/runs/hosts/cell.ts'
 import { SimulatedBrowser } from '../../../tools/runs/workloads/tabs/browser.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { sleepIn } from '../../support/virtual-time.ts'
 import { GuestWorld } from '../guests/guest-world.ts'
 
@@ -62,7 +64,9 @@ async function room(seed: string, count = 3) {
 
 const member = ['member']
 const rules: Rules = {
+  ...strict,
   version: 1,
+  claims: z.object({ name: z.string(), mail: z.string() }),
   authenticate: async sub => ({ sub, claims: { name: sub.toUpperCase(), mail: 'closed' }, expiresMs: 1e14 }),
   access: async ({ id }, read) => (await read.get<'member' | false>([...member, id])) ?? 'guest',
   presence: async ({ id, claims }, read) => {
@@ -430,7 +434,7 @@ export const cases: Readonly<Record<string, () => Promise<void>>> = {
     const [host] = peers
     const world = new GuestWorld(cluster, 'limits')
     const limits = { requestsPerSecond: 1, requestsBurst: 2 }
-    await cluster.run(world.serve(host, { version: 1, presence: true, guests: { limits } }))
+    await cluster.run(world.serve(host, { ...strict, version: 1, presence: true, guests: { limits } }))
     const [fair, rude] = [await cluster.run(world.guest()), await cluster.run(world.guest())]
     for (let at = 0; at <= 300; at++) {
       for (const { presence } of [fair.db, host.db]) presence.set(at)
@@ -463,7 +467,7 @@ export const cases: Readonly<Record<string, () => Promise<void>>> = {
     const { cluster, peers } = await room('small', 1)
     const world = new GuestWorld(cluster, 'small')
     await cluster.run(
-      world.serve(peers[0], { version: 1, presence: true, guests: { limits: { messageBytes: 2_000 } } }),
+      world.serve(peers[0], { ...strict, version: 1, presence: true, guests: { limits: { messageBytes: 2_000 } } }),
     )
     const { presence } = (await cluster.run(world.guest())).db
     const waves = wavesAt(peers[0].db)
@@ -481,7 +485,7 @@ export const cases: Readonly<Record<string, () => Promise<void>>> = {
   async 'PRESENCE9 without a rule, each call of a guest is refused at once'() {
     const { cluster, peers } = await room('no rule', 1)
     const world = new GuestWorld(cluster, 'no rule')
-    await cluster.run(world.serve(peers[0], { version: 1 }))
+    await cluster.run(world.serve(peers[0], { ...strict, version: 1 }))
     const { presence } = (await cluster.run(world.guest())).db
     for (const call of [() => presence.set(1), () => presence.send('wave'), () => presence.on('wave', () => {})])
       expect(call).toThrow(expect.objectContaining({ code: 'FORBIDDEN' }))

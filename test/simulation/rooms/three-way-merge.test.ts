@@ -10,6 +10,7 @@ import { collection, type Database } from '../../../src/index.ts'
 import { encodeValue } from '../../../src/kv/encoding/value-encode.ts'
 import { hasUnfinishedImport } from '../../../src/kv/peer/unfinished-imports.ts'
 import { importRow } from '../../../src/kv/rows/backup-rows.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { sleepIn } from '../../support/virtual-time.ts'
 import { GuestWorld } from '../guests/guest-world.ts'
 import { ofTab } from '../members/member-run.ts'
@@ -74,7 +75,14 @@ class Room {
     if (kind === 'host')
       await this.guests.serve(
         hub as never,
-        { version: collections.notes.version, collections, access: () => 'member', write } as never,
+        {
+          ...strict,
+          version: collections.notes.version,
+          collections,
+          access: 'member',
+          write,
+          members: { write: 'allow' },
+        } as never,
       )
     else this.link ||= await hub.db.cluster.share({ via, witness: kind === 'witness' })
     await this.pause(15_000)

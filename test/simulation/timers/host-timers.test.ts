@@ -8,12 +8,13 @@ import type { ActionContext, ScheduleOptions, Transaction } from '../../../src/i
 import type { CoreTransaction } from '../../../src/kv/database/transaction/transaction.ts'
 import { encodeValue } from '../../../src/kv/encoding/value-encode.ts'
 import { HostMachine, type MachineOptions } from '../../../tools/runs/hosts/machine.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { isDeep } from '../../support/seeds.ts'
 import { fewerSeeds } from '../seeds.ts'
 
 const never = (): Promise<never> => new Promise(() => {})
 const add = async (tx: Transaction, key: string) => tx.put([key], ((await tx.get<number>([key])) ?? 0) + 1)
-const rules: Rules = { version: 1, jobs: { add } }
+const rules: Rules = { ...strict, version: 1, jobs: { add } }
 
 async function hostWith(options: MachineOptions, seed = 1) {
   const cluster = simulate(seed)
@@ -36,7 +37,10 @@ describe('timers of a host', () => {
   it.each([0, 1000])('SLEEP4: a room that sleeps after %i ms is woken once for each timer', async sleepAfterMs => {
     const rooms: unknown[] = []
     const note = (tx: Transaction) => rooms.push(tx.who.room)
-    const { cluster, machine, inRoom } = await hostWith({ sleepAfterMs, rules: { version: 1, jobs: { note } } })
+    const { cluster, machine, inRoom } = await hostWith({
+      sleepAfterMs,
+      rules: { ...strict, version: 1, jobs: { note } },
+    })
     await inRoom(tx => [60_000, 120_000].map(afterMs => tx.schedule('note', undefined, { afterMs })))
     await cluster.advance(59_000)
     const { wakes } = machine.host.counters
@@ -47,7 +51,7 @@ describe('timers of a host', () => {
   })
 
   it('TIME5: a job that the code lacks wakes its room at each start only, until code has it', async () => {
-    const { cluster, machine, schedule, restart } = await hostWith({ rules: { version: 1 } })
+    const { cluster, machine, schedule, restart } = await hostWith({ rules: { ...strict, version: 1 } })
     await schedule('add', 'n')
     await cluster.advance(120_000)
     expect([machine.host.gauges().awake, machine.host.counters.wakes]).toEqual([0, 1])
@@ -69,7 +73,7 @@ describe('timers of a host', () => {
       const started: string[] = []
       const hook = (ms: number, { room }: ActionContext) =>
         new Promise<void>(resolve => void (started.push(room!) && cluster.world.after(ms, 'hook', resolve)))
-      const given = { rules: { version: 1, actions: { hook } }, limits: { awakeMax: 6 } }
+      const given = { rules: { ...strict, version: 1, actions: { hook } }, limits: { awakeMax: 6 } }
       const { cluster, machine, inRoom } = await hostWith(given)
       const order = (timerShare: number, room: string, ms: number, afterMs = 0) =>
         inRoom(tx => {
@@ -100,7 +104,7 @@ describe('timers of a host', () => {
 
   it('TIME5: a room sleeps between tries, and for good after the tenth, which is reported', async () => {
     const fail = () => Promise.reject(new Error('no'))
-    const { cluster, machine, schedule } = await hostWith({ rules: { version: 1, actions: { fail } } })
+    const { cluster, machine, schedule } = await hostWith({ rules: { ...strict, version: 1, actions: { fail } } })
     await schedule('fail')
     await cluster.advance(600_000)
     const { wakes, timers } = machine.host.counters
@@ -113,18 +117,22 @@ describe('timers of a host', () => {
   it('U10: a host with older rules than its room runs nothing, and lets the room sleep', async () => {
     const mails: unknown[] = []
     const code = { jobs: { add }, actions: { mail: () => mails.push('sent') } }
-    const { cluster, machine, inRoom, restart } = await hostWith({ rules: { version: 1, ...code } })
+    const { cluster, machine, inRoom, restart } = await hostWith({ rules: { ...strict, version: 1, ...code } })
     await inRoom(tx => {
       tx.schedule('add', 'n')
       tx.schedule('mail')
       // As a host with version 2 does for its first user.
-      ;(tx as CoreTransaction).change({ type: 'put', key: rulesRow, value: encodeValue({ version: 2, hash: 'host' }) })
+      ;(tx as CoreTransaction).change({
+        type: 'put',
+        key: rulesRow,
+        value: encodeValue({ version: 2, hash: 'host' }),
+      })
     })
     await cluster.advance(120_000)
     expect([machine.host.counters.timers.jobs, mails]).toEqual([0, []])
     expect([machine.host.gauges().awake, machine.host.counters.wakes]).toEqual([0, 1])
     expect(machine.reports).toMatchObject([{ room: 'hall', error: { code: 'VERSION_MISMATCH' } }])
-    await restart({ rules: { version: 2, ...code } })
+    await restart({ rules: { ...strict, version: 2, ...code } })
     await cluster.advance(5000)
     expect([machine.host.counters.timers.jobs, mails]).toEqual([1, ['sent']])
   })
@@ -161,7 +169,9 @@ describe('timers of a host', () => {
     const rooms: unknown[] = []
     const long = (_: never, { signal, room }: ActionContext) =>
       new Promise(resolve => rooms.push(room) && signal.addEventListener('abort', resolve))
-    const { cluster, machine, schedule, restart } = await hostWith({ rules: { version: 1, actions: { long } } })
+    const { cluster, machine, schedule, restart } = await hostWith({
+      rules: { ...strict, version: 1, actions: { long } },
+    })
     await schedule('long')
     await cluster.advance(60_000)
     expect(machine.host.counters.sleeps).toBe(0)
@@ -172,7 +182,7 @@ describe('timers of a host', () => {
 
   it('HOST6: the limit timers holds for concurrent writes, and lets timers be replaced and run', async () => {
     const again = (tx: Transaction) => tx.schedule('add', 'n')
-    const options = { roomLimits: { timers: 5 }, rules: { version: 1, jobs: { add, again } } }
+    const options = { roomLimits: { timers: 5 }, rules: { ...strict, version: 1, jobs: { add, again } } }
     const { cluster, machine, schedule, inRoom } = await hostWith(options)
     const later = { afterMs: 60_000 }
     const many = machine.host.use('hall', db =>
@@ -198,7 +208,7 @@ describe('timers of a host', () => {
   it('rooms whose actions hang take a bounded number of places, and hold up no other room', async () => {
     const begun = { hang: 0, quick: 0 }
     const actions = { hang: () => ++begun.hang && never(), quick: () => begun.quick++ }
-    const { cluster, machine, inRoom } = await hostWith({ rules: { version: 1, actions } })
+    const { cluster, machine, inRoom } = await hostWith({ rules: { ...strict, version: 1, actions } })
     machine.host.timers.spare.actions = 20
     for (const room of ['a', 'b']) {
       await cluster.run(machine.host.rooms.create(room))
@@ -218,7 +228,7 @@ describe('timers of a host', () => {
         if (tx.nowMs < atMs) early.push(`${tx.who.room} ${n}`)
         await add(tx, `${n}`)
       }
-      const options = { limits: { awakeMax: 4 }, rules: { version: 1, jobs: { ring } } }
+      const options = { limits: { awakeMax: 4 }, rules: { ...strict, version: 1, jobs: { ring } } }
       const { cluster, machine, inRoom } = await hostWith(options, seed)
       const random = cluster.world.random('kills')
       const names = Array.from({ length: roomCount }, (_, n) => `room${n}`)

@@ -8,6 +8,7 @@ import type { WriteRule } from '../../../src/hosting/sync/rules/rules.ts'
 import { defineRules } from '../../../src/hosting/sync/rules/typed-rules.ts'
 import type { Database, HarmonyError, KeySpace, Transaction } from '../../../src/index.ts'
 import { codeOf } from '../../support/outcomes.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { sleepIn } from '../../support/virtual-time.ts'
 import { GuestWorld } from '../guests/guest-world.ts'
 
@@ -232,10 +233,11 @@ export const scenes: Readonly<Record<string, () => Promise<void>>> = {
       return (value as number) <= 8
     }
     const rules = defineRules({
+      ...strict,
       version: 1,
       read: () => [['open']],
       write: { open: { prefix: ['open'], allow }, closed: { prefix: ['closed'], allow: () => true } },
-      calls: { take: tx => tx.add(['closed', 'n'], -1, { min: 0 }) },
+      calls: { take: { args: null, run: tx => tx.add(['closed', 'n'], -1, { min: 0 }) } },
     })
     const world = new GuestWorld(cluster, 'additions')
     for (const peer of followers) await cluster.run(world.serve(peer, rules))
@@ -265,14 +267,20 @@ export const scenes: Readonly<Record<string, () => Promise<void>>> = {
   async 'ADD12: unless a rule looks at the sum, guests and members add while others never pause'() {
     const { cluster, leader, followers } = await roomOf('busy number')
     const rules = defineRules({
+      ...strict,
       version: 1,
       access: async ({ id }, read) => (await read.get<'member'>(['access', id])) ?? 'guest',
       read: () => [['likes'], ['capped'], ['counted']],
       write: {
         likes: { prefix: ['likes'], allow: (_, { type }) => type === 'put' },
         counted: { prefix: ['counted'], allow: async (_, { key }, read) => (await read.get(key)) !== 3 },
-        capped: { prefix: ['capped'], allow: async (_, { key }, read) => (await read.after<number>(key))! <= 3 },
+        capped: {
+          prefix: ['capped'],
+          wholeWrite: true,
+          allow: async (_, { key }, read) => (await read.after<number>(key))! <= 3,
+        },
       },
+      members: { write: 'allow' },
     })
     const world = new GuestWorld(cluster, 'busy number')
     await cluster.run(world.serve(followers[0]!, rules))

@@ -1,6 +1,7 @@
 /** The collections and rules of a drawn case, as an app would write them, on simulated devices. */
 import { z } from 'zod'
 import type { Change, RuleRead, Rules } from '../../../../src/hosting/sync/rules/rules.ts'
+import { strict } from '../../../support/rule-modes.ts'
 import { thisBuild } from '../../releases/mixed-builds.ts'
 import { limits, Site } from '../site.ts'
 import type { RuleCase } from './draw.ts'
@@ -86,7 +87,7 @@ export class RuledSite extends Site {
   }
 
   protected override rulesOf(): Rules {
-    const { role, policy, isStrict } = this.drawn
+    const { role, policy } = this.drawn
     const ruleOf = (collection: Name) => ({
       collection,
       async allow(_: unknown, change: Change, read: RuleRead) {
@@ -95,8 +96,8 @@ export class RuledSite extends Site {
       },
     })
     return {
+      ...strict,
       version: 1,
-      ...(isStrict && { strict: true, visitors: true }),
       collections: this.collectionsOf(),
       access: () => (role === 'member' ? 'member' : 'guest'),
       read: () => (role === 'reader' ? { seats: { byUser: ['me'] } } : { teams: true, seats: true }),

@@ -26,7 +26,6 @@ export interface RuleCase {
   /** A reader is a guest that may read only its own documents, and writes none. */
   readonly role: 'guest' | 'member' | 'reader'
   readonly policy: Policy
-  readonly isStrict?: true
   /** `code` is unique, and `team` is a reference. */
   readonly hasConstraints: boolean
   /** The columns of the one more index. */
@@ -69,7 +68,7 @@ const write = fc.oneof<fc.Arbitrary<Write>[]>(
   fc.record({ kind: fc.constant('deleteMany'), name, where }),
 )
 
-const rule = fc
+const byQuery = fc
   .tuple(
     fc.subarray<Clause>(['owner', 'role', 'team']),
     fc.constantFrom<Clause>('role', 'quota', 'total', 'minimum', 'overlap', 'newest'),
@@ -82,31 +81,27 @@ const query = fc.record({
   orderBy: fc.constantFrom('id', 'slot', 'code'),
 })
 
-export const ruleCases: fc.Arbitrary<RuleCase> = fc.record({
-  role: fc.constantFrom('guest', 'guest', 'guest', 'member', 'reader'),
-  policy: fc.record({ teams: rule, seats: rule }),
-  hasConstraints: fc.boolean(),
-  index: fc.uniqueArray(fc.constantFrom('user', 'isLead', 'slot', 'code'), { minLength: 1, maxLength: 3 }),
-  stored: fc.record({ teams: rows(1, 3), seats }),
-  writes: fc.array(write, { minLength: 1, maxLength: 40, size: 'max' }),
-  queries: fc.array(query, { minLength: 1, maxLength: 5 }),
-})
-
 const byKey = fc.subarray<Clause>(['lead', 'neighbours', 'included'], { minLength: 1, maxLength: 2 })
-/** A query would have the rule run again anyway, so most rules read only by key. */
-const strictRule = fc.oneof(
+/** A query would have the rule run again anyway, so half of the rules read only by key. */
+const rule = fc.oneof(
   byKey,
   byKey,
-  rule,
-  fc.tuple(byKey, rule).map(both => both.flat()),
+  byQuery,
+  fc.tuple(byKey, byQuery).map(both => both.flat()),
 )
 
-export const strictRuleCases: fc.Arbitrary<RuleCase> = fc
-  .tuple(ruleCases, fc.record({ teams: strictRule, seats: strictRule }))
-  .map(([drawn, policy]) => ({
+export const ruleCases: fc.Arbitrary<RuleCase> = fc
+  .record({
+    role: fc.constantFrom('guest', 'guest', 'guest', 'member', 'reader'),
+    policy: fc.record({ teams: rule, seats: rule }),
+    hasConstraints: fc.boolean(),
+    index: fc.uniqueArray(fc.constantFrom('user', 'isLead', 'slot', 'code'), { minLength: 1, maxLength: 3 }),
+    stored: fc.record({ teams: rows(1, 3), seats }),
+    writes: fc.array(write, { minLength: 1, maxLength: 40, size: 'max' }),
+    queries: fc.array(query, { minLength: 1, maxLength: 5 }),
+  })
+  .map(drawn => ({
     ...drawn,
-    policy,
-    isStrict: true,
     // `include` needs the reference.
-    hasConstraints: drawn.hasConstraints || [...policy.teams, ...policy.seats].includes('included'),
+    hasConstraints: drawn.hasConstraints || Object.values(drawn.policy).flat().includes('included'),
   }))

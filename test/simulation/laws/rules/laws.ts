@@ -13,7 +13,6 @@ import {
   type Op,
   type Row,
   type State,
-  strictVerdictOf,
   type Verdict,
   verdictOf,
 } from './model.ts'
@@ -64,8 +63,8 @@ class Run {
     this.drawn = drawn
     this.hasIndex = hasIndex
     this.site = new RuledSite(drawn, hasIndex)
-    const { role, policy, isStrict, hasConstraints, index } = drawn
-    this.lines.push(JSON.stringify({ role, policy, isStrict, hasConstraints, index: hasIndex ? index : undefined }))
+    const { role, policy, hasConstraints, index } = drawn
+    this.lines.push(JSON.stringify({ role, policy, hasConstraints, index: hasIndex ? index : undefined }))
   }
 
   async play(): Promise<this> {
@@ -113,23 +112,20 @@ class Run {
     const ops: Op[] = []
     const after = (): State => ops.reduce(applied, this.state)
     for (const op of opsOf(write, this.state)) {
-      // The laws of documents test constraints. Here, only another order may break one.
+      // The laws of documents test constraints, so no write here breaks one.
       const fits = this.fits(applied(after(), op))
       if ('where' in write && !fits) return
       // An operation that is refused alone would hide the batch, so only writes by query keep it.
       if (fits && ('where' in write || allows(this.drawn.policy, this.state, op))) ops.push(op)
     }
     if (ops.length < 2) return
-    const { policy, isStrict } = this.drawn
-    const verdict = isStrict
-      ? strictVerdictOf(policy, this.state, ops)
-      : verdictOf(policy, this.state, ops, write.kind === 'transaction')
+    const verdict = verdictOf(this.drawn.policy, this.state, ops)
     const outcome = await outcomeOf(() => send(db, write, ops))
     const isDone = 'result' in outcome
     this.verdicts.push(verdict)
     this.see('where' in write ? write : { [write.kind]: ops }, isDone ? 'done' : outcome.code)
-    if (isDone && verdict.startsWith('refused')) this.fail('Batch', `a write has passed that is ${verdict}`)
-    if (!isDone && (verdict.startsWith('allowed') || outcome.code !== 'FORBIDDEN')) this.fail('Cause', outcome.message)
+    if (isDone && verdict !== 'allowed') this.fail('Batch', `a write has passed that is ${verdict}`)
+    if (!isDone && (verdict === 'allowed' || outcome.code !== 'FORBIDDEN')) this.fail('Cause', outcome.message)
     if (isDone) this.state = after()
     for (const name of names)
       if (!isDeepStrictEqual(await this.stored[name].find(), this.state[name]))

@@ -23,7 +23,7 @@ export interface Op {
 }
 
 export type Clause = 'owner' | 'role' | 'team' | 'quota' | 'total' | 'minimum' | 'overlap' | 'newest' | ByKey
-/** These read by `get`, `getMany` and `include`, which count only under `strict`. */
+/** These read by `get`, `getMany` and `include`. */
 type ByKey = 'lead' | 'neighbours' | 'included'
 /** A write needs all clauses of its collection. */
 export type Policy = Readonly<Record<Name, readonly Clause[]>>
@@ -73,44 +73,13 @@ function holds(clause: Clause, state: State, { name, id, value }: Op): boolean {
 export const allows = (policy: Policy, state: State, op: Op): boolean =>
   policy[op.name].every(clause => holds(clause, state, op))
 
-/** Those that fail as single writes. Deletions in another collection do not stop a deletion. */
-function refusedIn(policy: Policy, state: State, order: readonly Op[]): Op[] {
-  return order.filter((op, at) => {
-    const earlier = order.slice(0, at)
-    const spared = earlier.filter(({ name, value }) => op.value || value || name === op.name)
-    return ![earlier, spared].some(ops => allows(policy, ops.reduce(applied, state), op))
-  })
-}
+export type Verdict = 'allowed' | 'refused alone' | 'refused in its turn'
 
-const ordersOf = (ops: readonly Op[]): Op[][] =>
-  ops.length === 0 ? [[]] : ops.flatMap(op => ordersOf(ops.filter(one => one !== op)).map(rest => [op, ...rest]))
-
-export type Verdict =
-  | 'allowed'
-  | 'allowed in another order'
-  | 'refused alone'
-  | 'refused in every order'
-  | 'refused in its turn'
-  | 'either'
-
-/** Strict rules have one order, and no exemption. */
-export function strictVerdictOf(policy: Policy, state: State, ops: readonly Op[]): Verdict {
+/** Each operation must pass before the write, and after the earlier ones (U20). */
+export function verdictOf(policy: Policy, state: State, ops: readonly Op[]): Verdict {
   if (!ops.every(op => allows(policy, state, op))) return 'refused alone'
   const passes = ops.every((op, at) => allows(policy, ops.slice(0, at).reduce(applied, state), op))
   return passes ? 'allowed' : 'refused in its turn'
-}
-
-/** @param isOrdered The caller has chosen the order. A write by query may take any. */
-export function verdictOf(policy: Policy, state: State, ops: readonly Op[], isOrdered: boolean): Verdict {
-  if (!ops.every(op => allows(policy, state, op))) return 'refused alone'
-  const orders = ordersOf(ops)
-  if (orders.every(order => refusedIn(policy, state, order).length > 0)) return 'refused in every order'
-  const passes = (order: readonly Op[]): boolean => {
-    const refused = refusedIn(policy, state, order)
-    return refusedIn(policy, state, [...refused, ...order.filter(op => !refused.includes(op))]).length === 0
-  }
-  if (!(isOrdered ? [ops] : orders).every(passes)) return 'either'
-  return refusedIn(policy, state, ops).length === 0 ? 'allowed' : 'allowed in another order'
 }
 
 /** Whether codes are unique, and references have their targets. */

@@ -12,12 +12,7 @@ import {
   encodeBody,
   stampBody,
 } from '../../../../src/engine/raft-group/state-machine/command.ts'
-import {
-  decodeRequest,
-  encodeRequest,
-  type GuestRequest,
-  versionFor,
-} from '../../../../src/hosting/sync/protocol/requests.ts'
+import { decodeRequest, encodeRequest, type GuestRequest } from '../../../../src/hosting/sync/protocol/requests.ts'
 import { refusedAddition } from '../../../../src/hosting/sync/rules/additions.ts'
 import { encodeKey } from '../../../../src/kv/encoding/key.ts'
 import { encodeValue } from '../../../../src/kv/encoding/value-encode.ts'
@@ -56,7 +51,7 @@ test('the bounds of a total apply to its net change, and a total of 0 has no key
   expect(opsAfter(2, -1)).toEqual([])
 })
 
-test('a host takes additions to the keys of users only, and tells old guests a code that they know', () => {
+test('a host takes additions to the keys of users only, and tells a guest of a bound', () => {
   const request = (addition: Addition): GuestRequest => ({
     ...write,
     type: 'write',
@@ -65,10 +60,9 @@ test('a host takes additions to the keys of users only, and tells old guests a c
     additions: [addition],
   })
   const own = { key: encodeKey('n'), delta: 1 }
-  expect([decodeRequest(encodeRequest(request(own))), versionFor(request(own))]).toEqual([request(own), 2])
+  expect(decodeRequest(encodeRequest(request(own)))).toEqual(request(own))
   const document = Uint8Array.of(0x60, 0, 0x10, 1)
   for (const other of [{ key: document }, { total: 'a total' }, { delta: 1n << 9000n }])
     expect(decodeRequest(encodeRequest(request({ ...own, ...other })))).toBeUndefined()
-  const codes = [1, 2].map(protocol => refusedAddition(new HarmonyError('BOUND', 'full'), protocol)?.error.code)
-  expect(codes).toEqual(['VALIDATION', 'BOUND'])
+  expect(refusedAddition(new HarmonyError('BOUND', 'full'))?.error.code).toBe('BOUND')
 })

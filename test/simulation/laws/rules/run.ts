@@ -1,8 +1,8 @@
-/** The cases of one seed with strict rules. Tests also bundle this file with a planted flaw. */
+/** The cases of one seed. Tests also bundle this file with a planted flaw. */
 import fc from 'fast-check'
 import { thisBuild } from '../../releases/mixed-builds.ts'
 import { preload } from '../site.ts'
-import { strictRuleCases } from './draw.ts'
+import { ruleCases } from './draw.ts'
 import { checkRuleLaws } from './laws.ts'
 import type { Verdict } from './model.ts'
 
@@ -12,7 +12,7 @@ const casesPerSeed = 15
 export async function checkSeed(seed: number, options: { endOnFailure?: boolean } = {}): Promise<Verdict[]> {
   await preload(thisBuild)
   const verdicts: Verdict[] = []
-  const property = fc.asyncProperty(strictRuleCases, async drawn => {
+  const property = fc.asyncProperty(ruleCases, async drawn => {
     verdicts.push(...(await checkRuleLaws(drawn)))
   })
   const { failed, errorInstance } = await fc.check(property, {
