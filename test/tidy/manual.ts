@@ -87,7 +87,7 @@ const isLesson = /^(README\.md$|(docs|demo|examples|deploy)\/)/
 const isAboutOlderApps = /^docs\/(internals\/|reference\/(older-apps|upgrading)\.md$)/
 const hasDocComments = /^(src|platform|integrations)\//
 
-/** Only apps from before 0.7 need the folders `legacy/`, so no sample may execute them. */
+/** Samples are copied, so none has an option that only older apps need, or that has no effect. */
 export function legacySamples(tree: Tree): Violation[] {
   const found: Violation[] = []
   for (const { path, text, code } of tree.values()) {
@@ -114,7 +114,7 @@ export function legacySamples(tree: Tree): Violation[] {
 
 function legacyIn({ parent, properties }: ts.ObjectLiteralExpression): string | undefined {
   const has = (...names: string[]): boolean => properties.some(({ name }) => names.includes(name?.getText() ?? ''))
-  const isStrict = properties.some(property => property.getText() === 'strict: true')
+  const says = (text: string): boolean => properties.some(property => property.getText() === text)
   const user = ts.isCallExpression(parent)
     ? parent.expression
     : ts.isPropertyAssignment(parent)
@@ -123,9 +123,10 @@ function legacyIn({ parent, properties }: ts.ObjectLiteralExpression): string | 
   switch (user?.getText()) {
     case 'defineRules':
     case 'rules':
-      return isStrict ? undefined : 'these rules need strict: true'
+      if (has('strictActions') || says("outdatedCalls: 'refuse'")) return 'remove the option that has no effect'
+      return says('strict: true') ? undefined : 'these rules need strict: true'
     case 'createHost':
-      return has('rules') ? undefined : 'this host needs strict rules'
+      return has('rules') ? undefined : 'this host needs rules'
     case 'collection':
       return has('version', 'migrate') ? 'declare migrations in place of version and migrate' : undefined
     default:

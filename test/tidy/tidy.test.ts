@@ -78,7 +78,7 @@ const rules: readonly Rule[] = [
       files: {
         'src/a.ts': text,
         'src/b.ts': 'String(a) + b.toString()',
-        'src/hosting/sync/rules/legacy/call-site.ts': text,
+        'src/app/collections/legacy/probes.ts': text,
       },
       breaks: ['src/a.ts:1'],
     })),
@@ -114,7 +114,7 @@ const rules: readonly Rule[] = [
     ],
   },
   {
-    title: 'one file imports each frozen folder',
+    title: 'one file imports the frozen folder',
     check: legacyImports,
     samples: [
       {
@@ -125,14 +125,6 @@ const rules: readonly Rule[] = [
           'src/app/collections/drafted/c.ts': `import('../legacy/a.ts')\nimport type { B } from '../legacy/b.ts'`,
         },
         breaks: ['src/app/collections/drafted/c.ts:1', 'src/app/collections/drafted/c.ts:2'],
-      },
-      {
-        files: {
-          'src/hosting/sync/rules/legacy/a.ts': '',
-          'src/hosting/sync/rules/policy.ts': `import './legacy/a.ts'`,
-          'src/hosting/sync/rules/b.ts': `import './legacy/a.ts'`,
-        },
-        breaks: ['src/hosting/sync/rules/b.ts:1'],
       },
     ],
   },
@@ -577,11 +569,13 @@ const rules: readonly Rule[] = [
     ],
   },
   {
-    title: 'no sample executes the code for older apps',
+    title: 'no sample teaches an option of older apps',
     check: legacySamples,
     samples: [
       'defineRules({ version: 1 })',
       'defineRules({ strict: false, write: { strict: true } })',
+      'defineRules({ strict: true, strictActions: true })',
+      "defineRules({ strict: true, outdatedCalls: 'refuse' })",
       'harmonydb({ rules: { version: 1 } })',
       'createHost({ dir })',
       'collection({ schema, version: 2 })',
