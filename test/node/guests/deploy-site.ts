@@ -19,8 +19,7 @@ export const ada = 'token:ada'
 const write = (tx: Transaction<Collections>, text: string) => tx.collections.notes.update('own', { text })
 
 export async function deployed(site: Site, options: object = {}) {
-  const warnings: string[] = []
-  vi.spyOn(console, 'warn').mockImplementation(text => void warnings.push(text))
+  vi.spyOn(console, 'warn').mockReturnValue()
   onTestFinished(() => void vi.restoreAllMocks())
   let onFirstNote: (() => Promise<void>) | undefined
   async function fits({ id }: { id: string }): Promise<boolean> {
@@ -99,5 +98,5 @@ export async function deployed(site: Site, options: object = {}) {
       ...more,
     })
   const text = async () => (await use(db => db.collections.notes.get('own')))?.text
-  return { url: listener.url, warnings, events, use, page, text, deploy, deploySlowly, stop: () => host.close() }
+  return { url: listener.url, events, use, page, text, deploy, deploySlowly, stop: () => host.close() }
 }

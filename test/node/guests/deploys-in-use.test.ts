@@ -8,8 +8,8 @@ import { type App, ada, deployed } from './deploy-site.ts'
 /** A call with this limit outlasts the test if it waits for a quarter of its time. */
 const patient = { timeoutMs: 3_600_000 }
 
-test('an old page shows another collection, and calls a function that is not kept', async ({ site }) => {
-  const app = await deployed(site)
+test("an old page shows another collection, and calls a function that is not kept under 'run'", async ({ site }) => {
+  const app = await deployed(site, { outdatedCalls: 'run' })
   await app.deploy()
   const db = await app.page(1)
   expect(await db.collections.news.live().ready).toEqual([])
@@ -36,12 +36,12 @@ test('a long migration delays no refusal, and opens no documents of others', asy
   await until('the query is forbidden', async () => (await codeOf()) === 'FORBIDDEN')
 })
 
-test('a user for whom read throws joins a team behind a refused edit', async ({ site }) => {
+test('a user for whom read throws joins a team behind an edit, which then commits', async ({ site }) => {
   const read = async (_: unknown, state: Reader) => ({ notes: (await state.get<string>('team'))!.length > 0 })
   const db = await (await deployed(site, { read })).page(1)
   const edit = db.draft.notes.update('own', { text: 'a' })
-  await db.mutate.join(undefined).committed
-  await expect(edit.committed).rejects.toMatchObject({ cause: { code: 'FORBIDDEN' } })
+  await db.call.join!(undefined)
+  await edit.committed
 })
 
 test('an operator knows a lookup by a missing value from the beginning of its error', async ({ site }) => {

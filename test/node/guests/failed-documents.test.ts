@@ -86,9 +86,9 @@ const linked = (db: App) => db.collections.links.get('link', { include: { post: 
 
 describe.for([thisBuild, lastRelease])('a guest of %s', build => {
   const failing: Steps = ({ convertField, dropField }) => [convertField('year', refuse), dropField('pay')]
-  const bad = { id: 'bad', owner: ada, year: '?', pay: secret }
+  const bad = { id: 'bad', owner: ada, year: secret, pay: secret }
 
-  it.for([true, { mine: [ada] }])('gets the failure without the dropped field, if it reads %j', async scope => {
+  it.for([true, { mine: [ada] }])('gets the failure and none of its fields, if it reads %j', async scope => {
     const { db, page, sent } = await start(build, [bad], failing, scope)
     const query = { where: { owner: ada } }
     for (const one of [db, await page(2, true)]) {
@@ -101,7 +101,7 @@ describe.for([thisBuild, lastRelease])('a guest of %s', build => {
       expect(await posts.count(query)).toBe(1)
     }
     await expect((await page(1)).collections.posts.get('bad')).rejects.toMatchObject({ code: 'VERSION_MISMATCH' })
-    expect(sent()).toContain('year')
+    expect(sent()).toContain('link')
     expect(sent()).not.toContain(secret)
   })
 
@@ -150,36 +150,45 @@ describe.for([thisBuild, lastRelease])('a guest of %s', build => {
     expect(`${refused.message} ${refused.cause.message} ${sent()}`).not.toContain(secret)
   })
 
-  it.for(['band', 'text'])('selects it as the host does, if "%s" is derived from a dropped field', async output => {
-    const steps: Steps = ({ deriveFields, dropField }) => [
-      deriveFields(['pay', 'text'], [output], ({ pay, text }) => ({ [output]: pay ? refuse(pay) : text })),
-      dropField('pay'),
-    ]
-    const others = ['a', 'c'].map(id => ({ id, owner: ada, text: id }))
-    const { db, use } = await start(build, [...others, { ...bad, text: 'b' }], steps, { mine: [ada], search: [ada] })
-    const conditions = [
-      ...['text', 'id'].flatMap(field => {
-        const own = field === 'id' ? 'bad' : 'b'
-        const tests = [own, 'a', { not: own }, { anyOf: [own, 'a'] }, { gte: 'b' }, { gt: 'bz' }, { startsWith: 'b' }]
-        return tests.flatMap(test => [{ [field]: test }, { or: [{ [field]: test }, { year: 'none' }] }])
-      }),
-      ...[null, { not: null }, { not: 'a' }].map(band => ({ band })),
-    ]
-    const orders = ['id', 'text'].flatMap(field => [field, { [field]: 'desc' }])
-    const queries = [
-      ...conditions.map(one => ({ where: { owner: ada, ...one } })),
-      ...orders.flatMap(orderBy => [0, 1, 2].map(offset => ({ where: { owner: ada }, orderBy, offset, limit: 1 }))),
-      ...['a', 'b'].map(match => ({ index: 'search', eq: [ada], match })),
-    ]
-    const outcomesIn = async ({ collections: { posts } }: App, query: never) => {
-      const outcomes: unknown[] = []
-      for (const call of [() => posts.find(query), () => posts.count(query), () => posts.live(query).ready])
-        outcomes.push(await call().catch(({ code }) => code))
-      return outcomes
-    }
-    for (const query of queries as never[])
-      expect(await outcomesIn(db, query), JSON.stringify(query)).toEqual(await use(room => outcomesIn(room, query)))
-  })
+  it.for(['band', 'text'])(
+    'gets the answer of the host or the failure, if "%s" is derived from a dropped field',
+    async output => {
+      const steps: Steps = ({ deriveFields, dropField }) => [
+        deriveFields(['pay', 'text'], [output], ({ pay, text }) => ({ [output]: pay ? refuse(pay) : text })),
+        dropField('pay'),
+      ]
+      const others = ['a', 'c'].map(id => ({ id, owner: ada, text: id }))
+      const { db, use } = await start(build, [...others, { ...bad, text: 'b' }], steps, { mine: [ada], search: [ada] })
+      const conditions = [
+        ...['text', 'id'].flatMap(field => {
+          const own = field === 'id' ? 'bad' : 'b'
+          const tests = [own, 'a', { not: own }, { anyOf: [own, 'a'] }, { gte: 'b' }, { gt: 'bz' }, { startsWith: 'b' }]
+          return tests.flatMap(test => [{ [field]: test }, { or: [{ [field]: test }, { year: 'none' }] }])
+        }),
+        ...[null, { not: null }, { not: 'a' }].map(band => ({ band })),
+      ]
+      const orders = ['id', 'text'].flatMap(field => [field, { [field]: 'desc' }])
+      const queries = [
+        ...conditions.map(one => ({ where: { owner: ada, ...one } })),
+        ...orders.flatMap(orderBy => [0, 1, 2].map(offset => ({ where: { owner: ada }, orderBy, offset, limit: 1 }))),
+        ...['a', 'b'].map(match => ({ index: 'search', eq: [ada], match })),
+      ]
+      const outcomesIn = async ({ collections: { posts } }: App, query: never) => {
+        const outcomes: unknown[] = []
+        for (const call of [() => posts.find(query), () => posts.count(query), () => posts.live(query).ready])
+          outcomes.push(await call().catch(({ code }) => code))
+        return outcomes
+      }
+      for (const query of queries as never[]) {
+        const ofHost = await use(room => outcomesIn(room, query))
+        // The guest has no field by which it could rule the document out.
+        for (const [at, outcome] of (await outcomesIn(db, query)).entries())
+          expect([ofHost[at], 'VALIDATION'], JSON.stringify(query)).toContainEqual(outcome)
+      }
+      const pastIt = { index: 'search', eq: [ada], match: 'a' } as never
+      expect(await outcomesIn(db, pastIt)).toEqual([[others[0]], 1, [others[0]]])
+    },
+  )
 })
 
 const places: Record<string, readonly [fields: object, steps: Steps]> = {
@@ -202,7 +211,7 @@ it.for(Object.entries(places))('a dropped field stays on the host if it %s', asy
   await expect(posts.get('bad')).rejects.toMatchObject(failure)
   await expect(posts.find({ where: { owner: ada } })).rejects.toMatchObject(failure)
   await expect(posts.live({ where: { owner: ada } }).ready).rejects.toMatchObject(failure)
-  expect(await posts.live({ where: { owner: ada, text: 'other' } }).ready).toEqual([])
+  await expect(posts.live({ where: { owner: ada, text: 'other' } }).ready).rejects.toMatchObject(failure)
   expect(sent()).not.toContain(secret)
 })
 

@@ -231,7 +231,11 @@ describe('a rule that reads the database', () => {
       },
     })
     const db = await host.guest()
-    const refusal = expect.objectContaining({ code: 'FORBIDDEN', message: expect.not.stringContaining('marker') })
+    const refusal = expect.objectContaining({
+      code: 'TIMEOUT',
+      retryable: true,
+      message: expect.not.stringContaining('marker'),
+    })
     await expect(db.get('a')).rejects.toEqual(refusal)
     expect(host.reports).toMatchObject([{ cause: { message: 'marker' } }])
     await host.close()

@@ -60,7 +60,7 @@ describe('advance', () => {
       ...strict,
       version: 1,
       access: who => (who.id !== 'app:trial' || isEarly() || Date.now() > endMs + 40 * day) && 'guest',
-      read: () => [isEarly() ? 'bid' : 'result'],
+      read: () => [[isEarly() ? 'bid' : 'result']],
       write: { bid: { prefix: 'bid', allow: isEarly } },
       calls: { today: { args: null, run: () => new Date() } },
     })
