@@ -5,6 +5,7 @@ import type { Transaction } from '../../../src/api/types.ts'
 import { encodeArgument } from '../../../src/app/drafts/format/arguments.ts'
 import { isHarmonyError } from '../../../src/base/errors.ts'
 import type { GuestCore } from '../../../src/hosting/sync/client/guest-core.ts'
+import { refusesDraft } from '../../../src/hosting/sync/protocol/pipelining.ts'
 import { defineRules } from '../../../src/hosting/sync/rules/typed-rules.ts'
 import { strict } from '../../support/rule-modes.ts'
 import { GuestWorld } from './guest-world.ts'
@@ -34,22 +35,26 @@ async function served(seed: string) {
     return core.writes.call(
       { run: '1'.repeat(32), serial, startVersion: 1, name, args: encodeArgument(undefined) },
       guest.id,
+      { acknowledged: serial - 1, predecessor: 0, isRepeated: again },
     )
   }
-  return { cluster, other, call, host: host.name }
+  return { cluster, other, core, call, host: host.name }
 }
 
 test('a host that has lost the majority does not call a draft refused, and it takes effect once', async () => {
   let unanswered = 0
   for (let ms = 10; unanswered === 0 && ms < 40; ms += 4) {
-    const { cluster, other, call, host } = await served('calls without a majority')
+    const { cluster, other, core, call, host } = await served('calls without a majority')
+    const { connection } = core
     const first = call('count').catch((error: unknown) => error)
     await cluster.advance(ms)
     cluster.isolate(host)
     const answer = await cluster.run(first)
     if (isHarmonyError(answer)) {
-      expect(answer.retryable, answer.message).toBe(true)
-      if (answer.message.includes('took effect')) unanswered++
+      expect(refusesDraft(answer), answer.message).toBe(false)
+      // ORDER2: a host that cannot tell whether the draft has run ends the connection.
+      if (core.connection !== connection) unanswered++
+      else expect(answer.retryable, answer.message).toBe(true)
     }
     cluster.heal()
     await cluster.advance(10_000)

@@ -150,6 +150,7 @@ export async function runGateway(seed: number): Promise<{ violations: string[]; 
     return core.writes.call(
       { run: '1'.repeat(32), serial, startVersion: 1, name, args: encodeArgument(argument) },
       guest.id,
+      { acknowledged: serial - 1, predecessor: 0, isRepeated: false },
     )
   }
 
