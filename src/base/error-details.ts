@@ -17,6 +17,8 @@ export interface Details {
   readonly level?: number | undefined
   /** Why a host has written nothing for an intent, before any rule for writes has run. */
   readonly intent?: 'declined' | 'no-match' | undefined
+  /** The collection whose migration makes a host refuse the call of an older page. */
+  readonly outdated?: string | undefined
   /** The state of a replica differs from that of its leader. */
   readonly isDiverged?: boolean | undefined
   /** The peer has no whole state to read, and gets one only while it can write. */

@@ -130,6 +130,7 @@ export function layerOf<C extends CollectionDefinitions>(
       return {
         collections: Object.freeze(Object.fromEntries(made)) as unknown as Collections<C>,
         builder: space.builder,
+        noteOutdated: collection => space.noteOutdated(collection),
         reading: (state, noConsistency) =>
           readersIn<C>(state, noConsistency, definitions, space.catalogs.copy(), space.failed),
         within(transaction) {
