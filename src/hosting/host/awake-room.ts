@@ -26,8 +26,8 @@ import { markPermanent } from '../../base/permanent-damage.ts'
 import type { LocalCore } from '../../kv/peer/local-core.ts'
 import type { Core } from '../../kv/ports/ports.ts'
 import { LimitError } from '../sync/protocol/errors.ts'
+import { printOnceFor } from '../sync/rules/print-once.ts'
 import type { Rules } from '../sync/rules/rules.ts'
-import { printOnce } from '../sync/rules/warn-once.ts'
 import type { DiskSpace } from './disk-space.ts'
 import type { Hibernation } from './hibernation.ts'
 import type { HostKeys } from './host-keys.ts'
@@ -146,7 +146,7 @@ export class HostedRoom implements AwakeRoom {
     const { collections } = deps.rules
     provideTextRules(textRules)
     const onEvent = (event: DatabaseEvent): void => this.onEvent(event)
-    const print = (text: string): void => printOnce({ rules: deps.rules, print: one => deps.print(one) }, text)
+    const print = printOnceFor(deps.rules, warning => deps.print(warning))
     this.database = new RoomDatabase(this.core, undefined, {
       collections: collections && collectionLayer(collections, onEvent, true, undefined, print),
       live: createLivePage,

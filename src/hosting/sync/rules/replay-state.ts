@@ -2,9 +2,9 @@
  * Builds the states in which write rules are run again. A write of several operations is *replayed*
  * one by one, in a transaction that is never committed, so that each rule sees the earlier ones.
  *
- * In another order than the given one, a document may refer to an absent one, or share a unique
- * value for a while. So this checks no constraint, and only keeps the queries of rules right. The
- * real write checks them all.
+ * Between the operations of a valid write, a document may refer to an absent one, or share a unique
+ * value. So this checks no constraint, and only keeps the queries of rules right. The real write
+ * checks them all.
  */
 
 import { CatalogMemory, type KnownCatalog } from '../../../app/collections/format/known-catalog.ts'

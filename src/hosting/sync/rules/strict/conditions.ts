@@ -1,6 +1,6 @@
 /**
  * Finds a condition that is `undefined` or `{}` in the arguments of a query, scan or total, so that
- * strict rules can refuse the read (`runs.ts`). A query would drop such a condition, or match a
+ * a host can refuse the read (`runs.ts`). A query would drop such a condition, or match a
  * missing field. So `where: { org: who.claims.org }` could find other users' data if the user's
  * token has no `org`.
  */

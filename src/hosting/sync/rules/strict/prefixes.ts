@@ -1,5 +1,5 @@
 /**
- * Refuses results of a strict `read` rule that would open more than their author meant. For
+ * Refuses results of the rule `read` that would open more than their author meant. For
  * example, `['order', who.id]` in place of `[['order', who.id]]` would be two prefixes, and the
  * first one would open every order.
  */

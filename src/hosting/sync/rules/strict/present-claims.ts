@@ -1,5 +1,5 @@
 /**
- * Removes the empty claims of a token before strict rules see them. Logins also write `null` or
+ * Removes the empty claims of a token before the rules see them. Logins also write `null` or
  * `''` for what a user lacks. Afterwards a lacking claim is always absent, so one check finds it.
  */
 import { isArray } from '../../../../kv/options/options.ts'

@@ -1,5 +1,5 @@
 /**
- * Passes on the reads of a strict write rule, and notices if an earlier operation of the same write
+ * Passes on the reads of a write rule, and notices if an earlier operation of the same write
  * changes what was read. The rule then has to run again, after that operation. Otherwise ten
  * inserts in one write would each pass a limit of three.
  */
