@@ -148,6 +148,13 @@ describe.each(releasesWith('board'))('the stores of release %s', release => {
     expect(await changeBoard(db)).toEqual([])
   })
 
+  test('while the login fails, a copy opens if `user` names its stored owner', async () => {
+    const listener = await site.listen(storedPorts.node)
+    const token = () => Promise.reject(new Error('the login server is down'))
+    const cluster = { host: listener.url, room: 'home', token, user: 'token:ada' }
+    expect(await waitingDifferences(await site.user(current, 'ada', listener, { cluster }), 'ada')).toEqual([])
+  })
+
   test('waiting drafts of users are converted to a newer schema', async () => {
     const listener = await site.listen(storedPorts.node)
     await site.host(current, 'host', { rules: nextRules }, listener)

@@ -143,6 +143,21 @@ describe.each(releasesWith('shop'))('the drafts of release %s', release => {
         await expectSent(await site.user<Shop>(released, name, listener, options), name, {}, shown)
       },
     )
+
+    // The welcome that this build stores lacks the feature flags that the release reads offline.
+    test('after a rollback, the release makes drafts offline on a copy of this build', async () => {
+      const listener = await site.listen()
+      const options = { ...shop, storage: { dir: folder.in('new device') } }
+      const host = await site.host(current, 'host', { rules: shopRules }, listener)
+      const before = await site.user<Shop>(current, 'cyd', listener, options)
+      await openScreen(before, 'cyd')
+      await before.close()
+      await host.close()
+      const db = await site.user<Shop>(await load(release), 'cyd', listener, options)
+      const shown = await goShopping(db, 'cyd', await openScreen(db, 'cyd'))
+      await site.host(current, 'host', { rules: shopRules }, listener)
+      await expectSent(db, 'cyd', {}, shown)
+    })
   }
 
   test('stored epochs show a member that its host has lost commits, and its drafts wait', async () => {
