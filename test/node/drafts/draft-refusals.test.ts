@@ -35,6 +35,7 @@ const rulesFor = (access: 'guest' | 'member') =>
     calls: withAnyArgs(mutators),
     authenticate,
     access: () => access,
+    members: { write: 'allow' },
     read: () => [{ people: true }],
     write: { people: { collection: 'people', allow: () => true } },
   })

@@ -167,11 +167,12 @@ describe.for([thisBuild, lastRelease])('a guest of %s', build => {
         }),
         ...[null, { not: null }, { not: 'a' }].map(band => ({ band })),
       ]
+      const search = (match: string) => ({ index: 'search', eq: [ada], match }) as never
       const orders = ['id', 'text'].flatMap(field => [field, { [field]: 'desc' }])
       const queries = [
         ...conditions.map(one => ({ where: { owner: ada, ...one } })),
         ...orders.flatMap(orderBy => [0, 1, 2].map(offset => ({ where: { owner: ada }, orderBy, offset, limit: 1 }))),
-        ...['a', 'b'].map(match => ({ index: 'search', eq: [ada], match })),
+        ...(output === 'text' ? [] : [search('b')]),
       ]
       const outcomesIn = async ({ collections: { posts } }: App, query: never) => {
         const outcomes: unknown[] = []
@@ -185,8 +186,9 @@ describe.for([thisBuild, lastRelease])('a guest of %s', build => {
         for (const [at, outcome] of (await outcomesIn(db, query)).entries())
           expect([ofHost[at], 'VALIDATION'], JSON.stringify(query)).toContainEqual(outcome)
       }
-      const pastIt = { index: 'search', eq: [ada], match: 'a' } as never
-      expect(await outcomesIn(db, pastIt)).toEqual([[others[0]], 1, [others[0]]])
+      expect(await outcomesIn(db, search('a'))).toMatchObject([[{ id: 'a' }], 1, [{ id: 'a' }]])
+      // A failure would tell the guest a word of the old text.
+      if (output === 'text') expect(await outcomesIn(db, search('b'))).toEqual([[], 0, []])
     },
   )
 })

@@ -15,7 +15,7 @@ import { encodeRange } from '../../../src/kv/encoding/range.ts'
 import { encodeValue } from '../../../src/kv/encoding/value-encode.ts'
 import { strict } from '../../support/rule-modes.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
-import { RawGuest } from './raw-guest.ts'
+import { pipelined, RawGuest } from './raw-guest.ts'
 
 const roomy: Partial<GuestLimits> = { requestsPerSecond: 1e6, requestsBurst: 1e6, handshakesPerSecond: 1e6 }
 const at = { state: 0, staleMs: 0, seen: 0 }
@@ -153,7 +153,7 @@ const state = async () => ({
   prepared: host.db.status().prepared,
 })
 
-const whole = Object.values(samples).map(encodeRequest)
+const whole = Object.values(samples).map(pipelined).map(encodeRequest)
 
 async function sendMalformed(): Promise<void> {
   const frames = Object.keys(frameTypes).map(type => {
@@ -171,9 +171,11 @@ async function sendMalformed(): Promise<void> {
     }
   }
 
-  // Afterwards, every cut request and every message of members.
+  // Afterwards, every cut request, every message of members, and writes outside of a pipeline.
   const short = whole.flatMap(message => Array.from(message, (_, length) => message.subarray(0, length)))
-  for (const message of [...short, ...frames]) expect(await isCut(await admitted(), message), `${message}`).toBe(true)
+  const bare = [samples.write, samples.intent, samples.call].map(encodeRequest)
+  for (const message of [...short, ...frames, ...bare])
+    expect(await isCut(await admitted(), message), `${message}`).toBe(true)
 }
 
 /** Returns all that the host has sent. */
@@ -242,11 +244,11 @@ describe('a hostile member', () => {
         expect(await member.ask({ ...request, number: ++number })).toMatchObject({ code: 'FORBIDDEN' })
     }
     for (const after of [undefined, ...reserved]) await member.ask({ type: 'rows', number: ++number, after })
-    expect(await member.ask({ ...samples.changes, number: ++number, since: 0 })).toMatchObject({ type: 'changes' })
+    expect(await member.ask({ ...samples.changes, number: ++number, since: 0 })).toMatchObject({ type: 'compact' })
     expect(Buffer.concat(member.bytes).includes('marker')).toBe(false)
     for (const key of reserved) {
       const ops = [{ type: 'delete' as const, key }]
-      expect(await isCut(await admitted(), encodeRequest({ ...samples.write, ops }))).toBe(true)
+      expect(await isCut(await admitted(), encodeRequest(pipelined({ ...samples.write, ops })))).toBe(true)
     }
   })
 })
@@ -332,6 +334,7 @@ describe('limits for guests', () => {
     type: 'error',
     code: 'TIMEOUT',
     retryable: true,
+    details: { limit: name },
     message: expect.stringContaining(`(limit ${name})`),
   })
 

@@ -74,7 +74,7 @@ it('a rule that throws closes everything until it works again, without a commit'
   const guest = await host.guest()
   const news = guest.live(['news'], state => state.get('news'))
   news.subscribe(() => {})
-  await expect(news.ready).rejects.toMatchObject({ code: 'FORBIDDEN' })
+  await expect(news.ready).rejects.toMatchObject({ code: 'TIMEOUT', retryable: true })
   await until(() => news.current === 'old', 'the rule has run again', 15_000)
   expect(runs).toBe(3)
   expect(host.reports).toMatchObject([{ cause: { message: 'outage' } }])

@@ -11,6 +11,7 @@ const rules = defineRules({
   version: 1,
   strict: true,
   access: 'guest',
+  visitors: true,
   authenticate,
   create: () => true,
   calls: {
