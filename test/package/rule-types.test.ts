@@ -47,10 +47,10 @@ it.each([
         return message === undefined ? [] : [[`${file}(${at + 2}`, expect.stringContaining(message)]]
       }),
   )
-  const errors = errorsOf(compiler, [...files, 'released.ts'], options)
+  const errors = errorsOf(compiler, [...files, 'correct.ts'], options)
   expect(errors.map(error => [error.split(',')[0], error])).toEqual(expected)
 })
 
 it('the declarations of rules can be emitted', () => {
-  expect(errorsOf('typescript', ['released.ts', 'strict-exports.ts'], { declaration: true })).toEqual([])
+  expect(errorsOf('typescript', ['correct.ts', 'strict-exports.ts'], { declaration: true })).toEqual([])
 })

@@ -1,13 +1,13 @@
 /** Correct rules and calls that use claims, conditions with `undefined`, and large writes. */
+
 import { setTimeout } from 'node:timers/promises'
-import { type } from 'arktype'
-import * as v from 'valibot'
 import { expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
 import { collection } from '../../../platform/node/entry.ts'
 import { testHost } from '../../../platform/node/hosting/entry.ts'
 import type { Who } from '../../../src/api/types.ts'
 import type { Change, Rules } from '../../../src/hosting/sync/rules/rules.ts'
+import { strict } from '../../support/rule-modes.ts'
 
 const schema = z.object({
   id: z.string(),
@@ -33,53 +33,36 @@ type Allow = (who: Who, change: Change & { before?: Row; value?: Row }, read: St
 async function start(more: object, stored: readonly Row[] = []) {
   const collections = { rows: collection({ schema, key: 'id', indexes: { byOrg: ['org'] } }) }
   const limits = { ruleMs: 60_000 }
-  const rules = { version: 1, collections, read: () => [{ rows: true }], guests: { limits }, ...more }
+  const rules = {
+    ...strict,
+    version: 1,
+    claims: z.looseObject({}),
+    collections,
+    read: () => [{ rows: true }],
+    guests: { limits },
+    ...more,
+  }
   const host = await testHost(rules as Rules, { onError() {} })
   onTestFinished(() => host.close())
   if (stored.length > 0) await (host.db as unknown as State).collections.rows.putMany(stored)
   return async (claims: Claims, id = 'app:eve') => (await host.as(id, { claims })) as unknown as State
 }
 
-const writing = (allow: Allow) => ({ write: { rows: { collection: 'rows', allow } } })
+const writing = (allow: Allow, wholeWrite = false) => ({ write: { rows: { collection: 'rows', wholeWrite, allow } } })
 const count = ({ collections }: State, where: object) => collections.rows.count({ where })
 const templates = [
   { id: 'public', org: null },
   { id: 'private', org: 'o1' },
 ]
-const parsers: Record<string, (claims: Claims) => { org: string | null }> = {
-  zod: claims => z.object({ org: z.string().nullable() }).parse(claims),
-  valibot: claims => v.parse(v.object({ org: v.nullable(v.string()) }), claims),
-  arktype: claims => type({ org: 'string | null' }).assert(claims),
-}
-const callsWith = (code: (tx: State, parse: (typeof parsers)[string]) => unknown) =>
-  Object.fromEntries(Object.entries(parsers).map(([name, parse]) => [name, (tx: State) => code(tx, parse)]))
-
-test('a call does not run its guarded step for a user whom it refuses', async () => {
-  let steps = 0
-  const calls = callsWith(async (tx, parse) => {
-    const { org } = parse(tx.who.claims)
-    await count(tx, { parent: null })
-    if (!org) throw new Error('staff only')
-    steps++
-  })
-  const { call } = await (await start({ calls }))({ org: null })
-  for (const name of Object.keys(calls)) await expect(call[name]!()).rejects.toThrow('staff only')
-  expect(steps).toBe(0)
-})
-
-test('a call gets the fallback of a parsed claim from a helper', async () => {
-  const calls = callsWith((tx, parse) => count(tx, { org: parse(tx.who.claims).org ?? null }))
-  for (const call of Object.values(calls)) call.toString = () => 'tx => count(tx, { org: orgOf(tx.who) })'
-  const { call } = await (await start({ calls }, templates))({ org: null })
-  for (const name of Object.keys(calls)) expect(await call[name]!()).toBe(1)
-})
+const callsOf = (codes: Record<string, (tx: State) => unknown>) =>
+  Object.fromEntries(Object.entries(codes).map(([name, run]) => [name, { args: null, run }]))
 
 test('a user without an organisation gets the public documents beside their own', async () => {
-  const inOr = (state: State, { org }: Claims) => count(state, { or: [{ org: null }, { org }] })
-  const inAnyOf = (state: State, { org }: Claims) => count(state, { org: { anyOf: [null, org] } })
+  const inOr = (state: State, { org = null }: Claims) => count(state, { or: [{ org: null }, { org }] })
+  const inAnyOf = (state: State, { org = null }: Claims) => count(state, { org: { anyOf: [null, org] } })
   const rules = {
-    read: ({ claims }: Who) => [{ rows: { byOrg: [null] } }, { rows: { byOrg: [claims.org] } }],
-    calls: { inOr: (tx: State) => inOr(tx, tx.who.claims), inAnyOf: (tx: State) => inAnyOf(tx, tx.who.claims) },
+    read: ({ claims }: Who) => [{ rows: { byOrg: [null] } }, { rows: { byOrg: [claims.org ?? null] } }],
+    calls: callsOf({ inOr: tx => inOr(tx, tx.who.claims), inAnyOf: tx => inAnyOf(tx, tx.who.claims) }),
     ...writing(async ({ claims }, _, read) => (await inOr(read, claims)) + (await inAnyOf(read, claims)) === 2),
   }
   const { call, collections } = await (await start(rules, templates))({ org: null })
@@ -108,7 +91,7 @@ test('the claims are instances of Array and Object, and can be stored', async ()
   // biome-ignore lint/suspicious/useIsArray: the rule tests instanceof
   const areInstances = ({ groups, rights }: Claims) => groups instanceof Array && rights instanceof Object
   const rules = {
-    calls: { look: ({ who }: State) => [areInstances(who.claims), who.claims] },
+    calls: callsOf({ look: ({ who }) => [areInstances(who.claims), who.claims] }),
     ...writing(who => areInstances(who.claims) && structuredClone(who.claims) && areInstances(who.claims)),
   }
   const { call, collections } = await (await start(rules))(claims)
@@ -129,20 +112,20 @@ test('a rule clones its change', async () => {
   }
 })
 
-test('deleteMany removes a tree of folders, whatever its ids', async () => {
+test('with wholeWrite, deleteMany removes a tree of folders, whatever its ids', async () => {
   const allow: Allow = async (_, { before }, read) => !before!.parent || (await count(read, { id: before!.parent })) > 0
   for (const ids of ['abc', 'cadbfe', 'abcdefghijklmnopqrstuvwxyz']) {
     const chain = [...ids].map((id, at) => (at === 0 ? { id } : { id, parent: ids[at - 1]! }))
-    const { rows } = (await (await start(writing(allow), chain))({})).collections
+    const { rows } = (await (await start(writing(allow, true), chain))({})).collections
     expect(await rows.deleteMany({})).toMatchObject({ count: ids.length })
   }
 })
 
 test('a call looks up constants, whatever it does with an empty claim', async () => {
-  const orgOf = ({ claims }: Who) => (claims.org === null ? null : 'o1')
+  const orgOf = ({ claims }: Who) => (claims.org === undefined ? null : 'o1')
   const calls: Record<string, (tx: State) => unknown> = {
     choice: tx => count(tx, { org: orgOf(tx.who) }),
-    operator: tx => count(tx, { org: parsers.zod!(tx.who.claims).org ?? { eq: null } }),
+    operator: tx => count(tx, { org: tx.who.claims.org ?? { eq: null } }),
     async awaitedLater(tx) {
       const [own, all] = [count(tx, { id: 'private' }), count(tx, { org: tx.who.claims.org ?? null })]
       await own
@@ -150,6 +133,6 @@ test('a call looks up constants, whatever it does with an empty claim', async ()
       return all
     },
   }
-  const { call } = await (await start({ calls }, templates))({ org: null })
+  const { call } = await (await start({ calls: callsOf(calls) }, templates))({ org: null })
   for (const name of Object.keys(calls)) expect(await call[name]!(), name).toBe(1)
 })

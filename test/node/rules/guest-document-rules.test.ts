@@ -1,4 +1,5 @@
 /** What the rules see of a guest's documents, and what is stored. */
+
 import { afterEach, expect, it } from 'vitest'
 import { z } from 'zod'
 import { collection, defineRules } from '../../../platform/node/entry.ts'
@@ -8,6 +9,7 @@ import { concatBytes } from '../../../src/base/bytes.ts'
 import type { Change, Rules } from '../../../src/hosting/sync/rules/rules.ts'
 import { encodeKey } from '../../../src/kv/encoding/key.ts'
 import { encodeValue } from '../../../src/kv/encoding/value-encode.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { startHost, type TestHost } from '../guests/guest-kit.ts'
 import { RawGuest } from '../guests/raw-guest.ts'
 
@@ -22,7 +24,14 @@ it('U14 a document is stored as its rule has seen it, and the writes of one docu
   const seen: Pick<Change, 'before' | 'value'>[] = []
   const allow = (_: unknown, { before, value }: Change) => seen.push({ before, value }) > 0
   const write = { notes: { collection: 'notes', allow } }
-  host = await startHost({ version: 1, collections: { notes }, read: () => [{ notes: true }], write, guests })
+  host = await startHost({
+    ...strict,
+    version: 1,
+    collections: { notes },
+    read: () => [{ notes: true }],
+    write,
+    guests,
+  })
   const member = (host.db as unknown as Database<{ notes: typeof notes }>).collections.notes
   const page = (await host.guest({}, { notes: collection({ schema: z.object(shape), key: 'id' }) })).collections.notes
 
@@ -46,6 +55,7 @@ it('a transform does not run again on what a page has sent, and tells nothing of
   const offers = collection({ schema: z.object({ id: z.number(), price }), key: 'id' })
   const allow = (_: unknown, { before, value }: Change) => value !== undefined && before === undefined
   host = await startHost({
+    ...strict,
     version: 1,
     collections: { offers },
     write: { offers: { collection: 'offers', allow } },
@@ -88,6 +98,7 @@ it('a rule refuses references to closed documents like those to absent ones', as
   })
   const collections = { projects, tasks }
   const rules: Rules = {
+    ...strict,
     version: 1,
     collections,
     read: who => [{ projects: { byOwner: [who.id] }, tasks: true }],

@@ -1,4 +1,5 @@
 /** U13: a guest gets a version of the data only if its rule allows that in the same version. */
+
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { z } from 'zod'
 import { collection, openDatabase } from '../../../platform/node/entry.ts'
@@ -9,6 +10,7 @@ import { rulesRow, watchedRows } from '../../../src/hosting/sync/server/guest-ro
 import { blockedRow } from '../../../src/kv/database/cluster/guest-access.ts'
 import { encodeValue } from '../../../src/kv/encoding/value-encode.ts'
 import type { Core } from '../../../src/kv/ports/ports.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { until } from '../../support/waiting.ts'
 import { startHost, type TestHost } from '../guests/guest-kit.ts'
 
@@ -26,6 +28,7 @@ let gate: Promise<void>
 let runs: number
 
 const rules: Rules = {
+  ...strict,
   version: 1,
   collections,
   read: async (_who, read) => {
@@ -168,7 +171,7 @@ describe('a guest whose connection the host is about to close', () => {
     return end
   }
   const block = (id: string) => [blockedRow(id), Date.now() + 1] as const
-  const replaceRules = () => [rulesRow, { version: 2, hash: 'b' }] as const
+  const replaceRules = () => [rulesRow, { ...strict, version: 2, hash: 'b' }] as const
 
   it.each([
     ['it is blocked', block],
@@ -208,7 +211,7 @@ describe('a right that is new', () => {
   it('new rules do not open what happened under the old ones', async () => {
     const { version: since } = await member.put('other', 1)
     await member.put(note, 'secret')
-    const next = await host.also({ version: 2, read: () => [['board']] })
+    const next = await host.also({ ...strict, version: 2, read: () => [['board']] })
     guest = (await openDatabase({ name: 'guest', cluster: { guest: next.address } })) as never
     const { seen, has } = watchBoard({ since })
     await member.put(note, 'first')

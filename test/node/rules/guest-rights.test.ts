@@ -1,4 +1,5 @@
 /** Rights that a guest loses while its requests wait. */
+
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { timestamp } from '../../../src/base/ids.ts'
 import type { Answer } from '../../../src/hosting/sync/protocol/answers.ts'
@@ -7,9 +8,10 @@ import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
 import { encodeKey } from '../../../src/kv/encoding/key.ts'
 import { encodeValue } from '../../../src/kv/encoding/value-encode.ts'
 import type { Core } from '../../../src/kv/ports/ports.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { until } from '../../support/waiting.ts'
 import { startHost, type TestHost } from '../guests/guest-kit.ts'
-import { RawGuest } from '../guests/raw-guest.ts'
+import { pipelined, RawGuest } from '../guests/raw-guest.ts'
 
 const key = encodeKey(['board', 1])
 let host: TestHost
@@ -19,6 +21,7 @@ let gate: Promise<void>
 let number = 0
 
 const rules: Rules = {
+  ...strict,
   version: 1,
   read: async (_, read) => ((await read.get('open')) === true ? [['board']] : []),
   write: { all: { prefix: 'free', allow: () => gate.then(() => true) } },
@@ -42,7 +45,7 @@ afterEach(async () => {
 
 /** Sends the request. Returns its answer, once that is there. */
 function ask(request: GuestRequest & { readonly number: number }): () => Answer | undefined {
-  guest.send(encodeRequest(request))
+  guest.send(encodeRequest(pipelined(request)))
   return () => {
     const found = guest.received.find(one => one.type === 'answer' && one.number === request.number)
     return found?.type === 'answer' ? found.answer : undefined

@@ -1,4 +1,5 @@
 /** What rules and the conditions of a guest's write read, and rules that return a mistake. */
+
 import { expect, it, onTestFinished } from 'vitest'
 import { z } from 'zod'
 import { collection, defineRules } from '../../../platform/node/entry.ts'
@@ -10,6 +11,7 @@ import { parseVersion } from '../../../src/engine/raft-group/versioned.ts'
 import type { Change } from '../../../src/hosting/sync/rules/rules.ts'
 import { encodeKey } from '../../../src/kv/encoding/key.ts'
 import { encodeValue } from '../../../src/kv/encoding/value-encode.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { startHost } from '../guests/guest-kit.ts'
 import { RawGuest } from '../guests/raw-guest.ts'
 
@@ -32,6 +34,7 @@ function reports() {
 it('a rule reads entries, pages, plans and several documents, and each counts towards its limit', async () => {
   let seen: unknown[] = []
   const rules = defineRules({
+    ...strict,
     version: 1,
     collections,
     guests: { limits: { ruleReads: 5 } },
@@ -70,16 +73,18 @@ it('a rule reads entries, pages, plans and several documents, and each counts to
 
 it('a read rule that takes a total for an index opens nothing, and the operator is told the right form', async () => {
   const { texts, onError } = reports()
-  const rules = defineRules({ version: 1, collections, read: () => ({ seats: { sold: [] } }) as never })
+  const rules = defineRules({ ...strict, version: 1, collections, read: () => ({ seats: { sold: [] } }) as never })
   await using host = await testHost(rules, { onError })
   await host.db.collections.seats.insertMany(stored)
-  await expect(host.as('app:ada').then(ada => ada.collections.seats.total('sold'))).rejects.toMatchObject(forbidden)
+  const ada = await host.as('app:ada')
+  await expect(ada.collections.seats.total('sold', [], { timeoutMs: 200 })).rejects.toMatchObject({ code: 'TIMEOUT' })
   expect(texts.join()).toContain('open it with { seats: { totals: { sold: true } } }')
 })
 
 it('a user whose presence claims are too large is shown to no other tab', async () => {
   const { texts, onError } = reports()
   const rules = defineRules({
+    ...strict,
     version: 1,
     presence: ({ id }) => ({ claims: { photo: id === 'app:bob' ? 'x'.repeat(4096) : '' } }),
   })
@@ -96,6 +101,7 @@ it('a user whose presence claims are too large is shown to no other tab', async 
 it('a value that can be no id is no readable reference', async () => {
   const tickets = collection({ schema: z.object({ id: z.number(), seat: z.any() }), key: 'id' })
   const host = await startHost({
+    ...strict,
     version: 1,
     collections: { seats, tickets: { ...tickets, references: { seat: 'seats' } } },
     read: () => [{ seats: true, tickets: true }],
@@ -112,6 +118,7 @@ it('a value that can be no id is no readable reference', async () => {
 
 it('U12 a condition on a range holds up to its last key, beyond the first thousand', async () => {
   const host = await startHost({
+    ...strict,
     version: 1,
     read: () => [[]],
     write: { all: { prefix: 'serial', allow: () => true } },
@@ -154,6 +161,7 @@ it('a verdict does not count if an earlier write of the document was not validat
   const schema = z.object({ id: z.number(), owner: z.string() }).refine(async () => true)
   const slow = { seats: collection({ schema, key: 'id' }) }
   const host = await startHost({
+    ...strict,
     version: 1,
     collections: slow,
     read: () => [{ seats: true }],

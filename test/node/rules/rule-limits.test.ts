@@ -1,4 +1,5 @@
 /** Rules that count, many rights, and the daily quota. */
+
 import { randomBytes } from 'node:crypto'
 import fc from 'fast-check'
 import { describe, expect, onTestFinished, test } from 'vitest'
@@ -6,10 +7,8 @@ import { z } from 'zod'
 import { collection, testRules } from '../../../platform/node/entry.ts'
 import { testHost } from '../../../platform/node/hosting/entry.ts'
 import type { Database } from '../../../src/api/types.ts'
-import type { Write } from '../../../src/hosting/sync/rules/ruled-write.ts'
 import type { Change, RuleRead, Rules, WriteRule } from '../../../src/hosting/sync/rules/rules.ts'
-import { WriteRules } from '../../../src/hosting/sync/rules/write-rules.ts'
-import { encodeKey } from '../../../src/kv/encoding/key.ts'
+import { strict } from '../../support/rule-modes.ts'
 
 const collections = {
   loans: collection({
@@ -25,18 +24,27 @@ const collections = {
 }
 type App = Database<typeof collections>
 
-async function start(allow: WriteRule['allow'], more: Partial<Rules> = {}) {
+async function start(allow: WriteRule['allow'], more: Partial<Rules> = {}, wholeWrite = false) {
   const write = {
-    loans: { collection: 'loans', allow },
-    notes: { collection: 'notes', allow },
-    keys: { prefix: [], allow },
+    loans: { collection: 'loans', wholeWrite, allow },
+    notes: { collection: 'notes', wholeWrite, allow },
+    keys: { prefix: [], wholeWrite, allow },
   }
-  const rules: Rules = { version: 1, collections, read: () => [['open'], { loans: true, notes: true }], write, ...more }
+  const rules: Rules = {
+    ...strict,
+    version: 1,
+    collections,
+    read: () => [['open'], { loans: true, notes: true }],
+    write,
+    ...more,
+  }
   const errors: string[] = []
   const host = await testHost(rules, { onError: error => errors.push(String(error)) })
   onTestFinished(() => host.close())
   return { rules, errors, room: host.db as unknown as App, db: (await host.as('app:ada')) as unknown as App }
 }
+
+const startWhole = (allow: WriteRule['allow']) => start(allow, {}, true)
 
 const upTo = (length: number) => Array.from({ length }, (_, i) => i)
 const loansOf = (count: number, by = 'ada') => upTo(count).map(id => ({ id, by }))
@@ -80,7 +88,7 @@ test.each([{ type: 'put', value: 1 } as const, { type: 'add', delta: 1 } as cons
 )
 
 test('a rule that adds change.all counts nothing twice', async () => {
-  const { db, errors } = await start(
+  const { db, errors } = await startWhole(
     async (_, { all }, read) => (await count(read)) + all.length <= 3 || refused.reason,
   )
   await expect(db.collections.loans.insertMany(loansOf(4))).rejects.toMatchObject(refused)
@@ -98,8 +106,8 @@ test('a limit holds when the transaction has no room for the reads of the second
   await expect(db.collections.loans.insertMany(loansOf(200))).rejects.toMatchObject({ code: 'TOO_LARGE' })
 })
 
-test('a write may remove the right that allows it', async () => {
-  const { db, room, errors } = await start(async (_, __, read) => (await count(read)) > 0)
+test('with wholeWrite, a write may remove the right that allows it', async () => {
+  const { db, room, errors } = await startWhole(async (_, __, read) => (await count(read)) > 0)
   await room.collections.loans.putMany([...loansOf(3, 'bob'), ...loansOf(1)])
   await db.transaction(async tx => {
     for (const id of upTo(3)) await tx.collections.loans.delete(id)
@@ -107,17 +115,19 @@ test('a write may remove the right that allows it', async () => {
   expect(errors).toEqual([])
 })
 
-test('a rule that uses read.after is judged before the write, with one warning', async () => {
-  const { db, errors } = await start(async (_, __, read) => !(await read.after('closed')) && (await count(read)) < 3)
+test('a rule that uses read.after is judged before the write', async () => {
+  const { db, errors } = await startWhole(
+    async (_, __, read) => !(await read.after('closed')) && (await count(read)) < 3,
+  )
   await db.collections.loans.insertMany(loansOf(5))
-  expect(errors).toEqual([expect.stringMatching(/"loans" counts.*change\.all/)])
+  expect(errors).toEqual([])
 })
 
 test('a minimum of keys holds, and a later operation on a key stays the later one', async () => {
   const values = async (read: RuleRead) => (await read.scan({ prefix: ['open'] }).toArray()).map(({ value }) => value)
   const allow: WriteRule['allow'] = async (_, { type, value }, read) =>
     type === 'delete' ? (await values(read)).length > 1 : !(await values(read)).includes(value)
-  const rules = { version: 1, write: { keys: { prefix: [], allow } } }
+  const rules = { ...strict, version: 1, write: { keys: { prefix: [], allow } } }
   const state = upTo(2).map(i => [['open', i], i] as const)
   const put = (at: number, value: number) => ({ type: 'put', key: ['open', at], value }) as const
   for (const write of [state.map(([key]) => ({ type: 'delete', key }) as const), [put(0, 5), put(1, 7), put(0, 7)]])
@@ -143,7 +153,7 @@ test('a replay finds its own documents in a unique index, also while they swap t
   expect(sorted).toEqual(['0:1 1:1 2:2', '0:1 1:2 2:2'])
 })
 
-describe('a project with its memberships', () => {
+describe('with wholeWrite, a project with its memberships', () => {
   const team = {
     projects: collection({ schema: z.object({ id: z.string() }), key: 'id' }),
     seats: collection({
@@ -157,7 +167,9 @@ describe('a project with its memberships', () => {
   async function startTeam() {
     const allow: WriteRule['allow'] = async (who, _, { collections: { seats, projects } }) =>
       (await seats!.count({ where: { id: who.id, chair: true } } as object)) > 0 && (await projects!.count()) > 0
-    const write = { projects: { collection: 'projects', allow }, seats: { collection: 'seats', allow } }
+    const write = Object.fromEntries(
+      Object.keys(team).map(name => [name, { collection: name, wholeWrite: true, allow }]),
+    )
     const started = await start(allow, { collections: team, write, read: () => ({ projects: true, seats: true }) })
     const [db, room] = [started.db, started.room] as unknown as [Database<typeof team>, Database<typeof team>]
     await room.collections.projects.put({ id: 'p' })
@@ -175,7 +187,7 @@ describe('a project with its memberships', () => {
     expect([await db.collections.projects.count(), errors]).toEqual([0, []])
   })
 
-  test('can be handed over, although the other order breaks a reference and a unique value', async () => {
+  test('can be handed over, although its chair first steps down', async () => {
     const { db, errors } = await startTeam()
     await db.transaction(async ({ collections: { seats, projects } }) => {
       await projects.insert({ id: 'q' })
@@ -199,7 +211,7 @@ const copies: [string, (change: Change) => unknown][] = [
   ['a loop that reads twice', change => Object.keys(change).map(n => Reflect.get(change, n) && Reflect.get(change, n))],
 ]
 
-test.each(copies)('a limit holds although %s copies change.all', async (_, copy) => {
+test.each(copies)('a limit holds although %s copies the change', async (_, copy) => {
   const { db } = await start(async (_, change, read) => {
     copy(change)
     return (await count(read)) < 3 || refused.reason
@@ -208,12 +220,12 @@ test.each(copies)('a limit holds although %s copies change.all', async (_, copy)
 })
 
 test('a rule may add the operations of a copy of its change', async () => {
-  const { db } = await start(async (_, { ...copy }, read) => (await count(read)) + copy.all.length <= 3)
+  const { db } = await startWhole(async (_, { ...copy }, read) => (await count(read)) + copy.all.length <= 3)
   await db.collections.loans.insertMany(loansOf(3))
 })
 
 test.each(copies)('after %s, a rule may still add operations that are valid only together', async (_, copy) => {
-  const { db } = await start(async (_, change, read) => {
+  const { db } = await startWhole(async (_, change, read) => {
     copy(change)
     return (change.all.length === 2 && (await count(read)) + change.all.length <= 2) || refused.reason
   })
@@ -227,8 +239,8 @@ test('a write may replace all documents of a minimum, but not only delete them',
   await room.collections.loans.insertMany(loansOf(3))
   const replace = (ids: number[]) =>
     db.transaction(async ({ collections: { loans } }) => {
-      for (const id of upTo(3)) await loans.delete(id)
       for (const id of ids) await loans.insert({ id, by: 'ada' })
+      for (const id of upTo(3)) await loans.delete(id)
     })
   await expect(replace([])).rejects.toMatchObject({ reason: 'keep one' })
   await replace([7])
@@ -236,7 +248,7 @@ test('a write may replace all documents of a minimum, but not only delete them',
 })
 
 test('a rule that clones its claims, or its change too, may still add change.all', async () => {
-  const { db } = await start(async (who, change, read) => {
+  const { db } = await startWhole(async (who, change, read) => {
     structuredClone(who)
     const { length } = change.all
     if (change.key[0] === 0) structuredClone(change)
@@ -248,111 +260,31 @@ test('a rule that clones its claims, or its change too, may still add change.all
   await db.collections.loans.insertMany(loansOf(3))
 })
 
-test('the refusal of a replay names change.all, and keeps the reason', async () => {
+test('the refusal of a replay names wholeWrite, and keeps the reason', async () => {
   const { db } = await start(async (_, __, read) => (await count(read)) < 3 || refused.reason)
-  const message = expect.stringMatching(/^rule "loans": three at most \(loans .*read change\.all/)
+  const message = expect.stringMatching(/^rule "loans": three at most \(loans .*wholeWrite/)
   await expect(db.collections.loans.insertMany(loansOf(40))).rejects.toMatchObject({ ...refused, message })
 })
 
-describe('a tree whose nodes need their parents', () => {
+test('a tree whose nodes need their parents can be deleted from its leaves, and in no other order', () => {
   const allow: WriteRule['allow'] = async (_, { key }, read) => {
     const parent = await read.get<number | null>(key)
     return parent === null || (await read.scan({ prefix: ['open', parent!] }).toArray()).length > 0 || 'no parent'
   }
-  const deletes = async (parents: readonly (number | null)[]) => {
-    const state = parents.map((parent, id) => [['open', id], parent] as const)
-    const write = state.map(([key]) => ({ type: 'delete', key }) as const)
-    const rules = { version: 1, write: { keys: { prefix: [], allow } }, guests: { limits: { ruleMs: 60_000 } } }
-    return (await testRules(rules, { who: 'ada', state, write })).allowed
+  const rules = {
+    ...strict,
+    version: 1,
+    write: { keys: { prefix: [], allow } },
+    guests: { limits: { ruleMs: 60_000 } },
   }
-
-  test('can be deleted, whatever its ids', () =>
-    fc.assert(
-      fc.asyncProperty(
-        fc.shuffledSubarray(upTo(12), { minLength: 12 }),
-        fc.array(fc.nat(2), { minLength: 12 }),
-        async (ids, skips) => {
-          const parentOf = (at: number) => (at === 0 ? null : ids[Math.max(0, at - 1 - skips[at]!)]!)
-          expect(await deletes(upTo(12).map(id => parentOf(ids.indexOf(id))))).toBe(true)
-        },
-      ),
-      { seed: 1, numRuns: 30 },
-    ))
-
-  test('is refused if it has a cycle, which no order deletes', async () => {
-    expect(await deletes([null, 0, 4, 2, 3])).toBe(false)
-  })
-})
-
-test('a refusal says that the search for an order has run out of time, and names the remedies', async () => {
-  let [nowMs, runs] = [0, 0]
-  const allow: WriteRule['allow'] = async (_, __, read) => {
-    read.scan({})
-    return ++runs <= 50 || runs % 7 !== 0 || 'no'
+  const state = [null, 0, 0, 1].map((parent, id) => [['open', id], parent] as const)
+  const deletes = async (ids: number[]) => {
+    const write = ids.map(id => ({ type: 'delete', key: ['open', id] }) as const)
+    const isFromLeaves = state.every(([[, id], parent]) => parent === null || ids.indexOf(id) < ids.indexOf(parent))
+    expect((await testRules(rules, { who: 'ada', state, write })).allowed).toBe(isFromLeaves)
   }
-  const rules = new WriteRules({
-    rules: { version: 1, write: { keys: { prefix: [], allow } } },
-    limits: { ruleMs: 10, ruleReads: 100 },
-    clock: { now: () => nowMs, after: () => () => {} },
-  } as never)
-  const tx = { scan() {}, change() {}, assertOpen() {}, reads: {} } as never
-  const write: Write = {
-    who: { id: 'ada', claims: {} } as never,
-    ops: upTo(50).map(id => ({ type: 'delete', key: encodeKey(id) })),
-    state: tx,
-    pause: async () => void nowMs++,
-    dryRun: work => work(tx),
-  }
-  const documents = { changes: [], validated: [], assertMigrated() {}, validate() {} }
-  await expect(rules.check(write, documents as never, undefined as never)).rejects.toThrow(
-    /rule "keys": no .*run out of time.*change\.all.*smaller writes/,
-  )
-})
-
-test('the search for an order ends with the time of the rule, and the refusal stands', async () => {
-  // Counts the runs after those before the write. Each takes a millisecond.
-  let runs = -50
-  const allow: WriteRule['allow'] = async (_, __, read) => {
-    read.scan({})
-    return ++runs <= 0 || runs % 7 !== 0 || 'no'
-  }
-  const rules = new WriteRules({
-    rules: { version: 1, write: { keys: { prefix: [], allow } } },
-    limits: { ruleMs: 9, ruleReads: 100 },
-    clock: { now: () => runs, after: () => () => {} },
-  } as never)
-  const tx = { scan() {}, change() {}, assertOpen() {}, reads: {} } as never
-  const verdicts = await rules.decide({
-    who: { id: 'ada', claims: {} } as never,
-    ops: upTo(50).map(id => ({ type: 'delete', key: encodeKey(id) })),
-    state: tx,
-    pause: async () => {},
-    dryRun: work => work(tx),
-  })
-  expect(verdicts.some(({ allowed }) => !allowed)).toBe(true)
-  expect(runs).toBe(3 * 49 + 10)
-})
-
-test.each<[string, (id: number, read: RuleRead) => Promise<unknown>]>([
-  ['get of a document', (id, read) => read.collections.loans!.get(id)],
-  ['getMany of documents', (id, read) => read.collections.loans!.getMany([id])],
-  ['get of a key', (id, read) => read.get(['open', id])],
-  ['getEntry', (id, read) => read.getEntry(['open', id])],
-  ['getMany of keys', (id, read) => read.getMany([['open', id]])],
-])('a batch that changes what its rule has read by %s gets one warning', async (name, fetch) => {
-  const { db, errors } = await start(async (_, change, read) => {
-    const id = change.key.at(-1) as number
-    await Promise.all([fetch(id, read), fetch(id + 1, read)])
-    return id < 10 || change.all.length > 0
-  })
-  const write = (ids: number[]) =>
-    name.includes('document')
-      ? db.collections.loans.putMany(ids.map(id => ({ id, by: 'ada' })))
-      : db.batch(ids.map(id => ({ type: 'put', key: ['open', id], value: 1 })))
-  for (const ids of [[0], [0, 2], [10, 11]]) await write(ids)
-  expect(errors).toEqual([])
-  for (const _ of [1, 2]) await write([0, 1])
-  expect(errors).toEqual([expect.stringMatching(/WARNING: the rule "\w+" reads with get.*change\.all/)])
+  const orders = fc.shuffledSubarray(upTo(4), { minLength: 4 })
+  return fc.assert(fc.asyncProperty(orders, deletes), { seed: 1, numRuns: 20, examples: [[[3, 2, 1, 0]]] })
 })
 
 test('a guest with thousands of rights has each of them, and no other', async () => {

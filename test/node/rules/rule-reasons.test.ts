@@ -1,21 +1,23 @@
 /** The reason with which the rules refuse something reaches the user, by every way to write. */
+
 import { expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
 import { collection, type DatabaseOf, defineRules, type HarmonyError } from '../../../platform/node/entry.ts'
 import { errorFromRecord, errorToRecord } from '../../../src/base/errors.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { authenticate, post, startHosted } from '../hosts/hosted-kit.ts'
 
 const reason = 'Closed today (sorry).'
 const token = 'good:ada'
 const collections = { notes: collection({ schema: z.object({ id: z.string() }), key: 'id' }) }
 const rules = defineRules({
+  ...strict,
   version: 1,
   collections,
   authenticate,
   create: (_, room) => room !== 'other' || reason,
   access: who => (who.room === 'member' ? 'member' : 'guest'),
   read: () => [[], { notes: true }],
-  members: { write: 'deny' },
   write: {
     notes: { collection: 'notes', allow: () => reason },
     keys: { prefix: 'key', allow: () => reason },
@@ -23,11 +25,10 @@ const rules = defineRules({
     bug: { prefix: 'bug', allow: () => Promise.reject(new Error('secret')) },
   },
   calls: {
-    throws: () => Promise.reject(new Error(reason)),
-    aborts: tx => tx.abort(reason),
-    bug: () => Promise.reject(new TypeError('secret')),
-    abortsWithBug: tx => tx.abort(new TypeError('secret')),
-    throwsData: () => Promise.reject({ id: 1 }),
+    aborts: { args: null, run: tx => tx.abort(reason) },
+    throws: { args: null, run: () => Promise.reject(new Error('secret')) },
+    bug: { args: null, run: () => Promise.reject(new TypeError('secret')) },
+    throwsData: { args: null, run: () => Promise.reject({ id: 1 }) },
   },
 })
 
@@ -58,9 +59,8 @@ test.each(['guest', 'member'])('a %s gets the reason alone', async access => {
     const inOtherTab = errorFromRecord(structuredClone(errorToRecord(error)))
     for (const one of [error, inOtherTab, error.toJSON()]) expect(one).toMatchObject({ code: 'FORBIDDEN', reason })
   }
-  for (const call of [db.call.throws, db.call.aborts])
-    expect(await errorOf(call())).toMatchObject({ code: 'REFUSED', reason })
-  for (const draft of [db.draft.notes.insert(note), db.mutate.throws(), db.mutate.aborts()])
+  expect(await errorOf(db.call.aborts())).toMatchObject({ code: 'REFUSED', reason })
+  for (const draft of [db.draft.notes.insert(note), db.mutate.aborts()])
     expect([(await errorOf(draft.committed)).reason, draft.reason]).toEqual([reason, reason])
 })
 
@@ -69,14 +69,14 @@ test('so do the creator of a room, and a caller by HTTP', async () => {
   const created = hosted.guest('other', { token, create: true }).then(db => db.get('key'))
   expect(await errorOf(created)).toMatchObject({ code: 'FORBIDDEN', reason })
   expect(
-    await post(`${hosted.url}/rooms/guest/calls/throws`, undefined, { authorization: `Bearer ${token}` }),
+    await post(`${hosted.url}/rooms/guest/calls/aborts`, undefined, { authorization: `Bearer ${token}` }),
   ).toMatchObject({ status: 422, body: { reason } })
 })
 
 test('only a text is a reason, and never that of a bug', async () => {
   const { db } = await enter('guest')
   const verdicts = [false, '', 1, { reason }, [reason]].map(verdict => db.put('echo', verdict))
-  const bugs = [db.put('bug', 1), db.call.bug(), db.call.abortsWithBug(), db.call.throwsData()]
+  const bugs = [db.put('bug', 1), db.call.throws(), db.call.bug(), db.call.throwsData()]
   for (const error of await Promise.all([...verdicts, ...bugs].map(errorOf))) {
     expect(error.reason, error.message).toBeUndefined()
     expect(JSON.stringify(error)).not.toContain('secret')

@@ -8,6 +8,7 @@ import { temporaryFolder } from '../cli-kit.ts'
 
 type Files = Readonly<Record<string, string>>
 
+const strict = "strict: true, access: 'guest'"
 const folder = temporaryFolder()
 let apps = 0
 afterAll(() => folder.remove())
@@ -28,7 +29,7 @@ function written(files: Files): string {
 const inJavaScript: Files = {
   'rules.js': `import { a } from './a.js'; import 'installed'; import 'linked'; import 'node:os'
     // import './unused.js'
-    export default { version: a + (await import('./late.mjs')).late }`,
+    export default { ${strict}, version: a + (await import('./late.mjs')).late }`,
   'a.js': `export * from './deep/b.js'; import './old.cjs'`,
   'deep/b.js': `import '../a.js'; export const a = 1`,
   'old.cjs': `require('./data.json')`,
@@ -43,7 +44,7 @@ const inTypeScript: Files = {
   'rules.ts': `import { Level } from './level.js'; import two from './two'; import { four } from '@/four.ts'
     import type { A } from './types.ts'; import { B } from './more-types.ts'; import eight from 'installed'
     const version: A & B = Level.First + two + four + eight
-    export default { version } satisfies object`,
+    export default { ${strict}, version } satisfies object`,
   'level.ts': 'export enum Level { First = 1 }',
   'two/index.ts': 'export default 2 as number',
   'src/four.ts': 'export const four: number = await Promise.resolve(4)',
@@ -79,7 +80,7 @@ describe.each([
 
 test('rules in JavaScript may import TypeScript', async () => {
   const files = {
-    'rules.mjs': `import { v } from './v.ts'; export default { version: v }`,
+    'rules.mjs': `import { v } from './v.ts'; export default { ${strict}, version: v }`,
     'v.ts': 'export const v: 5 = 5',
   }
   expect(await load(files)).toMatchObject({ rules: { version: 5 } })
@@ -89,15 +90,21 @@ test.each([
   ['export default { version: 1 as }', /rules\.ts:1/],
   [`import './gone.ts'`, /gone\.ts/],
   ['export const version: number = 1', /default export/],
+  ['export default { version: 1 }', /rules\.ts: rules need strict: true.*raise version:\n- visitors/],
 ])('the fault in %s is named', async (text, message) => {
-  await expect(load({ 'rules.ts': text })).rejects.toMatchObject({
-    code: 'VALIDATION',
-    message: expect.stringMatching(message),
-  })
+  for (const loader of [loadRules, importRules])
+    await expect(loader(written({ 'rules.ts': text }))).rejects.toMatchObject({
+      code: 'VALIDATION',
+      message: expect.stringMatching(message),
+    })
 })
 
 test('a host loads JavaScript that imports TypeScript, and names a file that it cannot load', async () => {
-  const files = { 'rules.js': `import { one } from './one.ts'; export default { version: one }` }
-  expect(await importRules(written({ ...files, 'one.ts': 'export const one: number = 1' }))).toEqual({ version: 1 })
+  const files = { 'rules.js': `import { one } from './one.ts'; export default { ${strict}, version: one }` }
+  expect(await importRules(written({ ...files, 'one.ts': 'export const one: number = 1' }))).toEqual({
+    strict: true,
+    access: 'guest',
+    version: 1,
+  })
   await expect(importRules(written(files))).rejects.toThrow(/cannot load the rules from .*rules\.js/)
 })

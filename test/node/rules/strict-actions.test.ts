@@ -1,4 +1,4 @@
-/** U22 for the `db` of an action, under `strictActions`. */
+/** U22 for the `db` of an action. */
 import { expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
 import { collection, defineRules, openDatabase } from '../../../platform/node/entry.ts'
@@ -17,7 +17,7 @@ const collections = {
 type App = Database<typeof collections>
 
 /** Runs the code as an action. @returns Its result, and the errors that the host reports. */
-async function inAction<T>(code: (db: App) => Promise<T>, strictActions: boolean | undefined) {
+async function inAction<T>(code: (db: App) => Promise<T>, strictActions?: boolean) {
   const errors: string[] = []
   let act = (_: Promise<T>): void => {}
   const outcome = new Promise<T>(resolve => (act = resolve))
@@ -83,7 +83,7 @@ test('each lookup of an action refuses an undefined condition, and takes a value
     for (const [name, way] of Object.entries(ways))
       result[name] = [await outcomeOf(() => way(db, undefined!)), await outcomeOf(() => way(db, 'a'))]
   }
-  const actions = actionsOf({ version: 1, strictActions: true, collections, actions: { look } } as never)
+  const actions = actionsOf({ version: 1, collections, actions: { look } } as never)
   await expect(Object(actions).look(undefined, { db })).rejects.toThrow('where.org is undefined')
   const expected = [expect.stringMatching(/ is undefined in a (scan|lookup of "orders")/), 'made']
   expect(result).toEqual(Object.fromEntries(Object.keys(ways).map(name => [name, expected])))
@@ -92,7 +92,7 @@ test('each lookup of an action refuses an undefined condition, and takes a value
 
 test('the action fails also if it catches the error, and the host still drops such a condition', async () => {
   const query = { where: { org: undefined } }
-  const { errors, db } = await inAction(db => db.collections.orders.find(query).catch(() => []), true)
+  const { errors, db } = await inAction(db => db.collections.orders.find(query).catch(() => []))
   await expect.poll(() => errors[0], { timeout: 10_000 }).toContain('where.org is undefined')
   expect(await db.collections.orders.count(query)).toBe(2)
 })
@@ -106,15 +106,22 @@ test('the database of an action is otherwise as usual', async () => {
     await changes.return?.()
     const all = await db.collections.orders.find({ where: {}, limit: undefined })
     return [value.space === db, all.length, await db.get('second'), (await db.scan().toArray()).length]
-  }, true)
+  })
   expect([result, errors]).toEqual([[true, 2, 2, 2], []])
 })
 
-test.for([undefined, false])('with strictActions: %s, the condition is dropped', async strictActions => {
-  const { result } = await inAction(db => db.collections.orders.count({ where: { org: undefined } }), strictActions)
-  expect(result).toBe(2)
+test.for([undefined, true])('with strictActions: %s, the condition is refused', async strictActions => {
+  const { result } = await inAction(
+    db => db.collections.orders.count({ where: { org: undefined } }).catch(String),
+    strictActions,
+  )
+  expect(result).toContain('where.org is undefined')
 })
 
-test('strictActions is true or false', () => {
-  expect(() => defineRules({ version: 1, strictActions: 'yes' as never })).toThrow(/strictActions must be/)
+test.for([
+  [false, /raise version:\n- actions always refuse undefined conditions\. Remove strictActions/],
+  ['yes', /strictActions must be true or false/],
+] as const)('strictActions cannot be %s', ([given, message]) => {
+  const rules = { version: 1, strict: true, access: 'guest', strictActions: given as boolean } as const
+  expect(() => defineRules(rules)).toThrow(message)
 })

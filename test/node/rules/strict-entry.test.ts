@@ -1,4 +1,4 @@
-/** What strict rules must declare, and whom they let in, on each way into a room. */
+/** What rules must declare, and whom they let in, on each way into a room. */
 import { inspect } from 'node:util'
 import { type } from 'arktype'
 import * as v from 'valibot'
@@ -7,7 +7,6 @@ import { z } from 'zod'
 import { type Database, defineRules, type Rules, testRules, type Who } from '../../../platform/node/entry.ts'
 import { testHost } from '../../../platform/node/hosting/entry.ts'
 import { limitsOf } from '../../../src/hosting/sync/rules/limits.ts'
-import { memberWarnings } from '../../../src/hosting/sync/rules/member-warnings.ts'
 import { hasMembers } from '../../../src/hosting/sync/rules/rules.ts'
 import { identityOf } from '../../../src/hosting/sync/rules/strict/identity.ts'
 import { presentIn } from '../../../src/hosting/sync/rules/strict/present-claims.ts'
@@ -16,7 +15,7 @@ import { sleep } from '../../support/waiting.ts'
 import { post, startHosted } from '../hosts/hosted-kit.ts'
 
 const unauthorized = { code: 'UNAUTHORIZED' }
-const define = (rules: object): Rules => defineRules({ version: 1, ...rules })
+const define = (rules: object): Rules => defineRules({ version: 1, ...rules } as Rules)
 const tokenOf = (claims: object, lifeMs = 3_600_000) =>
   Buffer.from(JSON.stringify({ claims, lifeMs })).toString('base64url')
 const bearer = (claims: object) => ({ authorization: `Bearer ${tokenOf(claims)}` })
@@ -39,18 +38,11 @@ describe('the start', () => {
   test('one error lists all that is missing', () => {
     const rules = { strict: true, visitors: ['a', 'toString'], calls: { a() {}, b: { run() {} }, c: calls.ping } }
     expect(() => define(rules)).toThrow(
-      /incomplete:\n- access is missing.*\n- calls.a has no args.*\n- calls.b has no args.*\n- visitors names "toString".*$/,
+      /raise version:\n- access is missing.*\n- calls.a has no args.*\n- calls.b has no args.*\n- visitors names "toString".*$/,
     )
   })
 
   test.each([
-    [{ claims, visitors: false }, /add strict: true .* claims, visitors$/],
-    [
-      { strict: false, write: { a: { prefix: [], wholeWrite: true, allow() {} } } },
-      /add strict: true .* write.a.wholeWrite/,
-    ],
-    [{ access: 'member' }, /add strict: true .* access: 'member'/],
-    [{ ...base, strict: 'false' }, /strict must be true or false/],
     [{ ...base, access: false }, /access must be a function, 'guest' or 'member'/],
     [{ ...base, claims: { role: z.string() } }, /claims must be a schema/],
     [{ ...base, claims: null }, /claims must be a schema/],
@@ -61,14 +53,14 @@ describe('the start', () => {
   })
 
   test('each way to start checks rules that no defineRules has seen', async () => {
-    const rules = { version: 1, strict: true }
+    const rules = { version: 1, strict: true } as Rules
     await expect(testHost(rules)).rejects.toThrow('access is missing')
     await expect(testRules(rules, { who: 'app:a', write: [] })).rejects.toThrow('access is missing')
   })
 
   test.each(['guest', 'member'])('access may be the constant %s', async access => {
     const rules = define({ ...base, access, members: { write: 'allow' } })
-    expect([hasMembers(rules), [...memberWarnings(rules)].length > 0]).toEqual(Array(2).fill(access === 'member'))
+    expect(hasMembers(rules)).toBe(access === 'member')
     await using host = await testHost(rules)
     const db = await host.as('app:ada')
     expect(db.cluster.status().access).toBe(access)

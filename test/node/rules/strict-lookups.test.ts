@@ -1,6 +1,5 @@
-/** U22 and U23: what strict code may look up, and who learns of its errors. */
+/** U22 and U23: what the rules may look up, and who learns of its errors. */
 import { writeFileSync } from 'node:fs'
-import { Session } from 'node:inspector/promises'
 import { isDeepStrictEqual, types } from 'node:util'
 import { transformSync } from 'esbuild'
 import { expect, onTestFinished, test, vi } from 'vitest'
@@ -219,7 +218,7 @@ test.each([
   [{ orders: { totals: { each: [] } } }, 'read.orders.totals.each is an empty list'],
 ])('read may not return %j', async (given, text) => {
   const { db, errors } = await start({ read: () => given })
-  await expect(db.get(['order', 'app:ada'])).rejects.toMatchObject({ code: 'FORBIDDEN' })
+  await expect(db.get(['order', 'app:ada'], { timeoutMs: 200 })).rejects.toMatchObject({ code: 'TIMEOUT' })
   await expect.poll(() => errors[0], { timeout: 10_000 }).toContain(text)
 })
 
@@ -266,12 +265,11 @@ test('a draft commits without a result that is too large, and a direct call does
   expect(await host.db.get('runs')).toBe(1)
 })
 
-test('a visitor gets no rows over HTTP, and only rules without strict get a notice', async () => {
+test('a visitor gets no rows over HTTP', async () => {
   using warn = vi.spyOn(console, 'warn').mockImplementation(() => {})
   const mine: Code = tx => ordersIn(tx).find({ where: { customer: tx.who.claims.email } })
   await using hosted = await startHosted({
     ...strict,
-    members: { write: 'deny' },
     visitors: ['mine'],
     calls: callsOf({ mine }),
   })
@@ -280,13 +278,9 @@ test('a visitor gets no rows over HTTP, and only rules without strict get a noti
   expect(JSON.stringify(body)).toContain('mine has failed')
   await expect.poll(() => hosted.reports.splice(0).map(textOf)).toEqual([failureAt('where.customer')])
   expect(warn.mock.calls).toEqual([])
-
-  await hosted.restart(undefined, { version: 2, collections })
-  await hosted.host.rooms.create('other')
-  expect([warn.mock.calls, hosted.reports]).toEqual([[[expect.stringMatching(/strict.*older-apps\.md/)]], []])
 })
 
-test('serve fails a strict job at its lookup', async () => {
+test('serve fails a job at its lookup', async () => {
   const folder = temporaryFolder()
   const rules = folder.in('rules.mjs')
   const options = `version: 1, strict: true, access: 'guest', visitors: true,
@@ -302,43 +296,3 @@ test('serve fails a strict job at its lookup', async () => {
   await Object(db.call).plan()
   await host.line(line => (line.includes('start is undefined in a scan') ? line : undefined), 'the failure')
 })
-
-// `watchCalls` would reset the counters of `npm run coverage`.
-const watching = test.skipIf(process.env.npm_lifecycle_event === 'coverage')
-
-watching.each([true, false])('only rules without strict execute the frozen folder, strict: %s', async isStrict => {
-  const executed = await watchCalls('/sync/rules/legacy/')
-  const fail = () => Promise.reject(new Error('no'))
-  const { host, db, call } = await start({
-    ...(isStrict ? {} : { strict: undefined, claims: undefined }),
-    read: () => [['a']],
-    write: {
-      all: { prefix: [], allow: (_: Who, __: unknown, read: never) => count(read, null as never).then(Boolean) },
-    },
-    calls: { fail: { args: z.undefined(), run: fail } },
-    jobs: { fail },
-    setUp: (tx: Transaction) => tx.schedule('fail'),
-  })
-  await db.batch(['a', 'b'].map(key => ({ type: 'put', key, value: 1 })))
-  await db.get('a')
-  await expect(call('fail')).rejects.toMatchObject({ code: 'REFUSED' })
-  await host.advance(1)
-  const entrances = ['runGuardedRule', 'runGuardedCall', 'warnIfFlat', 'tellsOfSystem']
-  expect(await executed()).toEqual(isStrict ? [] : expect.arrayContaining(entrances))
-})
-
-/** The result lists the functions in this folder that have run since. */
-async function watchCalls(folder: string): Promise<() => Promise<string[]>> {
-  const session = new Session()
-  session.connect()
-  onTestFinished(() => session.disconnect())
-  await session.post('Profiler.enable')
-  await session.post('Profiler.startPreciseCoverage', { callCount: true })
-  const take = async (): Promise<string[]> => {
-    const { result } = await session.post('Profiler.takePreciseCoverage')
-    const functions = result.filter(({ url }) => url.includes(folder)).flatMap(one => one.functions)
-    return functions.filter(({ ranges }) => ranges[0]!.count > 0).map(one => one.functionName)
-  }
-  await take()
-  return take
-}

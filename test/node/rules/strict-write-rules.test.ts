@@ -1,11 +1,10 @@
-/** Write rules with `strict`: the turn of each operation, and `wholeWrite`. */
+/** Write rules: the turn of each operation, and `wholeWrite`. */
 import { inspect, types } from 'node:util'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
 import { collection, increment, testRules } from '../../../platform/node/entry.ts'
 import { testHost } from '../../../platform/node/hosting/entry.ts'
 import type { Database, Op } from '../../../src/api/types.ts'
-import { memberWarnings } from '../../../src/hosting/sync/rules/member-warnings.ts'
 import type { Change, RuleRead, Rules, WriteRule } from '../../../src/hosting/sync/rules/rules.ts'
 
 const schema = z.object({ id: z.number(), n: z.number().default(0), role: z.number().optional() })
@@ -284,5 +283,4 @@ test.each([undefined, 'allow'] as const)('members.write is %s', async write => {
   const isAllowed = write === 'allow'
   expect(await db.put('a', 1).then(Boolean, () => false)).toBe(isAllowed)
   expect((await testRules(rules, { who: 'app:ada', write: put('a') })).allowed).toBe(isAllowed)
-  expect([...memberWarnings(rules)].length).toBe(Number(isAllowed))
 })

@@ -12,4 +12,4 @@ export const collections = {
     totals: { open: { by: ['owner'] } },
   }),
 }
-export const base = { version: 1, collections }
+export const base = { version: 1, strict: true, access: 'guest', collections } as const

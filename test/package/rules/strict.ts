@@ -59,13 +59,15 @@ defineRules({ version: 1, strict: true, access: 'member', calls: { one: { args: 
 
 declare const base: Pick<Rules, 'access' | 'claims'>
 defineRules({ ...base, version: 2, strict: true, create: who => is<unknown>()(who.claims['role']) })
-constant.access?.({ id: 'app:bob', claims: {} }, undefined as never)
+if (typeof constant.access === 'function') constant.access({ id: 'app:bob', claims: {} }, undefined as never)
 
-// strict rules need access
+// Property 'strict' is missing
+defineRules({ version: 1, access: 'guest' })
+// Property 'access' is missing
 defineRules({ version: 1, strict: true, read: who => [['note', who.id]] })
-// the call 'vote' needs args: a schema, or null
-defineRules({ version: 1, strict: true, access: 'guest', calls: { vote: tx => tx.who.id } })
-// the call 'vote' needs args: a schema, or null
+// is not assignable to type
+defineRules({ version: 1, strict: true, access: 'guest', calls: { vote: () => 1 } })
+// Property 'args' is missing
 defineRules({ version: 1, strict: true, access: 'guest', calls: { vote: { run: tx => tx.who.id } } })
 // does not exist on type 'ClaimsNeedASchemaInDefineRules'
 defineRules({ version: 1, strict: true, access: who => who.claims.role === 'staff' && 'member' })

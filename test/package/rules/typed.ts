@@ -27,7 +27,7 @@ export const rules = defineRules({
       },
     },
   },
-  calls: { later: tx => tx.schedule('remind', { id: 'a' }) },
+  calls: { later: { args: null, run: tx => tx.schedule('remind', { id: 'a' }) } },
   jobs: { remind, again: (tx, count: number) => tx.schedule('again', count + 1) },
 })
 defineRules({
@@ -96,18 +96,26 @@ defineRules({
     // 'number' is not assignable to type 'string'
     inline: { args: z.number(), run: (tx, id) => tx.schedule('expire', { id }) },
     // 'number' is not assignable to parameter of type 'string'
-    action: tx => tx.schedule('mail', 1),
+    action: { args: null, run: tx => tx.schedule('mail', 1) },
     // Expected 2-3 arguments
-    missing: tx => tx.schedule('remind'),
+    missing: { args: null, run: tx => tx.schedule('remind') },
     // Property 'id' is missing
-    misspelled: tx => tx.schedule('remind', { ib: 'a' }),
+    misspelled: { args: null, run: tx => tx.schedule('remind', { ib: 'a' }) },
   },
 })
 function later(tx: RuleTransaction<typeof base.collections, { remind: { id: string } }>) {
   // 'number' is not assignable to type 'string'
   tx.schedule('remind', { id: 1 })
 }
-defineRules({ ...base, jobs: { remind, other: remind }, calls: { later, a: tx => later(tx) } })
+defineRules({
+  ...base,
+  jobs: { remind, other: remind },
+  calls: { later: { args: null, run: later }, a: { args: null, run: tx => later(tx) } },
+})
 defineRules({ ...base, jobs: { remind }, setUp: tx => tx.schedule<'remind'>('remind', { id: 'a' }) })
-// 'number' is not assignable to type 'string'
-defineRules({ ...base, calls: { a: tx => tx.schedule('remind', { id: 1 }) }, jobs: { remind, b: tx => tx.nowMs } })
+defineRules({
+  ...base,
+  // 'number' is not assignable to type 'string'
+  calls: { a: { args: null, run: tx => tx.schedule('remind', { id: 1 }) } },
+  jobs: { remind, b: tx => tx.nowMs },
+})

@@ -1,9 +1,11 @@
 /** A commit takes a right away, and the guest acts before the rule `read` has run again. */
+
 import { expect, test } from 'vitest'
 import { z } from 'zod'
 import { collection } from '../../../platform/node/entry.ts'
 import { simulate } from '../../../platform/simulation/cluster.ts'
 import { defineRules } from '../../../src/hosting/sync/rules/typed-rules.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { sleepIn } from '../../support/virtual-time.ts'
 import { GuestWorld } from '../guests/guest-world.ts'
 
@@ -20,6 +22,7 @@ async function start() {
   const [peer] = await cluster.peers(1, { collections })
   const world = new GuestWorld(cluster, 'late rights')
   const rules = defineRules({
+    ...strict,
     version: 1,
     collections,
     async read(_, read) {
@@ -27,7 +30,9 @@ async function start() {
       await sleepIn(cluster, 500)
       return []
     },
-    calls: { sell: (tx, amount: number) => tx.collections.sales.put({ id: amount, amount }).then(() => {}) },
+    calls: {
+      sell: { args: z.number(), run: (tx, amount) => tx.collections.sales.put({ id: amount, amount }).then(() => {}) },
+    },
   })
   await cluster.run(world.serve(peer!, rules))
   const { db } = await cluster.run(world.guest(collections))

@@ -1,10 +1,12 @@
 /** A host that starts with older rules than its rooms have had. */
+
 import { expect, it } from 'vitest'
 import { z } from 'zod'
 import { simulate } from '../../../platform/simulation/cluster.ts'
 import { collection } from '../../../src/app/collections/define.ts'
 import type { Database } from '../../../src/index.ts'
 import { HostMachine } from '../../../tools/runs/hosts/machine.ts'
+import { strict } from '../../support/rule-modes.ts'
 
 const first = z.object({ id: z.number() })
 const second = first.extend({ done: z.boolean().default(false) })
@@ -18,7 +20,7 @@ async function hostWithNote() {
   const deploy = async (version: number, schemaVersion?: number) => {
     if (machine.running) await cluster.run(machine.close())
     const rules = schemaVersion === undefined ? { version } : { version, collections: collectionsAt(schemaVersion) }
-    return cluster.run(machine.start({ rules }))
+    return cluster.run(machine.start({ rules: { ...strict, ...rules } }))
   }
   const add = (id: number) =>
     cluster.run(

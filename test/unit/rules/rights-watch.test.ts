@@ -11,7 +11,7 @@ import { encodeKey } from '../../../src/kv/encoding/key.ts'
 import type { LocalCore } from '../../../src/kv/peer/local-core.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 
-type Read = (who: Who, state: Pick<RuleRead, 'get'>) => Promise<string[]>
+type Read = (who: Who, state: Pick<RuleRead, 'get'>) => Promise<(string | string[])[]>
 
 let core: LocalCore
 let db: Database
@@ -29,7 +29,7 @@ async function watch(id: string, read: Read, ruleMs: number) {
   const host = {
     core,
     clock: core.clock,
-    rules: { version: 1, read },
+    rules: { version: 1, strict: true, access: 'guest' as const, read },
     limits: { ...defaultLimits, ruleMs },
     documents: undefined,
     room: { seed: new Uint8Array(32) },
@@ -56,7 +56,7 @@ it('a rule that was too slow once is asked again', async () => {
   const read: Read = async (_who, state) => {
     await state.get('boards')
     if (isBusy) await new Promise<void>(() => {})
-    return ['board']
+    return [['board']]
   }
   const { rights, mayRead, changed } = await watch('ada', read, 10)
   expect(mayRead('board')).toBe(false)
@@ -76,7 +76,7 @@ it('neither live results, nor writes, nor other guests wait for a slow rule', as
   const read: Read = async (who, state) => {
     const boards = (await state.get('boards')) as string[] | undefined
     if (who.id === 'slow' && boards !== undefined) await gate
-    return boards ?? []
+    return (boards ?? []).map(name => [name])
   }
   const slow = await watch('slow', read, 60_000)
   const quick = await watch('quick', read, 60_000)
@@ -99,18 +99,9 @@ it('neither live results, nor writes, nor other guests wait for a slow rule', as
   for (const { rights } of [slow, quick]) rights.close()
 })
 
-it('a flat list with the id of the guest is valid, and the operator is warned', async () => {
-  for (const read of [() => ['news', 'seat'], ({ id }: Who) => ['news', ['order', id]]])
-    (await watch('ada', async who => read(who) as string[], 60_000)).rights.close()
-  expect(reports).toEqual([])
-
-  const { rights, mayRead, changed } = await watch(
-    'ada',
-    async ({ id }, state) => ((await state.get('more')) ? ['order', id, 'more'] : ['order', id]),
-    60_000,
-  )
-  expect([mayRead('order'), mayRead('ada')]).toEqual([true, true])
-  await Promise.all([changed(), db.put('more', true)])
-  expect(reports.map(String)).toEqual([expect.stringMatching(/WARNING.* return \[\['order', who.id\]\]/)])
+it('a flat list opens nothing, and the operator is told the right form', async () => {
+  const { rights, mayRead } = await watch('ada', async ({ id }) => ['order', id], 60_000)
+  expect([mayRead('order'), mayRead('ada')]).toEqual([false, false])
+  expect(reports).toMatchObject([{ cause: { message: expect.stringContaining("write [['order', who.id]]") } }])
   rights.close()
 })

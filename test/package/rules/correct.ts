@@ -1,4 +1,4 @@
-/** Correct rules without the option `strict`. They have to compile. */
+/** Correct rules in many styles: spread, generic, computed. They have to compile. */
 import {
   type Action,
   type ActionContext,
@@ -41,10 +41,12 @@ declare const job: Job<{ id: string; tags: string[] }, C>
 declare const action: Action<string, C>
 declare const call: RuleCall<number, C>
 declare const withRoom: Transaction<C> & { who: WhoInRoom }
+const minimal = { version: 1, strict: true, access: () => 'guest' as const }
 const widened = { collection: 'tasks', allow }
 
 export const rules = defineRules({
   ...base,
+  claims: z.looseObject({}),
   access: (_, read) => inState(read),
   presence: async (_, read) =>
     (await read.collections[name]?.get(1))?.shown === true && Object.values(read.collections).every(one => one.count()),
@@ -75,9 +77,9 @@ export const rules = defineRules({
   actions: { action, passed: (_, context) => inAction(context, context.db) },
   calls: {
     call,
-    inTransaction,
-    inAny,
-    count: tx => same(tx).collections.tasks.count(),
+    inTransaction: { args: null, run: inTransaction },
+    inAny: { args: null, run: inAny },
+    count: { args: null, run: tx => same(tx).collections.tasks.count() },
     later: {
       args: z.string(),
       run(tx, id) {
@@ -96,20 +98,20 @@ export const rules = defineRules({
         return tx.who.room
       },
     },
-    forward: (tx, args) => tx.schedule('job', args),
+    forward: { args: z.unknown(), run: (tx, args) => tx.schedule('job', args) },
   },
 })
 rules satisfies Rules
-rules.calls?.count(withRoom)
+rules.calls?.count.run(withRoom)
 const db = await openDatabase<typeof rules>({ name, collections, cluster: { host: name, room: name } })
 export const results: [string, number] = [await db.call.later('a'), await db.call.count()]
 
 defineRules(plain)
 defineRules(parsed)
 defineRules({
-  version: 1,
+  ...minimal,
   collections: { a: collection({ schema: z.object({ id: z.string() }), key: 'id' }) },
-  calls: { a: tx => tx.collections.a.get('a') },
+  calls: { a: { args: null, run: tx => tx.collections.a.get('a') } },
 }) satisfies Rules
 defineRules({
   ...plain,
@@ -131,15 +133,18 @@ defineRules({ ...base, read: () => ({ tasks: flag ? true : { [name]: [1] }, ...(
 defineRules({ ...base, write: Object.fromEntries([name].map(collection => [collection, { collection, allow }])) })
 defineRules({ ...base, write: flag ? { rule } : {} })
 defineRules({ ...base, jobs: flag ? { job } : {}, setUp: tx => tx.schedule('job', parsed) })
-defineRules({ version: 1, setUp: tx => tx.schedule('ofAnotherPeer', 1) })
-defineRules({ version: 1, write: { a: { prefix: flag ? 'a' : 'b', allow: who => who.room } } })
+defineRules({ ...minimal, setUp: tx => tx.schedule('ofAnotherPeer', 1) })
+defineRules({ ...minimal, write: { a: { prefix: flag ? 'a' : 'b', allow: who => who.room } } })
 defineRules<C>({
   ...base,
   read: () => ({ tasks: true }),
   write: { a: { collection: 'tasks', allow: (_, { value }) => value as Task } },
   jobs: { job, again: tx => tx.schedule('again') },
 })
-defineRules<C, { a: number }, object>({ ...base, calls: { a: (tx, count) => tx.schedule('a', count.toFixed()) } })
+defineRules<C, { a: number }, object>({
+  ...base,
+  calls: { a: { args: z.number(), run: (tx, count) => tx.schedule('a', count.toFixed()) } },
+})
 defineRules({
   ...base,
   write: flag ? { a: { collection: 'tasks', allow: who => who.id } } : { b: { prefix: 'b', allow: who => who.id } },
@@ -161,14 +166,14 @@ defineRules({
   },
 })
 export const given: Parameters<typeof defineRules>[0] = {
-  version: 1,
+  ...minimal,
   write: { a: { prefix: 'a', allow: who => who.room } },
   read: () => ['a'],
 }
 export const extended = (more: Partial<Rules>): Rules => defineRules({ ...base, ...more })
 export const generic = <Of extends CollectionDefinitions>(of: Of & Referring<Of>): Rules =>
   defineRules<Of>({
-    version: 1,
+    ...minimal,
     collections: of,
     read: () => [['a'], { tasks: true }],
     write: { a: { collection: 'tasks', allow } },
@@ -183,19 +188,36 @@ defineRules({ ...base, jobs, setUp: tx => tx.schedule(flag ? 'count' : 'ofAnothe
 defineRules({ ...base, jobs: { ...shared, job }, setUp: tx => tx.schedule('ofShared', 'a') })
 defineRules({ ...plain, jobs: { own: tx => tx.schedule('ofPlain') } })
 defineRules({ ...base, actions: { mail: (_, { db }) => db.transaction(tx => tx.schedule('ofAnotherPeer')) } })
-defineRules({ ...base, jobs, calls: { a: (tx, given: [string, unknown]) => tx.schedule(...given) } })
-defineRules({ ...base, jobs, calls: { a: (tx, given: Parameters<Transaction['schedule']>) => tx.schedule(...given) } })
-defineRules({ ...base, jobs, calls: { a: (tx, given: ['count', number]) => tx.schedule(...given) } })
+defineRules({
+  ...base,
+  jobs,
+  calls: { a: { args: z.custom<[string, unknown]>(), run: (tx, given) => tx.schedule(...given) } },
+})
+defineRules({
+  ...base,
+  jobs,
+  calls: { a: { args: z.custom<Parameters<Transaction['schedule']>>(), run: (tx, given) => tx.schedule(...given) } },
+})
+defineRules({
+  ...base,
+  jobs,
+  calls: { a: { args: z.custom<['count', number]>(), run: (tx, given) => tx.schedule(...given) } },
+})
 export const anyName = <Name extends string>(one: Name): Rules =>
   defineRules({ ...base, jobs, setUp: tx => [tx.schedule(one), tx.schedule(`${one} again`, 1, { id: one })] })
 export const withoutJobs = <Name extends string>(one: Name): Rules =>
   defineRules({ ...base, setUp: tx => tx.schedule(one, 1) })
 export const ownName = <Name extends keyof typeof jobs>(one: Name, args: Parameters<(typeof jobs)[Name]>[1]): Rules =>
-  defineRules({ ...base, jobs, calls: { a: tx => tx.schedule(one, args) } })
+  defineRules({ ...base, jobs, calls: { a: { args: null, run: tx => tx.schedule(one, args) } } })
 export const computedName = <Name extends string>(one: Name): Rules =>
   defineRules({ ...base, jobs: { [one]: jobs.count }, setUp: tx => tx.schedule(one, 1) })
 export const byNames = <Name extends string>(given: Record<Name, Job<number, C>>, first: Name): Rules =>
-  defineRules({ ...base, jobs: given, setUp: tx => tx.schedule(first, 1), calls: { inTransaction } })
+  defineRules({
+    ...base,
+    jobs: given,
+    setUp: tx => tx.schedule(first, 1),
+    calls: { a: { args: null, run: inTransaction } },
+  })
 export const givenJobs = <Given extends typeof shared>(given: Given, first: keyof Given & string): Rules =>
   defineRules({ ...base, jobs: given, setUp: tx => tx.schedule(first, 'a') })
 export const moreJobs = <More extends typeof shared>(more: More): Rules =>
@@ -203,8 +225,11 @@ export const moreJobs = <More extends typeof shared>(more: More): Rules =>
 export const besideInline = <More extends typeof shared>(more: More): Rules =>
   defineRules({ ...base, jobs: { ...more, again: tx => tx.schedule('again') } })
 export const moreActions = <More extends Record<string, typeof action>>(more: More): Rules =>
-  defineRules({ ...base, jobs, actions: { ...more, action }, calls: { a: tx => tx.schedule('action', 'a') } })
+  defineRules({
+    ...base,
+    jobs,
+    actions: { ...more, action },
+    calls: { a: { args: null, run: tx => tx.schedule('action', 'a') } },
+  })
 export const anyArgument = <A>(one: Job<A, C>, args: A): Rules =>
   defineRules({ ...base, jobs: { one }, setUp: tx => tx.schedule('one', args) })
-export const accessOf = ({ access }: Parameters<typeof defineRules>[0], who: Who & { room: string }, read: never) =>
-  access?.(who, read)
