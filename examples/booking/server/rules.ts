@@ -13,8 +13,6 @@ const ofWorkshop = z.object({ workshop: z.string() })
 export default defineRules({
   version: 1,
   strict: true,
-  strictActions: true,
-  outdatedCalls: 'refuse',
   collections,
   authenticate, // STAND-IN. For a real login: logins: { app: { issuer, audience, jwks } }
   claims: z.object({ email: z.string().optional(), role: z.string().optional() }),

@@ -14,7 +14,7 @@ function App() {
   const studio = useDatabase([user], onEvent =>
     openDatabase<typeof rules>({
       name: 'booking',
-      cluster: { host: '/db', room, token, create: true },
+      cluster: { host: '/db', room, user, token, create: true },
       collections,
       onEvent,
     }),
@@ -29,7 +29,7 @@ function App() {
         </div>
         {form}
       </header>
-      {studio.state === 'open' && <Workshops db={studio.db} isSignedIn={user !== ''} />}
+      {studio.state === 'open' && <Workshops db={studio.db} isSignedIn={user !== null} />}
       {studio.state === 'failed' && <p role="alert">{studio.error.message}</p>}
       {studio.state === 'outdated' && <p role="alert">There is a new version. Please reload.</p>}
       <footer>

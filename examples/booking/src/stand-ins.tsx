@@ -3,7 +3,10 @@ import { useState } from 'react'
 
 export const checkoutOf = (booking: string) => `/stand-in/checkout/${booking}`
 
-/** With a real login, `token` returns its JWT. Without a token, the user is a visitor. */
+/**
+ * `user` is the id that the rules see. With a real login, `token` returns its JWT. Without a token,
+ * the user is a visitor.
+ */
 export function useLogin() {
   const [mail, setMail] = useState<string>(sessionStorage.mail ?? '')
   const remember = (form: FormData) => {
@@ -27,7 +30,7 @@ export function useLogin() {
       <button type="submit">{mail ? 'Sign out' : 'Sign in'}</button>
     </form>
   )
-  return { user: mail, token: () => mail || null, form }
+  return { user: mail ? `token:${mail}` : null, token: () => mail || null, form }
 }
 
 export const StandInNote = () => (

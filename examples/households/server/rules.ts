@@ -6,8 +6,6 @@ import { collections } from '../src/schema.ts'
 export default defineRules({
   version: 1,
   strict: true,
-  strictActions: true,
-  outdatedCalls: 'refuse',
   collections,
 
   // STAND-IN: the token is a name, and anybody can claim any name. For a real login, put this in

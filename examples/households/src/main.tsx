@@ -27,7 +27,13 @@ function Entrance({ session, signOut }: Visit) {
   const home = useDatabase([session], onEvent =>
     openDatabase<typeof rules>({
       name: copyOf(session),
-      cluster: { host: '/db', room: session.household, token: () => token(session), create: session.isNew === true },
+      cluster: {
+        host: '/db',
+        room: session.household,
+        user: idOf(session.name), // the copy opens also while a real login cannot be reached
+        token: () => token(session),
+        create: session.isNew === true,
+      },
       collections,
       offline: true,
       onEvent,
