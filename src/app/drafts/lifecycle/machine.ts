@@ -55,17 +55,17 @@
  * D24  A built-in draft is refused if its creator is refused or withdrawn, and is not shown while
  *      its creator fails. Its id may be that of another user's document by now. The outbox stores
  *      the refusals of dependents first, so that no crash lets one run.
- * D25  The drafts made before the token of this opening are refused if it names another user.
+ * D25  A draft that another tab has stored under its lock is not sent until that lock is released.
+ *      A tab of 0.10 also takes the lock while its login is pending, and may then refuse its drafts.
  * D30  A built-in draft is refused if the commit of its creator has inserted another document in
  *      the place of the previewed one (`predictions.ts`).
  * D31  Without a host, the handle that has made a draft runs it, because it may have newer code or
  *      schemas. Any other one may if the draft has been next for some time: the author may be
  *      frozen.
  *
- * Only the tab that makes a draft knows its token, and perhaps only that tab has shown a lost id.
- * So it stores such a draft under a lock, which it releases once its *veto*, a refusal for one of
- * these reasons, is ruled out or stored. The same lock keeps other tabs from sending a draft that
- * waits for a direct write.
+ * Perhaps only the tab that makes a draft has shown a lost id that the draft names. So it stores
+ * such a draft under a lock, which it releases once its *veto*, a refusal for that reason, is ruled
+ * out or stored. The same lock keeps other tabs from sending a draft that waits for a direct write.
  */
 
 import { assert, unreachable } from '../../../base/assert.ts'
@@ -180,8 +180,7 @@ export function holdOf(state: View, draft: Lifecycle): Hold | undefined {
   if (state.database === 'closed') return 'closed'
   if (state.reach === 'away') return 'away'
   if (!draft.isSendable) return 'unknown'
-  if (opening !== undefined && (draft.isOwn ? state.user === 'pending' : state.openings.get(opening) !== 'released'))
-    return 'unconfirmed'
+  if (opening !== undefined && !draft.isOwn && state.openings.get(opening) !== 'released') return 'unconfirmed'
   if (state.reach === 'nowhere') return 'offline'
   // A draft without a room is meant for the local data. It must not wait, even behind another one.
   if (state.reach === 'seeking' && namesRoom(draft) && namesRoom(state.undecided.all.at(-1) ?? draft)) return 'offline'
@@ -283,7 +282,6 @@ export function step<D extends Lifecycle>(state: State<D>, input: Input<D>): Eff
   turn.record(input)
   turn.settle()
   assert(state.listed.size === state.drafts.size && state.unsettled >= 0, 'the indexes follow the drafts')
-  assert(state.user === 'known' || state.hasLock, 'D25: drafts are stored under a lock until the token comes')
   return turn.effects
 }
 
@@ -352,11 +350,6 @@ class Turn<D extends Lifecycle> {
         return
       case 'veto due':
         return this.retryVetoes(input.drafts)
-      case 'user pending':
-        state.user = 'pending'
-        return this.lock()
-      case 'user':
-        return this.onUser(input.refusal)
       case 'opening released':
         return void state.openings.set(input.name, 'released')
       case 'opening failed':
@@ -405,7 +398,7 @@ class Turn<D extends Lifecycle> {
       due.push(draft)
     }
     if (due.length > 0) effects.push({ type: 'store vetoes', drafts: due })
-    if (!state.hasLock || state.user === 'pending' || state.suspects.size > 0 || state.queries.size > 0) return
+    if (!state.hasLock || state.suspects.size > 0 || state.queries.size > 0) return
     state.hasLock = false
     effects.push({ type: 'unlock' })
   }
@@ -421,17 +414,6 @@ class Turn<D extends Lifecycle> {
   private lock(): void {
     if (!this.state.hasLock) this.effects.push({ type: 'lock' })
     this.state.hasLock = true
-  }
-
-  private onUser(refusal: Refusal | undefined): void {
-    const { state } = this
-    state.user = 'known'
-    for (const draft of state.undecided.all) {
-      if (!draft.isOwn || refusal === undefined) continue
-      draft.veto = { refusal, write: 'due' }
-      state.suspects.add(draft)
-    }
-    if (state.undecided.size > 0) this.effects.push({ type: 'wake' })
   }
 
   private retryVetoes(drafts: Iterable<D>): void {
@@ -491,7 +473,7 @@ class Turn<D extends Lifecycle> {
       effects.push({ type: 'await author', draft })
     }
     const name = draft.stored!.opening
-    if (hold !== 'unconfirmed' || draft.isOwn || name === undefined || state.openings.has(name)) return
+    if (hold !== 'unconfirmed' || name === undefined || state.openings.has(name)) return
     state.openings.set(name, 'awaited')
     effects.push({ type: 'await opening', name })
   }
@@ -505,14 +487,13 @@ class Turn<D extends Lifecycle> {
     this.effects.push({ type: 'wake' })
   }
 
-  private onSent({ id, serial, opening }: StoredDraft, attempted: number): void {
+  private onSent({ id, serial }: StoredDraft, attempted: number): void {
     const { state } = this
     const draft = state.drafts.get(id)!
     if (serial > attempted) {
       assert(namedBy(draft, state.lostIds).length === 0, 'D23: a draft that names a lost id is not sent')
       assert(!draft.creators.some(one => hasFailed(state, one)), 'D24: a draft whose creator has failed is not sent')
-      const isUnconfirmed = draft.isOwn && opening !== undefined && state.user === 'pending'
-      assert(!isUnconfirmed && draft.veto === undefined, 'D25: a draft is sent only for its user')
+      assert(draft.veto === undefined, 'a draft with a veto is not sent')
     }
     state.seenUpTo = Math.max(state.seenUpTo, serial)
     this.move(id, { type: 'sent' })

@@ -5,8 +5,8 @@
 import { type Found, type Move, rule, search } from '../../cluster/lifecycle/kit.ts'
 import { Memory } from './memory.ts'
 import { read } from './sender.ts'
-import { nameOf, otherUser, Tab, type Task } from './tab.ts'
-import { including, type Scene, type Trouble, World } from './world.ts'
+import { nameOf, Tab, type Task } from './tab.ts'
+import { type Scene, type Trouble, World } from './world.ts'
 
 export function explore(scene: Scene): Found {
   const blank = [new Memory(), new Memory()]
@@ -27,19 +27,12 @@ export function explore(scene: Scene): Found {
 function startOf(scene: Scene, blank: readonly Memory[]): World<Tab> {
   const world = new World<Tab>(scene)
   world.tabs = blank.map((memory, number) => new Tab(world, number, memory))
-  const first = world.tabs[0]!
-  if (scene.token) first.dispatch({ type: 'user pending' })
   for (const plan of scene.plans.slice(0, scene.prepared ?? 0)) {
     const author = world.tabs[plan.tab]!
     callsIn(author)[0]![1](author)
     for (const tab of [author, author.other]) while (dueIn(tab).length > 0) dueIn(tab)[0]![1](tab)
   }
   for (const tab of world.tabs) tab.connect()
-  if (scene.token)
-    first.later('gets its token', tab => {
-      if (scene.token === 'same') tab.unconfirmed = []
-      tab.dispatch({ type: 'user', refusal: scene.token === 'other' ? otherUser : undefined })
-    })
   return world
 }
 
@@ -65,11 +58,8 @@ function callsIn(tab: Tab): Move<Tab>[] {
   const plan = scene.plans[made]
   if (plan?.tab !== tab.number || tab.isAsleep || tab.state.database !== 'open') return []
   if (plan.needs !== undefined && !tab.shown.includes(plan.needs)) return []
-  const isUnconfirmed =
-    tab.number === 0 && scene.token && (made < (scene.prepared ?? 0) || tab.awaits('gets its token'))
   const make = (tab: Tab): void => {
     tab.world.made++
-    if (isUnconfirmed) tab.unconfirmed = including(tab.unconfirmed, plan.id)
     tab.dispatch({ type: 'made', draft: plan.id }, 'own')
   }
   return [[`makes ${plan.id}`, make]]
@@ -135,14 +125,13 @@ function reopen({ world, number }: Tab, blank: Memory): void {
 }
 
 function check(world: World<Tab>): void {
-  const { effects, refused, pending, tabs, scene } = world
+  const { effects, refused, pending, tabs } = world
   for (const id of refused) {
     const { fate, needs } = world.plan(id)
     const hasBadCreator =
       needs !== undefined &&
       (world.plan(needs).fate !== undefined || needs === world.withdrawing || refused.includes(needs))
-    const isUnwanted =
-      id === world.withdrawing || !world.added.includes(id) || (scene.token === 'other' && world.plan(id).tab === 0)
+    const isUnwanted = id === world.withdrawing || !world.added.includes(id)
     rule('D2', !effects.includes(id), `${id} is reported as refused, and has an effect`)
     rule('D2', fate === 'refuses' || hasBadCreator || isUnwanted, `${id} is refused without a cause`)
   }

@@ -30,7 +30,7 @@ const faults: readonly Fault[] = [
     '!state.past.has(id)',
     'false',
   ],
-  ['D25', 'the lock ends before the veto is stored', 'the token of another user', ' || state.suspects.size > 0', ''],
+  ['D23', 'the lock ends before the veto is stored', 'a late call with a lost id', ' || state.suspects.size > 0', ''],
   [
     'D30',
     'a prediction is not compared',
@@ -40,7 +40,7 @@ const faults: readonly Fault[] = [
   ],
   ['D31', 'the time of an author runs offline', 'mutators of two authors', ' || isCutOff(state)', ''],
   ['Indexes', 'a decided draft stays in an index', 'a lost id', 'ofApp.delete(draft)', ''],
-  ['Rest', 'the lock is never released', 'the token of the same user', "effects.push({ type: 'unlock' })", ''],
+  ['Rest', 'the lock is never released', 'a late edit behind a write by query', "effects.push({ type: 'unlock' })", ''],
   [
     'Rest',
     'a tab waits for a lost message',

@@ -42,13 +42,12 @@ export const scenes = {
   'a refused creator': waiting(refused),
   'a displaced document': waiting(displaced),
   'a lost id': waiting(lostId),
-  'the token of the same user': waiting(updates, { token: 'same', troubles: ['crash'] }),
-  'the token of another user': waiting(updates, { token: 'other', troubles: ['crash', 'full disk'] }),
   'a late edit of a refused document': late(refused, { kind: 'member of an old host' }),
   'a late edit of a refused document, and a crash': late(refused, { troubles: ['crash'] }),
   'a late edit of a displaced document': late(displaced),
   'a late edit behind a write by query': late(updates, { troubles: ['write by query'] }),
   'a late call with a lost id': late(lostId),
+  'a late call with a lost id, on a full disk': late(lostId, { troubles: ['full disk'] }),
 } satisfies Record<string, Scene>
 
 /** For scenes in which a tab may be idle when the other one ends: see `knownGaps`. */
@@ -66,7 +65,6 @@ export const deepScenes = {
   'a displaced document, and two troubles': waiting(displaced, twice),
   'a lost id, and two troubles': waiting(lostId, twice),
   'mutators of two authors, and other troubles': waiting(calls, { kind: 'peer', troubles: announced }),
-  'the token of another user, and any trouble': waiting(updates, { token: 'other', troubles: [...usual, 'close'] }),
   'a late update': late(updates, { troubles: ['crash', 'full disk'] }),
   'a late edit of a withdrawn document': late(created, { troubles: ['withdrawal'] }),
   'a late edit of a refused document, and any trouble': late(refused, { troubles: usual }),

@@ -16,7 +16,6 @@ export interface Task {
   readonly or?: readonly [Trouble, (tab: Tab) => void]
 }
 
-export const otherUser = { reason: 'another user', cause: undefined }
 export const isSettled = (tab: Tab): boolean => tab.state.unsettled === 0
 const isFree = (tab: Tab): boolean => tab.world.holder === undefined
 
@@ -35,8 +34,6 @@ export class Tab {
   kept: readonly string[] = []
   /** The drafts whose outcomes the app has got. */
   told: readonly string[] = []
-  /** The drafts that were made here before a token of their user. */
-  unconfirmed: readonly string[] = []
   leftToAuthor: readonly string[] = []
 
   constructor(world: World<Tab>, number: number, memory: Memory) {
@@ -51,7 +48,7 @@ export class Tab {
 
   get key(): string {
     const work = `${this.tasks.map(({ name }) => name).sort()}|${this.inbox.map(nameOf)}|${+this.isAsleep}${+this.isWoken}`
-    return `${this.memory.number}|${work}|${this.lock}|${this.shown}|${this.kept}|${this.told}|${this.unconfirmed}|${this.leftToAuthor};`
+    return `${this.memory.number}|${work}|${this.lock}|${this.shown}|${this.kept}|${this.told}|${this.leftToAuthor};`
   }
 
   get state() {
@@ -256,9 +253,8 @@ export class Tab {
   }
 
   private storeVetoes(drafts: readonly string[]): void {
-    const needsLock = drafts.some(id => this.memory.records.get(id)!.veto!.refusal !== otherUser)
     const end = (tab: Tab, type: 'veto stored' | 'veto failed'): void => {
-      if (needsLock) tab.dispatch({ type: 'resume' })
+      tab.dispatch({ type: 'resume' })
       tab.dispatch({ type, drafts })
     }
     const store = (tab: Tab): void => {
@@ -268,9 +264,9 @@ export class Tab {
       tab.refuseAll(unsent.map(({ stored, veto }) => ({ draft: stored!, outcome: veto!.refusal })))
       end(tab, 'veto stored')
     }
-    if (needsLock) this.dispatch({ type: 'pause' })
+    this.dispatch({ type: 'pause' })
     this.later(`vetoes ${drafts}`, store, {
-      when: tab => !needsLock || isFree(tab),
+      when: isFree,
       or: ['full disk', tab => end(tab, 'veto failed')],
     })
   }

@@ -39,8 +39,6 @@ export interface Scene {
   readonly kind: 'peer' | 'guest' | 'member of an old host'
   /** This many drafts are made offline, and both tabs know them when the search begins. */
   readonly prepared?: number
-  /** The first tab opens before its token, which then names this user. */
-  readonly token?: 'same' | 'other'
   readonly troubles: readonly Trouble[]
   /** How many of them may happen in one run. Default: one. */
   readonly troublesMax?: number
@@ -53,7 +51,6 @@ interface Inhabitant<Tab extends Inhabitant<Tab>> {
   readonly key: string
   readonly other: Tab
   readonly isAsleep: boolean
-  readonly unconfirmed: readonly string[]
   readonly leftToAuthor: readonly string[]
   inbox: readonly OutboxChange[]
   copyInto(world: World<Tab>): Tab
@@ -190,7 +187,6 @@ export class World<Tab extends Inhabitant<Tab>> {
     rule('D2', !this.effects.includes(id), `${id} takes effect twice`)
     rule('D23', !hasCreator || fate !== 'draws the id again', `${id} runs with a lost id`)
     rule('D24', !needs || !write || hasCreator, `${id} runs without its creator`)
-    rule('D25', !this.tabs.some(tab => tab.unconfirmed.includes(id)), `${id} runs for an unknown or another user`)
     rule('D30', fate !== 'takes another id', `${id} edits another document than the shown one`)
     rule('D31', !by.leftToAuthor.includes(id), `${id} is run by a tab that has not waited for its author`)
     this.effects = [...this.effects, id]
