@@ -66,8 +66,11 @@ const breaches: readonly Breach[] = [
     fault: 'a draft is sent in the name of the last user',
     likely: 'late-token-of-another-user.json',
     needs: ['shared devices', 'other-user', 'a slow login'],
-    file: 'src/app/drafts/lifecycle/machine.ts',
-    edits: [['!draft.isOwn || refusal === undefined', 'true']],
+    file: 'src/hosting/sync/client/machine.ts',
+    edits: [
+      ['user === host.id && (typeof answer', '(typeof answer'],
+      [' || isForeign(next, input.cached.host)', ''],
+    ],
   },
   {
     promise: 'Intent',

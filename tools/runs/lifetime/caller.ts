@@ -36,7 +36,7 @@ export async function callBefore(
 /** Only pages of the newest release make such calls. */
 function callerOf(context: Context, device: Device, page: Page): Caller | undefined {
   const { db, viewer } = page
-  if (db === undefined || device.state === 'frozen' || page.isApart || page.isOfAnotherUser) return undefined
+  if (db === undefined || device.state === 'frozen' || page.isApart) return undefined
   if (viewer.release.length < context.newest.length) return undefined
   // A peer commits to its own data until it has found its room.
   const { health, room } = db.cluster.status()

@@ -11,7 +11,7 @@ import { type AppDatabase, collectionsOf } from './app.ts'
 import { type Context, said } from './context.ts'
 import { type Course, footingOf, isChanging, withFooting } from './course.ts'
 import { Line, type Listener } from './line.ts'
-import { Login } from './login.ts'
+import { idOf, Login } from './login.ts'
 import { type OnConflict, type Opening, openMember, openPeer, openRoom, openStore } from './open.ts'
 import type { Excuse } from './oracle/excuses.ts'
 import type { Edit } from './oracle/history.ts'
@@ -134,11 +134,6 @@ export class Device {
     return isChanging(this.course) && isHarmonyError(error, 'NOT_MEMBER')
   }
 
-  awaitsToken(page: Page): boolean {
-    const clock = this.running.get(page)?.process.platform.clock
-    return this.line.state !== 'offline' && clock !== undefined && this.login.unanswered.has(clock)
-  }
-
   open(): Page {
     const { context, name, place, release, profile, onConflict, line } = this
     const tab = this.browser?.open()
@@ -161,17 +156,11 @@ export class Device {
     const db =
       place.type === 'host'
         ? openMember(opening, {
-            token: () => {
-              const token = this.login.token(place.user, clock)
-              token.then(
-                text => text !== null && page.onToken(),
-                () => {},
-              )
-              return token
-            },
+            user: idOf(place.user),
+            token: () => this.login.token(place.user, clock),
             isOffline: () => line.state === 'offline',
             openSocket: (_, events) => line.connect(clock, place.listener(), events),
-          }).then(db => this.login.verify(db, place.user, clock))
+          })
         : place.type === 'link' && onConflict === undefined && context.traits.includes('openRoom')
           ? openRoom(opening, place.link)
           : openPeer(opening, place.type === 'link' ? place.link : undefined)

@@ -1,16 +1,12 @@
 /** The login of a device, and the host's check of its tokens. They have the form of a JWT. */
 import { base64UrlDecode, base64UrlEncode } from '../../../src/base/base64.ts'
-import { HarmonyError } from '../../../src/base/errors.ts'
 import { decodeText, encodeText } from '../../../src/base/text.ts'
 import type { Clock } from '../../../src/platform.ts'
-import type { AppDatabase } from './app.ts'
 import type { Context } from './context.ts'
 
 export class Login {
   state: 'well' | 'slow' | 'hangs' | 'throws' | 'null once' = 'well'
   validMs = 365 * 86_400_000
-  /** The clocks of the pages whose last question has not got a token at once. */
-  readonly unanswered = new WeakSet<Clock>()
   private readonly context: Context
 
   constructor(context: Context) {
@@ -20,8 +16,6 @@ export class Login {
   async token(sub: string, page: Clock): Promise<string | null> {
     const { state } = this
     const isAlwaysSlow = this.context.traits.includes('a slow login')
-    if (state === 'well' && !isAlwaysSlow) this.unanswered.delete(page)
-    else this.unanswered.add(page)
     if (state === 'throws') throw new Error('the login does not answer')
     if (state === 'null once') {
       this.state = 'well'
@@ -32,19 +26,9 @@ export class Login {
     const claims = { iss: 'app', sub, expiresMs: this.context.wallMs + this.validMs }
     return `head.${base64UrlEncode(encodeText(JSON.stringify(claims)))}.signature`
   }
-
-  /**
-   * Without a token, the copy of the last user opens. Most apps here notice that, and do not show
-   * it. One with `shared devices` relies on the database.
-   */
-  async verify(db: AppDatabase, sub: string, page: Clock): Promise<AppDatabase> {
-    if (db.cluster.status().guest?.id === `token:${sub}`) return db
-    if (!this.unanswered.has(page)) this.context.crash(`${sub} has opened the copy of another user`)
-    if (this.context.traits.includes('shared devices')) return db
-    throw new HarmonyError('UNAUTHORIZED', 'this is the copy of another user')
-  }
 }
 
+export const idOf = (user: string): string => `token:${user}`
 export const userOf = (id: string): string => id.replace('token:', '')
 
 export const authenticate = async (token: string): Promise<{ sub: string; expiresMs: number }> =>

@@ -88,7 +88,7 @@ export async function openRoom(opening: Opening, link: string): Promise<AppDatab
 
 export async function openMember(
   opening: Opening,
-  network: Pick<GuestCoreOptions, 'token' | 'openSocket' | 'isOffline'>,
+  network: Pick<GuestCoreOptions, 'user' | 'token' | 'openSocket' | 'isOffline'>,
 ): Promise<AppDatabase> {
   const { clock, random, profile, onConflict } = opening
   const { texts } = profile
@@ -109,7 +109,7 @@ export async function openMember(
   const core = await openGuestCore(where, seed, { clock, random, device, ...network })
   core.events(onEvent)
   const collections = collectionLayer(opening.collections, onEvent, false)
-  const nameOf = (room: string) => `outbox-${room.slice(0, 12)}-${core.who().id.replace(/\W/g, '').slice(0, 16)}`
+  const nameOf = (room: string) => `outbox-${room.slice(0, 12)}-${core.own().replace(/\W/g, '').slice(0, 16)}`
   const noteOf = (name: string) => ({
     read: () => texts.get(name) ?? null,
     write: (text: string) => void texts.set(name, text),

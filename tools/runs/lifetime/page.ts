@@ -1,7 +1,7 @@
 /** One page of the app, from its opening to its end. It records what its user types and sees. */
 
 import type { Draft } from '../../../src/api/types.ts'
-import { HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
+import { isHarmonyError } from '../../../src/base/errors.ts'
 import type { SeededRandom } from '../../../src/base/random.ts'
 import { type AppDatabase, sharedNotes, type Typed, View } from './app.ts'
 import { type Context, codeOf, said } from './context.ts'
@@ -26,8 +26,6 @@ export interface Surroundings {
    */
   readonly isMergingSlowly: boolean
   readonly isMergingIntoHost: boolean
-  /** `openDatabase` waits for a token while the host answers, because it may name another user. */
-  awaitsToken(page: Page): boolean
   readonly delays: ReadonlyMap<Excuse, number>
   isEndedByLeave(error: unknown): boolean
   onDraft(edit: Edit): void
@@ -38,21 +36,17 @@ type State =
   | { readonly type: 'open'; readonly db: AppDatabase; readonly view: View }
   | { readonly type: 'failed'; readonly error: unknown }
 
-/** How long it takes users to notice that a page is not theirs. */
-const noticeMs = 10_000
-const tokenMsMax = 10_000
+/** How long an opening may wait for a silent host during a merge. */
+const silenceMsMax = 10_000
 
 export class Page {
   readonly viewer: Viewer & { readonly release: Release }
   state: State = { type: 'opening' }
   private readonly context: Context
   private readonly device: Surroundings
-  /** Until when its opening has rightly waited for a merge or a token. */
+  /** Until when its opening has rightly waited for a merge. */
   private readonly waits = new Map<Excuse, number>()
-  /** Defined if it has opened the copy of another user: the edits that were made there. */
-  private strayEdits: Edit[] | undefined
   private typist: EssayTypist | undefined
-  private hasToken = false
   private isFrameDue = false
   private readonly directWrites: Edit[] = []
   private readonly followed = new Set<string>()
@@ -66,10 +60,6 @@ export class Page {
 
   get db(): AppDatabase | undefined {
     return this.state.type === 'open' ? this.state.db : undefined
-  }
-
-  get isOfAnotherUser(): boolean {
-    return this.strayEdits !== undefined
   }
 
   /** What its user types now gets into the room by a merge. */
@@ -95,16 +85,6 @@ export class Page {
     this.state = { type: 'failed', error }
   }
 
-  /** The database needs a moment to store what follows from the token. */
-  onToken(): void {
-    if (!this.isOfAnotherUser) return
-    void this.context.sleep(1000).then(() => {
-      if (this.state.type === 'ended') return
-      this.hasToken = true
-      for (const edit of this.strayEdits!) this.context.history.anonymous.delete(edit)
-    })
-  }
-
   /** @param draw Gets the number of the edit. */
   type(draw: (edit: number, view: View) => Typed): void {
     if (this.state.type !== 'open') return
@@ -128,7 +108,7 @@ export class Page {
       writes,
       aim,
       release,
-      queue: 'kept' in made && !this.isOfAnotherUser ? queue : `write ${number}`,
+      queue: 'kept' in made ? queue : `write ${number}`,
       isApart: this.isApart,
       madeMs: context.nowMs,
       exposedMs: this.device.isCutOff ? Number.POSITIVE_INFINITY : context.nowMs,
@@ -136,11 +116,6 @@ export class Page {
     }
     context.history.edits.push(edit)
     for (const { excuse, covers } of context.grants) if (covers(edit)) edit.excuses.add(excuse)
-    if (this.strayEdits !== undefined) {
-      this.strayEdits.push(edit)
-      edit.excuses.add('copy of the last user')
-      if (!this.hasToken) context.history.anonymous.add(edit)
-    }
     const isDraft = 'kept' in made
     if ('kept' in made) {
       context.drafts.set(made.id, { edit, args: made.args })
@@ -149,7 +124,7 @@ export class Page {
     } else this.directWrites.push(edit)
     ;('kept' in made ? made.kept : made).then(
       () => {
-        if (!this.isOfAnotherUser) edit.keptMs = context.nowMs
+        edit.keptMs = context.nowMs
         if (!isDraft) this.decide(edit, { type: 'committed', atMs: context.nowMs })
       },
       error => {
@@ -204,7 +179,7 @@ export class Page {
       items: state.type === 'open' ? state.view.items : [],
       atMs: context.nowMs,
       code,
-      excuse: this.isOfAnotherUser ? 'copy of the last user' : (this.excuseOfError(code) ?? this.excuseOfLack(shown)),
+      excuse: this.excuseOfError(code) ?? this.excuseOfLack(shown),
       delays: [...this.waits, ...this.device.delays].map(([excuse, untilMs]): Delay => ({ excuse, untilMs })),
       doubted: doubted.flatMap(({ id }) => context.drafts.get(id)?.edit.number ?? []),
       isMerging: this.db?.cluster.status().merge === 'adding',
@@ -274,8 +249,7 @@ export class Page {
   private noteWait(): void {
     if (this.state.type !== 'opening') return
     const { device, context, viewer, waits } = this
-    const isEarly = context.nowMs - viewer.openedMs <= tokenMsMax
-    if (isEarly && device.awaitsToken(this)) waits.set('wait for a token', context.nowMs)
+    const isEarly = context.nowMs - viewer.openedMs <= silenceMsMax
     // A merge holds up the opening until the silence of its host is noticed.
     if (device.isMergingSlowly || (isEarly && device.isMergingIntoHost)) waits.set('wait for a merge', context.nowMs)
   }
@@ -285,11 +259,8 @@ export class Page {
     if (this.state.type !== 'opening') return
     const { context, viewer } = this
     const owner = db.cluster.status().guest?.id
-    if (owner !== undefined && userOf(owner) !== viewer.user) {
-      context.tell(`  ${viewer.name} shows the copy of ${userOf(owner)}`)
-      this.strayEdits = []
-      void context.sleep(noticeMs).then(() => this.fail(new HarmonyError('UNAUTHORIZED', 'its user notices that')))
-    }
+    if (owner !== undefined && userOf(owner) !== viewer.user)
+      context.crash(`${viewer.user} has opened the copy of ${userOf(owner)}`)
     const view = new View(db, viewer.release, context.traits, viewer.isGuest)
     this.state = { type: 'open', db, view }
     view.subscribe(this.requestFrame)

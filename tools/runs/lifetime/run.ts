@@ -404,8 +404,7 @@ class Life {
     return false
   }
 
-  private unfinished({ db, waiting: [draft], unanswered, state, isOfAnotherUser }: Page): string | undefined {
-    if (isOfAnotherUser) return 'shows the copy of another user'
+  private unfinished({ db, waiting: [draft], unanswered, state }: Page): string | undefined {
     if (state.type === 'open' && state.view.missing !== undefined) return 'shows nothing'
     if (db === undefined) return state.type === 'failed' ? `fails with ${said(state.error)}` : 'does not open'
     const { health, merge, witness } = db.cluster.status()

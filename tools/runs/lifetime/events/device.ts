@@ -95,16 +95,11 @@ export const deviceEvents = {
     if (!mayLoseStore(scene)) return
     context.tell(`${device.name} is backed up`)
     const [fromMs, putBack] = [context.nowMs, device.backUp()]
-    const { anonymous, senders } = context.history
-    const unconfirmed = [...anonymous].filter(edit => edit.device === device.name)
     await context.sleep(forMs)
     if (!mayLoseStore(scene, fromMs)) return
     await occupy(scene, `is restored from its backup of ${seconds(fromMs)}`, () => {
       device.kill()
       putBack()
-      // The backup has these drafts without their refusal, as if the page had ended before its
-      // token came. That is no excuse for one that was sent before the restore.
-      for (const edit of unconfirmed) if (!senders.has(edit.number)) anonymous.add(edit)
       lose(scene, fromMs, device.name)
       // A peer may have been the only one with a commit.
       if (device.place.type !== 'host' && scene.witness === undefined) lose(scene, fromMs)

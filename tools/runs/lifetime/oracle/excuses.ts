@@ -165,26 +165,10 @@ export const excuses = {
     sentence:
       'A waiting `update` or `put` may be refused if a migration derives another field from it, or converts a field whose value the draft could not record.',
   },
-  'wait for a token': {
-    codes: [],
-    events: [],
-    sentence: 'While its host answers, a member waits up to ten seconds for its token.',
-  },
   'refused token': {
     codes: ['UNAUTHORIZED'],
     events: ['token-expires', 'token-null', 'token-throws'],
     sentence: 'If the host refuses the token, `openDatabase` fails with `UNAUTHORIZED`, even on a device with a copy.',
-  },
-  'copy of the last user': {
-    codes: ['UNAUTHORIZED'],
-    events: ['other-user'],
-    sentence:
-      "If the token takes longer, the last user's copy opens. If another user has signed in, new drafts are refused",
-  },
-  'drafts of the last user': {
-    codes: [],
-    events: ['other-user'],
-    sentence: "If another user has signed in, new drafts are refused, or in rare cases count as the last user's.",
   },
   'removed user': {
     codes: ['FORBIDDEN'],

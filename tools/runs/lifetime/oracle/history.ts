@@ -303,8 +303,6 @@ export class History {
   readonly failures: Failure[] = []
   /** By the number of an edit, the user in whose name a host first ran it. */
   readonly senders = new Map<number, string>()
-  /** Made in the copy of another user, whose storage has no record of who was signed in. */
-  readonly anonymous = new Set<Edit>()
   /** The devices that were copied, and their copies. */
   readonly copies = new Set<string>()
   readonly ledger: LedgerCall[] = []

@@ -222,11 +222,9 @@ export class Judge implements Standing {
   }
 
   private *faultsOfSender(edit: Edit): Iterable<string> {
-    const { senders, anonymous } = this.history
-    const sender = senders.get(edit.number) ?? edit.user
+    const sender = this.history.senders.get(edit.number) ?? edit.user
     if (edit.user === undefined || sender === edit.user) return
-    if (!(anonymous.has(edit) && this.allowance.allows('drafts of the last user')))
-      yield `Intent: ${edit.user} has made ${described(edit)}, but it was sent in the name of ${sender}`
+    yield `Intent: ${edit.user} has made ${described(edit)}, but it was sent in the name of ${sender}`
   }
 
   private *faultsOfEnd(room: Values): Iterable<string> {
