@@ -25,7 +25,7 @@ export async function openGuestDrafts(
   const { locks } = navigator as { readonly locks?: unknown }
   if (locks === undefined) return openPageDrafts(db, { ...given, core, elsewhere: draftsOf(core) }, undefined, key)
   given.opening?.step(forOutbox)
-  const user = core.who().id
+  const user = core.own()
   const pathOf = (room: string): string => `${prefixOf(name)}guest/${room}/${user}`
   const outbox = pathOf(core.room)
   const elsewhere = draftsOf(core, await openNote(name, `${outbox}/sent`))

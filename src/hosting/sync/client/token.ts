@@ -15,14 +15,16 @@ export const isTokenFailure = (error: unknown): boolean =>
 /**
  * Returns a function that asks the app for a token. A token is dropped if a later call has returned
  * first.
+ * @param onPromise Called whenever `token` returns a promise.
  */
 export function tokenSource(
   token: HostedOptions['token'],
   dispatch: (input: Input) => void,
+  onPromise: () => void,
 ): (retriesNull: boolean) => void {
   let [asked, answered] = [0, 0]
   const ask = async (retriesNull: boolean): Promise<Uint8Array> => {
-    const bytes = await tokenOf(token ?? '')
+    const bytes = await tokenOf(token ?? '', onPromise)
     return bytes.length === 0 && retriesNull ? ask(false) : bytes
   }
   return async retriesNull => {
@@ -45,10 +47,12 @@ export function tokenSource(
  * Empty if no user is signed in.
  * @throws UNAUTHORIZED, or a retryable TIMEOUT during an outage of the login.
  */
-async function tokenOf(token: NonNullable<HostedOptions['token']>): Promise<Uint8Array> {
+async function tokenOf(token: NonNullable<HostedOptions['token']>, onPromise: () => void): Promise<Uint8Array> {
   let text: unknown
   try {
-    text = (typeof token === 'string' ? token : await token()) ?? ''
+    const returned = typeof token === 'string' ? token : token()
+    if (typeof returned === 'object' && returned !== null) onPromise()
+    text = (typeof token === 'string' ? token : await returned) ?? ''
   } catch (cause) {
     const why = cause instanceof Error ? cause.message : typeof cause === 'string' ? cause : 'see the cause'
     throw new HarmonyError(isOutage(cause) ? 'TIMEOUT' : 'UNAUTHORIZED', `the function token has failed: ${why}`, {
