@@ -6,6 +6,7 @@ import { expect, it, onTestFinished, vi } from 'vitest'
 import type { DatabaseEvent, Transaction } from '../../../src/api/types.ts'
 import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
 import { patiently } from '../../support/patiently.ts'
+import { withAnyArgs } from '../../support/rule-modes.ts'
 import { issuer, newSigner } from '../guests/login-kit.ts'
 import { type Hosted, post, startHosted } from '../hosts/hosted-kit.ts'
 
@@ -16,10 +17,12 @@ const mutators = {
 }
 const rules: Rules = {
   version: 1,
+  strict: true,
+  members: { write: 'allow' },
   logins: { app: { issuer, audience: 'shop', jwks: { keys: [signer.jwk] } } },
   setUp: tx => tx.put(['member', 'app:ada'], true),
   access: async (who, read) => ((await read.get(['member', who.id])) ? 'member' : false),
-  calls: mutators,
+  calls: withAnyArgs(mutators),
 }
 const local = { consistency: 'local' } as const
 

@@ -8,18 +8,21 @@ import { openDatabase } from '../../../platform/node/entry.ts'
 import type { Database, DatabaseEvent, HostedOptions, Transaction } from '../../../src/api/types.ts'
 import { collection } from '../../../src/app/collections/define.ts'
 import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
+import { strict, withAnyArgs } from '../../support/rule-modes.ts'
 import { authenticate, type Hosted, startHosted } from '../hosts/hosted-kit.ts'
 
 const schema = z.object({ id: z.string(), text: z.string() })
 const collections = { notes: collection({ schema, key: 'id', indexes: { byText: ['text'] } }) }
 const mutators = { up: async (tx: Transaction, key: string) => tx.put(key, ((await tx.get<number>(key)) ?? 0) + 1) }
 const withoutLogin: Rules = {
+  ...strict,
   version: 1,
+  members: { write: 'allow' },
   collections,
   create: () => true,
   access: who => (who.id === 'token:guest' ? 'guest' : 'member'),
   read: () => [['seat'], ['count']],
-  calls: mutators,
+  calls: withAnyArgs(mutators),
 }
 const rules = { ...withoutLogin, authenticate }
 const local = { consistency: 'local' } as const

@@ -42,10 +42,12 @@ it('each limit of members refuses, and the host lives on, under a heap of 256 Mi
     }
     const rules = {
       version: 1,
+      strict: true,
+      visitors: true,
       access: () => 'member',
       write: { slow: { prefix: ['k'], allow } },
       guests: { limits: { ruleMs: 60_000 } },
-      members: { limits: { requestsPerSecond: 0.01, bytesPerSecond: 0.01, busyMsBurst: 1e6 } },
+      members: { write: 'allow', limits: { requestsPerSecond: 0.01, bytesPerSecond: 0.01, busyMsBurst: 1e6 } },
     }
     const host = await createHost({ dir: ${JSON.stringify(folder.path)}, key: '${secret}', rules })
     await host.rooms.create('a')

@@ -36,6 +36,8 @@ type App = Database<typeof collections>
 
 const rules: Rules = {
   version: 1,
+  strict: true,
+  members: { write: 'allow' },
   collections,
   authenticate: async sub => ({ sub, expiresMs: Date.now() + 3_600_000 }),
   access: who => (who.id === 'token:guest' ? 'guest' : 'member'),

@@ -29,6 +29,7 @@ const collections = {
 const allow = () => true
 const rules: Rules = {
   version: 1,
+  strict: true,
   collections,
   authenticate: async sub => ({ sub, expiresMs: Date.now() + 3_600_000 }),
   access: () => 'member',

@@ -1,5 +1,5 @@
-/** `members.write`, and what a host says at its start about the rights of members. */
-import { expect, onTestFinished, test, vi } from 'vitest'
+/** `members.write`: by default, members write only what a rule covers. */
+import { expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
 import {
   collection,
@@ -10,6 +10,7 @@ import {
   testRules,
 } from '../../../platform/node/entry.ts'
 import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
+import { withAnyArgs } from '../../support/rule-modes.ts'
 import { temporaryFolder } from '../cli-kit.ts'
 import { authenticate, post, startHosted } from '../hosts/hosted-kit.ts'
 
@@ -19,12 +20,12 @@ type App = Database<typeof collections>
 const allow = () => true
 const rules: Rules = {
   version: 1,
+  strict: true,
   collections,
   authenticate,
   access: () => 'member',
-  members: { write: 'deny' },
   write: { likes: { prefix: ['like'], allow }, notes: { collection: 'notes', allow } },
-  calls: { visit: (tx: Transaction) => tx.add('visits', 1) },
+  calls: withAnyArgs({ visit: (tx: Transaction) => tx.add('visits', 1) }),
 }
 const token = 'good:eve'
 const viewer = { id: 'eve', text: 'viewer' }
@@ -85,23 +86,7 @@ test('testRules follows the option, and a misspelled one is refused', async () =
   expect((await testRules(rules, attempt)).allowed).toBe(false)
   expect((await testRules({ ...rules, members: { write: 'allow' } }, attempt)).allowed).toBe(true)
   for (const write of ['Deny', false, null])
-    expect(() => defineRules({ version: 1, members: { write: write as never } })).toThrow('members.write must be')
-})
-
-const all = { prefix: [], allow }
-test.each<[object, RegExp[]]>([
-  [{}, []],
-  [{ members: {}, access: undefined, read: () => [] }, []],
-  [{ members: {}, collections: {}, write: { all } }, []],
-  [{ members: {} }, [/^harmonydb host: .* all keys outside \["like"\], and all documents of "roles"\./]],
-  [{ members: {}, write: { all } }, [/^Error: .* write all documents of "roles", "notes"\./]],
-  [{ read: () => [] }, []],
-  [{ members: {}, collections: {}, write: { all }, read: () => [] }, []],
-])('with %j, a host warns once of %s', async (more, expected) => {
-  const reports: string[] = []
-  const warn = vi.spyOn(console, 'warn').mockImplementation(line => reports.push(line))
-  onTestFinished(() => warn.mockRestore())
-  await using hosted = await startHosted({ ...rules, ...more }, { onError: error => reports.push(String(error)) })
-  for (const room of ['a', 'b']) await hosted.host.rooms.create(room)
-  expect(reports).toEqual(['lack strict', ...expected].map(text => expect.stringMatching(text)))
+    expect(() =>
+      defineRules({ version: 1, strict: true, access: 'member', members: { write: write as never } }),
+    ).toThrow('members.write must be')
 })

@@ -5,7 +5,7 @@ import { type AddressInfo, connect, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream'
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { z } from 'zod'
 import {
   deleteDatabase,
@@ -19,6 +19,7 @@ import { collection } from '../../../src/app/collections/define.ts'
 import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
 import { patiently } from '../../support/patiently.ts'
 import { secret } from '../../support/room-secret.ts'
+import { withAnyArgs } from '../../support/rule-modes.ts'
 import { sleep } from '../../support/waiting.ts'
 import { runHere } from '../cli-kit.ts'
 import { startHost, type TestHost } from '../guests/guest-kit.ts'
@@ -30,13 +31,17 @@ const mutators = {
 }
 type App = Database<object & Record<never, never>, { add: number; sign: undefined; leave: undefined }>
 
+const access: Extract<Rules['access'], (...given: never) => unknown> = async (who, read) =>
+  (await read.get<Access>(['role', who.id])) ?? false
 const rules: Rules = {
   version: 1,
+  strict: true,
+  members: { write: 'allow' },
   authenticate: async token => ({ sub: token.split(' ')[0]!, expiresMs: Date.now() + 3_600_000 }),
-  access: async (who, read) => (await read.get<Access>(['role', who.id])) ?? false,
+  access,
   read: () => [['public']],
   write: { roles: { prefix: ['role'], allow: () => 'ask the owner' } },
-  calls: mutators,
+  calls: withAnyArgs(mutators),
 }
 
 let host: TestHost
@@ -124,10 +129,14 @@ describe('USER1 a member', () => {
     await expect(first.get('sum', { timeoutMs: 20 })).rejects.toMatchObject({ code: 'TIMEOUT' })
     await first.close()
     let isOffline = true
-    const db = await enter(() => {
-      if (isOffline) throw new Error('no network')
-      return 'ada'
-    })
+    const db = await enter(
+      () => {
+        if (isOffline) throw new Error('no network')
+        return 'ada'
+      },
+      {},
+      { user: 'token:ada' },
+    )
     const shown: unknown[] = []
     db.live(['sum'], state => state.get('sum')).subscribe(sum => void (sum !== undefined && shown.push(sum)))
     await eventually(() => expect(shown).toEqual([11]))
@@ -263,6 +272,41 @@ describe('REPL3 another user of the device', () => {
   })
 })
 
+describe('CLI3 the option user', () => {
+  beforeEach(() => start())
+
+  it.each([7, '', 'ada', 'app:', `app:${undefined}`, `app:${null}`, 'visitor:1'])('is refused as %j', async user => {
+    const refusal = { code: 'VALIDATION', message: expect.stringContaining('user must') }
+    await expect(enter('ada', {}, { user })).rejects.toMatchObject(refusal)
+  })
+
+  it('is advised once to a member whose token is a promise, if its copy is stored', async () => {
+    const warn = vi.spyOn(console, 'warn').mockImplementation(() => {})
+    onTestFinished(() => warn.mockRestore())
+    await role('bob', 'guest')
+    const token = async () => 'ada'
+    for (const cluster of [{}, { token: 'ada' }, { token, user: 'token:ada' }, { token: async () => 'bob' }])
+      await (await enter('ada', {}, cluster)).close()
+    await (await enter('ada', { storage: 'memory' }, { token })).close()
+    expect(warn).not.toHaveBeenCalled()
+    const db = await enter('ada', {}, { token, user: null })
+    host.stop()
+    await eventually(() => expect(db.cluster.status().health).toBe('no-quorum'))
+    await host.restart()
+    await eventually(() => expect(db.cluster.status().health).toBe('ok'))
+    expect(warn.mock.calls).toEqual([[expect.stringContaining('cluster.user, here "token:ada"')]])
+  })
+
+  it('opens an encrypted copy while the login fails', async () => {
+    await host.db.put('note', 'private')
+    const encryptionKey = await crypto.subtle.importKey('raw', new Uint8Array(32), 'HKDF', false, ['deriveBits'])
+    await (await enter('ada', { encryptionKey })).close()
+    const token = () => Promise.reject(new Error('no session'))
+    await expect(enter('', { encryptionKey }, { token })).rejects.toThrow(/no session; this device has a copy/)
+    expect(await (await enter('', { encryptionKey }, { token, user: 'token:ada' })).get('note', local)).toBe('private')
+  })
+})
+
 describe('USER2 the door', () => {
   it('opens to members what no rule covers, and keeps the rules', async () => {
     await start()
@@ -284,7 +328,7 @@ describe('USER2 the door', () => {
   })
 
   it('has limits of their own for members', async () => {
-    await start({ members: { limits: { writesBurst: 30, writesPerSecond: 0.01 } } })
+    await start({ members: { write: 'allow', limits: { writesBurst: 30, writesPerSecond: 0.01 } } })
     const db = await enter('ada')
     await db.put('large', new Uint8Array(400_000))
     await expect(db.put('large', new Uint8Array(600_000))).rejects.toThrow('limit valueBytes')
@@ -294,7 +338,7 @@ describe('USER2 the door', () => {
   })
 
   it('tells a member which limits a photo needs, and takes it with those', async () => {
-    await start({ members: { limits: { valueBytes: 4e6, messageBytes: 5e6 } } })
+    await start({ members: { write: 'allow', limits: { valueBytes: 4e6, messageBytes: 5e6 } } })
     const db = await enter('ada')
     const put = (bytes: number) => db.put('photo', new Blob([new Uint8Array(bytes)]))
     await expect(put(6e6)).rejects.toThrow(/of a member .*messageBytes and valueBytes in members\.limits/)
@@ -342,7 +386,7 @@ describe('USER3 a user who is removed', () => {
     await start({
       async access(who, read) {
         await sleep(20)
-        return rules.access!(who, read)
+        return access(who, read)
       },
     })
     const db = await enter('ada')

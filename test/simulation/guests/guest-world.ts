@@ -26,6 +26,7 @@ import type { Clock } from '../../../src/platform.ts'
 
 interface MemberOptions {
   readonly seed?: Uint8Array
+  readonly user?: string | undefined
   readonly collections?: CollectionDefinitions
   readonly onEvent?: ((event: DatabaseEvent) => void) | undefined
 }
@@ -145,7 +146,7 @@ export class GuestWorld {
     clock: GuestCoreOptions['clock'],
     isDead: () => boolean,
     token?: GuestCoreOptions['token'],
-    { seed = new Uint8Array(32), collections, onEvent }: MemberOptions = {},
+    { seed = new Uint8Array(32), user, collections, onEvent }: MemberOptions = {},
   ): Promise<Database> {
     const openSocket = (_url: string, events: SocketEvents): GuestSocket => {
       const socket = this.connect('member', {
@@ -157,7 +158,7 @@ export class GuestWorld {
     }
     const options = { clock, random: this.random.fork(), openSocket }
     const address = `ws://localhost/guest#${this.key}`
-    const core = await openGuestCore(address, seed, { ...options, device, token })
+    const core = await openGuestCore(address, seed, { ...options, device, token, user })
     if (onEvent !== undefined) core.events(onEvent)
     const layer = collections && collectionLayer<NoNames>(collections as never, () => {}, false)
     return createDatabase(core, undefined, { collections: layer, live: createLivePage, merges: { onEvent: undefined } })

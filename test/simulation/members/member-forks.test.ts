@@ -12,6 +12,7 @@ import { loadOwnMerge, Replica } from '../../../src/hosting/sync/replica/replica
 import { sideOf, versionBytes } from '../../../src/hosting/sync/replica/replica-layout.ts'
 import { keysIn as scanOf } from '../../../src/hosting/sync/replica/stored-replica.ts'
 import { EntryReader } from '../../../src/kv/ports/entries.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { seedsOf } from '../../support/seeds.ts'
 import { sleepIn } from '../../support/virtual-time.ts'
 import { GuestWorld } from '../guests/guest-world.ts'
@@ -41,7 +42,9 @@ function household(seed: number | string) {
   const serve = async (): Promise<void> => {
     await host.start()
     await world.serve(host, {
+      ...strict,
       version: 1,
+      members: { write: 'allow' },
       access: ({ id }) => (id === member ? 'member' : 'guest'),
       read: () => [['k']],
     })

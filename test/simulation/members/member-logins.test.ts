@@ -1,5 +1,6 @@
 /** Logins that are slow, fail for a moment, expire, or name another user, in virtual time. */
 import { expect, it } from 'vitest'
+import { z } from 'zod'
 import { createMemoryDirectory } from '../../../platform/memory/directory.ts'
 import { coreOf, simulate } from '../../../platform/simulation/cluster.ts'
 import type { Database, Transaction } from '../../../src/api/types.ts'
@@ -13,10 +14,18 @@ import { Replica } from '../../../src/hosting/sync/replica/replica.ts'
 import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
 import { pause } from '../../../src/kv/clocks/pause.ts'
 import type { Backend } from '../../../src/kv/ports/ports.ts'
+import { strict, withAnyArgs } from '../../support/rule-modes.ts'
 import { GuestWorld } from '../guests/guest-world.ts'
+
+type Drafting = Database & { mutate: { id(args: undefined): unknown } }
 
 const local = { consistency: 'local' } as const
 const userOf = (db: Database) => db.cluster.status().guest?.id
+
+/** The other tokens here are opaque. These are JWTs, whose subjects a client can compare. */
+const jwtOf = (sub: string) => `e30.${Buffer.from(JSON.stringify({ sub })).toString('base64url')}.x`
+const subjects = new Map(['ada', 'bob'].map(sub => [jwtOf(sub), sub]))
+const unauthorized = { code: 'UNAUTHORIZED' }
 
 async function scene(more: Partial<Rules> = {}) {
   const cluster = simulate('logins')
@@ -25,13 +34,16 @@ async function scene(more: Partial<Rules> = {}) {
   const world = new GuestWorld(cluster, 'logins')
   const { clock } = cluster.world.process('page').platform
   const rules: Rules = {
+    ...strict,
     version: 1,
+    claims: z.object({ role: z.string().optional() }),
+    members: { write: 'allow' },
     async authenticate(token) {
-      const [sub, expiresMs = 1e15, role] = token.split(' ')
+      const [sub, expiresMs = 1e15, role] = (subjects.get(token) ?? token).split(' ')
       return { sub: sub!, expiresMs: Number(expiresMs), claims: { role } }
     },
     access: who => (who.id.startsWith('token:') && who.claims.role !== 'viewer' ? 'member' : 'guest'),
-    calls: { role: (tx: Transaction) => tx.who.claims.role, id: (tx: Transaction) => tx.who.id },
+    calls: withAnyArgs({ role: (tx: Transaction) => tx.who.claims.role, id: (tx: Transaction) => tx.who.id }),
     ...more,
   }
   await cluster.run(world.serve(host, rules))
@@ -49,14 +61,14 @@ async function scene(more: Partial<Rules> = {}) {
       return Replica.open(coreOf(phone), to)
     },
   }
-  const enter = async (token: GuestCoreOptions['token']): Promise<Database> => {
-    const db = await world.member(device, clock, () => false, token)
+  const enter = async (token: GuestCoreOptions['token'], user?: string): Promise<Database> => {
+    const db = await world.member(device, clock, () => false, token, { user })
     const { core } = db as unknown as { readonly core: Backend }
     core.events(event => void (event.type === 'health' && seen.healths.push(event.health)))
     return db
   }
   const forMinute = (user: string, role = 'editor') => `${user} ${clock.wall() + 60_000} ${role}`
-  return { cluster, world, host, clock, seen, enter, forMinute, sleep: (ms: number) => pause(clock, ms) }
+  return { cluster, world, rules, host, clock, seen, enter, forMinute, sleep: (ms: number) => pause(clock, ms) }
 }
 
 type Scene = Awaited<ReturnType<typeof scene>>
@@ -69,67 +81,109 @@ const story = (title: string, run: (given: Scene) => Promise<void>, rules?: Part
 
 const failures = { throws: () => Promise.reject(new Error('no login')), hangs: () => new Promise<never>(() => {}) }
 for (const [name, failure] of Object.entries(failures)) {
-  story(`CLI3 a replica opens while the login ${name}, and connects later`, async ({ enter, clock, sleep }) => {
-    await (await enter('ada')).close()
-    let token: () => Promise<string> = failure
-    const startMs = clock.now()
-    const db = await enter(() => token())
-    // The host answers, so a pending login gets the time of a handshake.
-    expect(clock.now() - startMs).toBeLessThan(name === 'hangs' ? 10_100 : 1100)
-    expect(await db.get('note', local)).toBe('hello')
-    token = async () => 'ada'
-    await sleep(25_000)
-    expect(db.cluster.status().health).toBe('ok')
-  })
+  for (const isOnline of [true, false])
+    story(`CLI3 a login that ${name} opens no replica ${isOnline ? 'online' : 'offline'}`, async given => {
+      const { enter, world, host } = given
+      await (await enter('ada')).close()
+      if (!isOnline) world.leave(host)
+      const error = await enter(failure).catch(error => error)
+      const code = isOnline && name === 'throws' ? 'UNAUTHORIZED' : 'TIMEOUT'
+      expect(error).toMatchObject({ code, retryable: code === 'TIMEOUT' })
+      expect(error.message).toMatch(/this device has a copy.*cluster\.user/)
+      expect(error.message).not.toContain('token:ada')
+      await expect(enter(failure, 'token:bob')).rejects.toMatchObject({
+        code,
+        message: expect.not.stringMatching('copy'),
+      })
+    })
+
+  story(
+    `CLI3 user opens the replica while the login ${name}, and it connects later`,
+    async ({ enter, clock, sleep }) => {
+      await (await enter('ada')).close()
+      let token: () => Promise<string> = failure
+      const startMs = clock.now()
+      const db = await enter(() => token(), 'token:ada')
+      expect(clock.now() - startMs).toBeLessThan(1100)
+      expect(await db.get('note', local)).toBe('hello')
+      token = async () => 'ada'
+      await sleep(25_000)
+      expect(db.cluster.status().health).toBe('ok')
+    },
+  )
 }
 
 story('a login that always takes longer than a handshake gets through', async ({ enter, sleep }) => {
   await (await enter('ada')).close()
-  const db = await enter(() => sleep(14_000).then(() => 'ada'))
+  const db = await enter(() => sleep(14_000).then(() => 'ada'), 'token:ada')
   await sleep(30_000)
   expect(db.cluster.status().health).toBe('ok')
 })
 
-story('CLI3 a late token of another user hides the replica', async ({ enter, sleep, world, host }) => {
+for (const [title, token, user, opens] of [
+  ['the last token', jwtOf('ada'), undefined, true],
+  ['a new opaque token', 'ada', undefined, false],
+  ['a new opaque token, with user', 'ada', 'token:ada', true],
+  ['the last token, with another user', jwtOf('ada'), 'token:bob', false],
+  ['the token of another user, with user', jwtOf('bob'), 'token:ada', false],
+  ['null, with user', null, 'token:ada', false],
+] as const)
+  story(
+    `CLI3 offline, the replica ${opens ? 'opens' : 'stays closed'} for ${title}`,
+    async ({ enter, world, host }) => {
+      await (await enter(jwtOf('ada'))).close()
+      world.leave(host)
+      const read = enter(token, user).then(db => db.get('note', local))
+      expect(await read.catch(error => error.code)).toBe(opens ? 'hello' : 'TIMEOUT')
+    },
+  )
+
+for (const [name, token] of Object.entries({ 'another user': jwtOf('bob'), 'no user': null }))
+  story(`CLI3 a late token of ${name} hides the replica`, async ({ enter, sleep, world, host }) => {
+    await (await enter('ada')).close()
+    world.leave(host)
+    const db = await enter(() => sleep(3000).then(() => token), 'token:ada')
+    await sleep(5500)
+    await expect(db.get('note', local)).rejects.toMatchObject(unauthorized)
+  })
+
+story('CLI3 a late opaque token leaves the replica open until the host names another user', async given => {
+  const { enter, sleep, world, host, rules } = given
   await (await enter('ada')).close()
   world.leave(host)
-  const db = await enter(() => sleep(3000).then(() => 'bob'))
-  await sleep(2500)
-  await expect(db.get('note', local)).rejects.toMatchObject({ code: 'UNAUTHORIZED' })
+  const db = await enter(() => sleep(3000).then(() => 'bob'), 'token:ada')
+  await sleep(5000)
+  expect(await db.get('note', local)).toBe('hello')
+  await world.serve(host, rules)
+  await sleep(20_000)
+  await expect(db.get('note', local)).rejects.toMatchObject(unauthorized)
 })
 
-for (const role of ['editor', 'viewer']) {
-  story(`CLI3 with a slow line and login, the next ${role} gets in at the second opening`, async given => {
-    const { enter, sleep, world, forMinute } = given
-    await (await enter('ada')).close()
-    world.latencyMs = 1000
-    const token = () => sleep(2500).then(() => forMinute('bob', role))
-    const first = await enter(token)
-    expect(userOf(first)).toBe('token:ada')
-    // The token comes, but the host's welcome does not.
-    await sleep(2000)
-    await first.close()
-    expect(userOf(await enter(token))).toBe('token:bob')
-  })
-}
+for (const role of ['editor', 'viewer'])
+  for (const user of [undefined, 'token:bob'])
+    story(`CLI3 with a slow line and login, the next ${role} gets in at once, with user ${user}`, async given => {
+      const { enter, sleep, world, forMinute } = given
+      await (await enter('ada')).close()
+      world.latencyMs = 1000
+      expect(userOf(await enter(() => sleep(2500).then(() => forMinute('bob', role)), user))).toBe('token:bob')
+    })
 
-story('CLI3 a late token of another user does not lock the owner out', async ({ enter, sleep, world, seen }) => {
+story('CLI6 a token of another user than user fails the opening, and leaves the replica', async given => {
+  const { enter, world, host } = given
   await (await enter('ada')).close()
-  world.latencyMs = 60_000
-  const other = await enter(() => sleep(2500).then(() => 'bob'))
-  await sleep(2000)
-  await other.close()
+  for (const [token, user] of [
+    ['bob', 'token:ada'],
+    ['ada', 'token:bob'],
+  ] as const) {
+    const message = expect.stringMatching(`for "${user}".* of "token:${token}"`)
+    await expect(enter(token, user)).rejects.toMatchObject({ ...unauthorized, message })
+  }
+  world.leave(host)
   for (const token of ['ada', failures.throws, failures.hangs]) {
-    const db = await enter(token)
+    const db = await enter(token, 'token:ada')
     expect(await db.get('note', local)).toBe('hello')
     await db.close()
   }
-  // Once the host has admitted the owner again, an opening no longer waits for the token.
-  world.latencyMs = undefined
-  await (await enter('ada')).close()
-  world.latencyMs = 1000
-  const db = await enter(() => sleep(2500).then(() => 'bob'))
-  expect([userOf(db), seen.welcomes]).toEqual(['token:ada', 2])
 })
 
 story('CLI5 `null` signs out, and the user is back when the login is', async ({ enter, sleep, world }) => {
@@ -185,12 +239,12 @@ story('a renewal does not lift a block', async ({ enter, sleep, forMinute, host 
 })
 
 /** A tab whose token changes while it stays open. */
-async function forgottenTab({ enter, world, sleep }: Scene, token: string | null, hasDrafts = true) {
-  const db = await enter(() => token)
+async function forgottenTab({ enter, world, sleep }: Scene, token: string | null, hasDrafts = true, user?: string) {
+  const db = await enter(() => token, user)
   const { core } = db as unknown as { readonly core: GuestCore }
   const random = seededRandom('outbox')
   const outbox = await openFileOutbox(createMemoryDirectory(), random)
-  if (hasDrafts) await openDrafts(db, { core, outbox, mutators: {}, random, elsewhere: draftsOf(core) })
+  if (hasDrafts) await openDrafts(db, { core, outbox, mutators: { id() {} }, random, elsewhere: draftsOf(core) })
   const errors: string[] = []
   core.events(event => void (event.type === 'error' && errors.push(event.error.code)))
   const reconnectAs = (user: string | null): Promise<void> => {
@@ -211,6 +265,53 @@ story('a database with drafts writes nothing as another user, and reports that o
   expect([errors, await given.host.db.get('note')]).toEqual([['UNAUTHORIZED'], 'hello'])
   await reconnectAs('ada')
   expect([await db.call.id!(), errors]).toEqual(['token:ada', ['UNAUTHORIZED']])
+})
+
+for (const access of ['member', 'guest'] as const)
+  for (const [kind, tokenOf] of Object.entries({ opaque: String, JWT: jwtOf }))
+    for (const user of [undefined, 'token:ada'])
+      story(
+        `CLI6 a ${access} with ${user ? 'user' : 'drafts'} reads nothing for the ${kind} token of another user`,
+        async given => {
+          const { db, errors, reconnectAs } = await forgottenTab(given, tokenOf('ada'), user === undefined, user)
+          await given.host.db.put(['own', 'token:bob'], 'of bob')
+          const note = db.live(['note'], state => state.get('note'))
+          note.subscribe(() => {})
+          await note.ready
+          await reconnectAs(tokenOf('bob'))
+          for (const call of [
+            () => db.get('note', local),
+            () => db.get(['own', 'token:bob']),
+            () => db.scan({ prefix: 'note' }, local).toArray(),
+            () => db.put('note', 'x'),
+            () => db.call.id!(),
+          ])
+            await expect(call(), `${call}`).rejects.toMatchObject(unauthorized)
+          if (user === undefined) expect(() => (db as Drafting).mutate.id(undefined)).toThrow('another user')
+          expect([userOf(db), db.peek('note'), errors]).toEqual(['token:ada', undefined, ['UNAUTHORIZED']])
+          expect([note.current, note.error]).toMatchObject([undefined, unauthorized])
+          await given.host.db.put('note', 'new')
+          await reconnectAs(tokenOf('ada'))
+          expect([note.current, note.error, await db.call.id!()]).toEqual(['new', undefined, 'token:ada'])
+        },
+        { access: () => access, read: who => [['note'], ['own', who.id]] },
+      )
+
+story('CLI6 a visitor in between lets no other user in', async given => {
+  const { db, reconnectAs } = await forgottenTab(given, 'ada')
+  await reconnectAs(null)
+  await reconnectAs('bob')
+  await expect(db.get('note')).rejects.toMatchObject(unauthorized)
+  await reconnectAs('ada')
+  expect(await db.get('note')).toBe('hello')
+})
+
+story('CLI6 the owner of the drafts is fixed before their outbox opens', async given => {
+  const { db, reconnectAs } = await forgottenTab(given, 'ada', false)
+  const { core } = db as unknown as { readonly core: GuestCore }
+  const owner = core.own()
+  await reconnectAs('bob')
+  expect([owner, draftsOf(core).who().id, core.connection]).toEqual(['token:ada', 'token:ada', undefined])
 })
 
 for (const [title, first, next, hasDrafts, id] of [

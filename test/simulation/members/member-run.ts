@@ -17,6 +17,7 @@ import { fromPayload } from '../../../src/hosting/sync/protocol/payload.ts'
 import { Replica } from '../../../src/hosting/sync/replica/replica.ts'
 import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
 import type { Core } from '../../../src/kv/ports/ports.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { sleepIn } from '../../support/virtual-time.ts'
 import { GuestWorld } from '../guests/guest-world.ts'
 
@@ -50,7 +51,9 @@ export async function runMembers(seed: number) {
   const world = new GuestWorld(cluster, `${seed}`)
   const pause = (ms: number) => sleepIn(cluster, ms)
   const rules: Rules = {
+    ...strict,
     version: 1,
+    members: { write: 'allow' },
     async access(_, read) {
       const isMember = await read.get('invited')
       if (random.below(3) === 0) await pause(random.below(400))

@@ -14,6 +14,7 @@ import { Replica } from '../../../src/hosting/sync/replica/replica.ts'
 import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
 import { StagedParts } from '../../../src/hosting/sync/server/staged-parts.ts'
 import { pause } from '../../../src/kv/clocks/pause.ts'
+import { strict, withAnyArgs } from '../../support/rule-modes.ts'
 import { GuestWorld } from '../guests/guest-world.ts'
 import { ShapedLine } from '../shaped-line.ts'
 
@@ -23,10 +24,11 @@ const spellBytes = 700_000
 const mutators = { attach: (tx: Transaction, file: Uint8Array) => tx.put('file', file) }
 const isFile = (value: unknown, file = photo): boolean => value instanceof Uint8Array && equalBytes(value, file)
 const rules: Rules = {
+  ...strict,
   version: 1,
   access: () => 'member',
-  calls: mutators,
-  members: { limits: { valueBytes: 2 ** 21, messageBytes: 2 ** 22 } },
+  calls: withAnyArgs(mutators),
+  members: { write: 'allow', limits: { valueBytes: 2 ** 21, messageBytes: 2 ** 22 } },
 }
 
 async function scene() {

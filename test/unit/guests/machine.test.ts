@@ -23,9 +23,9 @@ import { noAccess } from '../../../src/hosting/sync/protocol/access.ts'
 const tokenOf = (hint: string): Token => ({
   hint,
   isOpaque: hint === 'bob',
-  bytes: new Uint8Array(hint === 'visitor' ? 0 : 1),
+  bytes: new Uint8Array(hint === 'visitor:a' ? 0 : 1),
 })
-const [ada, bob, visitor] = [tokenOf('ada'), tokenOf('bob'), tokenOf('visitor')]
+const [ada, bob, visitor] = [tokenOf('ada'), tokenOf('bob'), tokenOf('visitor:a')]
 const hostFor = (id: string, access?: 'member'): Host => ({
   ...{ id, claims: {}, version: 1, rules: 1, rights: 1, messageBytes: 1000, peer: 'host', protocol: 2 },
   about: { access, renewal: true },
@@ -51,8 +51,8 @@ interface World {
   owner?: string | undefined
 }
 
-const start = (): World =>
-  after({ state: initial, socket: 'none', hasTimer: false, isStoreOpen: false }, { type: 'connectNow' })
+const start = (user?: string): World =>
+  after({ state: { ...initial, user }, socket: 'none', hasTimer: false, isStoreOpen: false }, { type: 'connectNow' })
 
 function after(before: World, input: Input): World {
   const { state, effects } = step(before.state, input)
@@ -90,9 +90,10 @@ function perform(world: World, effect: Effect): void {
       world.renewing = effect.token
       return
     case 'useCached': {
-      const { login, identity } = world.state
-      const isOther = typeof login.answer !== 'string' && login.answer !== ada
-      assert(world.owner === undefined && (!isOther || identity.type === 'removed'), 'CLI3')
+      const { login, identity, user } = world.state
+      const saysNothing = typeof login.answer === 'string' || login.answer === bob
+      const isNamed = (login.answer === ada || (saysNothing && user === 'ada')) && user !== 'bob'
+      assert(world.owner === undefined && (isNamed || identity.type === 'removed'), 'CLI3')
       world.owner = 'ada'
       return
     }
@@ -117,7 +118,7 @@ function* inputsOf({ socket, hasTimer, isStoreOpen, proved, checking, renewing, 
   for (const error of [busy, absent, denials.get(proved)!]) yield { type: 'refused', error }
   if (socket === 'proved') {
     if (proved !== 'bob') yield { type: 'welcomed', host: hostFor(proved) }
-    if (proved !== 'visitor') yield { type: 'welcomed', host: hostFor(proved, 'member') }
+    if (proved !== visitor.hint) yield { type: 'welcomed', host: hostFor(proved, 'member') }
     return
   }
   yield { type: 'expiring' }
@@ -144,6 +145,7 @@ function keyOf({ state, socket, hasTimer, isStoreOpen, checking, renewing, owner
     ],
     [
       login.hasSignedIn,
+      login.foreign,
       problem?.message,
       socket,
       hasTimer,
@@ -158,9 +160,12 @@ function check(before: World, input: Input, { state, socket, hasTimer, proved, o
   const { connection, identity, login } = state
   const user = identity.last?.host.id
   if (connection.type === 'closed') return assert(socket === 'none' && !hasTimer, 'nothing outlives `close`')
-  const isSignedOut = login.hasSignedIn && user === 'visitor'
+  const isSignedOut = login.hasSignedIn && user === visitor.hint
   assert(hasTimer || (connection.type === 'online' && !isSignedOut), 'CLI5')
   if (healthOf(state) === 'ok') assert(socket === 'welcomed' && user === proved, 'CLI4')
+  if (state.user !== undefined) assert([undefined, state.user, visitor.hint].includes(user), 'CLI6: no other user')
+  if (input.type === 'welcomed' && state.user !== undefined && ![state.user, visitor.hint].includes(input.host.id))
+    assert(sourceOf(state) === 'host' && state.problem?.code === 'UNAUTHORIZED', 'CLI6: reads fail')
   if (isFollowing(state)) assert(proved === owner, 'CLI1: filled for its user')
   if (sourceOf(state) === 'host') return
   assert(user === owner && identity.type !== 'guest' && identity.type !== 'unknown', 'CLI1: read by its user')
@@ -183,35 +188,38 @@ function recover(from: World, token: Token): World {
   return inputs.reduce(after, from)
 }
 
-it('CLI1 CLI2 CLI3 CLI4 CLI5 hold in every state, and each state recovers', () => {
-  const found = new Map([[keyOf(start()), start()]])
-  const names = new Set<string>()
-  for (const [key, world] of found) {
-    for (const input of inputsOf(world)) {
-      try {
-        const next = after(world, input)
-        check(world, input, next)
-        for (const part of ['connection', 'identity', 'replica'] as const) names.add(next.state[part].type)
-        if (next.state.connection.type !== 'closed') found.set(keyOf(next), next)
-      } catch (cause) {
-        throw new Error(`${JSON.stringify(input)} in ${key}`, { cause })
+it.each([undefined, 'ada', 'bob'])(
+  'CLI1 CLI2 CLI3 CLI4 CLI5 CLI6 hold with the user %s, and each state recovers',
+  named => {
+    const found = new Map([[keyOf(start(named)), start(named)]])
+    const names = new Set<string>()
+    for (const [key, world] of found) {
+      for (const input of inputsOf(world)) {
+        try {
+          const next = after(world, input)
+          check(world, input, next)
+          for (const part of ['connection', 'identity', 'replica'] as const) names.add(next.state[part].type)
+          if (next.state.connection.type !== 'closed') found.set(keyOf(next), next)
+        } catch (cause) {
+          throw new Error(`${JSON.stringify(input)} in ${key}`, { cause })
+        }
       }
+      const user = world.owner ?? named ?? 'ada'
+      const { state } = after(recover(world, user === 'ada' ? ada : bob), { type: 'stored', user, has: 'current' })
+      assert(healthOf(state) === 'ok' && sourceOf(state) === 'replica', `no recovery from ${key}`)
     }
-    const user = world.owner ?? 'ada'
-    const { state } = after(recover(world, user === 'ada' ? ada : bob), { type: 'stored', user, has: 'current' })
-    assert(healthOf(state) === 'ok' && sourceOf(state) === 'replica', `no recovery from ${key}`)
-  }
-  expect(names.size).toBe(5 + 6 + 5)
-})
+    expect(names.size).toBe(5 + 6 + 5)
+  },
+)
 
 it('CLI3 a failing login does not open the replica after it has named another user', () => {
   const inputs: Input[] = [
     { type: 'storeOpened', cached },
-    { type: 'token', token: bob },
+    { type: 'token', token: { ...bob, isOpaque: false } },
     { type: 'graceOver' },
     { type: 'tokenFailed', error: noLogin },
   ]
-  expect(inputs.reduce(after, start()).state.identity.type).toBe('unknown')
+  expect(inputs.reduce(after, start('ada')).state.identity.type).toBe('unknown')
 })
 
 it('a half filled replica waits for its user while the token names another one', () => {
