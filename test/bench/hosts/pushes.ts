@@ -64,6 +64,7 @@ export const rulesFor = ({ guests }: Push): Rules => ({
   authenticate: async sub => ({ sub, expiresMs: sub.startsWith('expired') ? 1 : Date.now() + 3_600_000 }),
   create: () => true,
   access: () => 'member',
+  members: { write: 'allow' },
   guests: { limits: { ruleMs: 10_000, ...guests } },
   calls: withAnyArgs({
     put: (tx: Transaction) => void tx.put('n', 1),
