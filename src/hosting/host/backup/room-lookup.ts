@@ -39,16 +39,21 @@ const latest = Number.POSITIVE_INFINITY
 export async function roomAt(lookup: Lookup): Promise<{ source: Source; isLive: boolean }> {
   const { deps, objectStore, name, atMs } = lookup
   const saved = (await isOwnMoment(lookup)) ? undefined : await savedRoom(lookup)
-  const row = await deps.registry.get(name)
-  const live = row?.state === 'ready' ? row : undefined
-  const rows = await deps.registry.db.scan<Deleted>({ prefix: [...deletedPrefix, name] }).toArray()
-  const known = [...rows.map(({ value }) => value).filter(({ id }) => id !== live?.id), ...(live ? [live] : [])]
+  const known = await roomsNamed(deps, name)
   const source =
     saved === undefined
       ? await nearest(objectStore.bucket, known, atMs, deps.platform.clock.wall())
       : (known.find(({ id }) => id === saved.id) ?? saved)
-  if (source !== undefined) return { source, isLive: source === live }
+  if (source !== undefined) return { source, isLive: known.includes(source) && 'state' in source }
   throw new HarmonyError('ABSENT', `there is no room "${name}", and no deleted one of this name has a backup`)
+}
+
+/** The deleted rooms of this name that the registry remembers, and then the present one. */
+export async function roomsNamed({ registry }: BackupDeps, name: string): Promise<readonly Source[]> {
+  const row = await registry.get(name)
+  const live = row?.state === 'ready' ? row : undefined
+  const rows = await registry.db.scan<Deleted>({ prefix: [...deletedPrefix, name] }).toArray()
+  return [...rows.map(({ value }) => value).filter(({ id }) => id !== live?.id), ...(live ? [live] : [])]
 }
 
 async function isOwnMoment({ deps, objectStore, ownership, atMs }: Lookup): Promise<boolean> {
