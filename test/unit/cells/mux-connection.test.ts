@@ -11,7 +11,7 @@ import { decodeBatch, type Frame, writeFrame } from '../../../src/hosting/host/c
 
 const room = 'ab'.repeat(16)
 const peer = peerId('cd'.repeat(16))
-const disk = { type: 'disk', hasRooms: true } as const
+const disk = { type: 'disk', hasRooms: true, backup: 'none' } as const
 
 /** Hosts `a` and `b` of a cell whose third one is down. `a` dials. */
 function twoHosts(listOfB = ['a', 'b', 'c'], reachesItself = true) {
@@ -173,7 +173,6 @@ describe('the frames of a multiplexed connection', () => {
     { type: 'closed', room, name: 'r', version: 7, isSleep: true, wakeAtMs: 2, isUnsent: false },
     { type: 'versions', isLast: true, rooms: [[room, 7]] },
     disk,
-    { ...disk, backup: 'none' },
     { ...disk, backup: { address: 'file: /backup', key: '0a1b2c3d', keepMs: 0.5 } },
   ]
   const encode = (...all: Frame[]): Uint8Array => {
@@ -195,7 +194,6 @@ describe('the frames of a multiplexed connection', () => {
         "0810abababababababababababababababab",
         "091dabababababababababababababababab01720701000000000000004000",
         "0a130101abababababababababababababababab07",
-        "0b0101",
         "0b020100",
         "0b2101010d66696c653a202f6261636b7570083061316232633364000000000000e03f",
       ]
@@ -204,7 +202,11 @@ describe('the frames of a multiplexed connection', () => {
   })
 
   it('of a later version are skipped, and so are further fields', () => {
-    expect(decodeBatch(Uint8Array.of(99, 2, 0, 0, 11, 3, 1, 0, 5))).toEqual([{ ...disk, backup: 'none' }])
+    expect(decodeBatch(Uint8Array.of(99, 2, 0, 0, 11, 3, 1, 0, 5))).toEqual([disk])
+  })
+
+  it('MUX9: give away a host of 0.4, which names no backup', () => {
+    expect(decodeBatch(Uint8Array.of(11, 1, 1))).toMatchObject([{ type: 'disk', isOutdated: true }])
   })
 
   it('are decoded from any bytes without an exception', () => {

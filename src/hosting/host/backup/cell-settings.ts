@@ -18,8 +18,7 @@ export interface SharedSettings {
   readonly keepMs: number
 }
 
-/** `unknown`: a host of release 0.4 or older does not tell. */
-export type ToldSettings = SharedSettings | 'none' | 'unknown'
+export type ToldSettings = SharedSettings | 'none'
 
 interface CellSettingsDeps {
   readonly clock: Clock
@@ -69,8 +68,8 @@ export class CellSettings {
   set(other: string, told: ToldSettings | undefined): void {
     if (told === undefined) this.linked.delete(other)
     else this.linked.set(other, told)
-    if (typeof told === 'object') this.retentions.set(other, told.keepMs)
-    this.uploadsAll = [...this.linked.values()].some(one => typeof one !== 'object' || one.address !== this.own.address)
+    if (told !== undefined && told !== 'none') this.retentions.set(other, told.keepMs)
+    this.uploadsAll = [...this.linked.values()].some(one => one === 'none' || one.address !== this.own.address)
     this.deps.onChange()
     this.look()
   }
@@ -97,8 +96,10 @@ export class CellSettings {
     const { address, key, keepMs } = this.own
     const remedy = 'Start all with the same backup (--backup). Until then, this host uploads every room'
     for (const [other, told] of this.linked) {
-      if (told === 'none') yield [`${other} has none. ${remedy}`, 0]
-      if (typeof told !== 'object') continue
+      if (told === 'none') {
+        yield [`${other} has none. ${remedy}`, 0]
+        continue
+      }
       if (told.address !== address)
         yield [`${other} saves to ${told.address}, and this host to ${address}. ${remedy}`, 0]
       if (told.keepMs !== keepMs) {

@@ -173,12 +173,7 @@ export class Ownership {
 
   /** Lets the next start notice a copy of the bucket that lacks the last uploads. */
   async flush(): Promise<void> {
-    if (this.uploadsSinceRecord === 0 && this.renewable === undefined) return
-    await this.turns.run(() => {
-      // Release 0.4 may start next, and reads no renewals.
-      this.renewable = undefined
-      return this.compare(true)
-    })
+    if (this.uploadsSinceRecord > 0) await this.renew()
   }
 
   /**

@@ -274,7 +274,7 @@ export class CellOfThree implements Cell {
         return void this.compare(mux)
       case 'disk':
         other.hasRooms = news.hasRooms
-        this.host.backups?.inCell.set(mux.host, news.backup ?? 'unknown')
+        this.host.backups?.inCell.set(mux.host, news.backup)
     }
   }
 

@@ -15,8 +15,8 @@
  *       list connects, so the higher address dials too, to learn the list. It is accepted in place
  *       of the address that its own list lacks, unless a host is linked at that address.
  * MUX9  A host that is too old is refused in the handshake (LEVEL9), and both hosts report it.
- *       Hosts of 0.4 to 0.8 greet as 0.10 does. Their first `peer` frame gives them away, before
- *       any room is linked. From then on, that process is refused in the handshake, too.
+ *       Hosts of 0.4 to 0.8 greet as 0.10 does. Their frame `disk` or `peer` gives them away,
+ *       before any room is linked. From then on, that process is refused in the handshake, too.
  */
 
 import { assert } from '../../../base/assert.ts'
@@ -265,8 +265,7 @@ export class MuxConnections {
     if (replaces !== undefined) this.moved = { address, replaces }
     const mux = new MuxConnection(address, greeting.socket, seals, deps.clock, {
       onNews: (_, news) => {
-        if (news.type === 'peer' && news.isOutdated && this.refuses(address, { level: 0, run }))
-          mux.end('it is too old')
+        if ('isOutdated' in news && this.refuses(address, { level: 0, run })) mux.end('it is too old')
         else deps.onNews(mux, news)
       },
       onData: deps.onData,

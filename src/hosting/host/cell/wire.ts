@@ -20,14 +20,13 @@
  *     9 closed      id128 room | text name | varint version | bool isSleep | f64 wakeAtMs
  *                   | bool isUnsent
  *    10 versions    bool isLast | varint count | count × (id128 room | varint version)
- *    11 disk        bool hasRooms | after 0.4: bool hasBackup
- *                   | [text address | text key | f64 keepMs]
+ *    11 disk        bool hasRooms | bool hasBackup | [text address | text key | f64 keepMs]
  */
 import { ByteReader, ByteWriter } from '../../../base/byte-codec.ts'
 import { clusterId, type PeerId, peerId } from '../../../base/ids.ts'
 import { untoldLevel } from '../../../base/levels.ts'
 import type { Advert } from '../../../engine/mesh/types.ts'
-import type { SharedSettings } from '../backup/cell-settings.ts'
+import type { ToldSettings } from '../backup/cell-settings.ts'
 import type { Use } from '../ports.ts'
 
 /**
@@ -95,7 +94,7 @@ export type News =
   | { readonly type: 'noPeer'; readonly room: string }
   | Closed
   | { readonly type: 'versions'; readonly isLast: boolean; readonly rooms: readonly (readonly [string, number])[] }
-  | { readonly type: 'disk'; readonly hasRooms: boolean; readonly backup?: SharedSettings | 'none' }
+  | { readonly type: 'disk'; readonly hasRooms: boolean; readonly backup: ToldSettings; readonly isOutdated?: true }
 
 export type Frame =
   | News
@@ -134,7 +133,7 @@ function writeEnd(writer: ByteWriter, { addresses, level }: End): Uint8Array {
   return writer.u16(level).finish()
 }
 
-/** A host of 0.3 sends none of it, and gets the level 0. */
+/** A host of 0.3 sends none of it. With the level 0, it is refused by name, and not as malformed. */
 function readEnd(reader: ByteReader): End {
   if (reader.remaining === 0) return { addresses: [], level: 0 }
   const addresses = Array.from({ length: reader.u8() }, () => reader.text(textBytesMax))
@@ -185,9 +184,8 @@ function writeHead(writer: ByteWriter, frame: Frame): ByteWriter {
       return writer
     case 'disk': {
       const { hasRooms, backup } = frame
-      writer.bool(hasRooms)
-      if (backup !== undefined) writer.bool(backup !== 'none')
-      return typeof backup === 'object' ? writer.text(backup.address).text(backup.key).f64(backup.keepMs) : writer
+      writer.bool(hasRooms).bool(backup !== 'none')
+      return backup === 'none' ? writer : writer.text(backup.address).text(backup.key).f64(backup.keepMs)
     }
   }
 }
@@ -255,11 +253,13 @@ function readFrame(type: Frame['type'], reader: ByteReader): Frame {
         rooms: Array.from({ length: reader.count(17) }, () => [reader.id128(), reader.varint()] as const),
       }
     case 'disk':
-      return { type, hasRooms: reader.bool(), ...(reader.remaining > 0 && { backup: readBackup(reader) }) }
+      // That of 0.4 has one byte.
+      if (reader.remaining === 1) return { type, hasRooms: reader.bool(), backup: 'none', isOutdated: true }
+      return { type, hasRooms: reader.bool(), backup: readBackup(reader) }
   }
 }
 
-const readBackup = (reader: ByteReader): SharedSettings | 'none' =>
+const readBackup = (reader: ByteReader): ToldSettings =>
   reader.bool()
     ? { address: reader.text(reader.remaining), key: reader.text(textBytesMax), keepMs: reader.f64() }
     : 'none'
