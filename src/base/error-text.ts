@@ -5,8 +5,8 @@
 import type { Details } from './error-details.ts'
 
 /**
- * The details of an error that has arrived without them. A host refuses in that form before
- * the handshake, so these sentences must stay as they are (`test/golden/guest-protocol.test.ts`).
+ * The details of an error that has arrived without them. A host of 0.10 refuses in that form
+ * before the handshake (`test/golden/guest-protocol.test.ts`).
  */
 export function legacyDetails({ code, message }: { readonly code: string; readonly message: string }): Details {
   if (code === 'TIMEOUT' || code === 'QUOTA') return { limit: /\(limit (\w+)\)/.exec(message)?.[1] }
@@ -14,12 +14,6 @@ export function legacyDetails({ code, message }: { readonly code: string; readon
   const level = code === 'VERSION_MISMATCH' && /^this call needs level (\d+)/.exec(message)
   return level ? { level: Number(level[1]) } : {}
 }
-
-/** The ABSENT for a query without a match. Pages of 0.6 compare it, so it must stay as it is. */
-export const noMatchText = 'no match'
-
-/** A host of 0.6 sends that error without the detail `intent`. */
-export const saysNoMatch = ({ message }: Error): boolean => message === noMatchText
 
 /** `fetch` throws a plain TypeError. These are its texts in Node, Chromium, Firefox and WebKit. */
 export const isFailedFetch = (message: unknown): boolean =>

@@ -29,7 +29,7 @@ async function device() {
   const elsewhere: ClientOfHost = {
     who: () => ({ id: 'ada', claims: {} }),
     screen: guestScreen,
-    feed: () => ({ rights: 0, connection: 1, hasWatermarks: true }),
+    feed: () => ({ rights: 0, connection: 1 }),
     assertOwner() {},
     open() {
       counts.opened++

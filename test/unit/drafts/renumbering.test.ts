@@ -40,7 +40,7 @@ it.each([
   const elsewhere: ClientOfHost = {
     who: () => ({ id: 'ada', claims: {} }),
     screen: guestScreen,
-    feed: () => ({ rights: 0, connection: 1, hasWatermarks: true }),
+    feed: () => ({ rights: 0, connection: 1 }),
     assertOwner() {},
     isSharedId: isDerivable,
     open: () => ({ window: windowOfOne, send: ({ deliveries }) => deliveries.map(answer) }),

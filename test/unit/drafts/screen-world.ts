@@ -263,7 +263,7 @@ export class ScreenWorld {
           const version = oldest + this.random.below(this.history.length - oldest)
           const snapshot = { name: '', version: '' }
           this.snapshots.add(snapshot)
-          return { type: 'pinned', pinned: { snapshot, version, seen: Number.MAX_SAFE_INTEGER, ops: [] } }
+          return { type: 'pinned', pinned: { snapshot, version, seen: Number.MAX_SAFE_INTEGER } }
         })
       }
       case 'release':

@@ -27,7 +27,7 @@ export interface SharedIds {
    * - `content`: as little as D22 needs. So page and host agree even if neither knows the other's
    *   run, and never give one id to different documents.
    * - `input`: all of it, which needs no second run. For a mutator that the page does not have.
-   * - `position`: its number in the run. Release 0.4 knows no other, and derives only keys.
+   * - `position`: its number in the run. For drafts without a record. It derives only keys.
    */
   readonly seeds: 'content' | 'input' | 'position'
   replaces(drawn: unknown): boolean

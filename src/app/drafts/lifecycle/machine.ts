@@ -41,7 +41,7 @@
  *   doomed            an earlier outcome refuses it                  its refusal is stored
  *   ready             another tab has the outbox lock                that tab has no more to send
  *                     the window is full: it is one draft after a    an answer comes
- *                     failure, and beside release 0.3
+ *                     failure
  *                     the window of a guest's field is full (D45)    an answer comes
  *                     its last attempt has failed, as by a rate      a retry succeeds; they are at
  *                     limit, a full room, a failing outbox or        most 30 s apart
@@ -156,7 +156,7 @@ export function gate(state: View, { inFlight, attempted, canRecall }: Ahead): (n
     const draft = state.drafts.get(id)
     const hold = draft && holdOf(state, draft)
     if (draft === undefined || hold !== undefined) return { type: 'held', hold: hold ?? 'closed' }
-    // A tab of 0.4 sends a draft whatever has become of the earlier ones.
+    // A draft that was sent may have committed, whatever has become of the earlier ones.
     const refusal = serial <= attempted ? undefined : doomOf(state, draft)
     if (refusal !== undefined) return state.unsettled > 0 ? { type: 'recording' } : { type: 'doomed', refusal }
     if (ahead.size > 0 && !canRecall) {
@@ -540,7 +540,7 @@ class Turn<D extends Lifecycle> {
       if (outcome.version > version) version = outcome.version
     }
     if (drafts.length === 0) return
-    // A successor may have been made after these were sent, or a tab of 0.3 may have sent them.
+    // A successor may have been made after these were sent.
     this.passBasesOn(drafts)
     for (const draft of drafts) this.leave(draft)
     this.effects.push({ type: 'show', drafts, version, isReadable })

@@ -24,7 +24,6 @@ import { guestResultsMax } from '../../../app/collections/write/write.ts'
 import { decodeArgument } from '../../../app/drafts/format/arguments.ts'
 import { concatBytes } from '../../../base/bytes.ts'
 import { detailsOf, withDetails } from '../../../base/error-details.ts'
-import { noMatchText } from '../../../base/error-text.ts'
 import { HarmonyError, isHarmonyError } from '../../../base/errors.ts'
 import type { WriteCheck } from '../../../engine/raft-group/state-machine/command.ts'
 import { decodeDraft } from '../../../kv/database/draft-format/decode.ts'
@@ -75,7 +74,7 @@ export interface Resolved {
 const declined = (): ForGuest =>
   new ForGuest(withDetails(conflict('the host leaves this write to the page'), { intent: 'declined' }))
 const noMatch = (): ForGuest =>
-  new ForGuest(withDetails(new HarmonyError('ABSENT', noMatchText), { intent: 'no-match' }))
+  new ForGuest(withDetails(new HarmonyError('ABSENT', 'no match'), { intent: 'no-match' }))
 
 /** Whether an intent has ended before any rule for writes has run. */
 export const isNoWrite = (error: unknown): boolean =>

@@ -194,7 +194,7 @@ export class World<Tab extends Inhabitant<Tab>> {
 }
 
 const shownId = (id: string): ShownId => ({
-  ...{ collection: 'notes', id, value: id, name: id, isUnique: true, isDrawnAgain: true, parts: undefined },
+  ...{ collection: 'notes', id, value: id, name: id, isUnique: true, isDrawnAgain: true },
 })
 
 export const including = (ids: readonly string[], id: string): readonly string[] =>

@@ -8,7 +8,6 @@
  */
 import type { QueryWriteOptions } from '../../../../api/collection-types.ts'
 import { detailsOf, withDetails } from '../../../../base/error-details.ts'
-import { saysNoMatch } from '../../../../base/error-text.ts'
 import { HarmonyError, isHarmonyError } from '../../../../base/errors.ts'
 import { endsWithin } from '../../../../kv/clocks/pause.ts'
 import { timeoutClock } from '../../../../kv/clocks/timeout-clock.ts'
@@ -256,8 +255,7 @@ export class QueryCall {
   }
 }
 
-const isNoMatch = (error: unknown): boolean =>
-  isHarmonyError(error, 'ABSENT') && (detailsOf(error).intent === 'no-match' || saysNoMatch(error))
+const isNoMatch = (error: unknown): boolean => isHarmonyError(error, 'ABSENT') && detailsOf(error).intent === 'no-match'
 
 function reportingAsync(write: QueryWrite, onAsync: (result: Promise<unknown>) => void): QueryWrite {
   if (typeof write.change !== 'function') return write
