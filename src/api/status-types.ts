@@ -184,7 +184,8 @@ export type DatabaseEvent =
   | { type: 'duplicate'; collection: string; index: string; ids: readonly [unknown, unknown] }
   /**
    * Newer code has changed the schema of this collection, so calls fail with `VERSION_MISMATCH`.
-   * Ask the user to reload.
+   * Ask the user to reload. `collection` is empty if a page and its host are more than one release
+   * of HarmonyDB apart.
    */
   | { type: 'outdated'; collection: string }
   /**

@@ -38,6 +38,7 @@ it('the head stays readable', () => {
     rights: 2,
     messageBytes: 3,
     peer: 'p',
+    // Releases up to 0.10 have stored this field.
     protocol: 2,
     about,
   }

@@ -1,23 +1,19 @@
 /**
- * What released pages and hosts rely on. The encoders of 0.3 wrote the bytes in `guests/0.3.txt`,
- * so that file never changes. `guests/negotiated.txt` has the messages that 0.3 lacks.
+ * What the pages and hosts of the last release rely on. The encoders of releases wrote the files in
+ * `guests/`, so they never change. `0.10.txt` has a whole handshake.
  */
 import { readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
+import { ByteReader } from '../../src/base/byte-codec.ts'
+import { legacyDetails } from '../../src/base/error-text.ts'
 import { hexDecode, hexEncode } from '../../src/base/hex.ts'
-import { levelRefusal } from '../../src/base/levels.ts'
+import { buildLevel, levelRefusal } from '../../src/base/levels.ts'
+import { commonVersion, ownVersions } from '../../src/engine/mesh/guest-handshake.ts'
 import { noAccess } from '../../src/hosting/sync/protocol/access.ts'
 import { decodeHostMessage, encodeHostMessage } from '../../src/hosting/sync/protocol/answers.ts'
 import { Chunks } from '../../src/hosting/sync/protocol/chunks.ts'
 import { decodeRecord, draftIds, encodeRecord } from '../../src/hosting/sync/protocol/draft-ids.ts'
-import {
-  errorAnswer,
-  ForGuest,
-  LimitError,
-  negotiated,
-  overLimit,
-  refusedMessage,
-} from '../../src/hosting/sync/protocol/errors.ts'
+import { ForGuest, LimitError, overLimit, refusedMessage } from '../../src/hosting/sync/protocol/errors.ts'
 import { handshakeOptionsIn, withHandshakeOptions } from '../../src/hosting/sync/protocol/handshake-options.ts'
 import {
   decodeRequest,
@@ -26,34 +22,37 @@ import {
   requests as requestTypes,
 } from '../../src/hosting/sync/protocol/requests.ts'
 import { expanded, ValueTable } from '../../src/hosting/sync/protocol/value-table.ts'
+import { decodeValue } from '../../src/kv/encoding/value-decode.ts'
 import { encodeValue } from '../../src/kv/encoding/value-encode.ts'
 import {
   compactHostMessages,
   compactRequests,
-  features,
   hostMessages,
-  intentHostMessages,
   intentRequests,
   liveHostMessages,
   liveRequests,
   negotiatedHostMessages,
   negotiatedRequests,
   requests,
+  welcome,
 } from './guests/samples.ts'
+
+/** Has tests of its own: a welcome varies by release, and the two answers are no longer sent. */
+const apart = /^host (welcome|rows|changes) /
 
 const samplesIn = (file: string, side: string): string[] =>
   readFileSync(new URL(`guests/${file}.txt`, import.meta.url), 'utf8')
     .split(/\r?\n/)
-    .filter(line => line.startsWith(side))
+    .filter(line => line.startsWith(side) && (side !== 'host' || !apart.test(line)))
     .map(line => line.split(' ')[2]!)
 
 describe.each([
-  ['0.3', {}, requests, hostMessages],
-  ['negotiated', features, negotiatedRequests, negotiatedHostMessages],
-  ['live', features, liveRequests, liveHostMessages],
-  ['compact', features, compactRequests, compactHostMessages],
-  ['intents', features, intentRequests, intentHostMessages],
-])('%s', (file, options, ofGuest, ofHost) => {
+  ['0.3', requests, hostMessages],
+  ['negotiated', negotiatedRequests, negotiatedHostMessages],
+  ['live', liveRequests, liveHostMessages],
+  ['compact', compactRequests, compactHostMessages],
+  ['intents', intentRequests, []],
+])('%s', (file, ofGuest, ofHost) => {
   test('requests keep their bytes', () => {
     const samples = samplesIn(file, 'guest')
     expect(ofGuest.map(one => hexEncode(encodeRequest(one)))).toEqual(samples)
@@ -62,7 +61,7 @@ describe.each([
 
   test('the messages of a host keep their bytes', () => {
     const samples = samplesIn(file, 'host')
-    expect(ofHost.map(one => hexEncode(encodeHostMessage(negotiated(one, options))))).toEqual(samples)
+    expect(ofHost.map(one => hexEncode(encodeHostMessage(one)))).toEqual(samples)
     expect(samples.map(hex => decodeHostMessage(hexDecode(hex)!))).toMatchObject(ofHost)
   })
 })
@@ -74,11 +73,53 @@ test('each type of request has a sample', () => {
   expect(new Set(sampled)).toEqual(new Set(Object.keys(requestTypes)))
 })
 
-test('handshake options keep their bytes', () => {
-  const [sample] = samplesIn('negotiated', 'handshake')
-  const token = Uint8Array.of(7, 8)
-  expect(hexEncode(withHandshakeOptions(features, token))).toBe(sample)
-  expect(handshakeOptionsIn(hexDecode(sample!)!)).toEqual({ requested: features, token })
+describe('beside release 0.10', () => {
+  const sample = (side: string): Uint8Array => hexDecode(samplesIn('0.10', side)[0]!)!
+  /** All fields of the object that begins at this byte, also those that this build ignores. */
+  const fieldsAt = (bytes: Uint8Array, at: number) => decodeValue(new ByteReader(bytes, at).bytes())
+
+  test('LEVEL9: each release has a version of its own, and shares one only with its neighbours', () => {
+    const releasesSince = buildLevel - 4
+    expect(ownVersions).toEqual({ version: 2 + releasesSince, versionMin: 1 + releasesSince })
+    const after = (n: number) => ({ version: ownVersions.version + n, versionMin: ownVersions.versionMin + n })
+    const shares = [-2, -1, 0, 1, 2].map(n => commonVersion(ownVersions, after(n)) !== undefined)
+    expect(shares).toEqual([false, true, true, true, false])
+  })
+
+  test('its handshake options are understood, and this build asks for all that it asks for', () => {
+    const [bytes, token] = [sample('handshake'), Uint8Array.of(7, 8)]
+    const requested = { create: true, roomId: 'i', compress: true }
+    expect(handshakeOptionsIn(bytes)).toEqual({ requested: { ...requested, compact: true }, token })
+    expect(fieldsAt(withHandshakeOptions(requested, token), 0)).toEqual(fieldsAt(bytes, 0))
+  })
+
+  test('its welcome is understood, and this build offers all that it offers', () => {
+    const bytes = sample('host welcome')
+    const ofMember = { access: 'member', history: 'h', registration: 'r', compact: true }
+    const about = { room: 'r', roomId: 'i', peer: 'p', presence: true, writeWindow: 500, ...ofMember }
+    expect(decodeHostMessage(bytes)).toEqual({ ...welcome, about: { ...about, intents: true } })
+    const own = encodeHostMessage({ ...welcome, about })
+    const headBytes = samplesIn('0.3', 'host welcome')[0]!.length / 2
+    expect(own.subarray(0, headBytes)).toEqual(bytes.subarray(0, headBytes))
+    expect(fieldsAt(own, headBytes)).toEqual(fieldsAt(bytes, headBytes))
+  })
+
+  test('a gap keeps its bytes', () => {
+    const message = { type: 'answer', number: 1, answer: { type: 'gap' } } as const
+    expect(encodeHostMessage(message)).toEqual(sample('host gap'))
+    expect(decodeHostMessage(sample('host gap'))).toEqual(message)
+  })
+})
+
+test.each(['0.3', 'negotiated', 'live', 'compact', 'intents'])(
+  'a welcome in %s is decoded, so that its host can be admitted or refused clearly',
+  file => {
+    for (const hex of samplesIn(file, 'host welcome')) expect(decodeHostMessage(hexDecode(hex)!)).toMatchObject(welcome)
+  },
+)
+
+test.each(['host rows', 'host changes'])('the former answer "%s" is not taken for another', side => {
+  expect(samplesIn('0.3', side).map(hex => decodeHostMessage(hexDecode(hex)!))).toEqual([undefined])
 })
 
 test.each([undefined, encodeValue('done')])('an answer with inserted documents keeps its bytes (%#)', result => {
@@ -147,14 +188,12 @@ describe('frames', () => {
 })
 
 test.each([
-  [overLimit('writesPerSecond', 'many'), 'TIMEOUT', /\(limit writesPerSecond\)/],
-  [new LimitError('TIMEOUT', 'awakeMax', 'many'), 'TIMEOUT', /\(limit awakeMax\)/],
-  [new ForGuest(noAccess('token:a')), 'FORBIDDEN', /^the rules give token:a no access to this room$/],
-  [levelRefusal(2, 'a peer is old'), 'VERSION_MISMATCH', /^this call needs level 2/],
-])('a released page gets the sentence that it parses, and no details: %s', (error, code, sentence) => {
-  const expected = { code, message: expect.stringMatching(sentence), details: undefined }
-  const report = (): void => {}
-  const answer = errorAnswer(error, report)
-  expect(negotiated({ type: 'answer', number: 1, answer }, {})).toMatchObject({ answer: expected })
-  expect(negotiated(refusedMessage(error, report), {})).toMatchObject(expected)
+  [overLimit('writesPerSecond', 'many'), { limit: 'writesPerSecond' }],
+  [new LimitError('TIMEOUT', 'awakeMax', 'many'), { limit: 'awakeMax' }],
+  [new ForGuest(noAccess('token:a')), { deniedUser: 'token:a' }],
+  [levelRefusal(2, 'a peer is old'), { level: 2 }],
+])('a refusal has its details, and the sentence that tells them without: %s', (error, details) => {
+  const refused = refusedMessage(error, () => {})
+  expect(refused).toMatchObject({ details })
+  expect(refused.type === 'refused' && legacyDetails(refused)).toEqual(details)
 })

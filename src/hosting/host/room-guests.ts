@@ -92,13 +92,13 @@ export class RoomGuests {
 
   private async enter(name: string, { who, tenant, requested: { create, roomId } }: Caller) {
     const isKnown = roomId !== undefined
-    // Devices know a restored room by the id that it `continues`, or from a host of 0.3 by its own.
+    // Devices know a restored room by the id that it `continues`, or by its own, which 0.3 has told them.
     const isWanted = (row: RoomRow | undefined): boolean => row?.id === roomId || row?.continues === roomId
-    if (isKnown && !isWanted(await this.rowOf(name))) throw otherRoom(name)
+    if (isKnown && !isWanted(await this.rowOf(name))) throw otherRoom()
     const hold = await this.host.enter(name, { who, tenant, create: create === true && !isKnown })
     try {
       // The room may have been replaced since the look above.
-      if (isKnown && !isWanted(hold.room.row)) throw otherRoom(name)
+      if (isKnown && !isWanted(hold.room.row)) throw otherRoom()
       await this.host.usedVersions.record('entry')
       return await this.linked(hold, tenant)
     } catch (error) {

@@ -3,7 +3,6 @@
 import { timestamp } from '../../../src/base/ids.ts'
 import type { Answer, HostMessage } from '../../../src/hosting/sync/protocol/answers.ts'
 import { draftIds, encodeRecord } from '../../../src/hosting/sync/protocol/draft-ids.ts'
-import type { HandshakeOptions } from '../../../src/hosting/sync/protocol/handshake-options.ts'
 import type { GuestRequest } from '../../../src/hosting/sync/protocol/requests.ts'
 import { encodeKey } from '../../../src/kv/encoding/key.ts'
 import { encodeValue } from '../../../src/kv/encoding/value-encode.ts'
@@ -59,8 +58,6 @@ const answers: readonly Answer[] = [
   { type: 'written', version },
   { type: 'written', version, result: value },
   { type: 'done', version, serial: 5 },
-  { type: 'rows', version, last: key, entries },
-  { type: 'changes', version, batches },
   { type: 'latest', version },
   { type: 'presence', bytes: Uint8Array.of(1) },
   { type: 'pong' },
@@ -74,12 +71,18 @@ const answers: readonly Answer[] = [
     refusedBy: 'UNIQUE',
   },
 ]
-const welcome = { type: 'welcome', id: 'u', claims: { a: 1 }, version, rules: 2, rights: 3, messageBytes: 4 } as const
+export const welcome = {
+  type: 'welcome',
+  id: 'u',
+  claims: { a: 1 },
+  version,
+  rules: 2,
+  rights: 3,
+  messageBytes: 4,
+} as const
 
 export const hostMessages: readonly HostMessage[] = [
   { type: 'hello', hello: Uint8Array.of(1), proof: new Uint8Array(64) },
-  welcome,
-  { ...welcome, about: { room: 'r', roomId: 'i', peer: 'p', access: 'member', history: 'h', presence: true } },
   { type: 'refused', code: 'FORBIDDEN', message: 'm' },
   ...answers.map(answer => ({ type: 'answer', number, answer }) as const),
 ]
@@ -91,14 +94,6 @@ const ancestry = [
   { id: '8899aabbccddeeff', first: 10, last: Number.POSITIVE_INFINITY },
 ]
 const limit = { code: 'TIMEOUT', message: 'm', details: { limit: 'l' } } as const
-
-export const features: HandshakeOptions = {
-  details: true,
-  pipelining: true,
-  ancestry: true,
-  renewal: true,
-  chunks: true,
-}
 
 const digests = { input: 7, parts: [8, 8] }
 const drawn = { ids: [{ path: ['id'], seed: 0 }], elements: [{ path: ['steps', 0], ...digests }] }
@@ -125,7 +120,7 @@ export const negotiatedRequests: readonly GuestRequest[] = [
   { type: 'call', ...call, run, record },
 ]
 
-/** What `About.live` adds. */
+/** For live results. */
 export const liveRequests: readonly GuestRequest[] = [
   {
     type: 'pages',
@@ -136,7 +131,6 @@ export const liveRequests: readonly GuestRequest[] = [
 ]
 
 export const liveHostMessages: readonly HostMessage[] = [
-  { ...welcome, about: { live: true } },
   {
     type: 'answer',
     number,
@@ -144,7 +138,6 @@ export const liveHostMessages: readonly HostMessage[] = [
   },
 ]
 
-/** What `About.intents` adds. */
 export const intentRequests: readonly GuestRequest[] = [
   {
     type: 'write',
@@ -159,10 +152,7 @@ export const intentRequests: readonly GuestRequest[] = [
   },
 ]
 
-export const intentHostMessages: readonly HostMessage[] = [{ ...welcome, about: { intents: true } }]
-
 export const negotiatedHostMessages: readonly HostMessage[] = [
-  { ...welcome, about: { registration: 'r', writeWindow: 500, renewal: true, chunks: true, fields: true } },
   { type: 'refused', ...limit },
   { type: 'ancestry', ancestry },
   { type: 'expiring' },
@@ -175,7 +165,7 @@ export const negotiatedHostMessages: readonly HostMessage[] = [
 const payload = Uint8Array.of(0, 7, 8)
 const compact = { type: 'compact', version, last: undefined, dataBytes: 0, offer: undefined, bytes: payload } as const
 
-/** What `About.compact` adds. */
+/** For the transfers of members. */
 export const compactRequests: readonly GuestRequest[] = [
   { type: 'fetch', number, from: 3, length: 1024 },
   { type: 'packed', isDraft: true, isDelta: false, isBase: true, payload },
@@ -185,7 +175,6 @@ export const compactRequests: readonly GuestRequest[] = [
 ]
 
 export const compactHostMessages: readonly HostMessage[] = [
-  { ...welcome, about: { compact: true } },
   { type: 'answer', number, answer: compact },
   { type: 'answer', number, answer: { ...compact, last: key, dataBytes: 9, offer: { window: 2, keys: [key] } } },
   { type: 'answer', number, answer: { type: 'fetched', payload } },

@@ -13,6 +13,7 @@ import type { Batch } from '../../../src/app/drafts/send/channel.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import type { GuestCore } from '../../../src/hosting/sync/client/guest-core.ts'
 import { draftsOf } from '../../../src/hosting/sync/client/guest-drafts.ts'
+import { lost } from '../../../src/hosting/sync/client/link-errors.ts'
 import { Opener } from '../../../src/hosting/sync/client/opener.ts'
 import { MemoryCore } from '../../conformance/memory-core.ts'
 import { holdTimers } from '../held-timers.ts'
@@ -28,27 +29,39 @@ const batchOf = (one: typeof draft, isRepeated: boolean): Batch => ({
   note: async () => {},
 })
 
-/** A client at a host of 0.3. */
 const clientWith = ({ call, ...more }: Record<string, unknown>): GuestCore =>
   ({
     connection: 1,
     opener: new Opener(),
-    writes: { call },
+    own() {},
+    writes: { call, window: 8, acknowledge() {} },
     untilReadable: async () => {},
     ...more,
   }) as unknown as GuestCore
 
 it('a call without an answer may have taken effect, and one that was not made has not', async () => {
   const silent = () => Promise.reject(new HarmonyError('TIMEOUT', 'no answer'))
-  const executed = (core: object) => {
-    const guest = clientWith({ who: () => ({ id: 'visitor:a', claims: {} }), ...core })
-    return draftsOf(guest, { read: () => null, write() {} })
+  const sentBy = (guest: GuestCore) =>
+    draftsOf(guest, { read: () => null, write() {} })
       .open(outboxId)
       .send(batchOf(draft, false))[0]
-  }
+  const executed = (core: object) => sentBy(clientWith({ who: () => ({ id: 'visitor:a', claims: {} }), ...core }))
   const done = async () => ({ serial: 0, version: 1 })
-  await expect(executed({ done, call: silent })).rejects.toMatchObject({ retryable: true, maybeCommitted: true })
-  for (const code of ['QUOTA', 'NO_QUORUM', 'VERSION_MISMATCH'] as const) {
+  const cutOff = (hasLeft: boolean) => {
+    const guest = clientWith({
+      who: () => ({ id: 'visitor:a', claims: {} }),
+      done,
+      call({ onLeft }: { onLeft(): void }) {
+        if (hasLeft) onLeft()
+        Object.assign(guest, { connection: undefined })
+        return Promise.reject(lost())
+      },
+    })
+    return sentBy(guest)
+  }
+  await expect(cutOff(true)).rejects.toMatchObject({ code: 'SNAPSHOT_TOO_OLD', maybeCommitted: true })
+  await expect(cutOff(false)).rejects.toMatchObject({ code: 'SNAPSHOT_TOO_OLD', maybeCommitted: false })
+  for (const code of ['TIMEOUT', 'QUOTA', 'NO_QUORUM', 'VERSION_MISMATCH'] as const) {
     const call = () => Promise.reject(new HarmonyError(code, 'held'))
     await expect(executed({ done, call })).rejects.toMatchObject({ code, maybeCommitted: false })
   }
@@ -99,7 +112,7 @@ it.each([
 it('drafts of one user take none of another one, who has signed in since', async () => {
   const core = new MemoryCore()
   let id = 'shop:ada'
-  const guest = clientWith({ who: () => ({ id, claims: {} }) })
+  const guest = clientWith({ who: () => ({ id, claims: {} }), done: async () => ({ serial: 0, version: 1 }) })
   const elsewhere = draftsOf(guest, { read: () => null, write() {} })
   core.partition(true)
   const { late, restore } = holdTimers(10_000)
@@ -136,7 +149,7 @@ it('the drafts of a page for one room are not found by its pages for another one
   })
   try {
     for (const room of ['a', 'b', 'a']) {
-      const core = { room, who: () => ({ id: 'visitor:v', claims: {} }) } as GuestCore
+      const core = { room, own(_: string) {}, who: () => ({ id: 'visitor:v', claims: {} }) } as GuestCore
       await expect(openGuestDrafts({}, core, 'shop', { mutators: {} }, undefined)).rejects.toThrow('no database')
     }
   } finally {

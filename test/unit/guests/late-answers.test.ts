@@ -32,11 +32,19 @@ import { encodeKey } from '../../../src/kv/encoding/key.ts'
 import { encodeRange } from '../../../src/kv/encoding/range.ts'
 import type { CoreSnapshot, SpaceCore } from '../../../src/kv/ports/ports.ts'
 import { type CoreBatch, packBatches } from '../../../src/kv/ports/watch-batches.ts'
-import { modes, strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/rule-modes.ts'
 
 const room = makeIdentity(new Uint8Array(32).fill(1))
 const visitor = { id: 'visitor:1', claims: {} }
-const welcome = { type: 'welcome', ...visitor, version: 1, rules: 1, rights: 1, messageBytes: 1_000_000 } as const
+const welcome = {
+  type: 'welcome',
+  ...visitor,
+  version: 1,
+  rules: 1,
+  rights: 1,
+  messageBytes: 1_000_000,
+  about: { writeWindow: 8 },
+} as const
 
 /** A host that admits everybody, and answers requests as the test wants. */
 const hostThat =
@@ -56,7 +64,7 @@ const hostThat =
         }
         if (bytes[0] === proofWithOptionsType) return say({ ...welcome, id: signedIn() })
         const request = decodeRequest(bytes)
-        if (request !== undefined) onRequest(request, say, events)
+        if (request !== undefined) onRequest(request.type === 'pipelined' ? request.write : request, say, events)
       },
     }
   }
@@ -89,6 +97,7 @@ const emptyWrite = (number: number) =>
     checks: [],
     ranges: [],
   }) as const
+const sequence = { acknowledged: 0, predecessor: 0, isRepeated: false }
 const busy = { type: 'error', code: 'TIMEOUT', retryable: true, message: 'busy' } as const
 
 it('U8 a write that was sent twice is not called undone by a host that was too busy to look', async () => {
@@ -98,7 +107,7 @@ it('U8 a write that was sent twice is not called undone by a host that was too b
     if (++writes === 1) events.onClose()
     else say({ type: 'answer', number: request.number, answer: busy })
   })
-  const writing = link.ask('written', emptyWrite, { timeoutMs: 10_000, isWrite: true })
+  const writing = link.ask('written', emptyWrite, { timeoutMs: 10_000, isWrite: true, sequence })
   await expect(writing).rejects.toMatchObject({ code: 'COMMIT_UNKNOWN', retryable: false })
   expect(writes).toBe(2)
   link.close()
@@ -120,7 +129,7 @@ it('what a user has sent is not repeated in the name of another one, who has sig
   })
   const call = { run: '1'.repeat(32), serial: 1, startVersion: 1, name: 'book', args: new Uint8Array(0) }
   const write = { ops: [], checks: [], idempotencyKey: undefined, timeoutMs: 10_000 }
-  const sent = [core.writes.call(call, 'shop:ada'), core.write(write)]
+  const sent = [core.writes.call(call, 'shop:ada', sequence), core.write(write)]
   // A draft ends with its connection, and the outbox sends it again.
   await expect(sent[0]).rejects.toMatchObject({ code: 'SNAPSHOT_TOO_OLD' })
   await expect(sent[1]).rejects.toMatchObject({ code: 'COMMIT_UNKNOWN' })
@@ -159,7 +168,7 @@ it('a guest pauses before it asks a busy host again for its watch', async () => 
 })
 
 describe('the health of a guest', () => {
-  /** A guest in virtual time. Its host answers only pings, and those only while `line.isUp`. */
+  /** A guest in virtual time. Its host answers pings while `line.isUp`, and calls on `line.answer`. */
   async function start() {
     let nowMs = 0
     const timers = new Set<{ readonly atMs: number; readonly run: () => void }>()
@@ -168,11 +177,13 @@ describe('the health of a guest', () => {
       timers.add(timer)
       return () => void timers.delete(timer)
     }
-    const line = { isUp: true, pings: 0, late: [] as (() => void)[] }
+    const line = { isUp: true, pings: 0, late: [] as (() => void)[], answer() {} }
     const core = await openGuestCore(`ws://localhost/guest#${encodeGuestKey(room.publicKey)}`, new Uint8Array(32), {
       clock: { ...nodeClock, now: () => nowMs, after },
       random: nodeRandom,
       openSocket: hostThat((request, say) => {
+        if (request.type === 'call')
+          line.answer = () => say({ type: 'answer', number: request.number, answer: { type: 'written', version: 2 } })
         if (request.type !== 'ping') return
         line.pings++
         const pong = () => say({ type: 'answer', number: request.number, answer: { type: 'pong' } })
@@ -193,7 +204,7 @@ describe('the health of a guest', () => {
     const call = (bytes: number) => {
       const args = new Uint8Array(bytes)
       core.writes
-        .call({ run: '1'.repeat(32), serial: 1, startVersion: 1, name: 'sell', args }, visitor.id)
+        .call({ run: '1'.repeat(32), serial: 1, startVersion: 1, name: 'sell', args }, visitor.id, sequence)
         .catch(() => {})
     }
     return { core, line, heard, pass, call }
@@ -222,36 +233,34 @@ describe('the health of a guest', () => {
   it('stays ok during a slow call, and costs one ping in twenty seconds after it', async () => {
     const { line, heard, pass, call } = await start()
     call(0)
-    await pass(19)
+    await pass(15)
+    line.answer()
+    await pass(4)
     line.pings = 0
     await pass(60)
     expect([heard, line.pings]).toEqual([[], 3])
   })
 
-  it('stays ok while its ping waits behind an upload', async () => {
-    const { core, line, heard, pass, call } = await start()
-    line.isUp = false
+  it('stays ok during an upload, which its pings overtake', async () => {
+    const { core, heard, pass, call } = await start()
     call(500_000)
     await pass(30)
     expect([heard, core.connection]).toEqual([[], 1])
   })
 })
 
-it.each(modes)(
-  'a write of many operations leaves the event loop to others while the rules decide (%s)',
-  async (_, mode) => {
-    let nowMs = 0
-    let turnsTaken = 0
-    const clock = { now: () => ++nowMs, after: () => () => {} }
-    const turns = { take: async () => void turnsTaken++ } as unknown as OwnTurns
-    const { pause } = new WorkTime({ clock, limits: defaultLimits, turns, tenant: [] }, new Budget(1, 1, 0))
-    const rules = { ...mode, version: 1, write: { all: { prefix: [], allow: () => true } } }
-    const ops = Array.from({ length: 100 }, (_, i) => ({ type: 'delete' as const, key: encodeKey(i) }))
-    const write = { who: { id: 'a', claims: {} }, ops, state: {} as Reader, pause, dryRun: async () => {} }
-    await new WriteRules({ rules, limits: defaultLimits, clock, report: () => {} }).decide(write)
-    expect(turnsTaken).toBeGreaterThan(ops.length / (2 * defaultLimits.turnMs))
-  },
-)
+it('a write of many operations leaves the event loop to others while the rules decide', async () => {
+  let nowMs = 0
+  let turnsTaken = 0
+  const clock = { now: () => ++nowMs, after: () => () => {} }
+  const turns = { take: async () => void turnsTaken++ } as unknown as OwnTurns
+  const { pause } = new WorkTime({ clock, limits: defaultLimits, turns, tenant: [] }, new Budget(1, 1, 0))
+  const rules = { ...strict, version: 1, write: { all: { prefix: [], allow: () => true } } }
+  const ops = Array.from({ length: 100 }, (_, i) => ({ type: 'delete' as const, key: encodeKey(i) }))
+  const write = { who: { id: 'a', claims: {} }, ops, state: {} as Reader, pause, dryRun: async () => {} }
+  await new WriteRules({ rules, limits: defaultLimits, clock, report: () => {} }).decide(write)
+  expect(turnsTaken).toBeGreaterThan(ops.length / (2 * defaultLimits.turnMs))
+})
 
 it('a guest gives back what its host has opened too late', async () => {
   const requests: GuestRequest[] = []
@@ -291,8 +300,6 @@ it('a watch that has failed makes room for the next one', async () => {
 it('a guest does not hear a connection that it has given up', async () => {
   const sayings: ((message: HostMessage) => void)[] = []
   const link = await linkTo((request, say) => {
-    if (request.type === 'write')
-      say({ type: 'answer', number: request.number, answer: { ...busy, code: 'COMMIT_UNKNOWN' } })
     if (request.type !== 'watch' || sayings.push(say) === 1) return
     // The first connection still answers, after the guest has asked over the second one.
     for (const [i, watch] of [7, 1].entries()) {
@@ -301,8 +308,7 @@ it('a guest does not hear a connection that it has given up', async () => {
     }
   })
   const watching = link.ask('watching', number => ({ type: 'watch', number, since: undefined, ranges: [] }), {})
-  const writing = link.ask('written', emptyWrite, { isWrite: true })
-  await expect(writing).rejects.toMatchObject({ code: 'COMMIT_UNKNOWN' })
+  link.reconnect()
   await expect(watching).resolves.toMatchObject({ watch: 1 })
   link.close()
 })
@@ -331,7 +337,7 @@ it('a call whose function is always too slow is refused in the end, but not by a
     name: 'slow',
     args: new Uint8Array(0),
   } as const
-  const attempt = () => calls.run(call, visitor, tx, async () => {}).catch(({ error }) => error.code)
+  const attempt = () => calls.run(call, visitor, tx).catch(({ error }) => error.code)
   const codes = []
   // The page gets new drafts all the time, and sends this one again with each.
   for (; nowMs < 60_000; nowMs += 3000) codes.push(await attempt())

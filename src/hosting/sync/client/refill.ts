@@ -2,7 +2,7 @@
  * Keeps a large transaction or preview of drafts from making the app's next requests fail. Its
  * reads use up the client's rate limit at the host. So for five seconds, while that budget refills,
  * requests wait for the limit instead of failing. The app cannot plan for those reads: the run may
- * be discarded, and release 0.7 stopped it before them.
+ * be discarded.
  */
 import type { Clock } from '../../../platform.ts'
 import type { Asking } from './pending-requests.ts'

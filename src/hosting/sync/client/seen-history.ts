@@ -14,7 +14,7 @@ export type Probe = (request: (number: number) => GuestRequest) => Promise<Answe
 export class SeenHistory {
   /**
    * The host's epochs (`ancestry.ts`) for all versions that the present connection has brought.
-   * Undefined at a host of 0.3.
+   * Undefined until the host has sent them.
    */
   ancestry: Ancestry | undefined
   private readonly probe: Probe

@@ -1,8 +1,8 @@
 /**
  * Computes how long a pipelined write may wait at the host for a rate limit. Writes that are sent
  * without waiting for answers arrive in a burst, and could exceed a limit that they would meet if
- * sent one by one, as in release 0.3. So each may wait until the time at which it would have left
- * then. Pipelining thus causes no refusal, and a flood is still refused.
+ * sent one by one. So each may wait until the time at which it would have left then. Pipelining
+ * thus causes no refusal, and a flood is still refused.
  */
 import type { Clock } from '../../../platform.ts'
 

@@ -24,7 +24,7 @@ export type Ancestry = readonly Span[]
 
 export interface Position {
   readonly version: number
-  /** Undefined if a host or a page of 0.3 has brought this version. */
+  /** Undefined in a replica that release 0.3 has stored. */
   readonly ancestry: Ancestry | undefined
 }
 

@@ -1,8 +1,7 @@
 /**
  * Splits large messages into chunks and joins them again, with flow control, at both ends of a
- * guest's connection. It begins after the welcome, if `HandshakeOptions` and `About` both have
- * `chunks`. A WebSocket shows nothing of a message until it is whole, so large messages travel in
- * chunks. A frame is a whole message, or one of these:
+ * guest's connection. It begins after the welcome. A WebSocket shows nothing of a message until it
+ * is whole, so large messages travel in chunks. A frame is a whole message, or one of these:
  *
  *   6 chunk    varint bytes that follow in later chunks | `chunkBytes` bytes, or fewer in the last
  *   7 ack      nothing (`send-window.ts`). It does not count towards the window.

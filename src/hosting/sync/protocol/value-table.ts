@@ -2,7 +2,7 @@
  * Remembers the large values that a connection has carried to a guest, to avoid sending them twice.
  * Watches, live results and previews of drafts read the same rows again and again, so the host
  * sends a reference in place of a value that the guest has. Both ends make the same changes to
- * their tables, as with HPACK's dynamic table. It is negotiated together with `chunks.ts`.
+ * their tables, as with HPACK's dynamic table.
  *
  *   9 indexed  the parts of another message, each one of
  *              0 bytes literal  |  1 bytes value, which gets the next index  |  2 varint index

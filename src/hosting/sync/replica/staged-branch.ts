@@ -25,8 +25,8 @@ export interface StagedBranch extends Branch {
   /** At the fork, the host had the commits up to this version. It may go back further. */
   readonly shared: number
   /**
-   * False once the merge has met a host of 0.4: a replica from there lacks the metadata for
-   * three-way merges (`kv/merge/notes.ts`).
+   * False for a replica that a host of 0.4 has filled: it lacks the metadata for three-way merges
+   * (`kv/merge/notes.ts`).
    */
   readonly hasNotes: boolean
 }
@@ -54,13 +54,6 @@ export class StagedState {
     return nextRow(new EntryReader(await this.local.getMany([this.branchRow], readDefaults))).value as never
   }
 
-  /** Does nothing if another tab has ended the merge. */
-  async amend(branch: StagedBranch): Promise<void> {
-    const { at } = nextRow(new EntryReader(await this.local.getMany([this.branchRow], readDefaults)))
-    const write = { ops: [this.branchOp(branch)], checks: [{ key: this.branchRow, at }], idempotencyKey: undefined }
-    if (at > 0) await this.local.write({ ...write, timeoutMs: readDefaults.timeoutMs })
-  }
-
   async withProvenance(batch: MergeBatch, { histories }: Branch): Promise<MergeBatch> {
     const [name, prefix] = [collectionName(batch.collection), prefixOfRows(batch.collection)]
     const keys = batch.items.flatMap(({ key }) => [concatBytes(prefix, key), originRow(name, key)])
@@ -76,7 +69,7 @@ export class StagedState {
   /** Returns the keys that the device lacked. @param name Of the collection; empty for entries. */
   readonly lacking = async (name: string, keys: readonly Uint8Array[]): Promise<readonly Uint8Array[]> => {
     const [catalog] = await this.read([concatBytes(this.prefix, catalogRow)])
-    // A host of 0.4 also sends the states of an unfinished import, which have no catalog.
+    // A replica from a host of 0.4 may hold an unfinished import, which has no catalog.
     if (name !== '' && catalog === undefined) return []
     const prefix = prefixIn(catalog?.value, name)
     const rowKeys = prefix === undefined ? [] : keys.map(key => this.versionRow(concatBytes(prefix, key)))

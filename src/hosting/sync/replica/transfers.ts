@@ -31,7 +31,7 @@ export class Transfers {
     return up.total === 0 ? down && { down } : { up, ...(down && { down }) }
   }
 
-  /** The connection must be online, and its host must take uploads (`About.compact`). */
+  /** The connection must be online, and that of a member. */
   send(write: OutgoingWrite): void {
     const { deps, senders } = this
     const { isDraft } = write
