@@ -92,7 +92,7 @@ export class RoomGuests {
 
   private async enter(name: string, { who, tenant, requested: { create, roomId } }: Caller) {
     const isKnown = roomId !== undefined
-    // Devices know a restored room by the id that it `continues`, or by its own, which 0.3 has told them.
+    // Devices know a restored room by the id that it `continues`, or from release 0.3 by its own.
     const isWanted = (row: RoomRow | undefined): boolean => row?.id === roomId || row?.continues === roomId
     if (isKnown && !isWanted(await this.rowOf(name))) throw otherRoom()
     const hold = await this.host.enter(name, { who, tenant, create: create === true && !isKnown })

@@ -8,8 +8,7 @@
  * `draft.notes.update`, with the id and the change in its argument. An upsert is stored under that
  * name, too.
  *
- * A tab of release 0.2 does not know these names, so it leaves such drafts to another tab (D7). A
- * guest's tab sends them like any other, because the host runs them.
+ * A guest's tab sends such drafts like any other, because the host runs them.
  */
 import type { Transaction } from '../../../api/types.ts'
 import { decodeDraft } from '../../../kv/database/draft-format/decode.ts'

@@ -2,7 +2,7 @@
  * When a replica has commits that its host has lost (a *fork*), its changed rows are set aside, and
  * merged back. A three-way merge also needs to know where the two histories parted, and which
  * version each row had. This file stores that under the same prefix as those rows (`own-rows.ts`).
- * A tab of 0.4 neither stores nor reads it, and does a two-way merge.
+ * Rows that release 0.4 has set aside lack it, and get a two-way merge.
  *
  *   00         a `StagedBranch`, encoded as a value
  *   01 | key   for each entry, document and note: 7 bytes version | the value of a note

@@ -1,7 +1,7 @@
 /**
- * Holds the host's ends of one member's compressed and resumable transfers (`About.compact`): one
- * sender for its replica, and a receiver each for its direct writes and its drafts (queued writes).
- * It charges their bytes to the member's quota.
+ * Holds the host's ends of one member's compressed and resumable transfers: one sender for its
+ * replica, and a receiver each for its direct writes and its drafts (queued writes). It charges
+ * their bytes to the member's quota.
  */
 import type { Clock } from '../../../platform.ts'
 import type { UploadRequest } from '../protocol/requests.ts'

@@ -8,7 +8,7 @@
  * The clock may be wrong, so a deletion takes two sweeps. The first one stores a notice. A sweep
  * after the grace period deletes the rows that were old at the notice, and have not changed since.
  *
- *   60 000d 03   `{ day }` of the notice. Hosts of 0.3 delete it as they do a result.
+ *   60 000d 03   `{ day }` of the notice.
  */
 
 import { pagesOf } from '../../../app/collections/maintenance/background.ts'

@@ -6,7 +6,7 @@
  *
  *   60 000d 02 | visitor | run | last serial, in decimal   an `OutcomeRow`, encoded as a value
  *
- * Hosts of 0.3 delete these rows after 30 days, as they do results (`old-rows.ts`).
+ * These rows are deleted after 30 days, as results are (`old-rows.ts`).
  */
 import { concatBytes } from '../../../base/bytes.ts'
 import { encodeText } from '../../../base/text.ts'
@@ -23,7 +23,7 @@ export type WriteAnswer = Answer & { readonly type: 'written' | 'error' }
 
 /**
  * The answer is encoded as on the wire, with 0 for its number and its version. What the write has
- * inserted is stored beside the answer, where a host of 0.5 does not look.
+ * inserted is stored beside the answer.
  */
 export type StoredOutcome = readonly [serial: number, answer: Uint8Array, inserted?: readonly number[]]
 
