@@ -3,7 +3,7 @@ import { describe, expect, test, vi } from 'vitest'
 import { z } from 'zod'
 import { collection, defineRules, type Rules, type Transaction, testRules } from '../../../platform/node/entry.ts'
 import { testHost } from '../../../platform/node/hosting/entry.ts'
-import { strict, withAnyArgs } from '../../support/rule-modes.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { sleep } from '../../support/waiting.ts'
 
 const day = 86_400_000
@@ -149,10 +149,10 @@ describe('a bug is no refusal', () => {
     ['read', { read: bug }, 'a bug'],
     ['the name of a collection', { read: () => ({ crads: true }) }, 'crads'],
     ['allow', { write }, 'a bug'],
-    ['a call', { calls: withAnyArgs({ go: bug }) }, 'a bug'],
+    ['a call', { calls: { go: { args: null, run: bug } } }, 'a bug'],
     ['a job', { jobs: { bug }, setUp: (tx: Transaction) => tx.schedule('bug', 0, { afterMs: day }) }, 'a bug'],
   ])('in %s', async (_, broken, text) => {
-    const host = await testHost({ ...open, calls: withAnyArgs({ go() {} }), ...broken })
+    const host = await testHost({ ...open, calls: { go: { args: null, run() {} } }, ...broken })
     const visit = async () => {
       const bob = await host.as('app:bob')
       await bob.get('k')

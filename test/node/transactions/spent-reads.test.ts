@@ -41,7 +41,7 @@ async function archive(tx: NotebookTransaction): Promise<void> {
   await tx.collections.books.insert({ id: 'to purge' }).catch(() => Promise.reject(new Error('cannot mark the book')))
 }
 
-async function openAs(role: string, site: Site, mutators: object): Promise<Notebooks> {
+async function openAs(role: string, site: Site, mutators: Parameters<typeof rulesWith>[0]): Promise<Notebooks> {
   const options = { ...app, mutators }
   if (role === 'peer') return site.peer<Notebooks>(current, role, options)
   const listener = await site.listen()
@@ -91,5 +91,7 @@ test('a function without a fallback keeps its own error', async ({ site }) => {
     await expect(peer.transaction(body, { timeoutMs: 120_000 })).rejects.toMatchObject(ownError)
   const guest = await openAs('guest', site, { throwing, aborting })
   await fill(guest, 12_000, 1000)
-  for (const name of ['throwing', 'aborting']) await expect(guest.call[name]!()).rejects.toMatchObject(ownError)
+  await expect(guest.call['aborting']!()).rejects.toMatchObject(ownError)
+  await expect(guest.call['throwing']!()).rejects.toMatchObject({ code: 'REFUSED', message: 'throwing has failed' })
+  expect(site.errors).toMatchObject([{ cause: ownError }])
 })
