@@ -46,6 +46,7 @@ const db = await openDatabase({
     room,
     create: true,
     onConflict: sessionStorage.onConflict,
+    user: 'app:USER', // lets the copy open while there is no token
     token: async () => (await fetch('/token')).text(), // from your login
   },
   mutators: {

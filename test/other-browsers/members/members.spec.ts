@@ -52,7 +52,7 @@ async function siteOf(user: string, hostUrl: string, network: Network) {
   const scripts = (await readdir(`${root}dist/browser`)).filter(name => name.endsWith('.js'))
   const files = new Map([
     ['/', html],
-    ['/page.js', pageText.replace('https://app.example', hostUrl)],
+    ['/page.js', pageText.replace('https://app.example', hostUrl).replace('USER', user)],
   ])
   for (const name of scripts) files.set(`/dist/browser/${name}`, await readFile(`${root}dist/browser/${name}`, 'utf8'))
   files.set('/cache.js', serviceWorker([...files.keys()]))
