@@ -62,6 +62,15 @@ function importFrom<Module>(release: string, fixture: string, file: string): Pro
 
 export type Host = Watched & Listening & { readonly guest: string }
 
+const roomArgs = ['--dir', 'data', '--room', room.room]
+const inProject = (project: string) => ({ cwd: project, env: { HARMONYDB_SECRET: room.secret } })
+
+/** Makes the project's database the first member of the room. Up to 0.10, `serve` does that itself. */
+export async function createRoom(cli: string, project: string): Promise<void> {
+  const { status, err } = await run(cli, ['init', ...roomArgs], inProject(project))
+  if (status !== 0 && !err.includes('unknown command')) throw new Error(err)
+}
+
 /**
  * Resolves once the host is in its room. A new one creates it, unless it has `--no-bootstrap`.
  * @param project A folder with `rules.js` and `app.js`. The database is in its folder `data`.
@@ -73,13 +82,8 @@ export async function startHost({ index, cli }: Entries, project: string, ...arg
   writeFileSync(join(installed, 'package.json'), '{ "type": "module", "exports": "./index.js" }')
   writeFileSync(join(installed, 'index.js'), `export * from ${JSON.stringify(pathToFileURL(index).href)}`)
   symlinkSync(join(modules, 'zod'), join(project, 'node_modules/zod'), 'junction')
-  const options = { cwd: project, env: { HARMONYDB_SECRET: room.secret } }
-  if (!existsSync(join(project, 'data')) && !args.includes('--no-bootstrap')) {
-    // Up to 0.10, `serve` creates the room itself.
-    const { status, err } = await run(cli, ['init', '--dir', 'data', '--room', room.room], options)
-    if (status !== 0 && !err.includes('unknown command')) throw new Error(err)
-  }
-  const host = await startServe(cli, ['--dir', 'data', '--room', room.room, '--rules', 'rules.js', ...args], options)
+  if (!existsSync(join(project, 'data')) && !args.includes('--no-bootstrap')) await createRoom(cli, project)
+  const host = await startServe(cli, [...roomArgs, '--rules', 'rules.js', ...args], inProject(project))
   try {
     await host.line(line => eventOf(line, 'joined'), 'the join')
     return host as Host

@@ -15,7 +15,7 @@ import { build as bundle } from 'esbuild'
 import type { Signaling } from '../../src/api/types.ts'
 import { type App, app, type Build, collections, encryptionKey, login, loginKey, room } from './app.ts'
 import { decideDrafts, fillApp, leaveDrafts } from './app-content.ts'
-import { startHost } from './builds.ts'
+import { createRoom, startHost } from './builds.ts'
 import { roomOptions } from './content.ts'
 import { releases } from './fixture.ts'
 import { leaveUnfinished } from './unfinished.ts'
@@ -122,7 +122,9 @@ export async function makeHost(
   writeFileSync(join(project, 'package.json'), '{ "type": "module" }')
   writeFileSync(join(project, 'rules.js'), rulesFile)
   await writeAppCode(project)
-  const host = await startHost({ index: join(dist, 'node/index.js'), cli: join(dist, 'node/cli.js') }, project)
+  const cli = join(dist, 'node/cli.js')
+  await createRoom(cli, project)
+  const host = await startHost({ index: join(dist, 'node/index.js'), cli }, project)
   try {
     const member = await openDatabase({ name: 'member', storage: 'memory' })
     await member.cluster.join({ ...room, signaling: host.signal })
