@@ -126,6 +126,9 @@ async function sceneOf(allows: (text: string) => boolean) {
     sleep,
     open,
     stored: async () => (await notes.get(1))!.text,
+    /** With other rights, a guest has to load its rows again. */
+    widenRights: () =>
+      world.serve(host, { ...rules, version: 2, read: () => [{ notes: true }, ['more']] } as unknown as Rules),
     async disconnect(): Promise<void> {
       isOffline = true
       world.cut()

@@ -254,13 +254,14 @@ describe('D42 an edit inherits the start of a predecessor', () => {
 })
 
 test('D8 a guest that loads its unchanged rows again runs none of its drafts again', () =>
-  play(async ({ open, sleep, stored, disconnect, reconnect }) => {
+  play(async ({ open, sleep, stored, disconnect, reconnect, widenRights }) => {
     const tab = await open()
     await disconnect()
     for (const banned of 'abcdefgh') tab.db.draft.notes.update(1, { banned })
     await sleep()
     const sending = vi.spyOn(tab.outbox, 'noteAttempt').mockReturnValue(new Promise(() => {}))
     const [runs, loads] = [vi.spyOn(PreviewRun.prototype, 'begin'), vi.spyOn(Loader.prototype, 'forDrafts')]
+    await widenRights()
     await reconnect()
     const counts = [runs.mock.calls.length, loads.mock.calls.length > 0]
     for (const spy of [sending, runs, loads]) spy.mockRestore()
