@@ -9,7 +9,15 @@ import { startHost } from '../guests/guest-kit.ts'
 import { post, startHosted } from '../hosts/hosted-kit.ts'
 
 const schema = z.object({ id: z.string(), text: z.string(), parent: z.string().optional() })
-const collections = { notes: collection({ schema, key: 'id', references: { parent: 'notes' } }) }
+const collections = {
+  notes: collection({
+    schema,
+    key: 'id',
+    references: { parent: 'notes' },
+    indexes: { byText: ['text'] },
+    totals: { all: {} },
+  }),
+}
 const rules = defineRules({
   ...strict,
   version: 1,
@@ -92,11 +100,12 @@ describe.each(drafts)('%s', (_, write, expected) => {
 test.each(Object.keys(hosts))('%s lets inserts and calls run, which may mend the rule', async host => {
   const { db, texts } = await start('throws', host)
   await db.draft.notes.insert({ id: 'b', text: 'inserted' }).committed
+  await db.collections.notes.insert({ id: 'c', text: 'direct' })
   await db.put('open', 1)
   const { draft } = await failedOnce(() => db.draft.notes.update('a', { text: 'new' }))
   await db.call.mend()
   await draft.committed
-  expect(await texts()).toEqual(['new', 'inserted'])
+  expect(await texts()).toEqual(['new', 'inserted', 'direct'])
 })
 
 test('reads, and writes that need a right to read, fail with a retryable TIMEOUT', async () => {
@@ -108,8 +117,10 @@ test('reads, and writes that need a right to read, fail with a retryable TIMEOUT
     db.scan({ prefix: ['open'] }, soon).toArray(),
     notes.get('a', soon),
     notes.find({}, soon),
+    notes.count({ where: { text: 'old' } }, soon),
+    notes.total('all', [], soon),
   ]
-  const writes = [() => notes.update('a', { text: 'new' }), () => db.add('open', 1)]
+  const writes = [() => notes.deleteMany({}), () => notes.update('a', { text: 'new' }), () => db.add('open', 1)]
   const timeout = { status: 'rejected', reason: { code: 'TIMEOUT', retryable: true } }
   expect(await Promise.allSettled(reads)).toMatchObject(reads.map(() => timeout))
   for (const write of writes) expect(await Promise.allSettled([write()])).toMatchObject([timeout])

@@ -1,4 +1,4 @@
-/** Rules that had another meaning in release 0.10 start nowhere, and a host without rules is shut. */
+/** Rules with another meaning in release 0.10 start nowhere. A host without rules is shut. */
 import { existsSync } from 'node:fs'
 import { afterAll, describe, expect, test } from 'vitest'
 import { defineRules, generateSecret, type Rules, testRules } from '../../../platform/node/entry.ts'
@@ -29,7 +29,7 @@ describe.each<[string, (rules: Rules) => Promise<unknown>]>([
   ['testRules', rules => testRules(rules, { who: 'app:ada', write: [] })],
 ])('%s', (_, start) => {
   async function expectRefusal(rules: object, lines: readonly RegExp[]): Promise<void> {
-    const error = await start({ version: 1, ...rules } as Rules).catch(error => error)
+    const error = Object(await start({ version: 1, ...rules } as Rules).catch(error => error))
     expect(error).toMatchObject({ code: 'VALIDATION' })
     expect(error.message.split('\n- ')).toEqual(lines.map(line => expect.stringMatching(line)))
     expect(existsSync(folder.in('host'))).toBe(false)

@@ -105,7 +105,7 @@ test('a lookup by a missing or empty claim fails the call', async () => {
 })
 
 test('rules without access, or with a call without args, do not start', async () => {
-  await expect(testHost({ version: 1, strict: true, calls: { ping() {} } })).rejects.toThrow(
+  await expect(testHost({ version: 1, strict: true, calls: { ping() {} } } as never)).rejects.toThrow(
     /access is missing.*calls.ping has no args/s,
   )
 })
