@@ -65,7 +65,7 @@ export type Host = Watched & Listening & { readonly guest: string }
 const roomArgs = ['--dir', 'data', '--room', room.room]
 const inProject = (project: string) => ({ cwd: project, env: { HARMONYDB_SECRET: room.secret } })
 
-/** Makes the project's database the first member of the room. Up to 0.10, `serve` does that itself. */
+/** Creates the room in the project's database. Up to 0.10, `serve` does that itself. */
 export async function createRoom(cli: string, project: string): Promise<void> {
   const { status, err } = await run(cli, ['init', ...roomArgs], inProject(project))
   if (status !== 0 && !err.includes('unknown command')) throw new Error(err)

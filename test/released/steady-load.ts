@@ -80,7 +80,7 @@ export async function finish(users: Readonly<Record<string, User>>): Promise<str
   return (await Promise.all(found)).flat()
 }
 
-/** The users work at the running host, and then at each of these. At each, they are cut off once. */
+/** The users work at the running host, and then at each later one. Each time, their line is cut. */
 export async function workThrough(
   host: SwappedHost,
   later: readonly HostCode[],

@@ -30,7 +30,7 @@ const patient = { timeoutMs: 60_000 }
 /** Above the size from which a write travels in parts. */
 const largeBytes = 400_000
 
-/** Every fourth one is large. Its bytes cannot be compressed, and differ from those of other rounds. */
+/** Every fourth one is large. The bytes are random, so no compression or delta shrinks them. */
 function photoOf(round: number): Uint8Array<ArrayBuffer> {
   const bytes = new Uint8Array(round % 4 === 0 ? largeBytes : 100)
   for (let at = 0; at < bytes.length; at += 65_536) crypto.getRandomValues(bytes.subarray(at, at + 65_536))

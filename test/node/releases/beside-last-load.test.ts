@@ -1,4 +1,4 @@
-/** Guests and members of the last release and of this build keep working while hosts change builds. */
+/** Users of the last release and of this build keep working while their hosts change builds. */
 import { expect, onTestFinished, test } from 'vitest'
 import { Site, untilCaughtUp } from '../../released/board-site.ts'
 import { entriesOf } from '../../released/builds.ts'
