@@ -28,7 +28,7 @@ type Given<T> = [NonNullable<T>] extends [never] ? NoNames : NonNullable<T>
 type FunctionsOf<R extends TypeOfRules> = Given<R['calls']>
 export type CollectionsOf<R extends TypeOfRules> = Given<R['collections']>
 
-type RunOf<F> = F extends { readonly run: infer Run } ? Run : never
+type RunOf<F> = F extends { readonly run: infer Run } ? Run : F
 /** What a caller passes: the input of the schema, or else what the function takes. */
 export type ArgsOf<F> = F extends { readonly args: infer S extends StandardSchemaV1 }
   ? StandardSchemaV1.InferInput<S>

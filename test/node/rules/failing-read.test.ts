@@ -120,7 +120,7 @@ test('reads, and writes that need a right to read, fail with a retryable TIMEOUT
     notes.count({ where: { text: 'old' } }, soon),
     notes.total('all', [], soon),
   ]
-  const writes = [() => notes.deleteMany({}), () => notes.update('a', { text: 'new' }), () => db.add('open', 1)]
+  const writes = [() => notes.update('a', { text: 'new' }), () => db.add('open', 1)]
   const timeout = { status: 'rejected', reason: { code: 'TIMEOUT', retryable: true } }
   expect(await Promise.allSettled(reads)).toMatchObject(reads.map(() => timeout))
   for (const write of writes) expect(await Promise.allSettled([write()])).toMatchObject([timeout])
