@@ -8,7 +8,7 @@ import { encodeKey } from '../../../src/kv/encoding/key.ts'
 import { encodeValue } from '../../../src/kv/encoding/value-encode.ts'
 import { secret } from '../../support/room-secret.ts'
 import { bundle, temporaryFolder, Watched } from '../cli-kit.ts'
-import { RawGuest } from '../guests/raw-guest.ts'
+import { pipelined, RawGuest } from '../guests/raw-guest.ts'
 
 /** An array of empty maps. Decoded, each of its bytes takes about a hundred. */
 function swelling(bytes: number): Uint8Array {
@@ -83,7 +83,7 @@ it('each limit of members refuses, and the host lives on, under a heap of 256 Mi
     expect(await firstLimit(number => ({ type: 'rows', number, after: undefined }))).toEqual([10, 'bytesPerSecond'])
     const tooLarge = writeOf(1, large)
     const flood = await member()
-    for (let number = 1; number <= 40; number++) flood.send(encodeRequest({ ...tooLarge, number }))
+    for (let number = 1; number <= 40; number++) flood.send(encodeRequest(pipelined({ ...tooLarge, number })))
     expect(limitIn(await flood.answerTo(40))).toBe('valueBytes')
     expect(await firstLimit(number => ({ type: 'latest', number }))).toEqual([2001, 'requestsPerSecond'])
     expect(limitIn(await (await member()).ask({ type: 'latest', number: 1 })), child.err).toBe('latest')
