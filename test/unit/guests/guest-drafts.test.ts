@@ -33,7 +33,9 @@ const clientWith = ({ call, ...more }: Record<string, unknown>): GuestCore =>
   ({
     connection: 1,
     opener: new Opener(),
-    own() {},
+    own(this: GuestCore) {
+      return this.who().id
+    },
     writes: { call, window: 8, acknowledge() {} },
     untilReadable: async () => {},
     ...more,
@@ -149,7 +151,7 @@ it('the drafts of a page for one room are not found by its pages for another one
   })
   try {
     for (const room of ['a', 'b', 'a']) {
-      const core = { room, own(_: string) {}, who: () => ({ id: 'visitor:v', claims: {} }) } as GuestCore
+      const core = { room, own: () => 'visitor:v', who: () => ({ id: 'visitor:v', claims: {} }) } as GuestCore
       await expect(openGuestDrafts({}, core, 'shop', { mutators: {} }, undefined)).rejects.toThrow('no database')
     }
   } finally {
