@@ -52,8 +52,6 @@ export default defineConfig({
     pool: 'forks',
     // With a sequencer, Vitest would ignore the flag that shuffles files.
     sequence: process.argv.some(arg => arg.startsWith('--sequence.shuffle')) ? {} : { sequencer: IsolatedLast },
-    // Each host of rules without `strict` prints this notice.
-    onConsoleLog: text => !/^harmonydb host: these rules lack strict.*\n?$/.test(text),
     environment: process.env.NODE_V8_COVERAGE ? './test/runner/coverage-environment.mjs' : 'node',
     diff: { truncateThreshold: comparedLinesMax },
     // The default leaves one core idle, but most tests wait more than they compute.
