@@ -57,7 +57,9 @@ export class RawGuest {
     this.socket.on('message', (data: Buffer) => {
       const frame = new Uint8Array(data)
       this.bytes.push(frame)
-      const whole = isAck(frame) ? undefined : this.transport.receive(frame)
+      // The host's window begins after its welcome. An acknowledgement that comes early is malformed.
+      const isWelcomed = this.received.some(({ type }) => type === 'welcome')
+      const whole = !isWelcomed ? frame : isAck(frame) ? undefined : this.transport.receive(frame)
       if (whole === undefined) return
       const message = whole === 'malformed' ? undefined : decodeHostMessage(whole)
       if (message === undefined) throw new Error('a host has sent what no guest understands')
