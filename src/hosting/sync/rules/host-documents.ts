@@ -38,7 +38,7 @@ import { EntryReader, type PackedEntries } from '../../../kv/ports/entries.ts'
 import type { Data } from '../../../kv/ports/ports.ts'
 import { isRow } from '../protocol/rows.ts'
 import { EarlyDocuments } from './early-documents.ts'
-import { MigratedRows } from './migrated-rows.ts'
+import { isLossy, MigratedRows } from './migrated-rows.ts'
 
 /** What a row of collections belongs to. */
 export interface RowOwner {
@@ -67,6 +67,10 @@ export class HostDocuments {
   private totals: ReadonlyMap<number, TotalOwner> = new Map()
   /** Replaced by a new object whenever `ownerOf` maps a number to a different owner. */
   numbering: object = {}
+  /** The numbers of the collections, indexes and totals for which `mayHaveOldValues` is true. */
+  private unsettled: ReadonlySet<number> = new Set()
+  /** Before this version, further rows may have old values, because a migration has ended here. */
+  settledAt = 0
 
   /** @throws VALIDATION */
   constructor(core: Data, collections: CollectionDefinitions, print?: Definition['print']) {
@@ -109,6 +113,11 @@ export class HostDocuments {
     }
     this.owners = owners
     this.totals = totals
+    const unsettled = new Set([...owners.values()].flatMap(unsettledOf))
+    const hasSettled = [...this.unsettled].some(number => !unsettled.has(number))
+    // Versions begin anew when the peer joins another room.
+    this.settledAt = hasSettled ? known.at : Math.min(this.settledAt, known.at)
+    this.unsettled = unsettled
     this.memory.newest = known
     if (before === undefined || !haveSameNumbers(before.catalog, known.catalog)) this.numbering = {}
     if (!this.isBuilt) return
@@ -188,10 +197,38 @@ export class HostDocuments {
     return key.length < 3 || !this.isKnown ? undefined : this.owners.get((key[1]! << 8) | key[2]!)
   }
 
+  /**
+   * Whether this row belongs to a collection whose migration loses values, and has not ended. The
+   * keys of its entries and its sums may then tell those values (U24).
+   */
+  mayHaveOldValues(key: Uint8Array): boolean {
+    return this.unsettled.size > 0 && isRow(key) && this.unsettled.has((key[1]! << 8) | key[2]!)
+  }
+
+  /** Whether the commits after this version may have old values of the owner. Default: new ones. */
+  mayHaveHadOldValues({ definition, collection }: RowOwner, since = Number.POSITIVE_INFINITY): boolean {
+    if (since < (this.known?.at ?? 0)) return isLossy(definition)
+    return [collection, ...collection.indexes].some(({ number }) => this.unsettled.has(number))
+  }
+
+  /** For the entry of an index, or the row of a total: the owner of its collection's documents. */
+  sourceOf(key: Uint8Array): RowOwner | undefined {
+    const owner = isRow(key) ? this.ownerOf(key) : undefined
+    if (owner !== undefined) return owner.index && this.owners.get(owner.collection.number)
+    const name = this.totalOf(key)?.collection
+    return name === undefined ? undefined : [...this.owners.values()].find(({ collection }) => collection.name === name)
+  }
+
   /** Undefined for all but the rows of totals. */
   totalOf(key: Uint8Array): TotalOwner | undefined {
     return key.length < 3 || !isRow(key) || !this.isKnown ? undefined : this.totals.get((key[1]! << 8) | key[2]!)
   }
+}
+
+/** No writer maintains a failed index, so it keeps old values also after the migration. */
+function unsettledOf({ definition, collection, index }: RowOwner): readonly number[] {
+  if (!(collection.isMigrating || index?.state === 'failed') || !isLossy(definition)) return []
+  return index === undefined ? [collection, ...(collection.totals ?? [])].map(({ number }) => number) : [index.number]
 }
 
 /** Returns the same object if no collection has an older version than its definition. */

@@ -156,6 +156,8 @@ async function selected({ definition, prefix }: Place, intent: Intent, run: Run)
   const { documents } = run.rights
   const { steps, query: given, ids } = intent
   if (!documents?.opens(definition.name) || documents.hidesIn({ from: prefix, to: undefined })) throw declined()
+  // U24: the query would select a document that fails to migrate by its old values.
+  if (documents.conceals(prefix)) throw declined()
   if (encodeValue(given).length > queryLimits.bytes || steps[0]![0] === 'put') throw declined()
   const kind: QueryWrite['kind'] = steps[0]![0] === 'delete' ? 'deleteMany' : 'updateMany'
   const state = {

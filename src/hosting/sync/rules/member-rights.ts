@@ -21,6 +21,7 @@ class AllDocuments extends DocumentRights {
   override mayRead = (): boolean => true
   /** Migrates no document, so that a member reads the same rows as in its replica. */
   protected override dueIn = (): undefined => undefined
+  override conceals = (): boolean => false
   /** A member gets the whole catalog (the list of collections and indexes), as in its replica. */
   protected override readonly openIn = () => ({})
 }

@@ -31,7 +31,7 @@ export async function changedBytes(tx: CoreTransaction, watch: Pick<RightsWatch,
     const rights = watch.during(version, version)
     // U12: the quota would tell how much a value resembles one that the guest may not read.
     if (rights === undefined || rights.refusesKey(key) !== undefined) continue
-    if (isRow(key) && (await rights.documents?.mayReadMigrated(key, stored)) !== true) continue
+    if (isRow(key) && (await rights.documents?.mayReadStored(key, stored)) !== true) continue
     const before = stored.bytes.subarray(stored.valueFrom, stored.valueTo)
     bytes -= Math.min(commonBytes(before, value), before.length, Math.floor(value.length * (1 - shareMin)))
   }

@@ -110,7 +110,7 @@ export class GuestWatches {
       if (refusal !== undefined) throw new ForGuest(refusal)
       const isOfRows = ranges.some(({ from }) => from !== undefined && isRow(from))
       const documents = isOfRows ? allowed.documents : undefined
-      const all = documents?.watched(ranges) ?? ranges
+      const all = documents?.watched(ranges, since) ?? ranges
       const shared = await this.deps.watches.open(watermark ? [watermark.range, ...all] : all, since)
       const watch = this.next++
       this.watches.set(watch, { ...idle, shared, ranges, rights, allowed, fingerprint, documents, watermark })
@@ -237,7 +237,7 @@ const refusalOf = (ranges: readonly ByteRange[], rights: ReadRights): HarmonyErr
 async function readableIn(commits: readonly CoreBatch[], watched: Watched): Promise<readonly CoreBatch[]> {
   const { documents, ranges, rights } = watched
   const isAsked = (key: Uint8Array): boolean => ranges.some(range => isInRange(key, range))
-  const cut = documents === undefined ? commits : await documents.readable(commits, isAsked)
+  const cut = documents === undefined ? commits : await documents.readable(commits, isAsked, ranges)
   const [oldest, newest] = [commits[0], commits.at(-1)]
   if (oldest === undefined || newest === undefined) return []
   await rights.lookBack(oldest.version)

@@ -8,8 +8,8 @@ import type { StoredCollection } from '../../../app/collections/format/catalog.t
 import type { EntrySource } from '../../../app/collections/query/entries.ts'
 import { misfitsIn } from '../../../app/collections/query/misfits.ts'
 import type { Remembered } from '../../../app/collections/query/state.ts'
-import type { ByteRange } from '../../../base/bytes.ts'
-import { EntryPacker, EntryReader } from '../../../kv/ports/entries.ts'
+import { type ByteRange, keySuccessor } from '../../../base/bytes.ts'
+import { EntryPacker, EntryReader, type PackedEntries } from '../../../kv/ports/entries.ts'
 import type { CorePage, PeekedRange } from '../../../kv/ports/ports.ts'
 import { allAllow, readableEntries } from '../rules/alike-indexes.ts'
 import type { DocumentRights } from '../rules/document-rights.ts'
@@ -30,6 +30,25 @@ export async function holdsAll(state: GuestState, { collection, index }: RowOwne
   for await (const row of misfitsIn(state, { collection, index: index!, isPlanned: false }, state.remembered))
     if (await allAllow(state.allowed, row.key(), row)) return false
   return true
+}
+
+/** Makes the index entries among these rows absent, unless a page would have them, too (U24). */
+export async function withoutOldEntries(
+  state: GuestState,
+  keys: readonly Uint8Array[],
+  rows: PackedEntries,
+): Promise<PackedEntries> {
+  const packer = new EntryPacker()
+  const row = new EntryReader(rows)
+  for (const key of keys) {
+    row.next()
+    const range = { from: key, to: keySuccessor(key), reverse: false, limit: 1 }
+    const owner = row.present ? state.allowed.map(rights => rights.alikeOwnerOf(range)).find(Boolean) : undefined
+    const isHidden = owner && (await readableEntries(state, owner.collection, range, state.allowed).next()).done
+    if (!row.present || isHidden) packer.absent()
+    else packer.add(key, key.length, row.timestamp(), row.bytes, row.valueFrom, row.valueTo)
+  }
+  return packer.finish()
 }
 
 /**
