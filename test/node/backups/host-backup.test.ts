@@ -10,6 +10,7 @@ import { createHost, type HostOptions } from '../../../platform/node/hosting/ent
 import type { Database, Transaction } from '../../../src/api/types.ts'
 import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
 import { refusal } from '../../support/refusal.ts'
+import { strict, withAnyArgs } from '../../support/rule-modes.ts'
 import { authenticate, post, startHosted } from '../hosts/hosted-kit.ts'
 import { expectBucketRules } from './bucket-suite.ts'
 import { s3Keys, startS3Mock } from './s3-mock.ts'
@@ -172,7 +173,7 @@ describe('createHost with a backup', () => {
       tx.put(['count'], next)
       return next
     }
-    const rules: Rules = { version: 1, authenticate, read: () => [['count']], calls: { count } }
+    const rules: Rules = { ...strict, version: 1, authenticate, read: () => [['count']], calls: withAnyArgs({ count }) }
     const options = { backup: folder(), restore: false }
     await using hosted = await startHosted(rules, options)
     await hosted.host.rooms.create('hall')

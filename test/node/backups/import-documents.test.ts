@@ -7,6 +7,7 @@ import { generateSecret } from '../../../platform/node/entry.ts'
 import { createHost } from '../../../platform/node/hosting/entry.ts'
 import { dateOf } from '../../../tools/cli/csv/dates.ts'
 import { importRules } from '../../../tools/cli/rules-file.ts'
+import { strict } from '../../support/rule-modes.ts'
 import {
   bundle,
   initRoom,
@@ -32,7 +33,7 @@ function withRules(fields: string, layout = '', end = ''): [string, string] {
   const items = `{ key: 'id', schema: z.object({ ${fields} })${end}, ${layout} }`
   writeFileSync(
     folder.in('rules.mjs'),
-    `import { z } from ${zod}\nexport default { version: 1, collections: { items: ${items} } }`,
+    `import { z } from ${zod}\nexport default { version: 1, strict: true, access: 'guest', collections: { items: ${items} } }`,
   )
   return ['--rules', folder.in('rules.mjs')]
 }
@@ -485,7 +486,7 @@ test('a room that the running host has yet to migrate takes rows only with its r
   const [dir, key, room] = [folder.in('db'), generateSecret(), ['--room', 'hall']]
   const items = { key: 'id', schema: z.object({ id: z.string(), name: z.string() }) } as const
   {
-    await using former = await createHost({ dir, key, rules: { version: 1, collections: { items } } })
+    await using former = await createHost({ dir, key, rules: { ...strict, version: 1, collections: { items } } })
     await former.rooms.create('hall')
     await former.use('hall', db => db.collections.items.put({ id: 'a', name: 'Ada' }))
   }

@@ -16,7 +16,7 @@ export function rulesIn(folder: string, schema: string): [string, string] {
   const file = join(folder, 'rules.mjs')
   writeFileSync(
     file,
-    `${imports}export default { version: 1, collections: { items: { key: 'id', schema: ${schema} } } }`,
+    `${imports}export default { version: 1, strict: true, access: 'guest', collections: { items: { key: 'id', schema: ${schema} } } }`,
   )
   return ['--rules', file]
 }

@@ -26,7 +26,7 @@ test.each(['', '\n', ' \r\n', '<!doctype html>', '{"key":["a"],"value":1}\n{"key
 
 test('documents that are newer than the rules of serve', async () => {
   const schema = "{ '~standard': { version: 1, vendor: 'test', validate: value => ({ value }) } }"
-  const rules = `export default { version: 1, collections: { notes: { schema: ${schema}, key: 'id' } } }`
+  const rules = `export default { version: 1, strict: true, access: 'guest', collections: { notes: { schema: ${schema}, key: 'id' } } }`
   writeFileSync(folder.in('rules.mjs'), rules)
   writeFileSync(folder.in('secret'), generateSecret())
   let stop = (): void => {}

@@ -16,6 +16,7 @@ import { simulate } from '../../../platform/simulation/cluster.ts'
 import type { Database, OpenOptions } from '../../../src/api/types.ts'
 import { collectionLayer } from '../../../src/app/collections/layer.ts'
 import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { linesOf, runHere, type TemporaryFolder, temporaryFolder } from '../cli-kit.ts'
 import { authenticate, startHosted } from '../hosts/hosted-kit.ts'
 
@@ -59,6 +60,7 @@ const openIn = <C extends typeof first | typeof second>(name: string, collection
 
 const rulesOf = (version: number, collections: typeof first | typeof second): Rules => ({
   version,
+  strict: true,
   collections,
   authenticate,
   access: ({ id }) => (id === 'token:member' ? 'member' : 'guest'),
@@ -124,17 +126,17 @@ test('K15: a member that merges a leftover into a host is told, and keeps the do
 test('a host records the version of its steps, and then refuses the former rules', async () => {
   const options = { dir: folder.in('host'), key: generateSecret() }
   {
-    await using host = await createHost({ ...options, rules: { version: 1, collections: second } })
+    await using host = await createHost({ ...options, rules: { ...strict, version: 1, collections: second } })
     await host.rooms.create('a')
     await host.use('a', db => db.collections.items.insert(migrated))
   }
-  await expect(createHost({ ...options, rules: { version: 1, collections: first } })).rejects.toThrow(
+  await expect(createHost({ ...options, rules: { ...strict, version: 1, collections: first } })).rejects.toThrow(
     'version 2 of "items", not 1',
   )
 })
 
 test('each way to start checks the steps', async () => {
-  const rules = { version: 1, collections: gap }
+  const rules = { ...strict, version: 1, collections: gap }
   const starts = [
     () => openIn('gap', gap),
     () => createHost({ dir: folder.in('host'), key: generateSecret(), rules }),
@@ -151,15 +153,13 @@ test('a host warns once of a migrate that cannot tell its versions apart', async
   await using host = await createHost({
     dir: folder.in('host'),
     key: generateSecret(),
-    rules: { version: 1, collections: { items } },
+    rules: { ...strict, version: 1, collections: { items } },
   })
   for (const room of ['a', 'b']) {
     await host.rooms.create(room)
     await host.use(room, db => db.collections.items.count())
   }
-  expect(warn.mock.calls).toEqual(
-    ['lack strict', 'write migrate(old, from)'].map(text => [expect.stringContaining(text)]),
-  )
+  expect(warn.mock.calls).toEqual([[expect.stringContaining('write migrate(old, from)')]])
 })
 
 test.each(['binary', 'jsonl'] as const)('a %s backup of the former release is migrated', async format => {
@@ -175,7 +175,10 @@ test('the command line takes the version of its rules from their steps', async (
   const steps = JSON.stringify([renameField('title', 'name')])
   const items = `{ key: 'id', schema: z.object({ id: z.string(), name: z.string() }), migrations: { 2: ${steps} } }`
   const rules = folder.in('rules.mjs')
-  writeFileSync(rules, `import { z } from ${zod}\nexport default { version: 1, collections: { items: ${items} } }`)
+  writeFileSync(
+    rules,
+    `import { z } from ${zod}\nexport default { version: 1, strict: true, access: 'guest', collections: { items: ${items} } }`,
+  )
   const command = (dir: string, ...args: string[]) =>
     runHere([...args, '--collection', 'items', '--dir', folder.in(dir), '--rules', rules])
   {

@@ -13,6 +13,7 @@ import {
   patch,
   renameField,
 } from '../../../src/index.ts'
+import { withAnyArgs } from '../../support/rule-modes.ts'
 import { type Row, type Rows, rowsWith } from '../../unit/drafts/migrations.ts'
 import { temporaryFolder } from '../cli-kit.ts'
 import { authenticate, startHosted } from '../hosts/hosted-kit.ts'
@@ -59,7 +60,8 @@ describe.each(['member', 'guest'] as const)('the offline edit of a %s', access =
   const rulesWith = (collections: Rows, version: number) =>
     defineRules({
       ...{ version, collections, authenticate },
-      calls: mutators as never,
+      strict: true,
+      calls: withAnyArgs(mutators) as never,
       access: () => access,
       members: { write: 'deny' },
       read: () => [{ rows: true }],

@@ -39,6 +39,8 @@ async function site(initial: object = first) {
   const rulesOf = (collections: object) =>
     defineRules({
       ...{ version: ++version, collections: collections as typeof first, authenticate },
+      strict: true,
+      members: { write: 'allow' },
       access: ({ id }) => (id === 'token:ada' ? 'member' : 'guest'),
       read: () => [Object.fromEntries(Object.keys(collections).map(name => [name, true as const]))],
     })

@@ -29,6 +29,7 @@ describe.concurrent.each(['member', 'guest'] as const)('a %s', access => {
     async function start(version = 1) {
       const rules = defineRules({
         version,
+        strict: true,
         collections: { posts: collection({ schema, key: 'id', version }) },
         authenticate,
         access: () => access,

@@ -6,6 +6,7 @@ import { collection } from '../../../src/app/collections/define.ts'
 import { increment } from '../../../src/app/collections/operators.ts'
 import type { Change, Rules } from '../../../src/hosting/sync/rules/rules.ts'
 import { Site } from '../../released/board-site.ts'
+import { withAnyArgs } from '../../support/rule-modes.ts'
 import { startProxy, type TcpProxy } from '../../support/tcp-proxy.ts'
 import { current } from '../any-build.ts'
 import { type TemporaryFolder, temporaryFolder } from '../cli-kit.ts'
@@ -34,6 +35,7 @@ let judged: Pick<Change, 'before' | 'value'>[]
 
 const rules: Rules = {
   version: 1,
+  strict: true,
   collections,
   authenticate: async sub => ({ sub, expiresMs: Date.now() + 3_600_000 }),
   access: who => (who.id.includes('guest') ? 'guest' : 'member'),
@@ -45,7 +47,7 @@ const rules: Rules = {
       allow: (_, { before, value }) => judged.push({ before, value }) > 0 && (value as typeof fresh).home !== 'Mars',
     },
   },
-  calls: mutators as never,
+  calls: withAnyArgs(mutators) as never,
 }
 
 beforeEach(() => {

@@ -8,6 +8,7 @@ import { dayMs, SimulatedBucket } from '../../../tools/runs/hosts/bucket.ts'
 import { type CellMachine, CellWorld } from '../../../tools/runs/hosts/cell.ts'
 import { HostMachine, hostKey, type MachineOptions } from '../../../tools/runs/hosts/machine.ts'
 import { refusal } from '../../support/refusal.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { newKey, toLatest, world } from '../hosts/saved-host.ts'
 
 const saying = (text: string) => expect.stringContaining(text)
@@ -178,7 +179,7 @@ describe('a whole restore', () => {
   })
 
   it('brings back more than the limits allow, which hold for new data', async () => {
-    const w = await world({ rules: { version: 1, create: () => true, jobs: { remind() {} } } })
+    const w = await world({ rules: { ...strict, version: 1, create: () => true, jobs: { remind() {} } } })
     const who = { id: 'ada', claims: {} }
     for (const name of ['first', 'second']) {
       const { room, release } = await w.cluster.run(w.host.enter(name, { who, create: true }))

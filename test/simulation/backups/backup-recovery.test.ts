@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { dayMs } from '../../../tools/runs/hosts/bucket.ts'
 import { hostKey } from '../../../tools/runs/hosts/machine.ts'
 import { refusal } from '../../support/refusal.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { newKey, toLatest, world } from '../hosts/saved-host.ts'
 import { latest } from './backup-world.ts'
 
@@ -151,7 +152,7 @@ describe('a rollback', () => {
   const visitor = { who: { id: 'ada', claims: {} }, create: true }
 
   it('SAVE9: never frees the name, and can be undone', async () => {
-    const w = await world({ rules: { version: 1, create: () => true }, limits: { roomsMax: 1 } })
+    const w = await world({ rules: { ...strict, version: 1, create: () => true }, limits: { roomsMax: 1 } })
     const early = await w.write(2)
     const late = await w.write(2)
     const rollBack = (at: number) => w.host.rooms.restore('hall', { at, replace: true })

@@ -18,6 +18,7 @@ import { dayMs, SimulatedBucket } from '../../../tools/runs/hosts/bucket.ts'
 import { hostKey } from '../../../tools/runs/hosts/machine.ts'
 import { bundle, expectToApply, removeBundles } from '../../support/mutated-bundle.ts'
 import { refusal } from '../../support/refusal.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { isDeep, seedsOf } from '../../support/seeds.ts'
 import { newKey, toLatest, world } from '../hosts/saved-host.ts'
 import { firstBroken } from '../seeds.ts'
@@ -246,7 +247,7 @@ describe('restores', () => {
       }),
     }
     const seatsOf = (db: unknown) => (db as Database<typeof collections>).collections.seats
-    const w = await world({ rules: { version: 1, collections, jobs: { release() {} } } })
+    const w = await world({ rules: { ...strict, version: 1, collections, jobs: { release() {} } } })
     const rows = [1, 4, 6, 0x0d].map(number => Uint8Array.of(0x60, 0, number, 7))
     const hold = await w.cluster.run(w.host.enter('hall'))
     const ops = rows.map(key => ({ type: 'put', key, value: encodeValue(1) }) as const)

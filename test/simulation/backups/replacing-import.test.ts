@@ -11,6 +11,7 @@ import { encodeValue } from '../../../src/kv/encoding/value-encode.ts'
 import { checkOf } from '../../../src/kv/ports/conflicts.ts'
 import { rowsIn } from '../../../src/kv/replacement/replacement.ts'
 import { decodeHead, headRow, isHead, partRows } from '../../../src/kv/replacement/rows.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { GuestWorld } from '../guests/guest-world.ts'
 import { via, witnessWorld } from '../witnesses/witness-world.ts'
 
@@ -145,7 +146,9 @@ test('a member shows only whole data', async () => {
   const [home] = (await cluster.peers(1, { collections })) as unknown as [SimulatedPeer]
   await cluster.run(fill(app(home), 'old', 3))
   const guests = new GuestWorld(cluster, 'member')
-  await cluster.run(guests.serve(home, defineRules({ version: 1, access: () => 'member' })))
+  await cluster.run(
+    guests.serve(home, defineRules({ ...strict, version: 1, access: () => 'member', members: { write: 'allow' } })),
+  )
   const phone = cluster.peer('phone')
   await phone.open()
   const { clock } = cluster.world.process('phone').platform
@@ -324,7 +327,7 @@ test('a guest reads and shows only whole data', async () => {
   const [home] = (await cluster.peers(1, { collections })) as unknown as [SimulatedPeer]
   await cluster.run(fill(app(home), 'old', 3))
   const guests = new GuestWorld(cluster, 'guest')
-  await cluster.run(guests.serve(home, defineRules({ version: 1, read: () => [[]] })))
+  await cluster.run(guests.serve(home, defineRules({ ...strict, version: 1, read: () => [[]] })))
   const { db } = await cluster.run(guests.guest())
   const shown = new Set<string>()
   db.live(['keys'], async state => `${await state.get('old')} ${await state.get('new')}`).subscribe(

@@ -8,6 +8,7 @@ import { SimulatedBucket } from '../../../tools/runs/hosts/bucket.ts'
 import { CellWorld } from '../../../tools/runs/hosts/cell.ts'
 import { HostMachine, hostKey, type MachineOptions } from '../../../tools/runs/hosts/machine.ts'
 import { refusal } from '../../support/refusal.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { newKey, toLatest, world } from '../hosts/saved-host.ts'
 import { latest } from './backup-world.ts'
 
@@ -154,7 +155,7 @@ describe('verifyBackup', () => {
 describe.each([1, 3])('verifyBackup of sleeping rooms on %d hosts', count => {
   const rulesOf = (version: number) => {
     const notes = collection({ key: 'id', version, schema: z.object({ id: z.number() }) })
-    return { version, collections: { notes } }
+    return { ...strict, version, collections: { notes } }
   }
   const restarts = {
     'a restart': {},
