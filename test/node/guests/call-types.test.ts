@@ -90,7 +90,7 @@ it('defineRules refuses calls that lack a schema or `run`', () => {
     () =>
       defineRules({ version: 1, strict: true, access: 'guest', calls: { [name]: call as never } })
   expect(Object.keys(rules.calls!)).toContain('hold')
-  expect(withCall(1)).toThrow('calls.a must be a function, or { args, run }')
+  expect(withCall(1)).toThrow('calls.a must be { args, run }')
   for (const call of [() => {}, { run() {} }]) expect(withCall(call)).toThrow('calls.a has no args')
   expect(withCall({ args: z.string() })).toThrow('calls.a.run must be a function')
   expect(withCall({ args: {}, run() {} })).toThrow('Standard Schema')
