@@ -58,6 +58,7 @@ function callsIn(tab: Tab): Move<Tab>[] {
   const plan = scene.plans[made]
   if (plan?.tab !== tab.number || tab.isAsleep || tab.state.database !== 'open') return []
   if (plan.needs !== undefined && !tab.shown.includes(plan.needs)) return []
+  if (scene.hasOneScreen && plan.needs !== undefined && !tab.state.lostIds.has(plan.needs)) return []
   const make = (tab: Tab): void => {
     tab.world.made++
     tab.dispatch({ type: 'made', draft: plan.id }, 'own')

@@ -30,7 +30,7 @@ const faults: readonly Fault[] = [
     '!state.past.has(id)',
     'false',
   ],
-  ['D23', 'the lock ends before the veto is stored', 'a late call with a lost id', ' || state.suspects.size > 0', ''],
+  ['D23', 'the lock ends before the veto is stored', 'a lost id that one tab knows', ' || state.suspects.size > 0', ''],
   [
     'D30',
     'a prediction is not compared',

@@ -47,7 +47,7 @@ export const scenes = {
   'a late edit of a displaced document': late(displaced),
   'a late edit behind a write by query': late(updates, { troubles: ['write by query'] }),
   'a late call with a lost id': late(lostId),
-  'a late call with a lost id, on a full disk': late(lostId, { troubles: ['full disk'] }),
+  'a lost id that one tab knows': late(inOneTab(lostId), { hasOneScreen: true, troubles: ['full disk'] }),
 } satisfies Record<string, Scene>
 
 /** For scenes in which a tab may be idle when the other one ends: see `knownGaps`. */

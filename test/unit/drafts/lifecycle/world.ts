@@ -39,6 +39,8 @@ export interface Scene {
   readonly kind: 'peer' | 'guest' | 'member of an old host'
   /** This many drafts are made offline, and both tabs know them when the search begins. */
   readonly prepared?: number
+  /** Only the first tab has shown the drawn ids, and names one only after it has found that lost. */
+  readonly hasOneScreen?: boolean
   readonly troubles: readonly Trouble[]
   /** How many of them may happen in one run. Default: one. */
   readonly troublesMax?: number
@@ -124,7 +126,7 @@ export class World<Tab extends Inhabitant<Tab>> {
       prediction: hasPrediction ? { creator, checksum: previewed, at: 0, count: 1, previewed: [previewed] } : undefined,
       author: { handle: `${author}` },
       names: new Set(needs && !write ? [needs] : []),
-      shownIds: fate === 'draws the id again' ? [shownId(id)] : [],
+      shownIds: fate === 'draws the id again' && !(this.scene.hasOneScreen && tab > 0) ? [shownId(id)] : [],
       wouldBeRefused: undefined,
       stored: undefined,
       phase: { type: 'storing' },
