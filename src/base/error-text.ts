@@ -31,7 +31,3 @@ export const isHandshakeTimeout = ({ message }: Error): boolean => /timed out/i.
 
 /** Whether a message repeats that of another error, whatever the words are. */
 export const quotes = (message: string, error: Partial<Error>): boolean => message.includes(String(error.message))
-
-/** Node begins the stacks of its own errors with "Error [CODE]". */
-export const hasNodeStack = ({ name, code, stack }: Readonly<Record<string, unknown>>): boolean =>
-  String(stack).startsWith(`${name} [${code}]`)
