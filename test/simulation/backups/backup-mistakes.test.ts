@@ -1,8 +1,10 @@
 /** A backup under settings that were left out, changed or left over, in virtual time. */
+
 import { describe, expect, it } from 'vitest'
 import type { SimulatedCluster } from '../../../platform/simulation/cluster.ts'
 import { messageOf } from '../../../src/base/errors.ts'
 import type { BackupSettings } from '../../../src/hosting/host/backup/backup-deps.ts'
+import { leads } from '../../../src/hosting/host/cell/spread-leaders.ts'
 import { pause } from '../../../src/kv/clocks/pause.ts'
 import { dayMs, SimulatedBucket } from '../../../tools/runs/hosts/bucket.ts'
 import { type CellMachine, CellWorld } from '../../../tools/runs/hosts/cell.ts'
@@ -50,6 +52,13 @@ describe('SAVE16: a cell', () => {
     await restart(odd, { backup: other(cluster, bucket)?.settingsFor(odd.process) })
     for (const machine of machines) expect(reportsOf(machine)).toContainEqual(saying('--backup'))
     const holds = await cluster.run(Promise.all(names.map(name => odd.host.enter(name))))
+    // Random ids decide the elections, so that host may have won none.
+    await cluster.advance(1000)
+    const { id, local } = holds[0]!.room
+    for (const { host } of machines) {
+      const room = host.hibernation.roomOf(id)!
+      if (host !== odd.host && leads(room)) room.local.peer.transferLeadership(local.peer.id, () => {})
+    }
     await cell.until('that host leads a room', () => odd.host.cell.stats()!.roomsLed > 0)
     for (const { room } of holds) await cluster.run(room.db.put('n', 1))
     await cluster.advance(3000)
@@ -180,8 +189,8 @@ describe('a whole restore', () => {
 
   it('brings back more than the limits allow, which hold for new data', async () => {
     const w = await world({ rules: { ...strict, version: 1, create: () => true, jobs: { remind() {} } } })
-    const who = { id: 'ada', claims: {} }
     for (const name of ['first', 'second']) {
+      const who = await w.host.identify({ id: 'ada', claims: {} }, name)
       const { room, release } = await w.cluster.run(w.host.enter(name, { who, create: true }))
       await w.cluster.run(room.db.transaction(tx => tx.schedule('remind', {}, { afterMs: dayMs })))
       await w.cluster.run(room.db.put('text', name).finally(release))

@@ -163,7 +163,7 @@ describe('a fence', () => {
     expect(w.bucket.namesOf('owner')).toHaveLength(17)
   })
 
-  it('costs an idle host two lists and two gets a minute, and leaves two records', async () => {
+  it('costs an idle host two lists and two gets a minute, and leaves one listed record', async () => {
     const w = await world()
     await w.write(4, 40_000)
     // The high-water marks follow the last upload.
@@ -174,7 +174,7 @@ describe('a fence', () => {
     expect(new Set(requests)).toEqual(new Set(['list owner', 'get owner-renewals']))
     expect(requests.length).toBeLessThanOrEqual(240)
     await w.close()
-    expect(w.bucket.namesOf('owner/')).toHaveLength(2)
+    expect(w.bucket.namesOf('owner/')).toHaveLength(1)
   })
 })
 
