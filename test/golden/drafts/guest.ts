@@ -17,6 +17,8 @@ import { collectionsOf, upgrades } from './play.ts'
 
 const optionsOf = (upgrade?: object) => ({
   rules: {
+    strict: true as const,
+    access: 'guest' as const,
     authenticate: rules.authenticate!,
     version: upgrade ? 2 : 1,
     collections: collectionsOf(undefined, upgrade) as never,

@@ -34,7 +34,7 @@ const count = async (tx: Transaction): Promise<void> =>
   void tx.put(['count'], ((await tx.get<number>(['count'])) ?? 0) + 1)
 
 async function hosted() {
-  const authenticate = vi.fn(() => ({ sub: 'ada', expiresMs: Date.now() + 600_000 }))
+  const authenticate = vi.fn(async () => ({ sub: 'ada', expiresMs: Date.now() + 600_000 }))
   const rules = {
     ...strict,
     version: 1,

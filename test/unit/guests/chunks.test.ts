@@ -86,9 +86,8 @@ test('both ends evict the same values', () => {
 test('CHUNK2 a host counts unfinished transfers, limits them, and frees them', () => {
   const clock = { ms: 0, now: () => clock.ms, after: () => () => {} }
   const memory = new MessageMemory(1e9)
-  const host = new SessionTransport({ send: (_, sent) => sent(), close() {} }, clock, memory.accountOf([]))
-  const about = { chunks: true }
-  host.send({ type: 'welcome', id: '', claims: {}, version: 0, rules: 0, rights: 0, messageBytes: 1e6, about })
+  const host = new SessionTransport({ send: (_, sent) => sent(), close() {} }, clock, memory.accountOf([]), true)
+  host.send({ type: 'welcome', id: '', claims: {}, version: 0, rules: 0, rights: 0, messageBytes: 1e6 })
   host.receive(chunk(900_000))
   expect(memory.bytes).toBe(chunkBytes)
   clock.ms = 70_000

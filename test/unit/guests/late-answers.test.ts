@@ -133,7 +133,7 @@ it('what a user has sent is not repeated in the name of another one, who has sig
   // A draft ends with its connection, and the outbox sends it again.
   await expect(sent[0]).rejects.toMatchObject({ code: 'SNAPSHOT_TOO_OLD' })
   await expect(sent[1]).rejects.toMatchObject({ code: 'COMMIT_UNKNOWN' })
-  await expect(core.writes.call(call, 'shop:ada')).rejects.toMatchObject({ code: 'UNAUTHORIZED' })
+  await expect(core.writes.call(call, 'shop:ada', sequence)).rejects.toMatchObject({ code: 'UNAUTHORIZED' })
   expect(requests).toEqual(['call', 'write'])
   await core.close()
 })

@@ -133,7 +133,7 @@ function writeEnd(writer: ByteWriter, { addresses, level }: End): Uint8Array {
   return writer.u16(level).finish()
 }
 
-/** A host of 0.3 sends none of it. With the level 0, it is refused by name, and not as malformed. */
+/** A host of 0.3 sends none of it. It gets the level 0, and so a clear refusal. */
 function readEnd(reader: ByteReader): End {
   if (reader.remaining === 0) return { addresses: [], level: 0 }
   const addresses = Array.from({ length: reader.u8() }, () => reader.text(textBytesMax))

@@ -6,8 +6,7 @@
  *   60 000d 08 | who.id                 a `Listing`
  *   60 000d 09 | who.id | 00 | digest   `{ day, bytes }`
  *
- * Both are encoded as values. The keys lie in the range of call results (`call-results.ts`), so a
- * host of release 0.4 deletes them with those, after 30 days.
+ * Both are encoded as values. The keys lie in the range of call results (`call-results.ts`).
  *
  * PART3  A user gets only its own parts. It has at most twice `messageBytes` of them, stores at
  *        most `bytesPerDay` a day, and leaves as much of the room's `bytes` free as it takes.
