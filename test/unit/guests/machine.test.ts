@@ -27,7 +27,7 @@ const tokenOf = (hint: string): Token => ({
 })
 const [ada, bob, visitor] = [tokenOf('ada'), tokenOf('bob'), tokenOf('visitor:a')]
 const hostFor = (id: string, access?: 'member'): Host => ({
-  ...{ id, claims: {}, version: 1, rules: 1, rights: 1, messageBytes: 1000, peer: 'host', protocol: 2 },
+  ...{ id, claims: {}, version: 1, rules: 1, rights: 1, messageBytes: 1000, peer: 'host' },
   about: { access },
 })
 const busy = new HarmonyError('TIMEOUT', 'busy')
