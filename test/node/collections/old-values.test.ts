@@ -91,7 +91,7 @@ const calls = withAnyArgs({
       .catch(error => tx.abort(error)),
 })
 
-async function start(migration: object, scope: unknown, access = 'guest') {
+async function start(migration: object, scope: unknown, { access = 'guest', others = [] as Person[] } = {}) {
   const rulesOf = (version: number, collections: object) =>
     ({
       ...strict,
@@ -109,7 +109,7 @@ async function start(migration: object, scope: unknown, access = 'guest') {
   const use = <T>(work: (people: App['collections']['people']) => Promise<T>) =>
     hosted.host.use('hall', db => work((db as unknown as App).collections.people))
   await hosted.host.rooms.create('hall')
-  await use(people => people.putMany([good, bad]))
+  await use(people => people.putMany([good, bad, ...others]))
   const age = z.number({ error: ({ input }) => `${input} is no age` })
   const collections = { people: collection({ ...layout, schema: schema.extend({ age }), ...migration } as never) }
   await hosted.restart(undefined, rulesOf(2, collections))
@@ -228,7 +228,9 @@ const cases = Object.entries(failures).flatMap(([name, migration]) =>
 )
 
 it.for(cases)('no old value leaves the host if $name, for a guest that reads $scope', async ({ migration, scope }) => {
-  const { use, prober, keys, ranges } = await start(migration, scope)
+  // This one keeps the migration from ending when `bad` is deleted.
+  const others = [{ ...bad, id: 'worse', owner: 'bob', phone: 'secret9' }]
+  const { use, prober, keys, ranges } = await start(migration, scope, { others })
   const guesses = (phone: string, word: string) => [
     keys.sorted(phone, 'bad'),
     keys.byPhone(phone),
@@ -265,6 +267,7 @@ it.for(cases)('no old value leaves the host if $name, for a guest that reads $sc
   expect.soft(prober.received, 'watches').not.toContain('secret')
 
   // The repair ends the migration, but earlier states and commits still have the old entries.
+  await use(people => people.delete('worse'))
   await expect.poll(async () => (await prober.people()).isMigrating).toBe(false)
   await expect.poll(() => prober.get(keys.sum('*4'))).toBe(1)
   await expectAlike('get in a held state', key => prober.get(key, state))
@@ -338,7 +341,7 @@ it('a guest gets the stored document if the steps lose no value', async () => {
 })
 
 it('a member gets the stored entries, as its replica has them', async () => {
-  const { prober, keys } = await start(refusedBySchema, true, 'member')
+  const { prober, keys } = await start(refusedBySchema, true, { access: 'member' })
   expect(await prober.scan(only(keys.byPhone(bad.phone)))).toBe(1)
   expect(await prober.get(keys.byPhone(bad.phone))).toBe(1)
 })
