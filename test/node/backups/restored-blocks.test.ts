@@ -10,7 +10,7 @@ it('a revoked token stays blocked after each restore, and a later one works', as
   const folder = temporaryFolder()
   onTestFinished(() => folder.remove())
   // A token is its time of issue.
-  const authenticate = (token: string) => ({
+  const authenticate = async (token: string) => ({
     sub: 'ada',
     claims: { iat: Number(token) / 1000 },
     expiresMs: Date.now() + 3_600_000,

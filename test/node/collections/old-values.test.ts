@@ -35,7 +35,13 @@ const layout = {
   },
   totals: { perPhone: { by: ['owner', 'phone'] } },
 } as const
-const first = { people: collection({ ...layout, schema, indexes: { ...layout.indexes, byPin: ['pin'] } }) }
+const first = {
+  people: collection({
+    ...layout,
+    schema: schema.extend({ pin: z.string().optional() }),
+    indexes: { ...layout.indexes, byPin: ['pin'] },
+  }),
+}
 type App = Database<typeof first>
 type Person = z.infer<typeof schema>
 
