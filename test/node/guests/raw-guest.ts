@@ -57,7 +57,7 @@ export class RawGuest {
     this.socket.on('message', (data: Buffer) => {
       const frame = new Uint8Array(data)
       this.bytes.push(frame)
-      // The host's window begins after its welcome. An acknowledgement that comes early is malformed.
+      // The host's window begins after its welcome. An earlier acknowledgement is malformed.
       const isWelcomed = this.received.some(({ type }) => type === 'welcome')
       const whole = !isWelcomed ? frame : isAck(frame) ? undefined : this.transport.receive(frame)
       if (whole === undefined) return

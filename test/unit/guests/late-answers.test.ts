@@ -168,7 +168,7 @@ it('a guest pauses before it asks a busy host again for its watch', async () => 
 })
 
 describe('the health of a guest', () => {
-  /** A guest in virtual time. Its host answers pings while `line.isUp`, and calls on `line.answer`. */
+  /** In virtual time. The host answers pings while `line.isUp`, and calls on `line.answer`. */
   async function start() {
     let nowMs = 0
     const timers = new Set<{ readonly atMs: number; readonly run: () => void }>()

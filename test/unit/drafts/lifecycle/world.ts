@@ -39,7 +39,7 @@ export interface Scene {
   readonly kind: 'peer' | 'guest' | 'member of an old host'
   /** This many drafts are made offline, and both tabs know them when the search begins. */
   readonly prepared?: number
-  /** Only the first tab has shown the drawn ids, and names one only after it has found that lost. */
+  /** Only the first tab has shown the drawn ids, and names one only after finding it lost. */
   readonly hasOneScreen?: boolean
   readonly troubles: readonly Trouble[]
   /** How many of them may happen in one run. Default: one. */
