@@ -3,7 +3,7 @@ import { z } from 'zod'
 import { collection } from '../../platform/node/entry.ts'
 import type { Database, Transaction } from '../../src/api/types.ts'
 import type { Rules } from '../../src/hosting/sync/rules/rules.ts'
-import { withAnyArgs } from '../support/rule-modes.ts'
+import { withAnyArgs } from '../support/open-rules.ts'
 
 export const collections = {
   books: collection({ schema: z.object({ id: z.string() }), key: 'id' }),

@@ -8,7 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { HostLimits } from '../../../src/hosting/host/types.ts'
 import type { GuestLimits } from '../../../src/hosting/sync/rules/limits.ts'
 import type { Rules, Transaction } from '../../../src/index.ts'
-import { withAnyArgs } from '../../support/rule-modes.ts'
+import { withAnyArgs } from '../../support/open-rules.ts'
 
 interface Call {
   readonly name: string

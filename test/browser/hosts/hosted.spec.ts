@@ -8,8 +8,8 @@ import { join } from 'node:path'
 import { expect, type Page, test } from '@playwright/test'
 import type { Host, HostOptions } from '../../../platform/node/hosting/entry.ts'
 import type { Transaction } from '../../../src/api/types.ts'
+import { strict } from '../../support/open-rules.ts'
 import { secret } from '../../support/room-secret.ts'
-import { strict } from '../../support/rule-modes.ts'
 
 const root = new URL('../../../', import.meta.url)
 const html = `<!doctype html><link rel="icon" href="data:,"><script type="module">

@@ -8,8 +8,8 @@ import { join } from 'node:path'
 import { type BrowserContext, expect, type Page, test } from '@playwright/test'
 import type { Host, HostOptions } from '../../../platform/node/hosting/entry.ts'
 import type { Transaction } from '../../../src/api/types.ts'
+import { withAnyArgs } from '../../support/open-rules.ts'
 import { secret } from '../../support/room-secret.ts'
-import { withAnyArgs } from '../../support/rule-modes.ts'
 
 const root = new URL('../../../', import.meta.url)
 

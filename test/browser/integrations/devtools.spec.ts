@@ -11,8 +11,8 @@ import { expect, type Page, test } from '@playwright/test'
 import { build } from 'esbuild'
 import { z } from 'zod'
 import { root } from '../../manual/markdown.ts'
+import { strict } from '../../support/open-rules.ts'
 import { secret } from '../../support/room-secret.ts'
-import { strict } from '../../support/rule-modes.ts'
 import { appStyle, appText } from './devtools-page.ts'
 
 const policy = "default-src 'self'; img-src data:; require-trusted-types-for 'script'"

@@ -4,7 +4,7 @@ import { z } from 'zod'
 import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
 import { defineRules } from '../../../src/hosting/sync/rules/typed-rules.ts'
 import { startHost, type TestHost } from '../../node/guests/guest-kit.ts'
-import { strict, withAnyArgs } from '../../support/rule-modes.ts'
+import { strict, withAnyArgs } from '../../support/open-rules.ts'
 import { lockPrefix, tasksApp } from './app.ts'
 
 /** Lets guests write everything. With narrow rights they read only what the app's queries need. */

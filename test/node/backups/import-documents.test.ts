@@ -7,7 +7,7 @@ import { generateSecret } from '../../../platform/node/entry.ts'
 import { createHost } from '../../../platform/node/hosting/entry.ts'
 import { dateOf } from '../../../tools/cli/csv/dates.ts'
 import { importRules } from '../../../tools/cli/rules-file.ts'
-import { strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/open-rules.ts'
 import {
   bundle,
   initRoom,

@@ -2,7 +2,7 @@
 import { rmSync } from 'node:fs'
 import { expect, it, onTestFinished } from 'vitest'
 import type { HostOptions } from '../../../platform/node/hosting/entry.ts'
-import { strict, withAnyArgs } from '../../support/rule-modes.ts'
+import { strict, withAnyArgs } from '../../support/open-rules.ts'
 import { runHere, temporaryFolder } from '../cli-kit.ts'
 import { post, startHosted } from '../hosts/hosted-kit.ts'
 

@@ -16,7 +16,7 @@ import { simulate } from '../../../platform/simulation/cluster.ts'
 import type { Database, OpenOptions } from '../../../src/api/types.ts'
 import { collectionLayer } from '../../../src/app/collections/layer.ts'
 import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
-import { strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/open-rules.ts'
 import { linesOf, runHere, type TemporaryFolder, temporaryFolder } from '../cli-kit.ts'
 import { authenticate, startHosted } from '../hosts/hosted-kit.ts'
 

@@ -13,7 +13,7 @@ import {
   patch,
   renameField,
 } from '../../../src/index.ts'
-import { withAnyArgs } from '../../support/rule-modes.ts'
+import { withAnyArgs } from '../../support/open-rules.ts'
 import { type Row, type Rows, rowsWith } from '../../unit/drafts/migrations.ts'
 import { temporaryFolder } from '../cli-kit.ts'
 import { authenticate, startHosted } from '../hosts/hosted-kit.ts'

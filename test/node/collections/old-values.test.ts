@@ -20,7 +20,7 @@ import { encodeKey } from '../../../src/kv/encoding/key.ts'
 import { encodeValue } from '../../../src/kv/encoding/value-encode.ts'
 import { EntryReader } from '../../../src/kv/ports/entries.ts'
 import { unpackBatches } from '../../../src/kv/ports/watch-batches.ts'
-import { strict, withAnyArgs } from '../../support/rule-modes.ts'
+import { strict, withAnyArgs } from '../../support/open-rules.ts'
 import { RawGuest } from '../guests/raw-guest.ts'
 import { authenticate, post, startHosted } from '../hosts/hosted-kit.ts'
 

@@ -9,7 +9,7 @@ import { openDatabase } from '../../../platform/node/entry.ts'
 import { collection, type Draft, defineRules, type HarmonyError, type Transaction } from '../../../src/index.ts'
 import { encryptionKey } from '../../released/app.ts'
 import { type Files, putFiles, readFixture } from '../../released/fixture.ts'
-import { withAnyArgs } from '../../support/rule-modes.ts'
+import { withAnyArgs } from '../../support/open-rules.ts'
 import { shownBy } from '../../unit/drafts/device.ts'
 import { authenticate, startHosted } from '../hosts/hosted-kit.ts'
 

@@ -14,7 +14,7 @@ import {
 } from '../../../platform/node/entry.ts'
 import { createHost } from '../../../platform/node/hosting/entry.ts'
 import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
-import { withAnyArgs } from '../../support/rule-modes.ts'
+import { withAnyArgs } from '../../support/open-rules.ts'
 import { temporaryFolder } from '../cli-kit.ts'
 import { closeAll, toClose } from '../network/signaling-kit.ts'
 

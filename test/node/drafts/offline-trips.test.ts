@@ -5,7 +5,7 @@ import { arrayRemove, arrayUnion, collection, patch } from '../../../platform/no
 import type { CollectionDefinitions, Database, Transaction } from '../../../src/api/types.ts'
 import { until } from '../../released/board-content.ts'
 import type { Site } from '../../released/board-site.ts'
-import { withAnyArgs } from '../../support/rule-modes.ts'
+import { withAnyArgs } from '../../support/open-rules.ts'
 import { current } from '../any-build.ts'
 import { test } from '../site-kit.ts'
 

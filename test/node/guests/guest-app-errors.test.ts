@@ -8,7 +8,7 @@ import { nextTurn } from '../../../platform/node/host.ts'
 import type { Database, Transaction } from '../../../src/api/types.ts'
 import type { Rules, WriteRule } from '../../../src/hosting/sync/rules/rules.ts'
 import type { Core } from '../../../src/kv/ports/ports.ts'
-import { strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/open-rules.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 
 let host: TestHost

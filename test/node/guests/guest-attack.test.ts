@@ -13,7 +13,7 @@ import type { GuestLimits } from '../../../src/hosting/sync/rules/limits.ts'
 import { encodeKey } from '../../../src/kv/encoding/key.ts'
 import { encodeRange } from '../../../src/kv/encoding/range.ts'
 import { encodeValue } from '../../../src/kv/encoding/value-encode.ts'
-import { strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/open-rules.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 import { pipelined, RawGuest } from './raw-guest.ts'
 

@@ -6,7 +6,7 @@ import { testHost } from '../../../platform/node/hosting/entry.ts'
 import type { Database } from '../../../src/api/types.ts'
 import type { GuestLimits } from '../../../src/hosting/sync/rules/limits.ts'
 import type { Rules, WriteRule } from '../../../src/hosting/sync/rules/rules.ts'
-import { strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/open-rules.ts'
 
 const schema = z.object({
   id: z.number(),

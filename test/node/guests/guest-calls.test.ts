@@ -4,7 +4,7 @@ import { z } from 'zod'
 import { collection, defineRules } from '../../../platform/node/entry.ts'
 import { openDatabase } from '../../../platform/node/open.ts'
 import type { Database, Transaction } from '../../../src/api/types.ts'
-import { strict, withAnyArgs } from '../../support/rule-modes.ts'
+import { strict, withAnyArgs } from '../../support/open-rules.ts'
 import { sleep } from '../../support/waiting.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 

@@ -7,7 +7,7 @@ import { z } from 'zod'
 import { openDatabase } from '../../../platform/node/entry.ts'
 import { collection, type Database, type Draft, defineRules } from '../../../src/index.ts'
 import { slowFile } from '../../conformance/ways/blobs.ts'
-import { strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/open-rules.ts'
 import { sleep } from '../../support/waiting.ts'
 import { authenticate, startHosted } from '../hosts/hosted-kit.ts'
 

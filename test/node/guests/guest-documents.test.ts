@@ -17,7 +17,7 @@ import { encodeValue } from '../../../src/kv/encoding/value-encode.ts'
 import { readDefaults } from '../../../src/kv/options/options.ts'
 import { type CoreBatch, unpackBatches } from '../../../src/kv/ports/watch-batches.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
-import { strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/open-rules.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 
 let host: TestHost

@@ -6,7 +6,7 @@ import { collection, defineRules } from '../../../platform/node/entry.ts'
 import type { Database, Transaction } from '../../../src/api/types.ts'
 import { decodeRecord, draftIds } from '../../../src/hosting/sync/protocol/draft-ids.ts'
 import { encodeValue } from '../../../src/kv/encoding/value-encode.ts'
-import { strict, withAnyArgs } from '../../support/rule-modes.ts'
+import { strict, withAnyArgs } from '../../support/open-rules.ts'
 import { shownBy } from '../../unit/drafts/device.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 

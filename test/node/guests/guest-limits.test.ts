@@ -4,7 +4,7 @@ import { afterEach, describe, expect, it } from 'vitest'
 import { openDatabase } from '../../../platform/node/entry.ts'
 import type { Database } from '../../../src/api/types.ts'
 import type { GuestLimits } from '../../../src/hosting/sync/rules/limits.ts'
-import { strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/open-rules.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 import { RawGuest } from './raw-guest.ts'
 

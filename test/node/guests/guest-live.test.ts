@@ -3,7 +3,7 @@ import { afterEach, expect, it } from 'vitest'
 import { z } from 'zod'
 import { collection, defineRules } from '../../../platform/node/entry.ts'
 import type { Database, Transaction } from '../../../src/api/types.ts'
-import { strict, withAnyArgs } from '../../support/rule-modes.ts'
+import { strict, withAnyArgs } from '../../support/open-rules.ts'
 import { until } from '../../support/waiting.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 

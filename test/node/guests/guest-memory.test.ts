@@ -9,8 +9,8 @@ import { GuestHost } from '../../../src/hosting/sync/server/guest-host.ts'
 import { encodeRange } from '../../../src/kv/encoding/range.ts'
 import { unpackBatches } from '../../../src/kv/ports/watch-batches.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
+import { strict } from '../../support/open-rules.ts'
 import { secret } from '../../support/room-secret.ts'
-import { strict } from '../../support/rule-modes.ts'
 
 it('commits wait while the messages of all guests take more memory than they may', async () => {
   const core = await openLoneCore()

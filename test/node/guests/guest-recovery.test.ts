@@ -3,7 +3,7 @@ import { afterEach, expect, it } from 'vitest'
 import { z } from 'zod'
 import { collection } from '../../../platform/node/entry.ts'
 import type { Database, Live } from '../../../src/api/types.ts'
-import { strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/open-rules.ts'
 import { until } from '../../support/waiting.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { defineRules, openDatabase } from '../../../platform/node/entry.ts'
 import type { EncryptionKey, Transaction } from '../../../src/api/types.ts'
-import { strict, withAnyArgs } from '../../support/rule-modes.ts'
+import { strict, withAnyArgs } from '../../support/open-rules.ts'
 import { type TemporaryFolder, temporaryFolder } from '../cli-kit.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 

@@ -13,8 +13,8 @@ import { spaceRefOf } from '../../../src/kv/database/space-ref.ts'
 import { encodeKey } from '../../../src/kv/encoding/key.ts'
 import { readDefaults } from '../../../src/kv/options/options.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
+import { strict } from '../../support/open-rules.ts'
 import { resultOrCode } from '../../support/outcomes.ts'
-import { strict } from '../../support/rule-modes.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 
 const schema = z.object({ id: z.number(), event: z.string(), user: z.string(), price: z.number().default(1) })

@@ -9,7 +9,7 @@ import { collectionLayer } from '../../../src/app/collections/layer.ts'
 import { createLivePage } from '../../../src/app/live/live-page.ts'
 import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
 import type { Core } from '../../../src/kv/ports/ports.ts'
-import { strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/open-rules.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 
 let host: TestHost

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { z } from 'zod'
 import { collection } from '../../../src/app/collections/define.ts'
 import { defineRules } from '../../../src/hosting/sync/rules/typed-rules.ts'
-import { strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/open-rules.ts'
 import { startHost } from './guest-kit.ts'
 
 const collections = {

@@ -16,7 +16,7 @@ import { usedKeyRows, visitorRows } from '../../../src/hosting/sync/server/guest
 import { OldRows } from '../../../src/hosting/sync/server/old-rows.ts'
 import type { CoreTransaction } from '../../../src/kv/database/transaction/transaction.ts'
 import { readDefaults } from '../../../src/kv/options/options.ts'
-import { strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/open-rules.ts'
 import { sleep } from '../../support/waiting.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 import { issuer, newSigner } from './login-kit.ts'

@@ -4,7 +4,7 @@ import { afterEach, expect, it, vi } from 'vitest'
 import { WebSocket } from 'ws'
 import { openDatabase } from '../../../platform/browser/page/entry.ts'
 import type { Transaction } from '../../../src/api/types.ts'
-import { strict, withAnyArgs } from '../../support/rule-modes.ts'
+import { strict, withAnyArgs } from '../../support/open-rules.ts'
 import { startHost } from './guest-kit.ts'
 
 afterEach(() => {

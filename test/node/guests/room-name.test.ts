@@ -3,7 +3,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { openDatabase } from '../../../platform/node/entry.ts'
 import type { Transaction } from '../../../src/api/types.ts'
 import type { HandshakeOptions } from '../../../src/hosting/sync/protocol/handshake-options.ts'
-import { strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/open-rules.ts'
 import { startHost } from './guest-kit.ts'
 import { RawGuest } from './raw-guest.ts'
 

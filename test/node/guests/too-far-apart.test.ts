@@ -18,7 +18,7 @@ import { makeIdentity } from '../../../src/engine/mesh/identity.ts'
 import { decodeHostMessage, encodeHostMessage, type HostMessage } from '../../../src/hosting/sync/protocol/answers.ts'
 import { helloType, proofWithOptionsType } from '../../../src/hosting/sync/protocol/requests.ts'
 import { encodeValue } from '../../../src/kv/encoding/value-encode.ts'
-import { strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/open-rules.ts'
 import { startHost } from './guest-kit.ts'
 import { RawGuest } from './raw-guest.ts'
 

@@ -7,7 +7,7 @@ import { createServer as createVite } from 'vite'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { WebSocket, WebSocketServer } from 'ws'
 import { defineRules } from '../../../platform/node/entry.ts'
-import { strict, withAnyArgs } from '../../support/rule-modes.ts'
+import { strict, withAnyArgs } from '../../support/open-rules.ts'
 import { type Hosted, originOf, post, startHosted } from './hosted-kit.ts'
 
 let hosted: Hosted

@@ -8,7 +8,7 @@ import { boardDifferences, sentDifferences } from '../../released/board-content.
 import { hostKey, Site, secondHostKey, storedPorts, untilSaved } from '../../released/board-site.ts'
 import { putFiles, readFixture } from '../../released/fixture.ts'
 import type { StoredBoard } from '../../released/make-board.ts'
-import { strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/open-rules.ts'
 import { runHere, type TemporaryFolder, temporaryFolder } from '../cli-kit.ts'
 
 const current = { openDatabase, createHost }

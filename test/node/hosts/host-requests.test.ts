@@ -7,7 +7,7 @@ import { expect, it, onTestFinished } from 'vitest'
 import { z } from 'zod'
 import { defineRules, generateSecret, openDatabase, type Transaction } from '../../../platform/node/entry.ts'
 import { createHost } from '../../../platform/node/hosting/entry.ts'
-import { strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/open-rules.ts'
 import { sleep } from '../../support/waiting.ts'
 import { temporaryFolder } from '../cli-kit.ts'
 

@@ -12,8 +12,8 @@ import {
   type Transaction,
 } from '../../../platform/node/entry.ts'
 import { coreOfHost } from '../../../platform/node/hosting/create-host.ts'
+import { strict } from '../../support/open-rules.ts'
 import { patiently } from '../../support/patiently.ts'
-import { strict } from '../../support/rule-modes.ts'
 import { authenticate, type Hosted, post, startHosted } from './hosted-kit.ts'
 
 const rules = defineRules({

@@ -8,7 +8,7 @@ import { openDatabase } from '../../../platform/node/entry.ts'
 import type { Database, DatabaseEvent, HostedOptions, Transaction } from '../../../src/api/types.ts'
 import { collection } from '../../../src/app/collections/define.ts'
 import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
-import { strict, withAnyArgs } from '../../support/rule-modes.ts'
+import { strict, withAnyArgs } from '../../support/open-rules.ts'
 import { authenticate, type Hosted, startHosted } from '../hosts/hosted-kit.ts'
 
 const schema = z.object({ id: z.string(), text: z.string() })

@@ -10,7 +10,7 @@ import {
   testRules,
 } from '../../../platform/node/entry.ts'
 import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
-import { withAnyArgs } from '../../support/rule-modes.ts'
+import { withAnyArgs } from '../../support/open-rules.ts'
 import { temporaryFolder } from '../cli-kit.ts'
 import { authenticate, post, startHosted } from '../hosts/hosted-kit.ts'
 

@@ -7,7 +7,7 @@ import { collection } from '../../../platform/node/entry.ts'
 import { testHost } from '../../../platform/node/hosting/entry.ts'
 import type { Who } from '../../../src/api/types.ts'
 import type { Change, Rules } from '../../../src/hosting/sync/rules/rules.ts'
-import { strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/open-rules.ts'
 
 const schema = z.object({
   id: z.string(),

@@ -4,7 +4,7 @@ import { z } from 'zod'
 import { collection, type DatabaseOf, type Draft, defineRules } from '../../../platform/node/entry.ts'
 import { testHost } from '../../../platform/node/hosting/entry.ts'
 import { GuestWrites } from '../../../src/hosting/sync/server/guest-writes.ts'
-import { strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/open-rules.ts'
 import { startHost } from '../guests/guest-kit.ts'
 import { post, startHosted } from '../hosts/hosted-kit.ts'
 

@@ -9,7 +9,7 @@ import { concatBytes } from '../../../src/base/bytes.ts'
 import type { Change, Rules } from '../../../src/hosting/sync/rules/rules.ts'
 import { encodeKey } from '../../../src/kv/encoding/key.ts'
 import { encodeValue } from '../../../src/kv/encoding/value-encode.ts'
-import { strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/open-rules.ts'
 import { startHost, type TestHost } from '../guests/guest-kit.ts'
 import { RawGuest } from '../guests/raw-guest.ts'
 

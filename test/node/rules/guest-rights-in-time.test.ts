@@ -10,7 +10,7 @@ import { rulesRow, watchedRows } from '../../../src/hosting/sync/server/guest-ro
 import { blockedRow } from '../../../src/kv/database/cluster/guest-access.ts'
 import { encodeValue } from '../../../src/kv/encoding/value-encode.ts'
 import type { Core } from '../../../src/kv/ports/ports.ts'
-import { strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/open-rules.ts'
 import { until } from '../../support/waiting.ts'
 import { startHost, type TestHost } from '../guests/guest-kit.ts'
 

@@ -11,7 +11,7 @@ import { parseVersion } from '../../../src/engine/raft-group/versioned.ts'
 import type { Change } from '../../../src/hosting/sync/rules/rules.ts'
 import { encodeKey } from '../../../src/kv/encoding/key.ts'
 import { encodeValue } from '../../../src/kv/encoding/value-encode.ts'
-import { strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/open-rules.ts'
 import { startHost } from '../guests/guest-kit.ts'
 import { RawGuest } from '../guests/raw-guest.ts'
 

@@ -10,7 +10,7 @@ import {
   type Rules,
   type Transaction,
 } from '../../../platform/node/entry.ts'
-import { strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/open-rules.ts'
 import { startHost } from '../guests/guest-kit.ts'
 import { post, startHosted } from '../hosts/hosted-kit.ts'
 

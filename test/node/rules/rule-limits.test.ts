@@ -8,7 +8,7 @@ import { collection, testRules } from '../../../platform/node/entry.ts'
 import { testHost } from '../../../platform/node/hosting/entry.ts'
 import type { Database } from '../../../src/api/types.ts'
 import type { Change, RuleRead, Rules, WriteRule } from '../../../src/hosting/sync/rules/rules.ts'
-import { strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/open-rules.ts'
 
 const collections = {
   loans: collection({

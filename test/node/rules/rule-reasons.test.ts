@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
 import { collection, type DatabaseOf, defineRules, type HarmonyError } from '../../../platform/node/entry.ts'
 import { errorFromRecord, errorToRecord } from '../../../src/base/errors.ts'
-import { strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/open-rules.ts'
 import { authenticate, post, startHosted } from '../hosts/hosted-kit.ts'
 
 const reason = 'Closed today (sorry).'

@@ -21,8 +21,8 @@ import { incomingFile } from '../../../src/engine/raft-group/snapshot/incoming-f
 import { probeFile } from '../../../src/engine/recovery/disk-space-probe.ts'
 import { linkFile, mergeFile, pairOf } from '../../../src/engine/recovery/files.ts'
 import { spoolFile } from '../../../src/kv/peer/witness/spool.ts'
+import { strict, withAnyArgs } from '../../support/open-rules.ts'
 import { secret } from '../../support/room-secret.ts'
-import { strict, withAnyArgs } from '../../support/rule-modes.ts'
 import { bundle, runText, type TemporaryFolder, temporaryFolder, Watched } from '../cli-kit.ts'
 import { startHost } from '../guests/guest-kit.ts'
 

@@ -3,7 +3,7 @@ import { expect, it, onTestFinished } from 'vitest'
 import { generateSecret, type Transaction } from '../../../platform/node/entry.ts'
 import { createHost } from '../../../platform/node/hosting/entry.ts'
 import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
-import { strict, withAnyArgs } from '../../support/rule-modes.ts'
+import { strict, withAnyArgs } from '../../support/open-rules.ts'
 import { until } from '../../support/waiting.ts'
 import { temporaryFolder } from '../cli-kit.ts'
 

@@ -9,9 +9,9 @@ import {
   type Transaction,
 } from '../../../platform/node/entry.ts'
 import { createHost } from '../../../platform/node/hosting/entry.ts'
+import { strict } from '../../support/open-rules.ts'
 import { patiently } from '../../support/patiently.ts'
 import { secret } from '../../support/room-secret.ts'
-import { strict } from '../../support/rule-modes.ts'
 import { bundle, eventOf, initRoom, type Listening, runText, startServe, temporaryFolder } from '../cli-kit.ts'
 
 const folder = temporaryFolder()

@@ -9,7 +9,7 @@ import { defineRules, generateSecret, increment } from '../../../platform/node/e
 import { createHost } from '../../../platform/node/hosting/entry.ts'
 import { startPageServer } from '../../browser/page-server.ts'
 import { bundleWith, react18 } from '../../support/installed-packages.ts'
-import { withAnyArgs } from '../../support/rule-modes.ts'
+import { withAnyArgs } from '../../support/open-rules.ts'
 import { startProxy } from '../../support/tcp-proxy.ts'
 import { expect, test } from '../fixtures.ts'
 import { collections, mutators } from './fields-app.ts'

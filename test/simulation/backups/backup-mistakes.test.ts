@@ -9,8 +9,8 @@ import { pause } from '../../../src/kv/clocks/pause.ts'
 import { dayMs, SimulatedBucket } from '../../../tools/runs/hosts/bucket.ts'
 import { type CellMachine, CellWorld } from '../../../tools/runs/hosts/cell.ts'
 import { HostMachine, hostKey, type MachineOptions } from '../../../tools/runs/hosts/machine.ts'
+import { strict } from '../../support/open-rules.ts'
 import { refusal } from '../../support/refusal.ts'
-import { strict } from '../../support/rule-modes.ts'
 import { newKey, toLatest, world } from '../hosts/saved-host.ts'
 
 const saying = (text: string) => expect.stringContaining(text)

@@ -2,8 +2,8 @@
 import { describe, expect, it } from 'vitest'
 import { dayMs } from '../../../tools/runs/hosts/bucket.ts'
 import { hostKey } from '../../../tools/runs/hosts/machine.ts'
+import { strict } from '../../support/open-rules.ts'
 import { refusal } from '../../support/refusal.ts'
-import { strict } from '../../support/rule-modes.ts'
 import { newKey, toLatest, world } from '../hosts/saved-host.ts'
 import { latest } from './backup-world.ts'
 

@@ -11,7 +11,7 @@ import { encodeValue } from '../../../src/kv/encoding/value-encode.ts'
 import { checkOf } from '../../../src/kv/ports/conflicts.ts'
 import { rowsIn } from '../../../src/kv/replacement/replacement.ts'
 import { decodeHead, headRow, isHead, partRows } from '../../../src/kv/replacement/rows.ts'
-import { strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/open-rules.ts'
 import { GuestWorld } from '../guests/guest-world.ts'
 import { via, witnessWorld } from '../witnesses/witness-world.ts'
 

@@ -8,7 +8,7 @@ import { RoomGuests } from '../../../src/hosting/host/room-guests.ts'
 import { defineRules } from '../../../src/hosting/sync/rules/typed-rules.ts'
 import { SimulatedBucket } from '../../../tools/runs/hosts/bucket.ts'
 import { CellWorld } from '../../../tools/runs/hosts/cell.ts'
-import { strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/open-rules.ts'
 import { world } from '../hosts/saved-host.ts'
 
 const rules = defineRules({ ...strict, version: 1, read: () => [['a']] })

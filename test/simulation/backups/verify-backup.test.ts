@@ -7,8 +7,8 @@ import type { VerifyBackupOptions, VerifyProgress } from '../../../src/hosting/h
 import { SimulatedBucket } from '../../../tools/runs/hosts/bucket.ts'
 import { CellWorld } from '../../../tools/runs/hosts/cell.ts'
 import { HostMachine, hostKey, type MachineOptions } from '../../../tools/runs/hosts/machine.ts'
+import { strict } from '../../support/open-rules.ts'
 import { refusal } from '../../support/refusal.ts'
-import { strict } from '../../support/rule-modes.ts'
 import { newKey, toLatest, world } from '../hosts/saved-host.ts'
 import { latest } from './backup-world.ts'
 

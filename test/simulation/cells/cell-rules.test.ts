@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import { useAs } from '../../../src/hosting/host/local-user.ts'
 import { RoomGuests } from '../../../src/hosting/host/room-guests.ts'
 import { CellWorld } from '../../../tools/runs/hosts/cell.ts'
-import { strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/open-rules.ts'
 
 it('HOST8: a host stops being ready for users once newer rules are in use, and still votes', async () => {
   const withRules = (version: number) => ({ rules: { ...strict, version, read: () => [] } })

@@ -12,7 +12,7 @@ import type { HostCore } from '../../../src/hosting/host/host.ts'
 import type { AwakeRoom, RoomService } from '../../../src/hosting/host/ports.ts'
 import { roomTimers } from '../../../src/hosting/host/room-timers.ts'
 import { type CellMachine, CellWorld } from '../../../tools/runs/hosts/cell.ts'
-import { strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/open-rules.ts'
 
 export const faultKinds = ['kill', 'power', 'blackout', 'wipe', 'lose room', 'isolate', 'cut', 'restart'] as const
 export type FaultKind = (typeof faultKinds)[number]

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest'
 import { roomTimers } from '../../../src/hosting/host/room-timers.ts'
 import type { ActionContext } from '../../../src/index.ts'
 import { CellWorld } from '../../../tools/runs/hosts/cell.ts'
-import { strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/open-rules.ts'
 import { sleepIn } from '../../support/virtual-time.ts'
 
 it('TIME4: an action of a sleeping room runs on one host, and on another only if that one dies', async () => {

@@ -5,7 +5,7 @@ import { vacantVoters } from '../../../src/engine/cluster/voters/voting.ts'
 import type { MakeService } from '../../../src/hosting/host/ports.ts'
 import { type CellMachine, CellWorld } from '../../../tools/runs/hosts/cell.ts'
 import { hostKey, type MachineOptions } from '../../../tools/runs/hosts/machine.ts'
-import { strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/open-rules.ts'
 
 const names = (count: number): string[] => Array.from({ length: count }, (_, n) => `r${n}`)
 const messagesOf = ({ reports }: CellMachine): string => reports.map(({ error }) => String(error)).join('\n')

@@ -20,8 +20,8 @@ import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
 import { pause } from '../../../src/kv/clocks/pause.ts'
 import { Profile } from '../../../tools/runs/lifetime/profile.ts'
 import { fixedKey } from '../../support/fixed-key.ts'
+import { strict, withAnyArgs } from '../../support/open-rules.ts'
 import { codeOfDraft } from '../../support/outcomes.ts'
-import { strict, withAnyArgs } from '../../support/rule-modes.ts'
 import { GuestWorld } from '../guests/guest-world.ts'
 
 const [id, text] = [z.number(), z.string().optional()]

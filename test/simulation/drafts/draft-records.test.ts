@@ -17,7 +17,7 @@ import { Replica } from '../../../src/hosting/sync/replica/replica.ts'
 import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
 import { pause } from '../../../src/kv/clocks/pause.ts'
 import { Profile } from '../../../tools/runs/lifetime/profile.ts'
-import { strict, withAnyArgs } from '../../support/rule-modes.ts'
+import { strict, withAnyArgs } from '../../support/open-rules.ts'
 import { GuestWorld } from '../guests/guest-world.ts'
 
 const uuid = z.string().default(() => crypto.randomUUID())

@@ -14,7 +14,7 @@ import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
 import { defineRules } from '../../../src/hosting/sync/rules/typed-rules.ts'
 import { collection } from '../../../src/index.ts'
 import { type App, collections, mine, mutators, owner, taskOf } from '../../conformance/ways/app.ts'
-import { strict, withAnyArgs } from '../../support/rule-modes.ts'
+import { strict, withAnyArgs } from '../../support/open-rules.ts'
 import { GuestWorld } from '../guests/guest-world.ts'
 
 const fillWith = (letter: string) => (tx: Transaction, length: number) => tx.put(['text'], letter.repeat(length))

@@ -19,8 +19,8 @@ import { collection, convertField, deriveFields, dropField, keepMutators, rename
 import { pause } from '../../../src/kv/clocks/pause.ts'
 import { Profile } from '../../../tools/runs/lifetime/profile.ts'
 import { fixedKey } from '../../support/fixed-key.ts'
+import { strict, withAnyArgs } from '../../support/open-rules.ts'
 import { codeOfDraft } from '../../support/outcomes.ts'
-import { strict, withAnyArgs } from '../../support/rule-modes.ts'
 import { GuestWorld } from '../guests/guest-world.ts'
 
 type Row = Record<string, unknown>

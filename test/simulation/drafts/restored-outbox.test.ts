@@ -9,7 +9,7 @@ import { draftsOf } from '../../../src/hosting/sync/client/guest-drafts.ts'
 import { Replica } from '../../../src/hosting/sync/replica/replica.ts'
 import { defineRules } from '../../../src/hosting/sync/rules/typed-rules.ts'
 import { joinOnOpen } from '../../../src/index.ts'
-import { strict, withAnyArgs } from '../../support/rule-modes.ts'
+import { strict, withAnyArgs } from '../../support/open-rules.ts'
 import { GuestWorld } from '../guests/guest-world.ts'
 
 type App = Database<NoNames, { add: string }>

@@ -15,7 +15,7 @@ import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
 import { collection, editText } from '../../../src/index.ts'
 import { pause } from '../../../src/kv/clocks/pause.ts'
 import { Profile } from '../../../tools/runs/lifetime/profile.ts'
-import { strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/open-rules.ts'
 import { GuestWorld } from '../guests/guest-world.ts'
 
 const schema = z

@@ -11,7 +11,7 @@ import type { Device, GuestCore } from '../../../src/hosting/sync/client/guest-c
 import { draftsOf } from '../../../src/hosting/sync/client/guest-drafts.ts'
 import { Replica } from '../../../src/hosting/sync/replica/replica.ts'
 import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
-import { strict, withAnyArgs } from '../../support/rule-modes.ts'
+import { strict, withAnyArgs } from '../../support/open-rules.ts'
 import { GuestWorld } from '../guests/guest-world.ts'
 import { ShapedLine } from '../shaped-line.ts'
 import { witnessWorld } from '../witnesses/witness-world.ts'

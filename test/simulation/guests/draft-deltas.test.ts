@@ -13,7 +13,7 @@ import { draftsOf } from '../../../src/hosting/sync/client/guest-drafts.ts'
 import { draftBase } from '../../../src/hosting/sync/protocol/draft-deltas.ts'
 import { decodeRequest, type UploadRequest } from '../../../src/hosting/sync/protocol/requests.ts'
 import { DeltaReceiver } from '../../../src/hosting/sync/server/delta-receiver.ts'
-import { strict, withAnyArgs } from '../../support/rule-modes.ts'
+import { strict, withAnyArgs } from '../../support/open-rules.ts'
 import { ShapedLine } from '../shaped-line.ts'
 import { GuestWorld } from './guest-world.ts'
 

@@ -7,7 +7,7 @@ import { isHarmonyError } from '../../../src/base/errors.ts'
 import type { GuestCore } from '../../../src/hosting/sync/client/guest-core.ts'
 import { refusesDraft } from '../../../src/hosting/sync/protocol/pipelining.ts'
 import { defineRules } from '../../../src/hosting/sync/rules/typed-rules.ts'
-import { strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/open-rules.ts'
 import { GuestWorld } from './guest-world.ts'
 
 const rules = defineRules({

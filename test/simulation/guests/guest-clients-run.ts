@@ -14,7 +14,7 @@ import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
 import { listWorkload } from '../../../tools/runs/workloads/lists.ts'
 import { Bank } from '../../../tools/runs/workloads/sums.ts'
 import { GivenUp } from '../../../tools/runs/workloads/workload.ts'
-import { strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/open-rules.ts'
 import { GuestWorld } from './guest-world.ts'
 
 const many = 1e6

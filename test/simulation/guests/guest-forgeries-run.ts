@@ -11,7 +11,7 @@ import { keysOfInvitations, signedIn } from '../../../src/hosting/sync/server/lo
 import { encodeKey } from '../../../src/kv/encoding/key.ts'
 import { readDefaults } from '../../../src/kv/options/options.ts'
 import { EntryReader } from '../../../src/kv/ports/entries.ts'
-import { strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/open-rules.ts'
 import { GuestWorld } from './guest-world.ts'
 
 const part = (value: object): string => Buffer.from(JSON.stringify(value)).toString('base64url')

@@ -22,7 +22,7 @@ import type { Rules, WriteRule } from '../../../src/hosting/sync/rules/rules.ts'
 import { encodeKey } from '../../../src/kv/encoding/key.ts'
 import { encodeValue } from '../../../src/kv/encoding/value-encode.ts'
 import type { CoreOp } from '../../../src/kv/ports/ports.ts'
-import { strict, withAnyArgs } from '../../support/rule-modes.ts'
+import { strict, withAnyArgs } from '../../support/open-rules.ts'
 import { GuestWorld } from './guest-world.ts'
 
 /** Only errors of the system have it. */

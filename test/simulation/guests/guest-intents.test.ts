@@ -16,8 +16,8 @@ import { draftsOf } from '../../../src/hosting/sync/client/guest-drafts.ts'
 import { Replica } from '../../../src/hosting/sync/replica/replica.ts'
 import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
 import { pause } from '../../../src/kv/clocks/pause.ts'
+import { strict } from '../../support/open-rules.ts'
 import { codeOf } from '../../support/outcomes.ts'
-import { strict } from '../../support/rule-modes.ts'
 import { GuestWorld } from './guest-world.ts'
 
 let drawn = 0

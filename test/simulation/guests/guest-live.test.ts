@@ -14,7 +14,7 @@ import type { GuestCore } from '../../../src/hosting/sync/client/guest-core.ts'
 import { draftsOf } from '../../../src/hosting/sync/client/guest-drafts.ts'
 import type { GuestLimits } from '../../../src/hosting/sync/rules/limits.ts'
 import { defineRules } from '../../../src/hosting/sync/rules/typed-rules.ts'
-import { strict, withAnyArgs } from '../../support/rule-modes.ts'
+import { strict, withAnyArgs } from '../../support/open-rules.ts'
 import { advance, GuestWorld } from './guest-world.ts'
 
 const tasks = collection({

@@ -8,7 +8,7 @@ import type { Op } from '../../../src/api/types.ts'
 import { isHarmonyError } from '../../../src/base/errors.ts'
 import { seededRandom } from '../../../src/base/random.ts'
 import { defineRules } from '../../../src/hosting/sync/rules/typed-rules.ts'
-import { strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/open-rules.ts'
 import { GuestWorld } from './guest-world.ts'
 
 const note = ['board', 'note']

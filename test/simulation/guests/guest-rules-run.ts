@@ -13,7 +13,7 @@ import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
 import { decodeKey } from '../../../src/kv/encoding/key.ts'
 import { decodeValue } from '../../../src/kv/encoding/value-decode.ts'
 import { type CoreBatch, unpackBatches } from '../../../src/kv/ports/watch-batches.ts'
-import { strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/open-rules.ts'
 import { GuestWorld, type SimulatedGuest } from './guest-world.ts'
 
 const seats = 6

@@ -30,7 +30,7 @@ import { encodeKey } from '../../../src/kv/encoding/key.ts'
 import { encodeRange } from '../../../src/kv/encoding/range.ts'
 import { encodeValue } from '../../../src/kv/encoding/value-encode.ts'
 import { unpackBatches } from '../../../src/kv/ports/watch-batches.ts'
-import { strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/open-rules.ts'
 import { GuestWorld } from './guest-world.ts'
 
 const orders = collection({

@@ -7,7 +7,7 @@ import { behindAll, prefixOf } from '../../../src/app/collections/format/layout.
 import { concatBytes } from '../../../src/base/bytes.ts'
 import { defineRules } from '../../../src/hosting/sync/rules/typed-rules.ts'
 import type { Core } from '../../../src/kv/ports/ports.ts'
-import { strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/open-rules.ts'
 import { GuestWorld } from './guest-world.ts'
 
 const schema = z.object({ id: z.string(), owner: z.string() })

@@ -12,7 +12,7 @@ import { draftsOf } from '../../../src/hosting/sync/client/guest-drafts.ts'
 import { Replica } from '../../../src/hosting/sync/replica/replica.ts'
 import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
 import { pause } from '../../../src/kv/clocks/pause.ts'
-import { strict, withAnyArgs } from '../../support/rule-modes.ts'
+import { strict, withAnyArgs } from '../../support/open-rules.ts'
 import { ShapedLine } from '../shaped-line.ts'
 import { GuestWorld } from './guest-world.ts'
 

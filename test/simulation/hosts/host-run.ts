@@ -8,7 +8,7 @@ import { isHarmonyError } from '../../../src/base/errors.ts'
 import type { HostCore } from '../../../src/hosting/host/host.ts'
 import type { AwakeRoom, RoomRow, RoomService } from '../../../src/hosting/host/ports.ts'
 import { HostMachine } from '../../../tools/runs/hosts/machine.ts'
-import { strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/open-rules.ts'
 
 const local = { consistency: 'local' } as const
 

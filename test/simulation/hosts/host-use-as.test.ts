@@ -4,7 +4,7 @@ import { useAs } from '../../../src/hosting/host/local-user.ts'
 import { RoomGuests } from '../../../src/hosting/host/room-guests.ts'
 import { defineRules } from '../../../src/hosting/sync/rules/typed-rules.ts'
 import { CellWorld } from '../../../tools/runs/hosts/cell.ts'
-import { strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/open-rules.ts'
 
 it('each host of a cell gives a user the rights and the data of all earlier commits', async () => {
   const rules = defineRules({

@@ -8,7 +8,7 @@ import type { HostCore } from '../../../src/hosting/host/host.ts'
 import type { RoomService, SleepNote } from '../../../src/hosting/host/ports.ts'
 import { HostMachine, hostKey, type MachineOptions } from '../../../tools/runs/hosts/machine.ts'
 import { harmonyCodeOf } from '../../support/errors.ts'
-import { strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/open-rules.ts'
 import { bellsWith } from './host-run.ts'
 
 const newKey = `hs1_${'n'.repeat(26)}`

@@ -12,7 +12,7 @@ import { loadOwnMerge, Replica } from '../../../src/hosting/sync/replica/replica
 import { sideOf, versionBytes } from '../../../src/hosting/sync/replica/replica-layout.ts'
 import { keysIn as scanOf } from '../../../src/hosting/sync/replica/stored-replica.ts'
 import { EntryReader } from '../../../src/kv/ports/entries.ts'
-import { strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/open-rules.ts'
 import { seedsOf } from '../../support/seeds.ts'
 import { sleepIn } from '../../support/virtual-time.ts'
 import { GuestWorld } from '../guests/guest-world.ts'

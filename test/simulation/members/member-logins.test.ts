@@ -14,7 +14,7 @@ import { Replica } from '../../../src/hosting/sync/replica/replica.ts'
 import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
 import { pause } from '../../../src/kv/clocks/pause.ts'
 import type { Backend } from '../../../src/kv/ports/ports.ts'
-import { strict, withAnyArgs } from '../../support/rule-modes.ts'
+import { strict, withAnyArgs } from '../../support/open-rules.ts'
 import { GuestWorld } from '../guests/guest-world.ts'
 
 type Drafting = Database & { mutate: { id(args: undefined): unknown } }

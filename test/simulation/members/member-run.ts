@@ -17,7 +17,7 @@ import { fromPayload } from '../../../src/hosting/sync/protocol/payload.ts'
 import { Replica } from '../../../src/hosting/sync/replica/replica.ts'
 import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
 import type { Core } from '../../../src/kv/ports/ports.ts'
-import { strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/open-rules.ts'
 import { sleepIn } from '../../support/virtual-time.ts'
 import { GuestWorld } from '../guests/guest-world.ts'
 

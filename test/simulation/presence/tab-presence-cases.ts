@@ -20,7 +20,7 @@ import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
 import { encodeValue } from '../../../src/kv/encoding/value-encode.ts'
 import { CellWorld } from '../../../tools/runs/hosts/cell.ts'
 import { SimulatedBrowser } from '../../../tools/runs/workloads/tabs/browser.ts'
-import { strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/open-rules.ts'
 import { sleepIn } from '../../support/virtual-time.ts'
 import { GuestWorld } from '../guests/guest-world.ts'
 

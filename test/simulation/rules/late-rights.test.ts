@@ -5,7 +5,7 @@ import { z } from 'zod'
 import { collection } from '../../../platform/node/entry.ts'
 import { simulate } from '../../../platform/simulation/cluster.ts'
 import { defineRules } from '../../../src/hosting/sync/rules/typed-rules.ts'
-import { strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/open-rules.ts'
 import { sleepIn } from '../../support/virtual-time.ts'
 import { GuestWorld } from '../guests/guest-world.ts'
 

@@ -6,7 +6,7 @@ import { simulate } from '../../../platform/simulation/cluster.ts'
 import { collection } from '../../../src/app/collections/define.ts'
 import type { Database } from '../../../src/index.ts'
 import { HostMachine } from '../../../tools/runs/hosts/machine.ts'
-import { strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/open-rules.ts'
 
 const first = z.object({ id: z.number() })
 const second = first.extend({ done: z.boolean().default(false) })

@@ -8,7 +8,7 @@ import type { ActionContext, ScheduleOptions, Transaction } from '../../../src/i
 import type { CoreTransaction } from '../../../src/kv/database/transaction/transaction.ts'
 import { encodeValue } from '../../../src/kv/encoding/value-encode.ts'
 import { HostMachine, type MachineOptions } from '../../../tools/runs/hosts/machine.ts'
-import { strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/open-rules.ts'
 import { isDeep } from '../../support/seeds.ts'
 import { fewerSeeds } from '../seeds.ts'
 

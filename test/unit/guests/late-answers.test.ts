@@ -32,7 +32,7 @@ import { encodeKey } from '../../../src/kv/encoding/key.ts'
 import { encodeRange } from '../../../src/kv/encoding/range.ts'
 import type { CoreSnapshot, SpaceCore } from '../../../src/kv/ports/ports.ts'
 import { type CoreBatch, packBatches } from '../../../src/kv/ports/watch-batches.ts'
-import { strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/open-rules.ts'
 
 const room = makeIdentity(new Uint8Array(32).fill(1))
 const visitor = { id: 'visitor:1', claims: {} }

@@ -8,7 +8,7 @@ import type { Who } from '../../../src/api/types.ts'
 import { defaultLimits } from '../../../src/hosting/sync/rules/limits.ts'
 import { identityOf } from '../../../src/hosting/sync/rules/strict/identity.ts'
 import { encodeValue } from '../../../src/kv/encoding/value-encode.ts'
-import { strict } from '../../support/rule-modes.ts'
+import { strict } from '../../support/open-rules.ts'
 
 /** Without a type, as in rules that are written in JavaScript. */
 async function claimsOf(schema: StandardSchemaV1, claims: Who['claims']) {

@@ -1,7 +1,7 @@
 /** The collections and rules of a drawn case, as an app would write them, on simulated devices. */
 import { z } from 'zod'
 import type { Change, RuleRead, Rules } from '../../../../src/hosting/sync/rules/rules.ts'
-import { strict } from '../../../support/rule-modes.ts'
+import { strict } from '../../../support/open-rules.ts'
 import { thisBuild } from '../../releases/mixed-builds.ts'
 import { limits, Site } from '../site.ts'
 import type { RuleCase } from './draw.ts'
