@@ -168,6 +168,24 @@ for (const role of ['editor', 'viewer'])
       expect(userOf(await enter(() => sleep(2500).then(() => forMinute('bob', role)), user))).toBe('token:bob')
     })
 
+for (const hasDrafts of [true, false])
+  story(
+    `CLI3 on a slow line, a token that has got another id gets in at the second opening, with drafts: ${hasDrafts}`,
+    async given => {
+      const { enter, sleep, world, host, rules } = given
+      await (await enter('ada')).close()
+      world.leave(host)
+      const authenticate: Rules['authenticate'] = async sub => ({ sub: `acme/${sub}`, expiresMs: 1e15, claims: {} })
+      await world.serve(host, { ...rules, version: 2, authenticate })
+      world.latencyMs = 1000
+      const { db } = await forgottenTab(given, 'ada', hasDrafts)
+      expect(userOf(db)).toBe('token:ada')
+      await sleep(20_000)
+      await db.close()
+      expect(userOf(await enter('ada'))).toBe('token:acme/ada')
+    },
+  )
+
 story('CLI6 a token of another user than user fails the opening, and leaves the replica', async given => {
   const { enter, world, host } = given
   await (await enter('ada')).close()
