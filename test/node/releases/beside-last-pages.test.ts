@@ -1,8 +1,8 @@
 /** Pages and hosts of the last release and of this build, in all pairs, under load. */
 import { randomBytes } from 'node:crypto'
-import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
-import type { Database } from '../../../src/api/types.ts'
+import type { Database, Transaction } from '../../../src/api/types.ts'
 import { collection } from '../../../src/app/collections/define.ts'
 import { increment } from '../../../src/app/collections/operators.ts'
 import { limitOf } from '../../../src/app/drafts/format/refusal.ts'
@@ -309,4 +309,35 @@ describe.each(pairs)('a page of %s, a host of %s', (ofPage, ofHost) => {
     await host.use('home', own => own.put('closed', true))
     await expect.poll(() => db.cluster.status().access).toBe(false)
   })
+})
+
+test('offline, a page of the last release previews the right ids on a copy that this build has stored', async () => {
+  const folder = temporaryFolder()
+  const site = new Site(folder.path)
+  onTestFinished(() => site.close().finally(() => folder.remove()))
+  const id = z.string().default(() => crypto.randomUUID())
+  const collections = { tickets: collection({ schema: z.object({ id, code: id }), key: 'id' }) }
+  const issue = async (tx: Transaction<typeof collections>) => void (await tx.collections.tickets.insert({}))
+  const ticketRules = { ...rules, collections, read: () => [], write: {}, calls: { issue: { args: null, run: issue } } }
+  const listener = await site.listen()
+  const startHost = () => site.host(current, 'host', { rules: ticketRules as Rules }, listener)
+  const open = (build: typeof current) =>
+    site.user<Database<typeof collections, { issue: undefined }>>(build, 'member', listener, {
+      collections,
+      mutators: { issue },
+    })
+  const host = await startHost()
+  await host.rooms.create('home')
+  await (await open(current)).close()
+  await host.close()
+
+  const db = await open(await load(lastRelease))
+  const live = db.collections.tickets.live()
+  live.subscribe(() => {})
+  const { committed } = db.mutate.issue(undefined)
+  await expect.poll(() => live.current).toHaveLength(1)
+  const previewed = live.current
+  await startHost()
+  await committed
+  expect(await db.collections.tickets.find()).toEqual(previewed)
 })
