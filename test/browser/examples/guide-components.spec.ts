@@ -5,6 +5,7 @@ import { defineRules, generateSecret, startSignalingServer } from '../../../plat
 import { createHost } from '../../../platform/node/hosting/entry.ts'
 import { expireRoomIn } from '../../manual/expire-rooms.ts'
 import { readExamples, root } from '../../manual/markdown.ts'
+import { issuer, newSigner } from '../../node/guests/login-kit.ts'
 import { type ProgramSite, serveProgram } from '../program-site.ts'
 
 const guides = readExamples('tsx', 'tsx page')
@@ -18,18 +19,21 @@ type Host = Awaited<ReturnType<typeof createHost>>
  */
 type Show = (elements: string, host?: Host, via?: string) => Promise<void>
 
+const signer = newSigner('one')
+
 /** Ada has a role in the room "shop", and a token for it. */
 async function withShop(visit: (host: Host, token: string) => Promise<void>): Promise<void> {
   const rules = defineRules({
     version: 1,
     strict: true,
+    logins: { app: { issuer, audience: 'shop', jwks: { keys: [signer.jwk] } } },
     access: async (who, read) => ((await read.get(['role', who.id])) ? 'member' : false),
   })
   const host = await createHost({ dir: test.info().outputPath('rooms'), key: generateSecret(), rules })
   try {
     await host.rooms.create('shop')
-    await host.use('shop', db => db.put(['role', 'invite:ada'], 'editor'))
-    await visit(host, await host.use('shop', db => db.cluster.invite({ sub: 'ada' })))
+    await host.use('shop', db => db.put(['role', 'app:ada'], 'editor'))
+    await visit(host, signer.token())
   } finally {
     await host.close()
   }
@@ -151,7 +155,7 @@ const visits: Record<string, (page: Page, show: Show) => Promise<void>> = {
     withShop(async (host, token) => {
       await host.use('shop', db => db.put('greeting', 'Welcome'))
       // The page asks again at half of a token's life.
-      let session = (): unknown => host.use('shop', db => db.cluster.invite({ sub: 'ada', expiresInMs: 8000 }))
+      let session = (): unknown => signer.token({ exp: Date.now() / 1000 + 8 })
       await page.exposeFunction('getToken', () => session())
       const ada = '<Shop userId="ada" getToken={window.getToken} />'
       await show(`${ada}<Shop userId="bob" getToken={async () => 'wrong'} />`, host)
@@ -171,7 +175,7 @@ const visits: Record<string, (page: Page, show: Show) => Promise<void>> = {
       const options = JSON.stringify({ name: 'shop', cluster: { host: '/db', room: 'shop', token } })
       await show(`<Removed db={await open(${options})} name="shop" />`, host)
       await expect(page.getByRole('alert')).toHaveCount(0)
-      await host.use('shop', db => db.delete(['role', 'invite:ada']))
+      await host.use('shop', db => db.delete(['role', 'app:ada']))
       const stored = () => page.evaluate(`import('harmonydb').then(({ listDatabases }) => listDatabases())`)
       expect(await stored()).toHaveLength(1)
       await page.getByText('Delete it from this device').click()
