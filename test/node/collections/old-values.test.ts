@@ -257,6 +257,7 @@ it.for(cases)('no old value leaves the host if $name, for a guest that reads $sc
   expect.soft(prober.received, 'scans').not.toContain('secret')
   await expectAlike('get', key => prober.get(key))
   await expectAlike('count', key => prober.scan(only(key), { keysOnly: true }))
+  await expectAlike('list', key => prober.scan(below(key)))
   await expectAlike('condition', key => prober.require({ checks: [{ key, at: timestamp(0) }] }))
   const { version, state } = await prober.ask<'state'>({ type: 'hold', at: at(0) })
   await expectAlike('range condition', key => prober.require({ ranges: [{ ...only(key), at: version, count: 0 }] }))
@@ -317,6 +318,32 @@ describe.for(Object.entries(failures))('if %s', ([, migration]) => {
     await Promise.allSettled([list.ready, count.ready])
     await use(room => room.put({ id: 'bad', owner: 'ada', phone: '*2', age: 2 }))
     await expect.poll(() => [list.current?.length, count.current]).toEqual([2, 2])
+  })
+})
+
+// A `migrate` that throws might have changed the owner, too, unless the guest's scope names it.
+const withKnownOwner = cases.filter(({ name, scope }) => name !== 'migrate throws' || scope !== true)
+
+describe.for(withKnownOwner)('if $name, a guest that reads $scope', ({ migration, scope }) => {
+  // More than a page of entries.
+  const others = Array.from({ length: 300 }, (_, i) => ({ ...good, id: `other ${i}`, phone: `${i}` }))
+  const ofBob = { ...good, id: 'of bob', owner: 'bob', phone: 'b' }
+
+  it('gets no list that silently lacks the document', async () => {
+    const { use, page } = await start(migration, scope, { others: [ofBob] })
+    const { people } = (await page()).collections
+    const query = { index: 'sorted', eq: ['ada'] } as const
+    const failure = { code: 'VALIDATION', message: expect.stringContaining('"bad"') }
+    await expect(people.find(query)).rejects.toMatchObject(failure)
+    await expect(people.count(query)).rejects.toMatchObject(failure)
+
+    await use(room => room.putMany(others))
+    await expect(people.find(query)).rejects.toMatchObject(failure)
+    await expect(people.find({ ...query, reverse: true })).rejects.toMatchObject(failure)
+    // Where the old value stands among the others must make no difference.
+    for (const reverse of [false, true]) expect(await people.find({ ...query, reverse, limit: 3 })).toHaveLength(3)
+    expect(await people.find({ ...query, eq: ['ada', '*1'] })).toMatchObject([{ id: 'good' }])
+    if (scope === true) expect(await people.count({ ...query, eq: ['bob'] })).toBe(1)
   })
 })
 

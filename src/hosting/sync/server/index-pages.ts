@@ -5,15 +5,18 @@
  */
 
 import type { StoredCollection } from '../../../app/collections/format/catalog.ts'
+import { behindAll, prefixBytes } from '../../../app/collections/format/layout.ts'
 import type { EntrySource } from '../../../app/collections/query/entries.ts'
 import { misfitsIn } from '../../../app/collections/query/misfits.ts'
 import type { Remembered } from '../../../app/collections/query/state.ts'
-import { type ByteRange, keySuccessor } from '../../../base/bytes.ts'
+import { type ByteRange, concatBytes, equalBytes, keySuccessor } from '../../../base/bytes.ts'
 import { EntryPacker, EntryReader, type PackedEntries } from '../../../kv/ports/entries.ts'
 import type { CorePage, PeekedRange } from '../../../kv/ports/ports.ts'
+import { ForGuest } from '../protocol/errors.ts'
 import { allAllow, readableEntries } from '../rules/alike-indexes.ts'
 import type { DocumentRights } from '../rules/document-rights.ts'
 import type { RowOwner } from '../rules/host-documents.ts'
+import { notMigrated } from '../rules/migrated-rows.ts'
 
 /** One snapshot of the host's database, with one guest's rights. */
 export interface GuestState extends EntrySource {
@@ -49,6 +52,24 @@ export async function withoutOldEntries(
     else packer.add(key, key.length, row.timestamp(), row.bytes, row.valueFrom, row.valueTo)
   }
   return packer.finish()
+}
+
+/**
+ * A document that fails to migrate has no entry for a guest if a column changes (U24). A query for
+ * everything under the columns before that one must not look complete without it. Call this only at
+ * the range's last page: an earlier error would tell where the old value stands among the others.
+ * @throws ForGuest
+ */
+export async function assertNoneFailsIn(state: GuestState, owner: RowOwner, { from, to }: ByteRange): Promise<void> {
+  const { allowed } = state
+  if (from === undefined || to === undefined || owner.index?.state !== 'ready' || !allowed[0]?.conceals(from)) return
+  const prefix = to.subarray(0, -behindAll.length)
+  const first = prefix.length === prefixBytes ? keySuccessor(prefix) : prefix
+  if (!equalBytes(to, concatBytes(prefix, behindAll)) || !equalBytes(from, first)) return
+  const range = { from, to, reverse: false, limit: Number.POSITIVE_INFINITY }
+  for await (const { row } of readableEntries(state, owner.collection, range, allowed, 'old'))
+    for (const rights of allowed)
+      if (await rights.failsUnder(prefix, owner, row)) throw new ForGuest(notMigrated(row, owner.definition))
 }
 
 /**
