@@ -8,7 +8,6 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { HostLimits } from '../../../src/hosting/host/types.ts'
 import type { GuestLimits } from '../../../src/hosting/sync/rules/limits.ts'
 import type { Rules, Transaction } from '../../../src/index.ts'
-import { withAnyArgs } from '../../support/open-rules.ts'
 
 interface Call {
   readonly name: string
@@ -57,6 +56,9 @@ export const pushes: Readonly<Record<string, Push>> = {
   timers: { callers: 10, call: i => ({ ...slow(i), name: 'schedule' }) },
 }
 
+/** Takes any argument. Loading a schema library would count as a part of the host's start. */
+const args = { '~standard': { version: 1, vendor: 'bench', validate: (value: unknown) => ({ value }) } }
+
 export const rulesFor = ({ guests }: Push): Rules => ({
   version: 1,
   strict: true,
@@ -66,13 +68,16 @@ export const rulesFor = ({ guests }: Push): Rules => ({
   access: () => 'member',
   members: { write: 'allow' },
   guests: { limits: { ruleMs: 10_000, ...guests } },
-  calls: withAnyArgs({
-    put: (tx: Transaction) => void tx.put('n', 1),
-    slow: (tx: Transaction) => sleep(100).then(() => void tx.put('n', 1)),
-    schedule(tx: Transaction) {
-      for (let i = 0; i < 8; i++) tx.schedule('wait', {}, { afterMs: 0 })
+  calls: {
+    put: { args, run: (tx: Transaction) => void tx.put('n', 1) },
+    slow: { args, run: (tx: Transaction) => sleep(100).then(() => void tx.put('n', 1)) },
+    schedule: {
+      args,
+      run(tx: Transaction) {
+        for (let i = 0; i < 8; i++) tx.schedule('wait', {}, { afterMs: 0 })
+      },
     },
-  }),
+  },
   jobs: { wait: () => sleep(200) },
 })
 
