@@ -52,8 +52,8 @@ const test = base.extend<{ readonly game: Game }>({
         witness = await tutorial.serve([command!])
       },
       removeWitness() {
-        const [, text] = /^Delete `(.+?)` from `page\.js`/m.exec(textOf('game'))!
-        tutorial.edit('public/page.js', file => file.replace(text!, ''))
+        const [, text, changed] = /^In `page\.js`, change `(.+?)` to `(.+?)`/m.exec(textOf('game'))!
+        tutorial.edit('public/page.js', file => file.replace(text!, changed!))
       },
     })
     // The page shows this error of a click itself.
