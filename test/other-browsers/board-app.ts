@@ -12,6 +12,7 @@ const rules = defineRules({
   create: who => who.id.startsWith('app:'), // everybody who has signed in
   setUp: (tx, who) => tx.put(['role', who.id], 'owner'),
   access: async (who, read) => ((await read.get(['role', who.id])) ? 'member' : false),
+  members: { write: 'allow' }, // a merge writes the cards themselves
   write: {
     roles: {
       prefix: ['role'],

@@ -17,6 +17,7 @@ import { collections, mutators } from './fields-app.ts'
 const rules = defineRules({
   version: 1,
   strict: true,
+  visitors: true,
   collections,
   calls: withAnyArgs(mutators),
   access: () => 'member',
