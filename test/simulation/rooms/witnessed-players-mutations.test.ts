@@ -20,7 +20,10 @@ const mutations: Record<string, Mutation & { readonly seed: number }> = {
   LINKED3: {
     seed: 3,
     file: 'src/kv/peer/room/driver.ts',
-    edits: [['if (!file.needsRoom) return', 'return']],
+    edits: [
+      ['if (!file.needsRoom) return', 'return'],
+      ['this.file.needsRoom && this.isKeptOutside', 'false'],
+    ],
   },
   'the search for a database that has moved': {
     seed: 2,
