@@ -128,6 +128,8 @@ test('each tab warns once of a join in the background that gives up its room', a
     await run(await tab(context, own), 'start', { cluster })
     await expect.poll(() => own, { timeout: 20_000 }).not.toEqual([])
   }
+  await expect(run(holder, 'db.put', 'theme', 'light')).rejects.toThrow(/join has failed/)
+  await run(holder, 'db.cluster.leave')
   await run(holder, 'db.put', 'theme', 'light')
   expect(warnings).toEqual(warnings.map(() => [expect.stringMatching(/not joined its room: .*holds another database/)]))
   await server.close()
