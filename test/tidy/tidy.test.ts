@@ -26,7 +26,6 @@ import {
   cycles,
   draftFolders,
   importDirection,
-  legacyImports,
   raftMeetsStorage,
   tierDirection,
   wholeCores,
@@ -111,21 +110,6 @@ const rules: readonly Rule[] = [
         breaks: ['src/app/collections/schema/a.ts:1', 'src/app/collections/schema/a.ts:2'],
       },
       { files: { 'src/app/collections/other/a.ts': '' }, breaks: ['src/app/collections/other/a.ts:1'] },
-    ],
-  },
-  {
-    title: 'one file imports the frozen folder',
-    check: legacyImports,
-    samples: [
-      {
-        files: {
-          'src/app/collections/legacy/a.ts': `import './b.ts'`,
-          'src/app/collections/legacy/b.ts': '',
-          'src/app/collections/drafted/over-migrate.ts': `import '../legacy/a.ts'`,
-          'src/app/collections/drafted/c.ts': `import('../legacy/a.ts')\nimport type { B } from '../legacy/b.ts'`,
-        },
-        breaks: ['src/app/collections/drafted/c.ts:1', 'src/app/collections/drafted/c.ts:2'],
-      },
     ],
   },
   {
