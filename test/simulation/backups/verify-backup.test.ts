@@ -10,6 +10,7 @@ import { HostMachine, hostKey, type MachineOptions } from '../../../tools/runs/h
 import { strict } from '../../support/open-rules.ts'
 import { refusal } from '../../support/refusal.ts'
 import { newKey, toLatest, world } from '../hosts/saved-host.ts'
+import { migrationsTo } from '../versions.ts'
 import { latest } from './backup-world.ts'
 
 type World = Awaited<ReturnType<typeof world>>
@@ -154,7 +155,7 @@ describe('verifyBackup', () => {
 
 describe.each([1, 3])('verifyBackup of sleeping rooms on %d hosts', count => {
   const rulesOf = (version: number) => {
-    const notes = collection({ key: 'id', version, schema: z.object({ id: z.number() }) })
+    const notes = collection({ key: 'id', migrations: migrationsTo(version), schema: z.object({ id: z.number() }) })
     return { ...strict, version, collections: { notes } }
   }
   const restarts = {

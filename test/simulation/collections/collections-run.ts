@@ -12,6 +12,7 @@ import { collection } from '../../../src/app/collections/define.ts'
 import { type Catalog, decodeCatalog } from '../../../src/app/collections/format/catalog.ts'
 import { behindAll, catalogKey, entryKeys, type Fields, prefixOf } from '../../../src/app/collections/format/layout.ts'
 import { collectionLayer } from '../../../src/app/collections/layer.ts'
+import { convertDocument } from '../../../src/app/collections/migrations/define.ts'
 import { concatBytes } from '../../../src/base/bytes.ts'
 import { isHarmonyError } from '../../../src/base/errors.ts'
 import { hexEncode } from '../../../src/base/hex.ts'
@@ -308,11 +309,8 @@ const migrated = collection({
   schema: z.object({ id: z.number(), row: z.number(), mail: z.string().optional() }),
   key,
   indexes: { mail: { on: ['mail'], unique: true }, row: ['row'] },
-  version: 2,
-  migrate: ({ id, mail, seat }) => ({
-    id: Number(id),
-    row: Number(seat),
-    ...(typeof mail === 'string' ? { mail } : {}),
-  }),
+  migrations: {
+    2: [convertDocument(({ id, mail, seat }) => ({ id, row: seat, ...(typeof mail === 'string' && { mail }) }))],
+  },
 })
 type Migrated = SimulatedPeer<{ todos: typeof migrated }>

@@ -4,7 +4,7 @@ import * as v from 'valibot'
 import { describe, expect, it } from 'vitest'
 import { z } from 'zod'
 import { coreOf, type SimulatedPeer, simulate } from '../../../platform/simulation/cluster.ts'
-import type { Database, DatabaseEvent, Transaction } from '../../../src/api/types.ts'
+import type { Database, DatabaseEvent, MigrationStep, Transaction } from '../../../src/api/types.ts'
 import { createDatabase } from '../../../src/app/assembly/create-database.ts'
 import { collection } from '../../../src/app/collections/define.ts'
 import { collectionLayer } from '../../../src/app/collections/layer.ts'
@@ -17,6 +17,7 @@ import { seededRandom } from '../../../src/base/random.ts'
 import { openGuestCore } from '../../../src/hosting/sync/client/guest-core.ts'
 import { draftsOf, type Note } from '../../../src/hosting/sync/client/guest-drafts.ts'
 import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
+import { convertDocument, dropField, keepMutators } from '../../../src/index.ts'
 import { pause } from '../../../src/kv/clocks/pause.ts'
 import { Profile } from '../../../tools/runs/lifetime/profile.ts'
 import { fixedKey } from '../../support/fixed-key.ts'
@@ -32,13 +33,11 @@ type Release = typeof widest
 const release = (schema: object, more = {}) =>
   ({ notes: collection({ key: 'id', schema, ...more } as never) }) as unknown as Release
 
+/** Its version keeps all mutators. */
+const releaseAfter = (schema: object, ...steps: MigrationStep[]) =>
+  release(schema, { migrations: { 2: [...steps, keepMutators(...Object.keys(mutators), 'checked', 'sign')] } })
+
 const first = release(anyNote.omit({ text: true, tag: true }))
-/** It renames `body`, moves `style.font` to `tag`, and drops `colour`. */
-const migration = {
-  version: 2,
-  migrate: ({ id, body, style }: AnyNote) => ({ id, text: body ?? '', tag: style?.font ?? '', style: {} }),
-}
-const renamed = release(z.object({ id, text, tag: text, style: z.object({}).optional() }), migration)
 
 type Tx = Transaction<Release>
 const mutators = {
@@ -62,6 +61,14 @@ const mutators = {
     await mutators.file(tx, [body])
   },
 }
+
+/** They rename `body`, move `style.font` to `tag`, and drop `colour`. */
+const steps = [
+  dropField('colour'),
+  convertDocument(({ id, body, style }: AnyNote) => ({ id, text: body ?? '', tag: style?.font ?? '', style: {} })),
+]
+const renamed = releaseAfter(z.object({ id, text, tag: text, style: z.object({}).optional() }), ...steps)
+
 type Args = Record<'save' | 'edit' | 'quietly' | 'convert' | 'checked', AnyNote> & { file: string[]; ensure: number[] }
 type App = Database<
   Release,
@@ -258,7 +265,7 @@ describe('D29', () => {
     db.mutate.save({ id: 1 })
     await given.sleep()
     await given.quit(db)
-    const next = await given.open(release(styled('face'), { version: 2 }))
+    const next = await given.open(release(styled('face'), { migrations: { 2: [] } }))
     expect(await next.send()).toEqual(['ok'])
     expect(await next.db.collections.notes.get(1)).toEqual({ id: 1, style: { face: 'serif' } })
   })
@@ -315,18 +322,23 @@ describe.each(['peer', 'guest'] as const)('on a %s', kind => {
       },
     )
 
-  story(kind, 'D29 an insert may convert in another way than migrate', renamed, async ({ open, quit, stored }) => {
-    const { db } = await open(first)
-    await db.mutate.tidy({ id: 1, body: 'typed ' }).kept
-    await quit(db)
-    expect(await (await open()).send()).toEqual(['ok'])
-    expect(await stored.find()).toEqual([{ id: 1, text: 'typed' }])
-  })
+  story(
+    kind,
+    'D29 an insert may convert in another way than the migration',
+    renamed,
+    async ({ open, quit, stored }) => {
+      const { db } = await open(first)
+      await db.mutate.tidy({ id: 1, body: 'typed ' }).kept
+      await quit(db)
+      expect(await (await open()).send()).toEqual(['ok'])
+      expect(await stored.find()).toEqual([{ id: 1, text: 'typed' }])
+    },
+  )
 
-  const defaulted = release(z.object({ id, text, tag: z.string().default('red') }), {
-    version: 2,
-    migrate: ({ body, colour, ...rest }: AnyNote) => ({ ...rest, ...(body && { text: body }), tag: colour }),
-  })
+  const defaulted = releaseAfter(
+    z.object({ id, text, tag: z.string().default('red') }),
+    convertDocument(({ body, colour, ...rest }: AnyNote) => ({ ...rest, ...(body && { text: body }), tag: colour })),
+  )
   story(kind, 'D29 the removal of a renamed field is not lost', defaulted, async ({ open, quit, stored }) => {
     const { db } = await open(release(z.object({ id, body: text, colour: z.string().default('red') })))
     await stored.putMany([{ id: 1, text: 'old' }, { id: 2 }])
@@ -338,10 +350,10 @@ describe.each(['peer', 'guest'] as const)('on a %s', kind => {
     expect(await (await open()).send()).toEqual(['VALIDATION', 'ok', 'ok', 'ok'])
   })
 
-  const moved = release(z.object({ id, text: z.string().nullish() }), {
-    version: 2,
-    migrate: ({ id, body }: AnyNote) => ({ id, text: body }),
-  })
+  const moved = releaseAfter(
+    z.object({ id, text: z.string().nullish() }),
+    convertDocument(({ id, body }: AnyNote) => ({ id, text: body })),
+  )
   story(kind, 'D29 a null in a renamed field is not lost', moved, async ({ open, quit, stored }) => {
     const { db } = await open(release(z.object({ id, body: z.string().nullish() })))
     await stored.put({ id: 1 })
@@ -350,7 +362,7 @@ describe.each(['peer', 'guest'] as const)('on a %s', kind => {
     expect(await (await open()).send()).toEqual(['VALIDATION'])
   })
 
-  const passing = release(type({ id: 'number', 'text?': 'string', 'tag?': 'string' }), migration)
+  const passing = releaseAfter(type({ id: 'number', 'text?': 'string', 'tag?': 'string' }), ...steps)
   story(kind, 'D29 so does a schema that passes the former field on', passing, async ({ open, quit, stored }) => {
     const { db } = await open(release(type({ id: 'number', 'body?': 'string', 'tag?': 'string' })))
     await stored.put({ id: 1, body: 'left over', text: 'old' })
@@ -364,7 +376,10 @@ describe.each(['peer', 'guest'] as const)('on a %s', kind => {
   story(
     kind,
     'an element of an older version is removed, or refused',
-    release(listOf('to'), { version: 2, migrate: Object }),
+    releaseAfter(
+      listOf('to'),
+      convertDocument(note => note),
+    ),
     async given => {
       const { db } = await given.open(release(listOf('from')))
       await given.stored.put({ id: 1, list: [{ to: 'a' }, { to: 'b' }] } as AnyNote)

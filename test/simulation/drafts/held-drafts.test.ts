@@ -146,7 +146,7 @@ test('a draft for a newer schema than that of its host says so, and can be withd
   const cluster = simulate('older host')
   const schema = z.object({ id: z.number() })
   const older = { notes: collection({ key: 'id', schema }) }
-  const newer = { notes: collection({ key: 'id', schema, version: 2, migrate: note => note as never }) }
+  const newer = { notes: collection({ key: 'id', schema, migrations: { 2: [] } }) }
   const [host] = (await cluster.peers(1, { collections: older })) as unknown as [SimulatedPeer]
   const world = new GuestWorld(cluster, 'older host')
   const write = { notes: { collection: 'notes', allow: () => true } } as const

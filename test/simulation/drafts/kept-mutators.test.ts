@@ -15,7 +15,15 @@ import { seededRandom } from '../../../src/base/random.ts'
 import { openGuestCore } from '../../../src/hosting/sync/client/guest-core.ts'
 import { draftsOf, type Note } from '../../../src/hosting/sync/client/guest-drafts.ts'
 import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
-import { collection, convertField, deriveFields, dropField, keepMutators, renameField } from '../../../src/index.ts'
+import {
+  collection,
+  convertDocument,
+  convertField,
+  deriveFields,
+  dropField,
+  keepMutators,
+  renameField,
+} from '../../../src/index.ts'
 import { pause } from '../../../src/kv/clocks/pause.ts'
 import { Profile } from '../../../tools/runs/lifetime/profile.ts'
 import { fixedKey } from '../../support/fixed-key.ts'
@@ -194,11 +202,10 @@ describe.each(['peer', 'guest'] as const)('on a %s', kind => {
     expect(await codeOfDraft(db.mutate['count']!(undefined))).toBe('ok')
   })
 
-  const migrate = (old: Row) => old
-  const late = release(declaring('name price'), { migrate, migrations: { 4: [...steps, keepMutators('save')] } })
-  story('D38 a draft without an author crosses all steps, and no others', late, async ({ carry }) => {
+  const late = release(declaring('name price'), { migrations: { 2: [], 3: [], 4: [...steps, keepMutators('save')] } })
+  story('D38 a draft without an author crosses all steps', late, async ({ carry }) => {
     const calls = [['count'], ['save', { title: 'a' }], ['save', { seen: true }]] as const
-    const old = release(declaring('title price seen'), { version: 3, migrate })
+    const old = release(declaring('title price seen'), { migrations: { 2: [], 3: [] } })
     expect(await (await carry(old, late, calls, { isUnsigned: true })).send()).toEqual([
       'VALIDATION',
       'VALIDATION',
@@ -206,18 +213,22 @@ describe.each(['peer', 'guest'] as const)('on a %s', kind => {
     ])
   })
 
-  const spreading = (old: Row) => ({ ...old, title: old['heading'] })
-  const both = release(declaring('name price'), { migrate: spreading, migrations: { 3: [...steps, keepMutators()] } })
-  story('D11 a write crosses a spreading migrate, and then steps', both, async ({ open }, room) => {
+  const toTitle = convertDocument(({ heading, ...rest }) => ({ ...rest, title: heading }))
+  const both = release(declaring('name price'), {
+    migrations: { 2: [toTitle, keepMutators()], 3: [...steps, keepMutators()] },
+  })
+  story('D11 only a new document crosses convertDocument, and then the other steps', both, async ({ open }, room) => {
     const old = await open(release(declaring('heading price')))
     old.db.draft.rows.insert({ id: 1, heading: 'a', price: 2 })
     old.db.draft.rows.put({ id: 2, heading: 'c', price: 4 })
     old.db.draft.rows.put({ id: 2, heading: 'd', price: 5 })
     await old.db.draft.rows.update(1, { heading: 'b', price: 3 }).kept
     await old.quit()
-    expect(await (await open(both)).send()).toEqual(['ok', 'ok', 'ok', 'ok'])
-    expect(await room.collections.rows.get(2)).toMatchObject({ name: 'd', price: 500 })
-    expect(await room.collections.rows.get(1)).toMatchObject({ name: 'b', price: 300 })
+    expect(await (await open(both)).send()).toEqual(['ok', 'ok', 'VALIDATION', 'VALIDATION'])
+    expect(await room.collections.rows.find()).toEqual([
+      { id: 1, name: 'a', price: 200 },
+      { id: 2, name: 'c', price: 400 },
+    ])
   })
 
   const steady = { ...first, collections: second().collections }

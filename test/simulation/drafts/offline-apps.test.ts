@@ -6,7 +6,16 @@ import { coreOf } from '../../../platform/simulation/cluster.ts'
 import { type SimulatedCluster, simulate } from '../../../platform/simulation/entry.ts'
 import { collectionLayer } from '../../../src/app/collections/layer.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
-import { collection, type Database, type DatabaseEvent, type Draft, joinOnOpen } from '../../../src/index.ts'
+import {
+  collection,
+  convertField,
+  type Database,
+  type DatabaseEvent,
+  type Draft,
+  deriveFields,
+  joinOnOpen,
+  renameField,
+} from '../../../src/index.ts'
 
 let drawn = 0
 const notes = collection({
@@ -118,16 +127,19 @@ test('updates of different fields both survive, and one of a deleted document is
 const old = z.object({ id: z.string(), name: z.string(), euros: z.number(), first: z.string(), last: z.string() })
 const items1 = collection({ schema: old, key: 'id' })
 const items2 = collection({
-  schema: z.object({ id: z.string(), title: z.string(), cents: z.number(), by: z.string(), stamp: z.number() }),
+  schema: old
+    .pick({ id: true, first: true, last: true })
+    .extend({ title: z.string(), cents: z.number(), by: z.string(), stamp: z.number().default(() => ++drawn) }),
   key: 'id',
-  version: 2,
-  migrate: ({ id, name, euros, first, last }: z.infer<typeof old>) => ({
-    id,
-    title: name.trim(),
-    cents: euros * 100,
-    by: `${first} ${last}`,
-    stamp: ++drawn,
-  }),
+  migrations: {
+    2: [
+      convertField('name', (name: string) => name.trim()),
+      renameField('name', 'title'),
+      convertField('euros', (euros: number) => euros * 100),
+      renameField('euros', 'cents'),
+      deriveFields(['first', 'last'], ['by'], ({ first, last }) => ({ by: `${first} ${last}` })),
+    ],
+  },
 })
 const item = (id: string) => ({ id, name: 'lamp', euros: 1, first: 'A', last: 'B' })
 
@@ -157,8 +169,8 @@ test('D11 drafts of an old schema are migrated, and change only their own fields
   await c!.join()
   await decided(cluster, db.drafts.current!)
   expect(await cluster.run(db.collections.items.find())).toEqual([
-    { ...document, cents: 700, by: 'C B' },
-    { id: 'y', title: 'desk', cents: 100, by: 'A B', stamp: expect.any(Number) },
+    { ...document, cents: 700, first: 'C', by: 'C B' },
+    { id: 'y', title: 'desk', cents: 100, first: 'A', last: 'B', by: 'A B', stamp: expect.any(Number) },
   ])
   expect(db.drafts.current).toEqual([])
 })

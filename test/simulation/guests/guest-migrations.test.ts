@@ -4,24 +4,25 @@ import { z } from 'zod'
 import { simulate } from '../../../platform/simulation/cluster.ts'
 import { collection } from '../../../src/app/collections/define.ts'
 import { defineRules } from '../../../src/hosting/sync/rules/typed-rules.ts'
-import type { Draft } from '../../../src/index.ts'
+import { convertDocument } from '../../../src/index.ts'
 import { strict } from '../../support/open-rules.ts'
 import { type App, nextApp } from '../laws/model/app.ts'
 import type { Field } from '../laws/model/schema.ts'
-import type { Fields } from '../laws/model/values.ts'
-import { draftOf } from '../laws/paths.ts'
 import { preload, Site } from '../laws/site.ts'
 import { thisBuild } from '../releases/mixed-builds.ts'
+import { migrationsTo } from '../versions.ts'
 import { GuestWorld } from './guest-world.ts'
 
 const lamps = (version: number) =>
   collection({
     schema: z.object({ id: z.number() }),
     key: 'id',
-    version,
-    migrate: () => {
-      throw new Error('the lamp of ada')
-    },
+    migrations: migrationsTo(
+      version,
+      convertDocument(() => {
+        throw new Error('the lamp of ada')
+      }),
+    ),
   })
 
 test('a guest is told for good that a document cannot be migrated, and nothing of it', async () => {
@@ -51,9 +52,9 @@ test('a guest is told for good that a document cannot be migrated, and nothing o
 
 test('a guest reads its own documents by an index, although that of another user cannot be migrated', async () => {
   const schema = z.object({ id: z.number(), owner: z.string() })
-  const migrate = (note: Record<string, unknown>) => schema.parse(note['owner'] === 'ada' ? {} : note)
+  const step = convertDocument(note => schema.parse(note.owner === 'ada' ? {} : note))
   const release = (version: number) => ({
-    notes: collection({ schema, key: 'id', indexes: { byOwner: ['owner'] }, version, migrate }),
+    notes: collection({ schema, key: 'id', indexes: { byOwner: ['owner'] }, migrations: migrationsTo(version, step) }),
   })
   const cluster = simulate('migrations')
   const [older, host] = [1, 2].map(n => cluster.peer(`v${n}`, { collections: release(n) }))
@@ -72,86 +73,39 @@ test('a guest reads its own documents by an index, although that of another user
   expect(await cluster.run(notes.liveCount(own).ready)).toBe(1)
 })
 
-type Update = readonly [id: string, change: Fields, path: 'draft' | 'mutator', end?: 'withdrawn']
-
-/** A guest with a live query makes these updates, and the second release sends them. */
-async function sentOver([first, second]: readonly [App, App], stored: readonly Fields[], updates: readonly Update[]) {
+test('a guest lists the changes of stored documents that cross convertDocument, and sends the rest', async () => {
+  const id: Field = { name: 'id', shape: { type: 'text' }, presence: 'required' }
+  const field: Field = { name: 'old', shape: { type: 'number' }, presence: 'optional' }
+  const first: App = { library: 'zod', shape: { type: 'object', fields: [id, field] }, indexes: {} }
+  const second = nextApp(first, { kind: 'rename', field, path: 'old', failsFor: undefined })
   await preload(thisBuild)
   const site = new Site('guest', thisBuild)
   const play = async () => {
     await site.start(first)
-    for (const document of stored) await site.other.collections.things.insert(document)
+    for (const id of ['a', 'b']) await site.other.collections.things.insert({ id, old: 0 })
     const page = await site.open(first)
     page.db.collections.things.live().subscribe(() => {})
     await site.settle()
     page.hold()
-    const withdrawn: Draft[] = []
-    for (const [id, change, path, end] of updates) {
-      const draft = draftOf(page.db, { method: 'update', id, change }, path)
-      if (end === 'withdrawn') withdrawn.push(draft)
-      await site.settle()
-    }
-    // Withdrawals get their turn. The sender has asked for its own already, and goes on waiting.
-    page.outbox.exclusively = work => work()
-    for (const draft of withdrawn) await draft.withdraw()
+    const { things } = page.db.draft
+    const changes = [things.update('a', { old: 1 }), things.put({ id: 'a', old: 2 }), things.upsert('a', { old: 3 })]
+    things.delete('b')
+    things.insert({ id: 'c', old: 4 })
+    things.put({ id: 'd', old: 5 })
+    await things.upsert('e', { old: 6 }).kept
     await page.close()
     await site.deploy(second, thisBuild)
     const { db } = await site.open(second)
     await Promise.allSettled((await db.drafts.ready).map(({ committed }) => committed))
     await site.settle()
-    return { document: await site.other.collections.things.get('a'), refusals: db.drafts.current!.length }
+    const reason = expect.stringContaining('convertDocument')
+    expect(db.drafts.current).toMatchObject(changes.map(({ id, args }) => ({ id, args, code: 'VALIDATION', reason })))
+    expect(await site.other.collections.things.find()).toEqual([
+      { id: 'a', fresh: 0 },
+      { id: 'c', fresh: 4 },
+      { id: 'd', fresh: 5 },
+      { id: 'e', fresh: 6 },
+    ])
   }
-  return site.run(play())
-}
-
-const id: Field = { name: 'id', shape: { type: 'text' }, presence: 'required' }
-const flag = (name: string): Field => ({ name, shape: { type: 'boolean' }, presence: 'optional' })
-const [hidden, hiding] = [flag('hidden'), flag('hiding')]
-const flags: App = { library: 'zod', shape: { type: 'object', fields: [id, hidden, hiding] }, indexes: {} }
-const merging = [
-  flags,
-  nextApp(flags, { kind: 'rename', field: hidden, path: 'hidden', partner: hiding, failsFor: undefined }),
-] as const
-
-test('D18 a hidden field does not count if a guest has withdrawn the mutator that set it', async () => {
-  const outcome = await sentOver(
-    merging,
-    [{ id: 'a', hiding: true }],
-    [
-      ['a', { hidden: true }, 'mutator', 'withdrawn'],
-      ['a', { hiding: false }, 'draft'],
-    ],
-  )
-  expect(outcome).toEqual({ document: { id: 'a', fresh: 'second' }, refusals: 1 })
-})
-
-test.each([
-  ['mutator', 'second', 2],
-  ['draft', 'first', 0],
-] as const)('D18 a hidden field counts only if the %s in flight before is committed', async (path, fresh, refusals) => {
-  const stored = ['a', 'b'].map(id => ({ id, hiding: true }))
-  // The host asks for the base of the first draft. The others then leave with theirs.
-  const outcome = await sentOver(merging, stored, [
-    ['b', { hiding: false }, 'draft'],
-    ['a', { hidden: true }, path],
-    ['a', { hiding: false }, 'draft'],
-  ])
-  expect(outcome).toEqual({ document: { id: 'a', fresh }, refusals })
-})
-
-test('D18 the base of a guest has what a mutator has written between two drafts', async () => {
-  const field: Field = { name: 'old', shape: { type: 'number' }, presence: 'optional' }
-  const box: Field = { name: 'box', shape: { type: 'object', fields: [field] }, presence: 'optional' }
-  const first: App = { library: 'zod', shape: { type: 'object', fields: [id, box] }, indexes: {} }
-  const second = nextApp(first, { kind: 'rename', field, path: 'box.old', isConditional: true, failsFor: undefined })
-  const outcome = await sentOver(
-    [first, second],
-    [{ id: 'a', box: { old: 0 } }],
-    [
-      ['a', { box: { old: 3 } }, 'draft'],
-      ['a', { box: {} }, 'mutator'],
-      ['a', { box: undefined }, 'draft'],
-    ],
-  )
-  expect(outcome).toEqual({ document: { id: 'a' }, refusals: 0 })
+  await site.run(play())
 })

@@ -2,11 +2,11 @@
 
 import fc from 'fast-check'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { lastRelease } from '../../released/fixture.ts'
 import { seedsOf } from '../../support/seeds.ts'
-import { type Build, releasedBuild, thisBuild } from '../releases/mixed-builds.ts'
+import { type Build, thisBuild } from '../releases/mixed-builds.ts'
 import { cases, casesOverRenames, casesOverValues, casesWithUpserts } from './draw/cases.ts'
 import { checkLaws } from './laws.ts'
+import { loadReleased } from './released.ts'
 import { preload } from './site.ts'
 import { Tally } from './tally.ts'
 
@@ -15,7 +15,7 @@ const tally = new Tally()
 let released: Build
 
 beforeAll(async () => {
-  released = await releasedBuild(lastRelease, preload)
+  released = await loadReleased()
   await preload(thisBuild)
 })
 

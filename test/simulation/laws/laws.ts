@@ -18,10 +18,6 @@ const rightByLuck: readonly string[] = [
   'a mutator passes a field under its former name',
   'the mutator has created another id',
   'another user has taken the id of a refused insert',
-  'a migrated update has lost its variant',
-  'a refused draft may have set a merged field',
-  // Both builds take the stored document as the base, until the migration has rewritten it.
-  'a converted field may differ from its base',
 ] satisfies Doubt[]
 
 const direct = (steps: readonly Step[]): Step[] => steps.map(step => ({ ...step, path: 'direct' }))
@@ -29,7 +25,7 @@ const direct = (steps: readonly Step[]): Step[] => steps.map(step => ({ ...step,
 const onPlainPath = (drawn: Case): Case => ({
   ...drawn,
   role: 'alone',
-  // The role decides whether `migrate` may fail, and both runs need the same release.
+  // The role decides whether the conversion may fail, and both runs need the same release.
   release: { ...drawn.release, fails: releaseOf(drawn).failsFor !== undefined },
   online: direct(drawn.online),
   later: direct(drawn.later),

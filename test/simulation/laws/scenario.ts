@@ -100,7 +100,7 @@ class Scenario {
     } else {
       const app = sender === 'next release' ? this.second : this.first
       await this.reload(app)
-      await this.judgeDrafts(app.migrate && this.release)
+      await this.judgeDrafts(app.convert && this.release)
       this.state = migrated(this.state, app, undefined)
     }
     await this.compareStored('Effect')
@@ -142,7 +142,7 @@ class Scenario {
   private async upgrade(): Promise<void> {
     await this.reload(this.second)
     this.state = migrated(this.state, this.second, this.release.failsFor)
-    if (this.state.unmigrated) this.judge.note(`migrate fails for ${this.release.failsFor}`)
+    if (this.state.unmigrated) this.judge.note(`the conversion fails for ${this.release.failsFor}`)
   }
 
   private callFor(step: Step, seen: State, isUsable?: (leaf: Leaf) => boolean): Call {
@@ -235,13 +235,7 @@ class Scenario {
     const mustKeep = [...this.pending.values()].some(({ call }) => contains(call, namesElement))
     const renamesDefault = release?.kind === 'rename' && release.field.presence === 'generated'
     const regenerates = isHosted(role) || renamesDefault || (!mustKeep && (rival.length > 0 || release !== undefined))
-    const queue = new Queue({
-      release,
-      isWatched,
-      regenerates,
-      hasRival: rival.length > 0,
-      mayLackBase: role === 'guest' && !isWatched,
-    })
+    const queue = new Queue({ release, isWatched, regenerates, hasRival: rival.length > 0 })
     for (const [id, draft] of this.pending) {
       const refused = this.page.db.drafts.current!.find(one => one.id === id)
       const outcome = refused ? { code: refused.code, message: `${refused.reason}` } : { result: undefined }

@@ -37,7 +37,7 @@ export const isHosted = (role: Role): boolean => role === 'member' || role === '
 
 /** A build loads some of its code in real time, which does not pass in a simulation. */
 export async function preload(build: Build): Promise<void> {
-  const app: App = { library: 'zod', shape: { type: 'object', fields: [] }, indexes: {}, migrate: one => one }
+  const app: App = { library: 'zod', shape: { type: 'object', fields: [] }, indexes: {}, convert: one => one }
   await build.collectionLayer(collectionsOf(app, new Generator()) as never).load?.(true)
 }
 

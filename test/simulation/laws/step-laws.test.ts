@@ -1,10 +1,10 @@
 /** The laws of pending writes over declared steps: see docs/internals/laws.md. */
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { lastRelease } from '../../released/fixture.ts'
 import { bundle, type Mutation, removeBundles } from '../../support/mutated-bundle.ts'
 import { seedsOf } from '../../support/seeds.ts'
-import { type Build, releasedBuild, thisBuild } from '../releases/mixed-builds.ts'
+import { type Build, thisBuild } from '../releases/mixed-builds.ts'
+import { loadReleased } from './released.ts'
 import { isHosted, preload } from './site.ts'
 import { type Builds, type Played, play, roleOf } from './steps/play.ts'
 
@@ -15,7 +15,7 @@ let builds: Builds
 const casesOf = (seed: number): number[] => Array.from({ length: casesPerSeed }, (_, at) => seed * casesPerSeed + at)
 
 beforeAll(async () => {
-  builds = { present: thisBuild, released: await releasedBuild(lastRelease, preload) }
+  builds = { present: thisBuild, released: await loadReleased() }
   await preload(thisBuild)
 })
 

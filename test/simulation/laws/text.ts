@@ -37,5 +37,5 @@ export function shapeText(shape: Shape): string {
   return shape.variants ? `union(${variants.join(', ')})` : variants[0]!
 }
 
-export const appText = ({ library, shape, indexes, migrate }: App): string =>
-  `version ${migrate ? 2 : 1}, ${library} ${shapeText(shape)}, indexes ${textOf(Object.values(indexes))}`
+export const appText = ({ library, shape, indexes, convert }: App): string =>
+  `version ${convert ? 2 : 1}, ${library} ${shapeText(shape)}, indexes ${textOf(Object.values(indexes))}`

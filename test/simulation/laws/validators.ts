@@ -2,6 +2,7 @@
 import { type Type, type } from 'arktype'
 import * as v from 'valibot'
 import { z } from 'zod'
+import { convertDocument, keepMutators } from '../../../src/index.ts'
 import type { App } from './model/app.ts'
 import {
   choicesOf,
@@ -154,12 +155,12 @@ function withArkType(shape: Shape, generator: Generator): Type {
 
 const builders = { zod: withZod, valibot: withValibot, arktype: withArkType }
 
-export const collectionsOf = ({ library, shape, indexes, migrate, migrations }: App, generator: Generator) => ({
+export const collectionsOf = ({ library, shape, indexes, convert, migrations }: App, generator: Generator) => ({
   things: {
     schema: builders[library](shape, generator),
     key: 'id',
     indexes,
-    ...(migrate && { version: 2, migrate }),
+    ...(convert && { migrations: { 2: [convertDocument(convert), keepMutators('run')] } }),
     ...(migrations && { migrations }),
   },
 })

@@ -19,7 +19,7 @@ const told: Readonly<Record<string, string>> = {
   'merge-from-a-room-of-its-own.json': 'deletes b in its own room',
   'new-link-with-data-back.json': 'the switch of bob is cancelled',
   'newcomer-misses-an-election.json': 'eve is killed during the join',
-  'offline-over-migrate-and-steps.json': 'is refused with VALIDATION',
+  'offline-over-conversion-and-steps.json': 'is refused with VALIDATION',
   'reads-amid-a-replace.json': 'restores a large file',
   'recovery-amid-a-join.json': 'bob recovers',
   'recovery-while-a-copy-merges.json': 'ada recovers',
@@ -36,7 +36,7 @@ export const gatedPlans: readonly string[] = [
   'edits-during-a-merge.json',
   'forgotten-vote.json',
   'newcomer-misses-an-election.json',
-  'offline-over-migrate-and-steps.json',
+  'offline-over-conversion-and-steps.json',
   'reads-amid-a-replace.json',
   'switch-cut-short.json',
 ]

@@ -6,7 +6,7 @@ import { SimulatedWitness } from '../../../platform/simulation/witness.ts'
 import { collectionLayer } from '../../../src/app/collections/layer.ts'
 import type { Device } from '../../../src/hosting/sync/client/guest-core.ts'
 import { loadOwnMerge, Replica } from '../../../src/hosting/sync/replica/replica.ts'
-import { collection, type Database } from '../../../src/index.ts'
+import { collection, convertDocument, type Database } from '../../../src/index.ts'
 import { encodeValue } from '../../../src/kv/encoding/value-encode.ts'
 import { hasUnfinishedImport } from '../../../src/kv/peer/unfinished-imports.ts'
 import { importRow } from '../../../src/kv/rows/backup-rows.ts'
@@ -14,6 +14,7 @@ import { strict } from '../../support/open-rules.ts'
 import { sleepIn } from '../../support/virtual-time.ts'
 import { GuestWorld } from '../guests/guest-world.ts'
 import { ofTab } from '../members/member-run.ts'
+import { migrationsTo } from '../versions.ts'
 import { via } from '../witnesses/witness-world.ts'
 
 await loadOwnMerge()
@@ -24,8 +25,10 @@ const release = (version: number) => ({
     key: 'id',
     indexes: { bySlug: { on: ['slug'], unique: true } },
     references: { parent: 'notes' },
-    version,
-    migrate: note => note as never,
+    migrations: migrationsTo(
+      version,
+      convertDocument(note => note),
+    ),
   }),
 })
 type App = ReturnType<typeof release>
@@ -41,7 +44,7 @@ class Room {
   private readonly guests = new GuestWorld(this.cluster, 'three-way')
   private readonly witness = new SimulatedWitness(this.cluster.world)
   private readonly replicas = new Set<string>()
-  private collections = release(1)
+  private version = 1
   private link = ''
 
   constructor(kind: Kind) {
@@ -57,12 +60,12 @@ class Room {
   }
 
   private boot(peer: SimulatedPeer<App>) {
-    Object.assign(peer, { layer: collectionLayer(this.collections, undefined) })
+    Object.assign(peer, { layer: collectionLayer(release(this.version), undefined) })
     return peer.start()
   }
 
   async start(): Promise<void> {
-    const { hub, kind, collections } = this
+    const { hub, kind } = this
     if (kind === 'witness') await this.witness.start()
     await this.boot(hub)
     const write = {
@@ -77,8 +80,8 @@ class Room {
         hub as never,
         {
           ...strict,
-          version: collections.notes.version,
-          collections,
+          version: this.version,
+          collections: release(this.version),
           access: 'member',
           write,
           members: { write: 'allow' },
@@ -98,7 +101,7 @@ class Room {
 
   upgrade(version: number): Promise<void> {
     return this.restart(() => {
-      this.collections = release(version)
+      this.version = version
     })
   }
 

@@ -31,7 +31,7 @@ it('no event gains an excuse, and no excuse gains a code', () => {
     'conflicting edit: ABSENT EXISTS REFUSED',
     'doubted draft:',
     'reused id:',
-    'unkept draft: ABSENT VALIDATION',
+    'unkept draft: ABSENT',
     'lost commits: device-restored recover witness-put-back witness-wiped directory-put-back room-replaced room-imported import-interrupted large-import move-forced',
     'lost drafts: eviction device-restored',
     'fork: ROOM_CONFLICT device-restored recover witness-put-back witness-wiped directory-put-back room-replaced move-forced',

@@ -162,7 +162,7 @@ const clearable = (names: string, shape: fc.Arbitrary<Shape>): fc.Arbitrary<Obje
   }))
 const flag = fc.constantFrom<Shape[]>({ type: 'boolean' }, { type: 'text' }, { type: 'number' })
 
-/** Pending writes meet a `migrate` whose result hides some values of a field. */
+/** Pending writes meet a conversion whose result hides some values of a field. */
 export const casesOverRenames: fc.Arbitrary<Case> = fc.noBias(
   fc.record({
     role: weighted<Role>({ alone: 2, guest: 1 }),

@@ -6,9 +6,9 @@ export interface App {
   readonly library: Library
   readonly shape: ObjectShape
   readonly indexes: Readonly<Record<string, { readonly on: readonly string[]; readonly unique: boolean }>>
-  /** Only version 2 has one. */
-  readonly migrate?: (document: Fields) => Fields
-  /** The option of that name, in place of `migrate`. */
+  /** The function of `convertDocument`. Only version 2 has one. */
+  readonly convert?: (document: Fields) => Fields
+  /** The option of that name, in place of `convert`. */
   readonly migrations?: object
 }
 
@@ -22,7 +22,7 @@ export interface Release {
   readonly isConditional?: boolean
   /** A second field of the document that a rename merges into the new one. It takes precedence. */
   readonly partner?: Field | undefined
-  /** `migrate` throws for the document with this id. */
+  /** `convert` throws for the document with this id. */
   readonly failsFor: string | undefined
 }
 
@@ -86,9 +86,9 @@ export function nextApp(app: App, release: Release): App {
   if (release.kind === 'new optional field') return { ...app, shape }
   const renamed = (name: string): string => (release.kind === 'rename' && name === release.path ? newName : name)
   const indexes = Object.entries(app.indexes).map(([name, index]) => [name, { ...index, on: index.on.map(renamed) }])
-  const migrate = (document: Fields): Fields => {
-    if (release.failsFor !== undefined && document.id === release.failsFor) throw new Error('migrate has a bug')
+  const convert = (document: Fields): Fields => {
+    if (release.failsFor !== undefined && document.id === release.failsFor) throw new Error('the conversion has a bug')
     return release.partner ? merged(document, release) : (converted(app.shape, document, release) as Fields)
   }
-  return { ...app, shape, indexes: Object.fromEntries(indexes), migrate }
+  return { ...app, shape, indexes: Object.fromEntries(indexes), convert }
 }

@@ -8,6 +8,7 @@ import {
   parse,
   parseObject,
   type Shape,
+  startOf,
 } from './schema.ts'
 import { contains, type Fields, isEqual, isFields, Unknown } from './values.ts'
 import { attempt, Refusal, refuse } from './verdict.ts'
@@ -45,6 +46,8 @@ export function changed(shape: ObjectShape, stored: Fields, change: Fields, run:
     if (field !== undefined) next[name] = valueFor(field, stored[name], value, run)
     else if ((isOperator(value) || isPatch) && setsValue(value)) refuse('an operator names an undeclared field')
     else if (shape.variants?.flat().some(one => one.name === name)) run.doubt('a field belongs to another variant')
+    // The mutator of an older version may name a field that only its own schema has.
+    else if (value !== undefined && run.later === undefined) refuse('a change names an undeclared field')
   }
   // A new variant may also add defaults to the objects that are stored already.
   const generate: Changing['generate'] = (input, field, isOfChange) =>
@@ -53,7 +56,7 @@ export function changed(shape: ObjectShape, stored: Fields, change: Fields, run:
 }
 
 function valueFor(field: Field, stored: unknown, value: unknown, run: Changing): unknown {
-  if (isOperator(value)) return operated(field.shape, stored ?? undefined, value, run)
+  if (isOperator(value)) return operated(field.shape, startOf(field, stored), value, run)
   if (value !== undefined || !hasDefault(field)) return value
   return attempt(() => parse(field.shape, stored, run)) instanceof Refusal ? undefined : stored
 }

@@ -18,7 +18,7 @@ export type Call =
 export interface State {
   readonly app: App
   readonly documents: ReadonlyMap<string, Fields>
-  /** The document for which `migrate` has failed, with its old fields. */
+  /** The document whose conversion has failed, with its old fields. */
   readonly unmigrated?: Fields | undefined
 }
 
@@ -169,6 +169,6 @@ export function migrated({ documents }: State, app: App, failsFor: string | unde
   const unmigrated = failsFor === undefined ? undefined : documents.get(failsFor)
   const parsing = { library: app.library, generate: () => new Unknown(), doubt() {} }
   const next = (one: Fields): Fields =>
-    one === unmigrated || app.migrate === undefined ? one : parseObject(app.shape, app.migrate(one), parsing)
+    one === unmigrated || app.convert === undefined ? one : parseObject(app.shape, app.convert(one), parsing)
   return { app, documents: new Map([...documents].map(([id, one]) => [id, next(one)])), unmigrated }
 }

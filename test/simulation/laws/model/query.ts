@@ -34,9 +34,8 @@ function order(a: unknown, b: unknown): number {
 }
 
 function holds(values: readonly unknown[], condition: unknown): boolean {
-  if (!isFields(condition)) return condition === undefined || values.includes(atomOf(condition))
+  if (!isFields(condition)) return values.includes(atomOf(condition))
   const [operator, operand] = Object.entries(condition)[0]!
-  if (operand === undefined) return true
   if (operator === 'not') return !holds(values, operand)
   if (operator === 'anyOf') return (operand as unknown[]).some(one => holds(values, one))
   const bound = atomOf(operand)
@@ -77,13 +76,17 @@ function check(app: App, query: Query, doubt: (cause: Doubt) => void): void {
     if (typeof value === 'string' && types.length > 0 && types.every(type => type === 'date' || type === 'number'))
       refuse('a bound or after has another type than its field')
   }
-  for (const [name, condition] of conditionsOf(query.where))
+  if (contains(query.where ?? {}, part => part === undefined)) refuse('a condition is undefined')
+  for (const [name, condition] of conditionsOf(query.where)) {
+    if (!leaves.some(({ path }) => path === name)) refuse('a condition names an undeclared field')
     if (isFields(condition)) assertFits(name, condition.gte ?? condition.lt)
+  }
   const [columns, { after }] = [columnsOf(app, query), query]
   assertFits(columns[0] ?? 'id', query.gte)
   if (typeof after === 'string') refuse('after is neither a cursor nor a document')
   if (!after) return
-  if (!meets(after, { [columns[0]!]: { gte: query.gte } })) refuse('after lies outside the range of the index')
+  if (query.gte !== undefined && !meets(after, { [columns[0]!]: { gte: query.gte } }))
+    refuse('after lies outside the range of the index')
   for (const name of columns) {
     const [value] = valuesOf(after, name)
     assertFits(name, value)
@@ -124,9 +127,6 @@ export function selected(
   // The cursor of a page that is not full is null.
   const skipped = all.length >= afterPage ? afterPage : 0
   if (use === 'write') {
-    if (contains(query.where ?? {}, part => part === undefined)) refuse('a write has an undefined condition')
-    if (conditionsOf(query.where).some(([name]) => !leavesOf(app.shape).some(({ path }) => path === name)))
-      refuse('a write has a condition on an undeclared field')
     const isEmpty = (name: 'after' | 'offset'): boolean => name in query && (query[name] ?? null) === null
     if (query.limit === undefined && (isEmpty('after') || isEmpty('offset') || skipped < afterPage))
       refuse('a write has an empty after or offset, and no limit')

@@ -15,7 +15,7 @@ export interface Pending {
 }
 
 export interface Journey {
-  /** The release whose migration the drafts cross. */
+  /** The release whose `convertDocument` the drafts cross. */
   readonly release: Release | undefined
   /** Whether a live query has shown the drafts. */
   readonly isWatched: boolean
@@ -23,8 +23,6 @@ export interface Journey {
   readonly regenerates: boolean
   /** Whether another user has written since the drafts were made. */
   readonly hasRival: boolean
-  /** A guest has a base only for the documents that it has read. */
-  readonly mayLackBase: boolean
 }
 
 function idOf(call: Call, state: State): unknown {
@@ -39,40 +37,17 @@ export function mayCreate(earlier: readonly Pending[], call: Call, screen: State
   return id !== undefined && earlier.some(one => one.isMutator && names(one))
 }
 
-function isHitBy(release: Release, draft: Pending, hasOtherBase: boolean): boolean {
-  const [{ kind, path, partner, isConditional }, { call, isMutator, screen }] = [release, draft]
-  if (partner && path !== partner.name && isHitBy({ ...release, path: partner.name }, draft, hasOtherBase)) return true
-  const topOf = (name: string): string => name.split('.')[0]!
-  const top = topOf(path)
+/** Whether a mutator passes or queries a field that the release changes. */
+function isHitBy({ kind, path, partner }: Release, { call, screen }: Pending): boolean {
   const fields = 'change' in call ? call.change : 'document' in call ? call.document : {}
-  const isDerived =
-    isConditional || kind === 'number to text' || path !== top || screen.app.shape.variants !== undefined
-  // `migrate` reads the tag to find the field of a variant, so that field derives from it, too.
-  const readsTag = !kind.startsWith('new') && screen.app.shape.fields.every(({ name }) => name !== top)
-  const namesSource = top in fields || (readsTag && 'kind' in fields)
-  // One merged field may hide the other, whose place then stays unknown.
-  if (partner && 'change' in call && namesSource) return true
-  if (isDerived && hasOtherBase && 'change' in call && namesSource) return true
-  if (!isMutator) return isOperator(fields[top]) && (kind !== 'new default' || path !== top)
-  if (kind === 'new default') return false
-  return top in fields || ('query' in call && namesOf(screen.app, call.query).map(topOf).includes(top))
+  const names = [...Object.keys(fields), ...('query' in call ? namesOf(screen.app, call.query) : [])]
+  const topOf = (name: string): string => name.split('.')[0]!
+  return kind !== 'new default' && names.map(topOf).some(name => name === topOf(path) || name === partner?.name)
 }
 
-/** `migrate` then passes on what the former document had under the new name, which nobody knows. */
-const removesRenamed = ({ kind, path }: Release, { call, isMutator }: Pending): boolean =>
-  kind === 'rename' && !isMutator && 'change' in call && path in call.change && call.change[path] === undefined
-
-/** The base of the call then has a value for the other merged field, which was never stored. */
-function mayHaveSetPartner(
-  { field, partner }: Release,
-  refused: Pending,
-  { call, isMutator, screen }: Pending,
-): boolean {
-  if (partner === undefined || isMutator || !('change' in call)) return false
-  const others = [field, partner].filter(({ name }) => !(name in call.change))
-  if (others.length !== 1 || idOf(refused.call, refused.screen) !== idOf(call, screen)) return false
-  return !('change' in refused.call) || others[0]!.name in refused.call.change
-}
+/** A function of the whole document cannot convert such a draft. */
+const changesStored = (state: State, { call, isMutator }: Pending): boolean =>
+  !isMutator && ['update', 'put', 'upsert'].includes(call.method) && state.documents.has(idOf(call, state) as string)
 
 export class Queue {
   private readonly journey: Journey
@@ -83,7 +58,7 @@ export class Queue {
   /** Whether a draft was refused, or has committed although its author's schema refuses it. */
   private hasDiverged = false
   private readonly refused: Pending[] = []
-  private readonly mutators: Pending[] = []
+  private hasMutator = false
 
   constructor(journey: Journey) {
     this.journey = journey
@@ -95,9 +70,9 @@ export class Queue {
     const { call, screen } = draft
     const shownId = idOf(call, screen)
     if (wasRefused) this.refused.push(draft)
-    if (draft.isMutator) this.mutators.push(draft)
     this.hasDiverged ||= wasRefused || verdictOn(state, call) instanceof Refusal
     this.hasGenerated ||= draft.isMutator
+    this.hasMutator ||= draft.isMutator
     // The screen still has the document that has moved.
     if (wasRefused && 'document' in call) this.lost.set(shownId, this.lost.get(shownId) ?? 'refused')
     else if (shownId !== idOf(call, state)) this.lost.set(shownId, 'moved')
@@ -132,10 +107,6 @@ export class Queue {
     const doubts: Doubt[] = loss === 'moved' ? ['the mutator has created another id'] : []
     if (loss === 'refused' && this.meetsForeignDocument(state, draft))
       doubts.push('another user has taken the id of a refused insert')
-    // One mutator may build on another, so a refused one puts the fields of all in doubt.
-    const doubted = this.refused.some(one => one.isMutator) ? [...this.refused, ...this.mutators] : this.refused
-    if (release && doubted.some(one => mayHaveSetPartner(release, one, draft)))
-      doubts.push('a refused draft may have set a merged field')
     if (
       loss !== undefined ||
       this.namesUnstoredId(state, draft) ||
@@ -146,24 +117,19 @@ export class Queue {
     const former = release?.kind === 'rename' ? [release.field, release.partner ?? release.field] : []
     if (isMutator && contains(call, part => isFields(part) && former.some(({ name }) => name in part)))
       doubts.unshift('a mutator passes a field under its former name')
-    // The base has the defaults that a screen has shown, and a mutator may have stored others.
-    const shownField = screen.documents.get(idOf(call, screen) as string)?.[release?.path.split('.')[0] ?? '']
-    const hasOtherDefaults = this.hasGenerated && regenerates && contains(shownField, part => part instanceof Unknown)
-    if (release && isHitBy(release, draft, false)) doubts.push('a draft names a field that the release changes')
-    else if (release && isHitBy(release, draft, hasOtherBase || hasOtherDefaults || this.journey.mayLackBase))
-      doubts.push('a converted field may differ from its base')
-    else if (release && this.journey.mayLackBase && removesRenamed(release, draft))
-      doubts.push('a renamed field is removed without a base')
+    if (release && changesStored(state, draft)) {
+      const codes = doubts.length > 0 ? codesOf(doubts) : undefined
+      return new Refusal('a change of a stored document crosses convertDocument', codes)
+    }
+    if (release && isMutator && isHitBy(release, draft)) doubts.push('a mutator names a field that the release changes')
     if (regenerates && draft.defaults.forgetThoseOfRun()) this.hasGenerated = true
     // The argument of a mutator is not migrated.
     const takes = release?.kind === 'number to text' ? 'a text' : release?.isConditional ? 'no value' : undefined
-    // An operator also runs under the later schema, which judges the object that a patch creates.
-    const runsLater = isMutator || (takes === 'no value' && contains(call, isOperator))
-    const later = runsLater && takes ? ({ field: release!.field, takes } as const) : undefined
+    const later = isMutator && release ? ({ field: release.field, takes } as const) : undefined
     const verdict = verdictOn(state, call, isMutator && regenerates ? new Defaults() : draft.defaults, later)
     if (verdict instanceof Refusal) {
       // The database may meet this cause before the one that the model has met.
-      if (release && contains(call, part => isOperator(part) && part.$ === 'arrayRemove'))
+      if (later && contains(call, part => isOperator(part) && part.$ === 'arrayRemove'))
         doubts.push('a pending arrayRemove finds nothing')
       return doubts.length > 0 ? new Refusal(verdict.cause, [...verdict.codes, ...codesOf(doubts)]) : verdict
     }
@@ -177,13 +143,9 @@ export class Queue {
         isFields(one) && contains(screen.documents.get(idOf(call, screen) as string), part => isEqual(part, one))
       const wasOffered = shown instanceof Refusal && !isMutator && verdict.absent.some(isOnScreen)
       // What `db.draft` has passed is stored as it was shown.
-      const mayDiffer = this.mutators.length > 0 || contains(verdict.absent, isGenerated)
-      if (release || ((wasShown || wasOffered) && mayDiffer)) doubts.unshift('a pending arrayRemove finds nothing')
+      const mayDiffer = this.hasMutator || contains(verdict.absent, isGenerated)
+      if (later || ((wasShown || wasOffered) && mayDiffer)) doubts.unshift('a pending arrayRemove finds nothing')
     }
-    const isForeign = (one: Verdict): boolean =>
-      !(one instanceof Refusal) && one.doubts.includes('a field belongs to another variant')
-    if (release && !isMutator && isForeign(verdict) && !isForeign(verdictOn(screen, call)))
-      doubts.push('a migrated update has lost its variant')
     return { ...verdict, doubts: [...doubts, ...verdict.doubts] }
   }
 }

@@ -33,10 +33,10 @@ export interface Field {
   readonly presence: 'required' | 'optional' | 'nullable' | 'constant' | 'generated'
 }
 
-/** A field that takes more in the release which runs the call. */
+/** A newer version runs the call of a mutator. Its changed field may take more. */
 export interface Later {
   readonly field: Field
-  readonly takes: 'a text' | 'no value'
+  readonly takes: 'a text' | 'no value' | undefined
 }
 
 export interface Parsing {
@@ -82,6 +82,13 @@ export function constantOf(shape: Shape): unknown {
   const fields = variantsOf(shape)[0]!.filter(({ presence }) => presence !== 'optional')
   return Object.fromEntries(fields.map(field => [field.name, constantOf(field.shape)]))
 }
+
+/**
+ * What an operator meets. Of the defaults that operators can meet, only a number is declared as a
+ * constant. The others are functions, and count as nothing, as `null` does.
+ */
+export const startOf = ({ shape, presence }: Field, stored: unknown): unknown =>
+  stored === undefined && presence === 'constant' && shape.type === 'number' ? constantOf(shape) : (stored ?? undefined)
 
 const takesLater = ({ later }: Parsing, field: Field, what: Later['takes']): boolean =>
   later?.field === field && later.takes === what

@@ -5,7 +5,7 @@ export class Refusal {
   readonly cause: string
   readonly codes: readonly string[]
 
-  constructor(cause: string, codes = ['VALIDATION']) {
+  constructor(cause: string, codes: readonly string[] = ['VALIDATION']) {
     this.cause = cause
     this.codes = codes
   }
@@ -35,16 +35,12 @@ export type Doubt =
   | 'no document is selected for a change'
   | 'after lacks a field that may be null'
   | 'a query passes a document that cannot be migrated'
-  | 'a draft names a field that the release changes'
+  | 'a mutator names a field that the release changes'
   | 'a mutator passes a field under its former name'
   | 'a draft builds on one that has ended otherwise than shown'
   | 'the mutator has created another id'
   | 'another user has taken the id of a refused insert'
-  | 'a converted field may differ from its base'
-  | 'a refused draft may have set a merged field'
-  | 'a renamed field is removed without a base'
   | 'a pending arrayRemove finds nothing'
-  | 'a migrated update has lost its variant'
 
 /** A default takes the place of a stripped value, and may collide before the loss is noticed. */
 export const codesOf = (doubts: readonly Doubt[]): readonly string[] => [

@@ -4,7 +4,7 @@
  * are refused.
  */
 import { isOperator, type Operator, setsValue } from '../model/change.ts'
-import { constantOf, type Field, fieldsFor, type ObjectShape, type Shape, shift } from '../model/schema.ts'
+import { constantOf, type Field, fieldsFor, type ObjectShape, type Shape, shift, startOf } from '../model/schema.ts'
 import { type Fields, isEqual, isFields, mapFields } from '../model/values.ts'
 import { refuse } from '../model/verdict.ts'
 
@@ -78,7 +78,7 @@ function changed(shape: ObjectShape, stored: Fields, change: Fields, isPatch = f
     const field = fields.find(one => one.name === name)
     if (field === undefined) {
       if ((isOperator(value) || isPatch) && setsValue(value)) refuse('the variant lacks a field')
-    } else if (isOperator(value)) next[name] = operated(field.shape, stored[name] ?? undefined, value)
+    } else if (isOperator(value)) next[name] = operated(field.shape, startOf(field, stored[name]), value)
     else if (value !== undefined || field.presence !== 'constant') next[name] = parsed(field.shape, value)
   }
   return completed(shape, next) as Fields

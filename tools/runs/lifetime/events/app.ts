@@ -3,16 +3,7 @@ import { dayMs } from '../../hosts/bucket.ts'
 import { drawEdit, manyNotes, wholeNote } from '../app.ts'
 import { type Edit, lacksInput } from '../oracle/history.ts'
 import type { Page } from '../page.ts'
-import {
-  addedBy,
-  type Change,
-  changeInSteps,
-  derivedBy,
-  needsVersion,
-  type Release,
-  retiredBy,
-  versionsOf,
-} from '../releases.ts'
+import { addedBy, type Change, changeInSteps, needsVersion, type Release, retiredBy, versionsOf } from '../releases.ts'
 import { grant } from './grants.ts'
 import { type Events, occupy, type Scene } from './scene.ts'
 
@@ -74,14 +65,15 @@ const sets = ({ writes }: Edit, fields: readonly (string | undefined)[] = []): b
 
 const writesAddition = (change: Change) => (edit: Edit) => sets(edit, [addedBy[change]])
 
-/** `migrate` may refuse any write of a derived field. Steps refuse only one that lacks an input. */
+/**
+ * `convertDocument` refuses each change of a stored document. Steps for fields refuse only one that
+ * lacks an input.
+ */
 function expectRefusals(scene: Scene, change: Change): void {
   const { newest, traits, history } = scene.context
   const versions = versionsOf(newest, traits)
   if (versions.latest < versions.stepsFrom) {
-    history.inferred.add(change)
-    const isDerived = (edit: Edit) => !edit.text.startsWith('insert') && sets(edit, derivedBy[change])
-    grant(scene, 'migrated update', edit => !edit.release.includes(change) && isDerived(edit))
+    history.conversions.push(change)
     return
   }
   history.derivations.push({ change, inputs: retiredBy(change) })

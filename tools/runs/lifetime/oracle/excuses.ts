@@ -36,7 +36,7 @@ export const excuses = {
     sentence: 'An edit may reach another document with that id, once the first was deleted, lost or refused.',
   },
   'unkept draft': {
-    codes: ['ABSENT', 'VALIDATION'],
+    codes: ['ABSENT'],
     events: [],
     sentence: 'A draft may be refused if its page ends before `kept` resolves, and so may later ones for its document.',
   },

@@ -297,8 +297,8 @@ export interface End {
 export class History {
   /** The kinds of the events that have begun. */
   readonly events = new Set<string>()
-  /** The released changes whose version has no steps. */
-  readonly inferred = new Set<string>()
+  /** The released changes whose version has `convertDocument`. */
+  readonly conversions: string[] = []
   readonly derivations: Derivation[] = []
   readonly failures: Failure[] = []
   /** By the number of an edit, the user in whose name a host first ran it. */
