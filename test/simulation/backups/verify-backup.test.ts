@@ -7,10 +7,10 @@ import type { VerifyBackupOptions, VerifyProgress } from '../../../src/hosting/h
 import { SimulatedBucket } from '../../../tools/runs/hosts/bucket.ts'
 import { CellWorld } from '../../../tools/runs/hosts/cell.ts'
 import { HostMachine, hostKey, type MachineOptions } from '../../../tools/runs/hosts/machine.ts'
+import { emptyMigrations } from '../../support/migrations.ts'
 import { strict } from '../../support/open-rules.ts'
 import { refusal } from '../../support/refusal.ts'
 import { newKey, toLatest, world } from '../hosts/saved-host.ts'
-import { migrationsTo } from '../versions.ts'
 import { latest } from './backup-world.ts'
 
 type World = Awaited<ReturnType<typeof world>>
@@ -155,7 +155,7 @@ describe('verifyBackup', () => {
 
 describe.each([1, 3])('verifyBackup of sleeping rooms on %d hosts', count => {
   const rulesOf = (version: number) => {
-    const notes = collection({ key: 'id', migrations: migrationsTo(version), schema: z.object({ id: z.number() }) })
+    const notes = collection({ key: 'id', migrations: emptyMigrations(version), schema: z.object({ id: z.number() }) })
     return { ...strict, version, collections: { notes } }
   }
   const restarts = {

@@ -44,8 +44,8 @@ const mutators = {
   save: (tx: Tx, note: AnyNote) => tx.collections.notes.put(note),
   edit: (tx: Tx, { id, ...fields }: AnyNote) => tx.collections.notes.update(id, fields),
   quietly: (tx: Tx, note: AnyNote) => tx.collections.notes.put(note).catch(() => {}),
-  convert: (tx: Tx, note: AnyNote) => tx.collections.notes.put({ ...note, text: note.body }),
-  tidy: (tx: Tx, note: AnyNote) => tx.collections.notes.insert({ ...note, text: note.body!.trim() }),
+  convert: (tx: Tx, { body, ...note }: AnyNote) => tx.collections.notes.put({ ...note, text: body }),
+  tidy: (tx: Tx, { body, ...note }: AnyNote) => tx.collections.notes.insert({ ...note, text: body!.trim() }),
   pluck: (tx: Tx, element: object) => tx.collections.notes.update(1, { list: arrayRemove(element) } as never),
   restyle: (tx: Tx, font: string) => tx.collections.notes.update(1, { style: patch({ font }) }),
   purge: (tx: Tx, tag: string) => tx.collections.notes.deleteMany({ where: { tag } }),
@@ -343,11 +343,12 @@ describe.each(['peer', 'guest'] as const)('on a %s', kind => {
     const { db } = await open(release(z.object({ id, body: text, colour: z.string().default('red') })))
     await stored.putMany([{ id: 1, text: 'old' }, { id: 2 }])
     db.mutate.edit({ id: 1, body: undefined })
+    // Only the function knows whether these two would change anything.
     db.mutate.edit({ id: 2, body: undefined })
     db.mutate.edit({ id: 1, colour: undefined })
-    await db.mutate.edit({ id: 1, body: undefined, text: undefined }).kept
+    await db.mutate.edit({ id: 1, text: undefined }).kept
     await quit(db)
-    expect(await (await open()).send()).toEqual(['VALIDATION', 'ok', 'ok', 'ok'])
+    expect(await (await open()).send()).toEqual(['VALIDATION', 'VALIDATION', 'VALIDATION', 'ok'])
   })
 
   const moved = releaseAfter(
@@ -418,9 +419,10 @@ describe.each(['peer', 'guest'] as const)('on a %s', kind => {
     await stored.put({ id: 1, text: 'old' })
     db.mutate.edit({ id: 1, body: undefined })
     db.mutate.edit({ id: 1, colour: undefined })
-    await db.mutate.save({ id: 1, body: undefined }).kept
+    db.mutate.save({ id: 1, body: undefined })
+    await db.mutate.save({ id: 1 }).kept
     await quit(db)
-    expect(await (await open()).send()).toEqual(['VALIDATION', 'ok', 'ok'])
+    expect(await (await open()).send()).toEqual(['VALIDATION', 'ok', 'VALIDATION', 'ok'])
   })
 
   story(

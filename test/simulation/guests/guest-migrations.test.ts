@@ -10,20 +10,13 @@ import { type App, nextApp } from '../laws/model/app.ts'
 import type { Field } from '../laws/model/schema.ts'
 import { preload, Site } from '../laws/site.ts'
 import { thisBuild } from '../releases/mixed-builds.ts'
-import { migrationsTo } from '../versions.ts'
 import { GuestWorld } from './guest-world.ts'
 
+const failing = convertDocument(() => {
+  throw new Error('the lamp of ada')
+})
 const lamps = (version: number) =>
-  collection({
-    schema: z.object({ id: z.number() }),
-    key: 'id',
-    migrations: migrationsTo(
-      version,
-      convertDocument(() => {
-        throw new Error('the lamp of ada')
-      }),
-    ),
-  })
+  collection({ schema: z.object({ id: z.number() }), key: 'id', migrations: version === 1 ? {} : { 2: [failing] } })
 
 test('a guest is told for good that a document cannot be migrated, and nothing of it', async () => {
   const cluster = simulate('migrations')
@@ -54,7 +47,12 @@ test('a guest reads its own documents by an index, although that of another user
   const schema = z.object({ id: z.number(), owner: z.string() })
   const step = convertDocument(note => schema.parse(note.owner === 'ada' ? {} : note))
   const release = (version: number) => ({
-    notes: collection({ schema, key: 'id', indexes: { byOwner: ['owner'] }, migrations: migrationsTo(version, step) }),
+    notes: collection({
+      schema,
+      key: 'id',
+      indexes: { byOwner: ['owner'] },
+      migrations: version === 1 ? {} : { 2: [step] },
+    }),
   })
   const cluster = simulate('migrations')
   const [older, host] = [1, 2].map(n => cluster.peer(`v${n}`, { collections: release(n) }))

@@ -6,15 +6,15 @@ import { SimulatedWitness } from '../../../platform/simulation/witness.ts'
 import { collectionLayer } from '../../../src/app/collections/layer.ts'
 import type { Device } from '../../../src/hosting/sync/client/guest-core.ts'
 import { loadOwnMerge, Replica } from '../../../src/hosting/sync/replica/replica.ts'
-import { collection, convertDocument, type Database } from '../../../src/index.ts'
+import { collection, type Database } from '../../../src/index.ts'
 import { encodeValue } from '../../../src/kv/encoding/value-encode.ts'
 import { hasUnfinishedImport } from '../../../src/kv/peer/unfinished-imports.ts'
 import { importRow } from '../../../src/kv/rows/backup-rows.ts'
+import { emptyMigrations } from '../../support/migrations.ts'
 import { strict } from '../../support/open-rules.ts'
 import { sleepIn } from '../../support/virtual-time.ts'
 import { GuestWorld } from '../guests/guest-world.ts'
 import { ofTab } from '../members/member-run.ts'
-import { migrationsTo } from '../versions.ts'
 import { via } from '../witnesses/witness-world.ts'
 
 await loadOwnMerge()
@@ -25,10 +25,7 @@ const release = (version: number) => ({
     key: 'id',
     indexes: { bySlug: { on: ['slug'], unique: true } },
     references: { parent: 'notes' },
-    migrations: migrationsTo(
-      version,
-      convertDocument(note => note),
-    ),
+    migrations: emptyMigrations(version),
   }),
 })
 type App = ReturnType<typeof release>
@@ -154,7 +151,7 @@ class Room {
       open: given => Replica.open(ofTab(store), given),
     }
     const seed = new Uint8Array(32).fill(peer.name.charCodeAt(0))
-    return this.guests.member(device, store.clock, isOff, undefined, { seed, collections: this.collections })
+    return this.guests.member(device, store.clock, isOff, undefined, { seed, collections: release(this.version) })
   }
 
   /** `a=1 -b` puts one note and deletes another, each with an entry under the same name. */

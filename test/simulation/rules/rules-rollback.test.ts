@@ -6,13 +6,13 @@ import { simulate } from '../../../platform/simulation/cluster.ts'
 import { collection } from '../../../src/app/collections/define.ts'
 import type { Database } from '../../../src/index.ts'
 import { HostMachine } from '../../../tools/runs/hosts/machine.ts'
+import { emptyMigrations } from '../../support/migrations.ts'
 import { strict } from '../../support/open-rules.ts'
-import { migrationsTo } from '../versions.ts'
 
 const first = z.object({ id: z.number() })
 const second = first.extend({ done: z.boolean().default(false) })
 const collectionsAt = (version: number) => ({
-  notes: collection({ key: 'id', migrations: migrationsTo(version), schema: version === 2 ? second : first }),
+  notes: collection({ key: 'id', migrations: emptyMigrations(version), schema: version === 2 ? second : first }),
 })
 
 async function hostWithNote() {

@@ -104,6 +104,7 @@ export class Page {
       number,
       text,
       device,
+      page: this.viewer,
       user,
       writes,
       aim,

@@ -33,6 +33,7 @@ export interface Edit {
   /** The call, for reports. */
   readonly text: string
   readonly device: string
+  readonly page?: Viewer
   /** Signed in on its page. */
   readonly user: string | undefined
   /** The edits of one queue take effect in order. A restored device has a new one. */

@@ -3,8 +3,9 @@
  * product.
  *
  * Users do not see the order of all commits, only a part of it: an edit *precedes* the later ones
- * of its queue, and all that were made after it was known to be committed. A register is right if
- * it has the value of an edit that precedes none of the edits that its reader is *owed*.
+ * of its queue, and all that were made after it was known to be committed. A page's drafts and
+ * direct updates of one register are in order, too. A register is right if it has the value of an
+ * edit that precedes none of the edits that its reader is *owed*.
  */
 import type { Allowance } from './allowance.ts'
 import { ErrorJudge } from './errors.ts'
@@ -269,8 +270,16 @@ export class Judge implements Standing {
   precedes(first: Edit, next: Edit): boolean {
     if (first.queue === next.queue) return first.number < next.number
     // After a loss, an edit may take effect a second time.
-    return this.isCommittedBefore(first, next.madeMs) && !this.mayBeLost(first)
+    return (this.isCommittedBefore(first, next.madeMs) || keepOrder(first, next)) && !this.mayBeLost(first)
   }
+}
+
+/** A page's drafts and its successful direct updates keep their order if they share a register. */
+function keepOrder(first: Edit, next: Edit): boolean {
+  if (first.page === undefined || first.page !== next.page || first.number >= next.number) return false
+  const [direct, draft] = first.queue === first.page.queue ? [next, first] : [first, next]
+  if (draft.queue !== first.page.queue || direct.outcome?.type !== 'committed') return false
+  return direct.text.startsWith('collections ') && Object.keys(direct.writes).some(name => name in draft.writes)
 }
 
 function isAtRisk({ device, madeMs, exposedMs, outcome, isApart }: Edit, loss: Loss): boolean {
