@@ -17,7 +17,7 @@ import { seededRandom } from '../../../src/base/random.ts'
 import { openGuestCore } from '../../../src/hosting/sync/client/guest-core.ts'
 import { draftsOf, type Note } from '../../../src/hosting/sync/client/guest-drafts.ts'
 import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
-import { convertDocument, dropField, keepMutators } from '../../../src/index.ts'
+import { convertDocument, dropField, keepMutators, renameField } from '../../../src/index.ts'
 import { pause } from '../../../src/kv/clocks/pause.ts'
 import { Profile } from '../../../tools/runs/lifetime/profile.ts'
 import { fixedKey } from '../../support/fixed-key.ts'
@@ -47,7 +47,7 @@ const mutators = {
   convert: (tx: Tx, { body, ...note }: AnyNote) => tx.collections.notes.put({ ...note, text: body }),
   tidy: (tx: Tx, { body, ...note }: AnyNote) => tx.collections.notes.insert({ ...note, text: body!.trim() }),
   pluck: (tx: Tx, element: object) => tx.collections.notes.update(1, { list: arrayRemove(element) } as never),
-  restyle: (tx: Tx, font: string) => tx.collections.notes.update(1, { style: patch({ font }) }),
+  restyle: (tx: Tx, font: string | undefined) => tx.collections.notes.update(1, { style: patch({ font }) }),
   purge: (tx: Tx, tag: string) => tx.collections.notes.deleteMany({ where: { tag } }),
   async file({ collections: { notes } }: Tx, bodies: string[]) {
     const last = (await notes.find()).at(-1)?.id ?? 0
@@ -72,7 +72,7 @@ const renamed = releaseAfter(z.object({ id, text, tag: text, style: z.object({})
 type Args = Record<'save' | 'edit' | 'quietly' | 'convert' | 'checked', AnyNote> & { file: string[]; ensure: number[] }
 type App = Database<
   Release,
-  Args & { sign: number; tidy: AnyNote; pluck: object; restyle: string; purge: string; jot: string }
+  Args & { sign: number; tidy: AnyNote; pluck: object; restyle: string | undefined; purge: string; jot: string }
 >
 type Kind = 'peer' | 'guest'
 
@@ -220,6 +220,8 @@ describe('D31', () => {
   })
 })
 
+const styled = (name: string) => z.object({ id, style: z.object({ [name]: text }).default({ [name]: 'serif' }) })
+
 describe('D29', () => {
   for (const mutator of ['save', 'quietly'] as const)
     story('peer', `an older tab leaves a new field to its author: ${mutator}`, first, async given => {
@@ -258,7 +260,6 @@ describe('D29', () => {
     expect(await given.stored.get(1)).toEqual(note)
   })
 
-  const styled = (name: string) => z.object({ id, style: z.object({ [name]: text }).default({ [name]: 'serif' }) })
   story('peer', 'a shown default gets the new names of its fields', release(styled('font')), async given => {
     const { db, show } = await given.open()
     await show()
@@ -423,6 +424,15 @@ describe.each(['peer', 'guest'] as const)('on a %s', kind => {
     await db.mutate.save({ id: 1 }).kept
     await quit(db)
     expect(await (await open()).send()).toEqual(['VALIDATION', 'ok', 'VALIDATION', 'ok'])
+  })
+
+  const faced = releaseAfter(styled('face'), renameField('style.font', 'face'))
+  story(kind, 'D29 so is the removal of a renamed field inside an object', faced, async ({ open, quit, stored }) => {
+    const { db } = await open(first)
+    await stored.put({ id: 1, style: { face: 'serif' } } as AnyNote)
+    await db.mutate.restyle(undefined).kept
+    await quit(db)
+    expect(await (await open()).send()).toEqual(['VALIDATION'])
   })
 
   story(
