@@ -21,8 +21,8 @@ import { type Newest, type State, stateFor } from './state.ts'
 const countedAtOnce = 10_000
 
 /** With `after`, entries alone are not enough: an earlier document can also have later entries. */
-const needsDocuments = ({ source, condition, filter, continues }: QueryPlan): boolean =>
-  condition !== undefined || filter !== undefined || (source !== 'ids' && (source !== 'index' || continues))
+const needsDocuments = ({ source, condition, filter, continues, isMerged }: QueryPlan): boolean =>
+  condition !== undefined || filter !== undefined || (source === 'ids' ? isMerged : source !== 'index' || continues)
 
 /** A document with a list has several entries in an index, but no two with the same columns. */
 function hasOneEntryEach({ index, ranges, isMerged }: QueryPlan): boolean {

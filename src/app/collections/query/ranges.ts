@@ -102,22 +102,41 @@ export function selectionOf(
   if (gte !== undefined) lower.push(gte)
   if (lt !== undefined) upper.push(lt)
   if (lte !== undefined) upper.push(concatBytes(lte, behindAll))
-  if (start !== undefined) {
-    // Without the byte that ends a string.
-    const open = start.subarray(0, start.length - 1)
-    lower.push(open)
-    upper.push(concatBytes(open, behindAll))
-  }
-  const from = lower.length + upper.length > 0 ? lower.reduce(later, behindMissing) : undefined
-  const to = upper.reduce(earlier, behindAll)
-  const ranges = prefixes.map(prefix => ({
-    // Under its prefix alone, an index keeps the progress of its build.
-    from: from !== undefined ? concatBytes(prefix, from) : equal.length === 0 ? keySuccessor(prefix) : prefix,
-    to: concatBytes(prefix, to),
-    shared: prefix.length,
-  }))
+  const spans = start === undefined ? [undefined] : spansBeginning(start, query.startsWith as string)
+  if (prefixes.length * spans.length > most) throw tooManyRanges(most)
+  const ranges: QueryRange[] = []
+  for (const prefix of prefixes)
+    for (const span of spans) {
+      const from =
+        span || lower.length + upper.length > 0 ? lower.reduce(later, span?.from ?? behindMissing) : undefined
+      ranges.push({
+        // Under its prefix alone, an index keeps the progress of its build.
+        from: from !== undefined ? concatBytes(prefix, from) : equal.length === 0 ? keySuccessor(prefix) : prefix,
+        to: concatBytes(prefix, upper.reduce(earlier, span?.to ?? behindAll)),
+        shared: prefix.length,
+      })
+    }
   return { ranges }
 }
+
+/**
+ * The values of a column that begin with a text. If that ends in the first half of a surrogate
+ * pair, as `name[0]` may, the characters with that half lie apart from the half itself.
+ * @param column The encoded text.
+ */
+function spansBeginning(column: Uint8Array, text: string): readonly Pick<QueryRange, 'from' | 'to'>[] {
+  // Without the byte that ends a string.
+  const open = column.subarray(0, -1)
+  const plain = { from: open, to: concatBytes(open, behindAll) }
+  const half = text.slice(-1)
+  if (half < '\ud800' || half > '\udbff') return [plain]
+  const before = open.subarray(0, -bytesOf(half).length)
+  const from = concatBytes(before, bytesOf(`${half}\udc00`))
+  return [plain, { from, to: concatBytes(before, bytesOf(`${half}\udfff`), behindAll) }]
+}
+
+/** Without the bytes that begin and end a string. */
+const bytesOf = (text: string): Uint8Array => encodeColumn(undefined, text, 'startsWith').subarray(1, -1)
 
 /**
  * Refuses a range that is written from high to low, as other stores have it for a reverse scan. It
