@@ -25,15 +25,14 @@ type Columns<D> = D extends OfWords
     ? O
     : D
 /** `null` stands for a missing value, whatever the schema calls it. */
-type Sought<V> = undefined extends V ? V | null : V
+type Sought<V> = undefined extends V ? Exclude<V, undefined> | null : V
 export type Value<T, F> = Sought<Element<Field<T, F>>>
-/** A bound that is `undefined` is left out. */
 interface Between<V> {
-  gt?: V | undefined
-  gte?: V | undefined
-  lt?: V | undefined
-  lte?: V | undefined
-  startsWith?: Extract<V, string> | undefined
+  gt?: V
+  gte?: V
+  lt?: V
+  lte?: V
+  startsWith?: Extract<V, string>
 }
 interface NoRange {
   gt?: never
@@ -74,7 +73,7 @@ type ByWords<T, I> = {
     ? {
         index: N
         /** Each word here must begin a word of the document. Without words, all documents match. */
-        match?: string | null | undefined
+        match?: string | null
       } & Equals<Choices<T, Searched<I[N]>>> &
         NoRange
     : never
@@ -82,29 +81,30 @@ type ByWords<T, I> = {
 
 /**
  * The comparisons that a field can have in `where`. One value of the field has to meet all of
- * these. One that is `undefined` is left out.
+ * these.
  */
 export interface Operators<V> {
   /** Equal to this value. */
-  eq?: V | null | undefined
+  eq?: V | null
   /** Equal to one of these values. */
-  anyOf?: readonly (V | null | undefined)[] | undefined
+  anyOf?: readonly (V | null)[]
   /** Greater than this value. */
-  gt?: NonNullable<V> | undefined
+  gt?: NonNullable<V>
   /** Greater than or equal to this value. */
-  gte?: NonNullable<V> | undefined
+  gte?: NonNullable<V>
   /** Less than this value. */
-  lt?: NonNullable<V> | undefined
+  lt?: NonNullable<V>
   /** Less than or equal to this value. */
-  lte?: NonNullable<V> | undefined
+  lte?: NonNullable<V>
   /** A string that begins with this text. */
-  startsWith?: ([Extract<V, string>] extends [never] ? never : string) | undefined
+  startsWith?: [Extract<V, string>] extends [never] ? never : string
 }
 /** An object has no order, so a condition can only ask whether it is missing. */
-type Compared<V> = unknown extends V ? Indexable : Extract<Member<V>, Indexable>
+type Compared<V> = NonNullable<unknown extends V ? Indexable : Extract<Member<V>, Indexable>>
 /** Unlike an index, a condition also looks into a Set. */
 type Member<V> = V extends ReadonlySet<infer E> ? E : Element<V>
-type Test<V> = V | null | undefined | (Operators<V> & { not?: V | null | undefined | Operators<V> })
+/** Only the `not` of the key may be `undefined`, but the type of a document does not name its key. */
+type Test<V> = V | null | (Operators<V> & { not?: V | null | undefined | Operators<V> })
 
 /** What a path can lead into. */
 type Nested<V> = Exclude<
@@ -133,8 +133,8 @@ type At<T, P> = unknown extends T
 
 /**
  * Conditions that a document has to meet, by field: a value, `anyOf`, or operators. `null` matches
- * a missing value, and `undefined` is no condition. A list matches if one of its elements does. A
- * name with dots leads to a nested field. `or` lists conditions of which one has to hold.
+ * a missing value, and `undefined` is refused. A list matches if one of its elements does. A name
+ * with dots leads to a nested field. `or` lists conditions of which one has to hold.
  * @example
  * ```ts
  * await db.collections.tasks.find({
@@ -144,7 +144,7 @@ type At<T, P> = unknown extends T
  */
 export type Where<T> = {
   readonly [P in Path<T> | 'or']?:
-    | (P extends Path<T> ? Test<Compared<At<T, P>>> : undefined)
+    | (P extends Path<T> ? Test<Compared<At<T, P>>> : never)
     | ('or' extends P ? readonly Where<T>[] : never)
 }
 type Path<T> = Paths<T, [1, 2, 3, 4]>
@@ -154,7 +154,7 @@ type SortField<T> = Path<T> | { readonly [P in Path<T>]?: 'asc' | 'desc' | undef
 /** The options of a query that filter and sort. */
 interface Selecting<T> {
   /** Keeps only the documents that meet these conditions. */
-  where?: Where<T> | undefined
+  where?: Where<T>
   /**
    * Sorts by these fields, and then by id. Missing values count as the smallest.
    * @example

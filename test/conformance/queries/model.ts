@@ -161,7 +161,7 @@ function selectionOfPosts(random: SeededRandom, isNarrow: boolean): Selection<Po
   }
   const values = someOf(random, kind === 'byState' ? states : tags)
   const gte = random.pick([undefined, 1, 2])
-  return within({ gte }, [{ anyOf: values }], post => {
+  return within(gte === undefined ? {} : { gte }, [{ anyOf: values }], post => {
     const isIn = (kind === 'byState' ? [post.state] : post.tags).some(value => values.includes(value))
     return isIn && (gte === undefined || (post.rank ?? -1) >= gte) ? [[post.rank]] : []
   })
@@ -173,7 +173,7 @@ const conditions: readonly (readonly [object, (post: Post) => boolean])[] = [
   [{ rank: { lt: 2 } }, ({ rank }) => rank !== undefined && rank < 2],
   [{ author: null }, ({ author }) => author === undefined],
   [{ tags: { anyOf: ['tea', 'milk'] } }, post => post.tags.includes('tea') || post.tags.includes('milk')],
-  [{ title: { startsWith: 'ca' }, body: undefined }, ({ title }) => title.startsWith('ca')],
+  [{ title: { startsWith: 'ca' } }, ({ title }) => title.startsWith('ca')],
 ]
 
 function ordered<T extends Person | Post>(documents: readonly T[], { placesOf }: Selection<T>, reverse: boolean): T[] {
@@ -192,7 +192,7 @@ export function randomQuery(random: SeededRandom, isNarrow: boolean): Query {
     return { collection: 'people', given, limit, rows: ({ people }) => ordered(people, { given, placesOf }, reverse) }
   }
   const selection = selectionOfPosts(random, isNarrow)
-  const [where, holds] = random.chance(0.4) ? random.pick(conditions) : [undefined, () => true]
+  const [where, holds] = random.chance(0.4) ? random.pick(conditions) : [{}, () => true]
   const includes = random.chance(0.4)
   return {
     collection: 'posts',

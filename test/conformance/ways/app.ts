@@ -73,6 +73,10 @@ export const mutators = {
     await tx.collections.tasks.deleteMany({ ...mine, lt: rank })
     await tx.collections.tasks.updateMany(mine, { title: 'kept' })
   },
+  async countCards(tx: AppTransaction, { author }: { author?: string }) {
+    const count = await tx.collections.cards.count({ index: 'byBoard', eq: ['doing'], where: { author: author! } })
+    tx.put(['k', 'a'], count)
+  },
   addAndCommit(tx: AppTransaction, n: number) {
     tx.add(['k', 'a'], n)
     void (tx as OpenTransaction<typeof collections>).commit()

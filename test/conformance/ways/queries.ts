@@ -36,6 +36,23 @@ const rivals: Readonly<Record<string, (tx: AppTransaction) => Promise<unknown>>>
   'a change of an included document': tx => tx.collections.people.update('bob', { name: 'Bob' }),
 }
 
+const slips: readonly (readonly [query: object, words: string])[] = [
+  [{ ...open, where: { author: undefined } }, 'where.author is undefined; skip the call until you have a value'],
+  [{ ...open, where: undefined }, 'where is undefined'],
+  [{ ...open, where: { or: [{ done: true }, {}] } }, 'where.or[1] is {}'],
+  [{ index: 'byBoard', eq: [undefined] }, 'eq[0] is undefined'],
+  [{ index: 'byBoard', eq: ['todo'], gte: undefined }, 'gte is undefined'],
+  [{ ...open, where: { auhtor: null } }, 'where has the field "auhtor"'],
+  [{ ...open, orderBy: 'rnak' }, 'orderBy has the field "rnak"'],
+  [{ ...open, where: { rank: { not: '3' } } }, 'where.rank.not is "3"'],
+]
+
+/** Without the types that forbid those slips. */
+interface Readers {
+  readonly cards: Record<'find' | 'page' | 'count' | 'explain', (query: object) => Promise<unknown>>
+  readonly lines: { total(name: string, values: readonly unknown[]): Promise<unknown> }
+}
+
 /** Until the database is closed. */
 async function watched(db: App) {
   const list = db.collections.cards.live(withAuthors)
@@ -54,7 +71,7 @@ export const queryRules = [
       const first = await cards.find({ ...withAuthors, limit: 2 })
       expect(shown([...first, ...(await cards.find({ ...withAuthors, after: first[1] }))])).toEqual(all)
       expect(shown(await cards.find({ ...withAuthors, reverse: true, after: first[1] }))).toEqual(['b bob'])
-      expect([await cards.count(open), await cards.count({ ...open, where: undefined })]).toEqual([3, 4])
+      expect([await cards.count(open), await cards.count({ ...open, where: {} })]).toEqual([3, 4])
       expect(await cards.find({ index: 'byBoard', eq: [anyOf([])] })).toEqual([])
       expect((await cards.get('b', { include: { author: true } }))?.author).toEqual(personOf('bob'))
 
@@ -130,6 +147,55 @@ export const queryRules = [
       await eventually(way, () => expect(ids(list.current)).toBe('ba'))
       expect(await people.deleteMany({ ...query, limit: 1 })).toEqual({ count: 1 })
       expect(ids(await people.find(query))).toBe('ac')
+    },
+  },
+  {
+    title: 'WAY4 a read refuses an undefined condition, a misspelt field, and a not of another type',
+    async run(way: Way) {
+      const { db } = way
+      await fill(way)
+      const refusal = (words: string) => ({ code: 'VALIDATION', message: expect.stringContaining(words) })
+      const check = async ({ cards, lines }: Readers) => {
+        for (const [query, words] of slips)
+          for (const call of ['find', 'page', 'count', 'explain'] as const)
+            await expect(cards[call](query), call).rejects.toMatchObject(refusal(words))
+        await expect(lines.total('stock', [undefined])).rejects.toMatchObject(refusal('values[0] is undefined'))
+        const unset = { after: undefined, limit: undefined, offset: undefined, orderBy: undefined }
+        expect(await cards.count({ ...open, ...unset, where: { id: { not: undefined } } })).toBe(4)
+      }
+      await check(db.collections as Readers)
+      await db.transaction(tx => check(tx.collections as Readers))
+      const snapshot = await db.snapshot()
+      await check(snapshot.collections as Readers).finally(() => snapshot.close())
+
+      const { cards, lines } = db.collections
+      for (const [query, words] of slips) {
+        expect(() => cards.live(query)).toThrow(words)
+        expect(() => cards.liveCount(query)).toThrow(words)
+        const live = db.live([words], state => state.collections.cards.find(query))
+        await expect(live.ready).rejects.toMatchObject(refusal(words))
+      }
+      expect(() => lines.liveTotal('stock', [undefined as never])).toThrow('values[0] is undefined')
+    },
+  },
+  {
+    title: 'WAY4 a mutator with an undefined condition is refused',
+    needs: 'drafts',
+    async run(way: Way) {
+      await fill(way)
+      await expect(way.db.mutate.countCards({}).committed).rejects.toMatchObject({ code: 'REFUSED' })
+      await way.db.mutate.countCards({ author: 'bob' }).committed
+      expect(await way.elsewhere.get(['k', 'a'], { consistency: 'linearizable' })).toBe(1)
+    },
+  },
+  {
+    title: 'WAY4 startsWith takes half of an emoji in a named index',
+    needs: 'all documents',
+    async run({ db }: Way) {
+      const { tasks } = db.collections
+      await tasks.putMany(['🎂', '😀', 'a'].map(slug => ({ ...taskOf(slug), slug })))
+      for (const query of [{ index: 'slug' } as const, {}])
+        expect(await tasks.find({ ...query, startsWith: '🎂'[0]! })).toMatchObject([{ id: '🎂' }])
     },
   },
   {

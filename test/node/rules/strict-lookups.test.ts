@@ -25,7 +25,7 @@ const claims = z.object({ email: z.string().optional(), rights: z.object({ edit:
 const strict = { version: 1, strict: true, access: () => 'guest' as const, claims, collections }
 const ada = { email: 'ada@example.org' }
 
-type Method = 'find' | 'page' | 'count' | 'total' | 'insert' | 'putMany' | 'updateMany' | 'deleteMany'
+type Method = 'find' | 'page' | 'explain' | 'count' | 'total' | 'insert' | 'putMany' | 'updateMany' | 'deleteMany'
 type Code = (tx: Transaction) => unknown
 const ordersIn = (state: object): Record<Method, (...given: unknown[]) => Promise<unknown>> =>
   Object(state).collections.orders
@@ -57,6 +57,27 @@ const reads: Record<string, readonly [place: string, look: Look]> = {
   total: ['values[0]', (state, one) => ordersIn(state).total('each', [one])],
   scan: ['start', async (state, start) => state.scan({ start }).toArray()],
   caught: ['where.customer', (state, one) => count(state, one).catch(() => 0)],
+  caughtPage: [
+    'gt',
+    (state, gt) =>
+      ordersIn(state)
+        .page({ gt, limit: 1 })
+        .catch(() => 0),
+  ],
+  caughtPlan: [
+    'gt',
+    (state, gt) =>
+      ordersIn(state)
+        .explain({ gt })
+        .catch(() => 0),
+  ],
+  caughtTotal: [
+    'values[0]',
+    (state, one) =>
+      ordersIn(state)
+        .total('each', [one])
+        .catch(() => 0),
+  ],
   replaced: ['where.customer', (state, one) => count(state, one).catch(() => Promise.reject(new Error('other')))],
   // Vitest fails on an unhandled rejection.
   awaitedLate: [

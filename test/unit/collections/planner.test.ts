@@ -183,7 +183,7 @@ describe('a mistake', () => {
     [{ where: { or: { due: 1 } } }, 'write where: { or: ['],
     [{ where: { or: [{ due: { in: [1] } }] } }, 'where.or[0].due has the unknown operator "in"; write anyOf'],
     [{ where: { due: { ne: 1 } } }, 'write { not: value }'],
-    [{ where: { or: [undefined] } }, 'where.or[0] must be an object'],
+    [{ where: { or: [null] } }, 'where.or[0] must be an object'],
     [{ where: { not: { due: 1 } } }, 'write not inside the field'],
     [{ sort: 'due' }, 'write orderBy'],
     [{ skip: 1 }, 'write offset'],

@@ -167,7 +167,7 @@ describe('where', () => {
     { text: { gt: 'te', lte: 'tea', startsWith: 't' }, due: { lt: day(3), gte: day(2) }, big: { gt: 4n } },
     { emoji: { gt: '\uffff' }, bytes: { gt: Uint8Array.of(1) }, done: { lt: true } },
     { nothing: null, absent: null, empty: null, 'address.street': null, 'text.length': null, toString: null },
-    { text: undefined, due: { lt: undefined }, done: {} },
+    { id: { not: undefined } },
     { absent: { not: 'x' }, address: { not: null }, numbers: { not: anyOf([2, 3]) }, text: { not: { gt: 'u' } } },
     { numbers: 9, 'address.city': 'Rome', 'lines.sku': 'b', 'a.b': 1 },
     { text: anyOf(['x', 'tea']), absent: anyOf(['x', null]), due: anyOf(new Set([day(2)])) },
@@ -205,7 +205,7 @@ describe('where', () => {
     const list = open().collections.posts
     const live = (query: object) => list.live({ index: 'byState', ...query })
     const one = live({ eq: [anyOf(['a', 'b'])], where: { at: { gt: 1, lt: 5 }, tags: anyOf(['x', 'y']) } })
-    const where = { tags: anyOf(['y', 'x', 'y']), at: { lt: 5, gt: 1 }, id: undefined }
+    const where = { tags: anyOf(['y', 'x', 'y']), at: { lt: 5, gt: 1 }, id: { not: undefined } }
     expect(live({ where, eq: [anyOf(['b', 'a', 'b'])], include: { author: false } })).toBe(one)
     expect(list.liveCount({ include: { author: true } })).toBe(list.liveCount({ where: {} }))
     const values = [
@@ -364,7 +364,7 @@ describe('include', () => {
 it.each([
   [{ index: 'byState', eq: anyOf(['a']) }, 'VALIDATION', /write eq: \[anyOf/],
   [{ index: 'byState', eq: [{ anyOf: 'a' }] }, 'VALIDATION', /eq\[0\].anyOf must be an array/],
-  [{ index: 'byState', eq: [anyOf([{}])] }, 'INVALID_KEY', /eq\[0\].anyOf\[0\]/],
+  [{ index: 'byState', eq: [anyOf([{ a: 1 }])] }, 'INVALID_KEY', /eq\[0\].anyOf\[0\]/],
   [{ index: 'byState', gt: anyOf(['a']) }, 'INVALID_KEY', /gt/],
   [{ where: () => true }, 'VALIDATION', /where must be an object/],
   [{ where: { at: { below: 1 } } }, 'VALIDATION', /where.at has the unknown operator "below"/],

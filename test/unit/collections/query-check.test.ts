@@ -67,9 +67,11 @@ describe.each(Object.entries(schemas))('%s', (_, given) => {
       query => list.find(query),
       query => list.page(query),
       query => list.count(query),
+      query => list.explain(query),
       async query => list.live(query).ready,
       async query => list.liveCount(query).ready,
       query => db.transaction(tx => tx.collections.posts.find(query)),
+      query => db.transaction(tx => tx.collections.posts.count(query)),
       query => list.deleteMany(query),
     ]
     return { list, calls, warnings, idsOf: async (query: object) => (await list.find(query)).map(({ id }) => id) }
@@ -98,9 +100,11 @@ describe.each(Object.entries(schemas))('%s', (_, given) => {
   it('takes what a document can have or lack', async () => {
     const { idsOf, warnings } = await opened()
     for (const query of [
-      { where: { at: { gt: 1, lt: undefined }, 'scores.ada': { gt: 1 } } },
+      { where: { at: { gt: 1 }, 'scores.ada': { gt: 1 } } },
       { where: { or: [{ id: 'two' }, { id: 2 }] } },
       { after: { id: 1 } },
+      { where: { id: { not: { anyOf: [0, 1, null] } }, due: { not: 5 }, title: { not: null } } },
+      { where: { at: { not: { lt: 2 } }, tags: { not: 'b' }, 'scores.bob': { not: 1 }, 'extra.size': null } },
       { orderBy: ['due', 'extra.size', 'scores.bob', 'id', 'at'], after: { id: 1 } },
       { orderBy: 'trip.at', after: { id: 1, 'trip.at': 1 } },
     ])
@@ -119,10 +123,31 @@ describe.each(Object.entries(schemas))('%s', (_, given) => {
     expect(tagged.current).toBe(1)
   })
 
-  it('warns once of a sorted field that the schema lacks', async () => {
-    const { calls, warnings } = await opened()
-    for (const call of calls.slice(0, -1)) await call({ orderBy: 'rnak' })
-    expect(warnings).toEqual([expect.stringContaining('"rnak"')])
+  it('refuses a not that could exclude nothing', async () => {
+    const { calls } = await opened()
+    for (const [where, words] of [
+      [{ id: { not: '2' } }, 'where.id.not is "2", but id in "posts" is a number'],
+      [{ id: { not: { eq: '2' } } }, 'where.id.not.eq is "2"'],
+      [{ id: { not: { gte: '2', lte: '2' } } }, 'where.id.not.gte is "2"'],
+      [{ or: [{ at: { not: { anyOf: [1, text] } } }] }, 'a value in where.or[0].at.not.anyOf is "1970'],
+      [{ 'scores.ada': { gt: 0, not: true } }, 'where.scores.ada.not is true'],
+    ] as const)
+      for (const call of calls) await expect(call({ where })).rejects.toThrow(words)
+  })
+
+  it('refuses a field that the schema lacks', async () => {
+    const { calls } = await opened()
+    for (const [query, words] of [
+      [{ where: { deu: null } }, 'where has the field "deu", which the schema of "posts" lacks; it has '],
+      [{ index: 'at', where: { or: [{ id: 1 }, { titel: { not: 'a' } }] } }, 'where.or[1] has the field "titel"'],
+      [
+        { where: { 'trip.stops.ta': null } },
+        'it has trip.stops.at. Correct the name, or declare the field as optional',
+      ],
+      [{ where: { 'title.length': 1 }, limit: 1 }, 'lacks; it has title.'],
+      [{ orderBy: ['at', { rnak: 'desc' }] }, 'orderBy has the field "rnak"'],
+    ] as const)
+      for (const call of calls) await expect(call(query)).rejects.toThrow(words)
   })
 })
 
@@ -136,4 +161,34 @@ it('takes a whole document as after, also if the schema has made a required fiel
   await db.collections.posts.putMany(['', 'a'].map((title, id) => ({ id, title })))
   const [after, next] = await db.collections.posts.find()
   expect(await db.collections.posts.find({ orderBy: 'title', after: after! })).toEqual([next])
+})
+
+it('takes each field that some document may have', async () => {
+  const [id, leaf] = [z.number(), z.object({ a: z.string() })]
+  const tree: z.ZodType = z.lazy(() => z.object({ a: z.string().optional(), children: z.array(tree).optional() }))
+  const cases: [field: string, schema: unknown, fields: object][] = [
+    ['a', z.looseObject({ id }), { a: 'x' }],
+    ['a', z.object({ id }).catchall(z.string()), { a: 'x' }],
+    ['a', z.intersection(z.object({ id }), leaf), { a: 'x' }],
+    ['a', z.union([z.strictObject({ id }), leaf.extend({ id })]), { a: 'x' }],
+    ['a', z.object({ id }).transform(one => ({ ...one, a: 'x' })), {}],
+    ['a', v.objectWithRest({ id: v.number() }, v.string()), { a: 'x' }],
+    ['a', v.intersect([v.object({ id: v.number() }), v.object({ a: v.string() })]), { a: 'x' }],
+    ['a', { '~standard': { version: 1, vendor: 'own', validate: (value: unknown) => ({ value }) } }, { a: 'x' }],
+    ['in.a', z.object({ id, 'in.a': z.string() }), { 'in.a': 'x' }],
+    ['in.a', z.object({ id, in: z.json() }), { in: { a: 'x' } }],
+    ['in.a', z.object({ id, in: z.partialRecord(z.enum(['a', 'b']), z.string()) }), { in: { a: 'x' } }],
+    ['in.a', z.object({ id, in: z.set(leaf) }), { in: new Set([{ a: 'x' }]) }],
+    ['in.a', z.object({ id, in: z.tuple([id, leaf]) }), { in: [1, { a: 'x' }] }],
+    ['in.a', z.object({ id, in: leaf.nullable().catch(null).readonly() }), { in: { a: 'x' } }],
+    ['in.a', z.object({ id, in: z.string().transform(a => ({ a })) }), { in: 'x' }],
+    ['in.children.children.a', z.object({ id, in: tree }), { in: { children: [{ children: [{ a: 'x' }] }] } }],
+  ]
+  for (const [i, [field, schema, fields]] of cases.entries()) {
+    const things = collection({ schema: schema as z.ZodType<{ id: number }, { id: number }>, key: 'id' })
+    await using db = createDatabase(await openLoneCore(), undefined, { collections: collectionLayer({ things }) })
+    await db.collections.things.put({ id: 1, ...fields })
+    const query: object = { where: { [field]: { eq: 'x', not: 'y' } }, orderBy: field }
+    expect([i, await db.collections.things.count(query)]).toEqual([i, 1])
+  }
 })

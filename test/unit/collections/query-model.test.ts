@@ -28,8 +28,8 @@ const columns = {
 } as const
 // One text continues another with a zero, which is the byte that ends it.
 const choices = { state: ['a', 'a\0', 'b', null], tags: ['x', 'y', 'z', null], at: [0, 1, 2, 3, 4, 5, null] }
-const conditions: readonly (readonly [object | undefined, (post: Post) => boolean])[] = [
-  [undefined, () => true],
+const conditions: readonly (readonly [object, (post: Post) => boolean])[] = [
+  [{}, () => true],
   [{ author: 'ada' }, ({ author }) => author === 'ada'],
   [{ tags: { not: 'x' }, id: { gt: 3 } }, ({ tags, id }) => !tags.includes('x') && id > 3],
   [{ readers: anyOf(['bob', null]) }, ({ readers }) => readers.includes('bob') || readers.length === 0],
@@ -48,7 +48,7 @@ const queryOf = ({ index, eq, gte, reverse, where, includes }: Case, more: objec
   ({
     index,
     eq: eq.map(anyOf),
-    gte,
+    ...(gte !== undefined && { gte }),
     reverse,
     where: conditions[where]![0],
     include: { author: includes, readers: includes, parent: includes },

@@ -78,7 +78,7 @@ export function queryOf(random: SeededRandom, indexes: readonly Index[], fields 
   const of = (field: string) => (field === 's' && random.chance(0.03) ? long : random.pick(values[field]!))
   const equal = (field: string) => (random.chance(0.75) ? of(field) : { anyOf: some(random, 0, 3, () => of(field)) })
   const bound = (field: string) => {
-    const value = of(field) ?? undefined
+    const value = of(field) ?? values[field]![0]
     return [random.pick(['gt', 'gte', 'lt', 'lte', typeof value === 'string' ? 'startsWith' : 'gte']), value]
   }
   const range = (field: string) => Object.fromEntries(some(random, 1, 2, () => bound(field)))
@@ -130,7 +130,7 @@ function compare(a: unknown, b: unknown): number {
 }
 
 export const operatorsIn = (test: unknown): [string, unknown][] =>
-  test?.constructor === Object ? Object.entries(test).filter(([, value]) => value !== undefined) : [['eq', test]]
+  test?.constructor === Object ? Object.entries(test) : [['eq', test]]
 
 function holds(value: unknown, operator: string, sought: unknown): boolean {
   if (operator === 'anyOf') return (sought as unknown[]).some(one => holds(value, 'eq', one))

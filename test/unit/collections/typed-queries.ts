@@ -60,7 +60,7 @@ export async function severalValues({ collections: { cards: list } }: App, state
   anyOf('todo')
 }
 
-export async function conditions({ collections: { cards: list } }: App, done: boolean | undefined): Promise<void> {
+export async function conditions({ collections: { cards: list } }: App, done: boolean): Promise<void> {
   const where: Where<Card> = { done, due: { lt: new Date() }, state: anyOf(['todo']), title: { startsWith: 'a' } }
   same<Awaited<ReturnType<typeof list.find>>, Card[]>(true)
   await list.find({ where, index: 'byDue', eq: ['b'] })
@@ -119,14 +119,32 @@ export async function included(db: App, maybe: boolean): Promise<void> {
 
 export async function optionalBounds(db: App, from: Date | undefined, text: string | undefined): Promise<void> {
   const list = db.collections.cards
-  list.live({ index: 'byDue', eq: ['b'], gt: from, lte: from })
-  list.live({ index: 'byTitle', eq: ['b'], startsWith: text })
-  list.live({ gte: text, lt: text })
-  const rows = await list.find({ index: 'byState', eq: [anyOf(['todo'])], gte: from, include: { author: true } })
+  list.live({ index: 'byDue', eq: ['b'], ...(from !== undefined && { gt: from, lte: from }) })
+  list.live({ where: { ...(text !== undefined && { title: text }), due: from ?? null, id: { not: text } } })
+  list.live({ index: 'byDue', eq: ['b', from ?? null], where: text === undefined ? {} : { title: text } })
+  const rows = await list.find({ index: 'byState', eq: [anyOf(['todo'])], include: { author: true } })
+  // @ts-expect-error a bound needs a value
+  list.live({ index: 'byDue', eq: ['b'], gt: from })
+  // @ts-expect-error so does one on the ids
+  list.live({ startsWith: text })
+  // @ts-expect-error so does a column, also of an optional field
+  list.live({ index: 'byDue', eq: ['b', from] })
+  // @ts-expect-error so does a condition
+  list.live({ where: { title: text } })
+  // @ts-expect-error also on an optional field
+  list.live({ where: { due: from } })
+  // @ts-expect-error also on a field of any type
+  list.live({ where: { extra: text } })
+  // @ts-expect-error so does an operator
+  list.live({ where: { due: { lt: from } } })
+  // @ts-expect-error so does each choice
+  list.live({ where: { title: anyOf([text]) } })
+  // @ts-expect-error so does where
+  list.live({ where: undefined })
   same<typeof rows, Row<All, 'cards', { author: true }>[]>(true)
   same<Row<All, 'cards', { author: true }>['author'], Person | undefined>(true)
   // @ts-expect-error a date
-  list.live({ index: 'byDue', eq: ['b'], gte: text })
+  list.live({ index: 'byDue', eq: ['b'], gte: 'today' })
   // @ts-expect-error no reference
   same<Row<All, 'cards', { title: true }>, unknown>(false)
 }

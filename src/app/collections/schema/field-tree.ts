@@ -64,6 +64,7 @@ class FieldTree {
   private readonly schema: StandardSchemaV1
   private readonly vendor: string
   private readonly types = new Map<string, readonly Shape['type'][]>()
+  private readonly alternatives = new Map<string, readonly string[] | undefined>()
   private readonly tags = new WeakMap<readonly Shape[], ReadonlyMap<Shape, readonly Tag[]>>()
   private watched: readonly Place[] | undefined
   private all: readonly Place[] | undefined
@@ -222,6 +223,14 @@ class FieldTree {
 
   /** If the output cannot have this field or dotted path, the fields that it has instead. */
   insteadOf(field: string): readonly string[] | undefined {
+    if (!this.alternatives.has(field)) {
+      if (this.alternatives.size === fieldsMax) this.alternatives.clear()
+      this.alternatives.set(field, this.typesOf(field).length > 0 ? undefined : this.declaredBeside(field))
+    }
+    return this.alternatives.get(field)
+  }
+
+  private declaredBeside(field: string): readonly string[] | undefined {
     const steps = field.split('.')
     const levels = this.along('output', steps)
     // A field may have a dot in its own name.

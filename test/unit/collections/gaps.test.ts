@@ -1,6 +1,6 @@
-/** U22: which lookups have a condition without a value. */
+/** Which lookups have a condition without a value. */
 import { expect, test } from 'vitest'
-import { gapIn } from '../../../src/hosting/sync/rules/strict/conditions.ts'
+import { gapIn } from '../../../src/app/collections/query/gaps.ts'
 
 const places: Record<string, (value: unknown) => object> = {
   'where.a': a => ({ where: { b: 1, a } }),
@@ -35,7 +35,7 @@ test('where, a hole in a list and the values of a total need a value', () => {
   expect(gapIn({ total: 't', values: undefined }, 'id')).toBeUndefined()
 })
 
-test('a query drops an unknown name without a value, so that needs one, too', () => {
+test('an unknown name needs a value, too', () => {
   expect(gapIn({ query: { owner: undefined } }, 'id')).toBe('owner is undefined')
   expect(gapIn({ query: { index: 'i', equals: undefined, where: {} } }, 'id')).toBe('equals is undefined')
   expect(gapIn({ query: { owner: 'ada' } }, 'id')).toBeUndefined()
