@@ -32,7 +32,7 @@ import { type Background, pagesOf } from './background.ts'
 
 const documentsAtOnce = 64
 /**
- * A mistake in `migrate` may concern millions of documents. At most this many are reported and
+ * A mistake in a step may concern millions of documents. At most this many are reported and
  * tried again.
  */
 const leftMax = 10

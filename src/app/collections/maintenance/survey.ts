@@ -56,9 +56,7 @@ export class Survey {
       const issues = filledIn(made, document).map(([path]) => ({ message: 'is missing', path }))
       if (issues.length === 0) continue
       const fields = issues.map(({ path }) => path.join('.')).join(', ')
-      const next =
-        definition.migrations.length > 0 ? `add ${version + 1}: [] to migrations` : `set version to ${version + 1}`
-      const message = `the document of "${name}" with the id ${shown(document[key])} lacks ${fields}: a default reaches stored documents only through a migration; ${next}`
+      const message = `the document of "${name}" with the id ${shown(document[key])} lacks ${fields}: a default reaches stored documents only through a migration; add ${version + 1}: [] to migrations`
       return this.onError(new HarmonyError('VALIDATION', message, { issues }))
     }
   }

@@ -10,7 +10,7 @@ import type { HarmonyError } from '../../../base/errors.ts'
 import { invalid } from '../../../kv/options/options.ts'
 import { DeclaredFields } from '../schema/declared-fields.ts'
 import type { Definition } from '../schema/definitions.ts'
-import type { Migration } from './steps.ts'
+import { carries, type Migration } from './steps.ts'
 
 const changesMeaning = ({ steps }: Migration): boolean =>
   steps.some(({ kind }) => kind !== 'addField' && kind !== 'dropField')
@@ -26,10 +26,11 @@ export function assertKeepMutators(definitions: readonly Definition[], functions
   if (names.length === 0) return
   for (const { name, migrations } of definitions) {
     const open = migrations.find(one => changesMeaning(one) && one.keptMutators === undefined)
-    if (open !== undefined)
-      throw invalid(
-        `collections.${name}.migrations.${open.version} renames, converts or derives a field, so it needs the step keepMutators. Of the mutators ${names.join(', ')}, keep those whose arguments mean the same as before, as in keepMutators(${names[0]}). Pending calls of the others are refused; keepMutators() keeps none`,
-      )
+    if (open === undefined) continue
+    const change = open.steps.every(carries) ? 'renames, converts or derives a field' : 'converts whole documents'
+    throw invalid(
+      `collections.${name}.migrations.${open.version} ${change}, so it needs the step keepMutators. Of the mutators ${names.join(', ')}, keep those whose arguments mean the same as before, as in keepMutators(${names[0]}). Pending calls of the others are refused; keepMutators() keeps none`,
+    )
   }
 }
 

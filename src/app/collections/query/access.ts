@@ -49,8 +49,7 @@ export function accessOf(
 
 /**
  * Whether this code may read other values than the indexes have, although the catalog says nothing
- * of it. The code may be newer, or its `migrate` may be corrected. A guest relies on its host for
- * that.
+ * of it. The code may be newer, or its steps may be corrected. A guest relies on its host for that.
  */
 const hasOwnValues = ({ version, migrated, isOfGuest, lacksCode }: Definition, collection: StoredCollection): boolean =>
   collection.version < version || (collection.isMigrating && !isOfGuest && !lacksCode && !migrated?.hasPassed)

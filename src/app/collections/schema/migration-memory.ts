@@ -2,7 +2,7 @@
  * Caches the documents that were migrated for a read, until they are rewritten in the store.
  *
  * K12 A database migrates a stored document once. What its readers have seen is what it stores,
- *     also if `migrate` or a default generates random values or reads the clock.
+ *     also if a step or a default generates random values or reads the clock.
  */
 import { crc32c } from '../../../base/checksum.ts'
 import type { EntryReader } from '../../../kv/ports/entries.ts'
@@ -59,7 +59,7 @@ export class MigrationMemory {
     if (known === undefined && kept.bytes < bytesMax) {
       kept.documents.set(sum, { stored, result })
       kept.bytes += size
-      // An asynchronous `migrate` may succeed the next time.
+      // An asynchronous `convertDocument` may succeed the next time.
       result.catch(() => drop(kept, sum, size))
     }
     const made = await result
