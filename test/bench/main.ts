@@ -253,7 +253,7 @@ const help = `npm run bench -- SUITE [options]
   sync              round trips until another device shows an edit, beside Yjs; waiting drafts
   traffic           kB on the line of a device: with a witness, a host or a peer, beside Yjs
   queries           searches and pages by anyOf, with 20,000 and with 200,000 documents
-  migration         100,000 documents get a new version: declared steps, and migrate
+  migration         100,000 documents get a new version: steps for fields, and one function
   witnesses         puts through a witness in Node, and through one on workerd
   endurance         three nodes of HarmonyDB: a follower returns after a long time, or never.
                     Fails if a guarantee is broken

@@ -1,4 +1,4 @@
-/** The suite `migration`: declared steps beside a `migrate` that does the same. */
+/** The suite `migration`: steps for fields beside a `convertDocument` that does the same. */
 import { cpSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -9,8 +9,8 @@ import { type Report, rotated, type SuiteOptions } from './suite-options.ts'
 import { type Timed, timeLines, timeTable } from './times.ts'
 
 export const migrationCaseNames: readonly string[] = ['read', 'rewrite']
-/** The first one has steps. */
-export const migrationEngineNames: readonly string[] = ['harmonydb', 'migrate']
+/** The first one has steps for fields. */
+export const migrationEngineNames: readonly string[] = ['harmonydb', 'function']
 
 type Build = typeof harmonydb
 
@@ -37,7 +37,7 @@ const orderOf = (n: number): Former => ({
   items: ['lamp', 'desk', 'chair'].map(text => ({ text, seen: n % 2 === 0 })),
 })
 
-const migrate = ({ id, title, price, first, last, items }: Former): z.infer<typeof schema> => ({
+const convert = ({ id, title, price, first, last, items }: Former): z.infer<typeof schema> => ({
   id,
   name: title,
   price: price * 100,
@@ -96,16 +96,16 @@ async function load({ openDatabase, collection }: Build, dir: string, records: n
 }
 
 async function takeTurn(build: Build, dir: string, records: number, engine: string, name: string) {
-  const release = engine === 'migrate' ? { version: 2, migrate } : { migrations: { 2: stepsOf(build) } }
-  const orders = build.collection({ schema, key: 'id', totals, ...release })
+  const steps = engine === 'function' ? [build.convertDocument(convert)] : stepsOf(build)
+  const orders = build.collection({ schema, key: 'id', totals, migrations: { 2: steps } })
   const db = await build.openDatabase({ name: 'orders', storage: { dir }, collections: { orders } })
   try {
     const [start, cpu] = [performance.now(), process.cpuUsage()]
     if (name === 'read') await db.collections.orders.find()
-    else await db.collections.orders.insert(migrate(orderOf(records)), { timeoutMs: 600_000 })
+    else await db.collections.orders.insert(convert(orderOf(records)), { timeoutMs: 600_000 })
     const [ms, { user, system }] = [performance.now() - start, process.cpuUsage(cpu)]
     const last = records - 1
-    if (!isDeepStrictEqual(await db.collections.orders.get(last), migrate(orderOf(last))))
+    if (!isDeepStrictEqual(await db.collections.orders.get(last), convert(orderOf(last))))
       throw new Error(`${engine} has migrated a document wrongly`)
     return { ms, cpuMs: (user + system) / 1000 }
   } finally {

@@ -77,7 +77,6 @@ const rules: readonly Rule[] = [
       files: {
         'src/a.ts': text,
         'src/b.ts': 'String(a) + b.toString()',
-        'src/app/collections/legacy/probes.ts': text,
       },
       breaks: ['src/a.ts:1'],
     })),

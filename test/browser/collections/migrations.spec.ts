@@ -5,10 +5,10 @@
 import { existsSync, readFileSync } from 'node:fs'
 import http from 'node:http'
 import type { Socket } from 'node:net'
-import { basename, join, resolve } from 'node:path'
+import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { expect, type Page, test } from '@playwright/test'
-import { build, type Rollup } from 'vite'
+import { build } from 'vite'
 import type * as Harmony from '../../../platform/node/entry.ts'
 import type * as Hosting from '../../../platform/node/hosting/entry.ts'
 import { listen } from '../../../platform/node/listener.ts'
@@ -21,16 +21,8 @@ import { releaseOf } from './migrations-app.ts'
 
 const built = <T>(file: string): Promise<T> => import(pathToFileURL(resolve('dist/node', file)).href)
 
-/** The files of the package that have a module of `legacy/`. */
-function legacyFiles(): string[] {
-  const files: Record<string, { inputs: object }> = JSON.parse(readFileSync('.tsbuild/files/page.json', 'utf8'))
-  return Object.entries(files)
-    .filter(([, { inputs }]) => Object.keys(inputs).some(module => module.includes('collections/legacy/')))
-    .map(([file]) => basename(file))
-}
-
-/** `legacy`: the addresses of the chunks that have such a file. */
-async function buildRelease(number: 1 | 3): Promise<{ folder: string; legacy: string[] }> {
+/** Returns the folder of its pages. */
+async function buildRelease(number: 1 | 3): Promise<string> {
   const root = join(test.info().project.outputDir, `migrations-${test.info().workerIndex}-${number}`)
   const main = `import * as harmony from 'harmonydb'
     import { releaseOf } from ${JSON.stringify(resolve('test/browser/collections/migrations-app.ts'))}
@@ -48,16 +40,14 @@ async function buildRelease(number: 1 | 3): Promise<{ folder: string; legacy: st
     'main.js': Buffer.from(main),
   })
   const { harmonydb } = await install(join(root, 'node_modules/harmonydb'))
-  const { output } = (await build({
+  await build({
     ...{ root, configFile: false, logLevel: 'error', plugins: [harmonydb()] },
     build: { target: 'es2017', minify: true, reportCompressedSize: false },
-  })) as Rollup.RollupOutput
-  const files = legacyFiles()
-  const legacy = output.filter(one => one.type === 'chunk' && one.moduleIds.some(id => files.includes(basename(id))))
-  return { folder: join(root, 'dist'), legacy: legacy.map(({ fileName }) => `/${fileName}`) }
+  })
+  return join(root, 'dist')
 }
 
-let builds: Record<1 | 3, Awaited<ReturnType<typeof buildRelease>>>
+let builds: Record<1 | 3, string>
 
 test.beforeAll(async () => {
   builds = { 1: await buildRelease(1), 3: await buildRelease(3) }
@@ -67,12 +57,10 @@ test.beforeAll(async () => {
 async function startSite(access: 'member' | 'guest') {
   const harmony = await built<typeof Harmony>('index.js')
   const { createHost } = await built<typeof Hosting>('host.js')
-  const fetched: string[] = []
   const sockets = new Set<Socket>()
   let pages = builds[1]
   const server = http.createServer(({ url = '' }, response) => {
-    const file = join(pages.folder, url.startsWith('/assets/') ? url : 'index.html')
-    fetched.push(url)
+    const file = join(pages, url.startsWith('/assets/') ? url : 'index.html')
     if (!existsSync(file)) return void response.writeHead(404).end()
     const type = file.endsWith('.js') ? 'text/javascript' : 'text/html'
     response.writeHead(200, { 'content-type': type, 'cache-control': 'no-store' }).end(readFileSync(file))
@@ -115,7 +103,7 @@ async function startSite(access: 'member' | 'guest') {
     for (const socket of sockets) socket.destroy()
   }
   const stop = () => stopHost().then(close).then(cut)
-  return { harmony, url, fetched, deploy, asBob, cut, stop }
+  return { harmony, url, deploy, asBob, cut, stop }
 }
 
 interface Writes {
@@ -209,9 +197,6 @@ for (const access of ['member', 'guest'] as const)
       expect(await laptop.evaluate('errors')).toEqual([])
       await laptop.close()
 
-      const legacy = [...builds[1].legacy, ...builds[3].legacy]
-      expect(builds[3].legacy).not.toEqual([])
-      expect(site.fetched.filter(url => legacy.includes(url))).toEqual([])
       expect(uncaught).toEqual([])
     } finally {
       await site.stop()

@@ -45,28 +45,6 @@ test('an open database needs no further script for transactions, spaces, past ve
   expect(requested).toEqual([])
 })
 
-test('only an app with drafts and a version without steps loads the code for migrate, while it opens', async ({
-  page,
-}) => {
-  await runs(
-    page,
-    `${opening}
-    const schema = { '~standard': { version: 1, vendor: 'none', validate: value => ({ value }) } }
-    const loaded = []
-    for (const [offline, versions] of [
-      [true, {}],
-      [false, { version: 2 }],
-      [true, { migrations: { 2: [], 3: [] } }],
-      [true, { migrate: old => old, migrations: { 3: [] } }],
-    ]) {
-      const db = await openDatabase({ tabs: 'separate', name: 'app', offline, collections: { notes: { schema, key: 'id', ...versions } } })
-      loaded.push(performance.getEntriesByType('resource').some(({ name }) => name.includes('/over-migrate-')))
-      await db.close()
-    }
-    equal(loaded, [false, false, false, true])`,
-  )
-})
-
 test('past versions stay without the option, also in another storage, until it is false', async ({ page }) => {
   await runs(
     page,

@@ -30,10 +30,11 @@ const withoutRules = ['--key', 'id', '--typed']
 
 function withRules(fields: string, layout = '', end = ''): [string, string] {
   const zod = JSON.stringify(createRequire(import.meta.url).resolve('zod'))
+  const steps = JSON.stringify(import.meta.resolve('../../../src/app/collections/migrations/define.ts'))
   const items = `{ key: 'id', schema: z.object({ ${fields} })${end}, ${layout} }`
   writeFileSync(
     folder.in('rules.mjs'),
-    `import { z } from ${zod}\nexport default { version: 1, strict: true, access: 'guest', collections: { items: ${items} } }`,
+    `import { z } from ${zod}\nimport { convertDocument } from ${steps}\nexport default { version: 1, strict: true, access: 'guest', collections: { items: ${items} } }`,
   )
   return ['--rules', folder.in('rules.mjs')]
 }
@@ -492,7 +493,7 @@ test('a room that the running host has yet to migrate takes rows only with its r
   }
   const rules = withRules(
     'id: z.string(), full: z.string()',
-    'version: 2, migrate: ({ id, name }) => ({ id, full: name })',
+    'migrations: { 2: [convertDocument(({ id, name }) => ({ id, full: name }))] }',
   )
   await using host = await createHost({ dir, key, rules: { ...(await importRules(rules[1])), version: 2 } })
   const statusOf = async (text: string, ...args: string[]) => {

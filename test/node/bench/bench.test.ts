@@ -226,10 +226,10 @@ describe('reports what it cannot measure', () => {
   })
 })
 
-test('migration: steps and migrate give the same documents, in each case', async () => {
+test('migration: steps for fields and convertDocument give the same documents, in each case', async () => {
   const { status, out, err } = await bench('migration', '--json', ...tiny, '--module', built.index)
   expect(status, err).toBe(0)
   expect(parsed(out).map(line => `${line.case} ${line.engine}`)).toEqual(
-    ['read', 'read-cpu', 'rewrite', 'rewrite-cpu'].flatMap(name => [`${name} harmonydb`, `${name} migrate`]),
+    ['read', 'read-cpu', 'rewrite', 'rewrite-cpu'].flatMap(name => [`${name} harmonydb`, `${name} function`]),
   )
 })

@@ -1,15 +1,24 @@
 /** Documents on the command line: `--collection`, and the server of `inspect`. */
+
 import { readFileSync, writeFileSync } from 'node:fs'
 import http from 'node:http'
 import { text } from 'node:stream/consumers'
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
-import { collection, defineRules, generateSecret, type KeySpace, openDatabase } from '../../../platform/node/entry.ts'
+import {
+  collection,
+  convertDocument,
+  defineRules,
+  generateSecret,
+  type KeySpace,
+  openDatabase,
+} from '../../../platform/node/entry.ts'
 import { createHost } from '../../../platform/node/hosting/entry.ts'
 import { type Catalog, collectionIn } from '../../../src/app/collections/format/catalog.ts'
 import { runCommandLine } from '../../../tools/cli/run.ts'
 import { catalogOf, withCollections } from '../../../tools/cli/stored-collections.ts'
 import { keyIn } from '../../../tools/cli/target.ts'
+import { emptyMigrations } from '../../support/migrations.ts'
 import { bundle, linesOf, run, runHere, startServe, type TemporaryFolder, temporaryFolder } from '../cli-kit.ts'
 
 const notes = collection({
@@ -22,7 +31,7 @@ const collections = { notes }
 const rulesText = (version = 1) => `
 const validate = value => (typeof value.slug === 'string' ? { value } : { issues: [{ message: 'needs text', path: ['slug'] }] })
 const schema = { '~standard': { version: 1, vendor: 'test', validate } }
-export default { version: 1, strict: true, access: 'guest', collections: { notes: { schema, key: 'id', version: ${version} } } }`
+export default { version: 1, strict: true, access: 'guest', collections: { notes: { schema, key: 'id', migrations: ${JSON.stringify(emptyMigrations(version))} } } }`
 
 let folder: TemporaryFolder
 let dir: string
@@ -153,7 +162,7 @@ describe('--collection', () => {
     const newer = folder.in('newer.mjs')
     writeFileSync(newer, rulesText(2))
     expect((await ofNotes('scan', '--rules', newer)).err).toContain('give the rules that the app runs')
-    const stuck = { ...notes, version: 2, migrate: () => Promise.reject(new Error('not yet')) }
+    const stuck = { ...notes, migrations: { 2: [convertDocument(() => Promise.reject(new Error('not yet')))] } }
     {
       await using db = await openDatabase({ name: 'app', storage: { dir }, collections: { notes: stuck } })
       await db.collections.notes.insert({ id: 'new', slug: 'new' }).catch(() => {})

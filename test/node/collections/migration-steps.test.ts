@@ -1,4 +1,4 @@
-/** Declared steps run at each place that an older document can reach. No option says `version`. */
+/** Declared steps run at each place that an older document can reach. */
 import { writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
@@ -48,7 +48,6 @@ const parts = [
 ]
 const old = { id: 'a', title: 'Lamp', price: 12.5, parts }
 const migrated = { id: 'a', name: 'Lamp', price: 1250, parts }
-const gap = { items: { ...second.items, migrations: { 2: [], 4: [] } } }
 
 const openIn = <C extends typeof first | typeof second>(name: string, collections: C) =>
   openDatabase({
@@ -135,21 +134,30 @@ test('a host records the version of its steps, and then refuses the former rules
   )
 })
 
-test('each way to start checks the steps', async () => {
-  const rules = { ...strict, version: 1, collections: gap }
+test.each([
+  ['lacks version 3', { migrations: { 2: [], 4: [] } }],
+  ['remove version, and add 2: []', { version: 2 }],
+  ['remove migrate, and add 2: [convertDocument(migrate)]', { migrate: () => old, migrations: { 3: [] } }],
+])('each way to start checks the versions: %s', async (message, versions) => {
+  const collections = { items: { ...first.items, ...versions } }
+  const rules = { ...strict, version: 1, collections }
   const starts = [
-    () => openIn('gap', gap),
+    () => openIn('wrong', collections),
     () => createHost({ dir: folder.in('host'), key: generateSecret(), rules }),
     () => testHost(rules),
     () => testRules(rules, { who: 'ada', write: { type: 'put', key: ['k'], value: 1 } }),
-    async () => simulate('steps').peer('a', { collections: gap }),
+    async () => simulate('steps').peer('a', { collections }),
   ]
-  for (const start of starts) await expect(start()).rejects.toThrow('lacks version 3')
+  for (const start of starts) await expect(start()).rejects.toThrow(message)
 })
 
-test('a host warns once of a migrate that cannot tell its versions apart', async () => {
+test('a host warns once of a step that looks misspelt', async () => {
   using warn = vi.spyOn(console, 'warn').mockImplementation(() => {})
-  const items = { ...first.items, version: 3, migrate: (item: unknown) => item }
+  const items = collection({
+    schema: z.looseObject({ id, name: text }),
+    key: 'id',
+    migrations: { 2: [renameField('title', 'nmae')] },
+  })
   await using host = await createHost({
     dir: folder.in('host'),
     key: generateSecret(),
@@ -159,7 +167,7 @@ test('a host warns once of a migrate that cannot tell its versions apart', async
     await host.rooms.create(room)
     await host.use(room, db => db.collections.items.count())
   }
-  expect(warn.mock.calls).toEqual([[expect.stringContaining('write migrate(old, from)')]])
+  expect(warn.mock.calls).toEqual([[expect.stringContaining('did you mean "name"?')]])
 })
 
 test.each(['binary', 'jsonl'] as const)('a %s backup of the former release is migrated', async format => {

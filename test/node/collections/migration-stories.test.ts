@@ -1,4 +1,4 @@
-/** Apps for which `migrate` loses a value or refuses an edit. With steps, each gets its result. */
+/** Apps whose offline edits cross a migration. With steps for fields, each gets its result. */
 import { transformSync } from 'esbuild'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'

@@ -1,4 +1,5 @@
 /** K16: members, guests and peers over a release that declares more, and over an import. */
+
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -6,6 +7,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
 import { openDatabase } from '../../../platform/node/entry.ts'
 import { collection, type Database, defineRules } from '../../../src/index.ts'
+import { emptyMigrations } from '../../support/migrations.ts'
 import { interruptOlderImport } from '../../support/older-import.ts'
 import { authenticate, startHosted } from '../hosts/hosted-kit.ts'
 
@@ -14,7 +16,8 @@ const plain = collection({ schema, key: 'id' })
 const declaring = (version: number) => ({
   labels: collection({ schema, key: 'id', totals: { all: {} } }),
   notes: collection({
-    ...{ schema, version },
+    schema,
+    migrations: emptyMigrations(version),
     key: 'id',
     indexes: { byText: ['text'], search: { words: ['text'] } },
     totals: { all: {} },

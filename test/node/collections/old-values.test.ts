@@ -4,7 +4,14 @@
  */
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { z } from 'zod'
-import { collection, convertField, deriveFields, dropField, keepMutators } from '../../../platform/node/entry.ts'
+import {
+  collection,
+  convertDocument,
+  convertField,
+  deriveFields,
+  dropField,
+  keepMutators,
+} from '../../../platform/node/entry.ts'
 import type { Database, Transaction } from '../../../src/api/types.ts'
 import { decodeCatalog } from '../../../src/app/collections/format/catalog.ts'
 import { behindAll, catalogKey, keyIn, rowsOf } from '../../../src/app/collections/format/layout.ts'
@@ -77,8 +84,12 @@ const failures = {
       ],
     },
   },
-  'the schema refuses the result of migrate': { version: 2, migrate },
-  'migrate throws': { version: 2, migrate: (person: Person) => ({ ...migrate(person), age: checked(person['age']) }) },
+  'the schema refuses the result of convertDocument': { migrations: { 2: [convertDocument(migrate), keepMutators()] } },
+  'convertDocument throws': {
+    migrations: {
+      2: [convertDocument((person: Person) => ({ ...migrate(person), age: checked(person['age']) })), keepMutators()],
+    },
+  },
 }
 const refusedBySchema = failures['the schema refuses the result of the steps']
 const ofAda = { mine: ['ada'], search: ['ada'] }
@@ -321,8 +332,8 @@ describe.for(Object.entries(failures))('if %s', ([, migration]) => {
   })
 })
 
-// A `migrate` that throws might have changed the owner, too, unless the guest's scope names it.
-const withKnownOwner = cases.filter(({ name, scope }) => name !== 'migrate throws' || scope !== true)
+// `convertDocument` might have changed the owner, too, unless the guest's scope names it.
+const withKnownOwner = cases.filter(({ name, scope }) => !name.includes('convertDocument') || scope !== true)
 
 describe.for(withKnownOwner)('if $name, a guest that reads $scope', ({ migration, scope }) => {
   // More than a page of entries.

@@ -7,6 +7,7 @@ import { describe, type TestContext, test } from 'vitest'
 import { z } from 'zod'
 import { arrayUnion, collection, defineRules, increment, openDatabase } from '../../../platform/node/entry.ts'
 import { lastRelease } from '../../released/fixture.ts'
+import { emptyMigrations } from '../../support/migrations.ts'
 import { secret } from '../../support/room-secret.ts'
 import { current, load, thisBuild } from '../any-build.ts'
 import { temporaryFolder } from '../cli-kit.ts'
@@ -30,7 +31,7 @@ describe.concurrent.each(['member', 'guest'] as const)('a %s', access => {
       const rules = defineRules({
         version,
         strict: true,
-        collections: { posts: collection({ schema, key: 'id', version }) },
+        collections: { posts: collection({ schema, key: 'id', migrations: emptyMigrations(version) }) },
         authenticate,
         access: () => access,
         read: () => [{ posts: true }],

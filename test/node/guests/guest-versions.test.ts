@@ -1,7 +1,7 @@
 /** Guests and hosts whose code has another version of the collections. */
 import { afterEach, expect, it } from 'vitest'
 import { z } from 'zod'
-import { collection, defineRules, openDatabase } from '../../../platform/node/entry.ts'
+import { collection, convertDocument, defineRules, openDatabase } from '../../../platform/node/entry.ts'
 import { collectionsOf } from '../../../platform/node/guests/server.ts'
 import type { CollectionDefinitions, Database, DatabaseEvent } from '../../../src/api/types.ts'
 import { createDatabase } from '../../../src/app/assembly/create-database.ts'
@@ -94,8 +94,7 @@ const inEuros = collection({ schema: priced, key: 'id' })
 const inCents = collection({
   schema: priced,
   key: 'id',
-  version: 2,
-  migrate: ({ id, price }) => ({ id: Number(id), price: Number(price) * 100 }),
+  migrations: { 2: [convertDocument(({ id, price }) => ({ id: Number(id), price: Number(price) * 100 }))] },
 })
 const rules = defineRules({
   ...strict,
@@ -146,6 +145,6 @@ it('the operator of a host hears of documents that cannot be migrated, or contra
   }
   await restart(collection({ schema, key: 'id', indexes: { mail: { on: ['mail'], unique: true } } }))
   await expect.poll(() => events).toMatchObject([{ type: 'duplicate', ids: [1, 2] }])
-  await restart(collection({ schema, key: 'id', version: 2, migrate: () => ({}) as never }))
+  await restart(collection({ schema, key: 'id', migrations: { 2: [convertDocument(() => ({}) as never)] } }))
   await expect.poll(() => events[1]).toMatchObject({ type: 'error', error: { code: 'VALIDATION' } })
 })

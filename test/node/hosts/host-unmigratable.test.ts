@@ -1,25 +1,27 @@
 /** Users of a host repair a document that cannot be migrated. */
+
 import { expect, test } from 'vitest'
 import { z } from 'zod'
 import type { Database } from '../../../src/api/types.ts'
 import { collection } from '../../../src/app/collections/define.ts'
 import type { Change, Rules } from '../../../src/hosting/sync/rules/rules.ts'
+import { convertDocument } from '../../../src/index.ts'
 import { authenticate, startHosted } from './hosted-kit.ts'
 
 const plain = z.object({ id: z.string(), list: z.string() })
 /** A rule that reads `value` runs twice under an asynchronous schema. */
 const ofHost = plain.refine(async () => true)
+function refusingBad(item: z.infer<typeof plain>) {
+  if (item.id.startsWith('bad')) throw new Error('no unit')
+  return item
+}
 const release = (version: number, schema = plain) => ({
   items: collection({
     schema,
     key: 'id',
     indexes: { byList: ['list'] },
     totals: { size: { by: ['list'] } },
-    version,
-    migrate(item: z.infer<typeof plain>) {
-      if (item.id.startsWith('bad')) throw new Error('no unit')
-      return item
-    },
+    migrations: version === 1 ? {} : { 2: [convertDocument(refusingBad)] },
   }),
 })
 type App = Database<ReturnType<typeof release>>

@@ -105,7 +105,12 @@ test('a document that cannot be migrated keeps no user waiting', async () => {
   await using hosted = await startHosted({ ...rules, collections: { notes: { schema, key: 'id' } } })
   await hosted.host.rooms.create('a')
   await hosted.host.use('a', db => Reflect.get(db.collections, 'notes').put({ id: 'n' }))
-  const notes = { schema: schema.extend({ by: z.string() }), key: 'id', version: 2, indexes: { by: ['by'] } } as const
+  const notes = {
+    schema: schema.extend({ by: z.string() }),
+    key: 'id',
+    migrations: { 2: [] },
+    indexes: { by: ['by'] },
+  } as const
   await hosted.restart(undefined, { ...rules, version: 2, collections: { notes } })
   expect(await hosted.host.use('a', db => db.get(own), bob)).toBeUndefined()
 })

@@ -12,6 +12,7 @@ import { collection } from '../../../src/app/collections/define.ts'
 import { nameOf, newestFirst, registryFolder, roomFolder } from '../../../src/hosting/host/backup/names.ts'
 import { hostBuildOf } from '../../released/builds.ts'
 import { lastRelease } from '../../released/fixture.ts'
+import { emptyMigrations } from '../../support/migrations.ts'
 import { strict } from '../../support/open-rules.ts'
 import { startS3Mock } from '../backups/s3-mock.ts'
 import { startSeaweed, usesSeaweed } from '../backups/seaweed.ts'
@@ -107,7 +108,11 @@ for (const count of [1, 3] as const) {
 
   procedure(`Roll the rules back: after a release with a new schema, on ${count}`, async operator => {
     const publish = (version: number, schemaVersion: number): void => {
-      const notes = collection({ key: 'id', version: schemaVersion, schema: z.object({ id: z.number() }) })
+      const notes = collection({
+        key: 'id',
+        migrations: emptyMigrations(schemaVersion),
+        schema: z.object({ id: z.number() }),
+      })
       operator.options = { ...operator.options, rules: { ...rules, version, collections: { notes } } }
     }
     publish(1, 1)

@@ -17,7 +17,7 @@ import { sleep } from '../../support/waiting.ts'
 const photos = collection({
   schema: z.object({ id: z.string(), file: z.instanceof(Blob), all: z.map(z.string(), z.file()).optional() }),
   key: 'id',
-  version: 2,
+  migrations: { 2: [] },
 })
 const app = { collections: { photos }, offline: true }
 

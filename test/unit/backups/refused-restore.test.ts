@@ -95,7 +95,7 @@ describe('blank files', () => {
 })
 
 describe.each(formats)('documents that this app cannot read (%s)', format => {
-  const newer = { notes: collection({ schema, key: 'id', version: 2 }) }
+  const newer = { notes: collection({ schema, key: 'id', migrations: { 2: [] } }) }
 
   test.each(['the database', 'a space'])('a newer version in %s', async where => {
     const { db } = await open(newer)

@@ -11,6 +11,7 @@ import { collection } from '../../../src/app/collections/define.ts'
 import { collectionLayer } from '../../../src/app/collections/layer.ts'
 import { increment, patch } from '../../../src/app/collections/operators.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
+import { convertDocument } from '../../../src/index.ts'
 import type { Core } from '../../../src/kv/ports/ports.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 
@@ -244,7 +245,7 @@ it('deletes documents that refer to each other, unless one that stays refers to 
 async function withUnmigratable() {
   const { open } = await filled(4)
   const migrate = ({ id }: { id: number }) => ({ id, rank: id === 0 ? Number.NaN : 10 * id })
-  return open({ items: collection({ ...declared, version: 2, migrate }) }).collections.items
+  return open({ items: collection({ ...declared, migrations: { 2: [convertDocument(migrate)] } }) }).collections.items
 }
 
 it('selects by migrated values, and fails as find does at a document that cannot be migrated', async () => {
@@ -285,7 +286,9 @@ it.each(['ready', 'new', 'migrating'])('judges a %s unique index on the result o
   const ranks = fc.oneof(fc.shuffledSubarray(upTo(6), { minLength: 1 }), fc.array(fc.nat(5), { minLength: 1 }))
   const property = fc.asyncProperty(ranks, async given => {
     const { open } = await filled(state === 'ready' ? 0 : 4)
-    const { items } = open({ items: collection({ ...ranked, version: state === 'migrating' ? 2 : 1 }) }).collections
+    const { items } = open({
+      items: collection({ ...ranked, migrations: state === 'migrating' ? { 2: [] } : {} }),
+    }).collections
     if (state === 'ready') await items.insertMany(upTo(4).map(id => ({ id, rank: id })))
     const wanted = upTo(4).map(id => given[id] ?? id)
     const isUnique = new Set(wanted).size === 4

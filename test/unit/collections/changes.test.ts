@@ -1,4 +1,5 @@
 /** K21: a change means the same on each path, with each validator, and under each release. */
+
 import type { StandardSchemaV1 } from '@standard-schema/spec'
 import { type } from 'arktype'
 import * as v from 'valibot'
@@ -14,6 +15,7 @@ import { insertOf, updateOf } from '../../../src/app/collections/write/edits.ts'
 import { decodeArgument, encodeArgument } from '../../../src/app/drafts/format/arguments.ts'
 import { decodeDraft } from '../../../src/kv/database/draft-format/decode.ts'
 import { TransactionDefaults } from '../../../src/kv/database/transaction/defaults.ts'
+import { emptyMigrations } from '../../support/migrations.ts'
 import { offlineDevice, shownBy } from '../drafts/device.ts'
 import { type Row, rowsWith } from '../drafts/migrations.ts'
 
@@ -86,7 +88,8 @@ const options = ['x', 'y', 'z'].map(id => ({ id, text: id }))
 const block = { id: 'a', body: { kind: 'note', text: 'old' }, tags: ['t'], shares: [ada, bob], options }
 const dot = { id: 'a', kind: 'dot', look: { size: 1, label: 'old' } }
 
-const definitionOf = (schema: StandardSchemaV1, version = 1) => definitionsOf(rowsWith(schema, { version }))[0]!
+const definitionOf = (schema: StandardSchemaV1, version = 1) =>
+  definitionsOf(rowsWith(schema, { migrations: emptyMigrations(version) }))[0]!
 const drafted = (schema: StandardSchemaV1, change: Row) =>
   decodeArgument(
     encodeArgument(collectionLayer(rowsWith(schema)).draftedArgument('rows', 'update', ['a', change])),
@@ -589,11 +592,11 @@ it('a draft may pass any value for a field that the shown variant lacks, as a fo
   expect(db.draft.rows.update('unseen', form).mutator).toBe('draft.rows.update')
 })
 
-it('without migrate, an older arrayRemove of a whole element that is gone succeeds', async () => {
+it('without convertDocument, an older arrayRemove of a whole element that is gone succeeds', async () => {
   const schema = z.object({ id: z.string(), list: z.array(z.object({ name: z.string() })) })
   for (const list of [[], [{ name: 'b' }]]) {
     const argument = { ...drafted(schema, { list: arrayRemove({ name: 'a' }) }), base: { id: 'a', list } }
-    const definition = { ...definitionOf(schema, 2), migrate: undefined }
+    const definition = definitionOf(schema, 2)
     expect(await (await draftedEdit(definition, decodeDraft('update', argument))).decide({ id: 'a', list })).toEqual(
       argument.base,
     )

@@ -56,10 +56,7 @@ it.each([
   [{ migrations: new Map() }, 'must be a plain object'],
   ...['0', '1', '-2', '2.5', '02', 'v2'].map(key => [{ migrations: { [key]: [] } }, `has the key "${key}"`]),
   [{ migrations: { 2: [], 4: [] } }, 'lacks version 3; add its steps, or 3: []'],
-  [{ migrations: { 3: [] } }, 'lacks version 2; add its steps, or 2: [], or keep the migrate'],
-  [{ migrations: { 2: [] }, migrate: same }, 'migrate would never run'],
-  [{ migrations: { 2: [] }, version: 3 }, 'remove version, and add 3: []'],
-  [{ migrations: { 2: [], 3: [] }, version: 2 }, 'the highest version in migrations is 3'],
+  [{ migrations: { 3: [] } }, 'lacks version 2; add its steps, or 2: []'],
   [{ migrations: { 2: dropField('a') } }, 'must be a list of steps'],
 ] as [object, string][])('the versions are checked: %#', (options, message) => {
   expect(() => open(options)).toThrow(refusal(message))
@@ -158,17 +155,27 @@ it.each([
   expect(open({ schema, migrations: { 2: [renameField('a', 'extra')] } }).version).toBe(2)
 })
 
+const nothingElse = (names: string) => new RegExp(`; remove ${names}$`)
+
 it.each([
-  [{ version: 3, migrate: same }, 1],
-  [{ migrations: { 4: [] }, migrate: same }, 1],
-  [{ version: 2, migrate: same }, 0],
-  [{ migrations: { 3: [], 4: [] }, migrate: same }, 0],
-  [{ version: 3, migrate: (old: unknown, _from: number) => old }, 0],
-  [{ version: 3, migrations: {} }, 0],
-])('a migrate that cannot tell its versions apart gets a warning: %#', (options, count) => {
-  const warnings: string[] = []
-  open(options, warnings)
-  expect(warnings).toEqual(Array(count).fill(expect.stringContaining('write migrate(old, from)')))
+  [{ version: 1 }, nothingElse('version')],
+  [{ version: '2' }, nothingElse('version')],
+  [{ migrate: same }, nothingElse('migrate')],
+  [{ version: 3, migrations: { 2: [], 3: [] } }, nothingElse('version')],
+  [{ version: 2 }, 'remove version, and add 2: [] to migrations. If a version has renamed'],
+  [{ version: 3, migrations: {} }, 'add 2: [], 3: [] to migrations'],
+  [{ version: 2024 }, 'add 2: [], …, 2023: [], 2024: [] to migrations'],
+  [{ version: 3, migrate: same }, 'remove version and migrate, and add 2: [], 3: [convertDocument(migrate)] to'],
+  [{ migrate: same, migrations: { 3: [] } }, 'remove migrate, and add 2: [convertDocument(migrate)] to'],
+  [{ version: 6, migrate: same, migrations: { 5: [], 6: [] } }, 'add 2: [], 3: [], 4: [convertDocument(migrate)] to'],
+])('version and migrate are refused, with the migrations that replace them: %j', (options, advice) => {
+  expect(() => open(options)).toThrow(refusal('collections.rows takes its version from migrations alone'))
+  expect(() => open(options)).toThrow(advice)
+})
+
+it('a version or a migrate that is undefined counts as absent, and a field may have either name', () => {
+  const schema = z.object({ id, version: id, migrate: id })
+  expect(open({ schema, indexes: { version: ['version'] }, version: undefined, migrate: undefined }).version).toBe(1)
 })
 
 it('a target that a loose schema merely takes gets a warning if it looks misspelt', () => {

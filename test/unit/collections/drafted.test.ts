@@ -1,28 +1,23 @@
-/** Drafts of documents whose schemas or migrations throw, wait, or copy values. */
+/** Drafts of documents whose schemas throw, wait, or copy values. */
 
 import type { StandardSchemaV1 } from '@standard-schema/spec'
 import * as v from 'valibot'
 import { expect, it } from 'vitest'
 import { z } from 'zod'
 import type { Live } from '../../../src/api/types.ts'
-import { createDatabase } from '../../../src/app/assembly/create-database.ts'
 import { collection } from '../../../src/app/collections/define.ts'
 import { RecentDocuments } from '../../../src/app/collections/drafted/recent-documents.ts'
 import { collectionLayer } from '../../../src/app/collections/layer.ts'
-import { encodeArgument } from '../../../src/app/drafts/format/arguments.ts'
 import { decodeDraft } from '../../../src/kv/database/draft-format/decode.ts'
 import type { LiveResult } from '../../../src/kv/database/live/live-result.ts'
 import { encodeValue } from '../../../src/kv/encoding/value-encode.ts'
 import { valueBytesMax } from '../../../src/kv/options/limits.ts'
 import { offlineDevice, shownBy } from '../drafts/device.ts'
 
-type Row = { id: string } & Partial<Record<'text' | 'n' | 'link' | 'currency', unknown>>
+type Row = { id: string } & Partial<Record<'text' | 'n' | 'link', unknown>>
 const row = z.object({ id: z.string() })
-const release = (schema: StandardSchemaV1, migrate?: (old: Row) => Row) => ({
-  rows: {
-    ...collection({ schema: schema as z.ZodType<Row, Row>, key: 'id' }),
-    ...(migrate && ({ version: 2, migrate } as object)),
-  },
+const release = (schema: StandardSchemaV1) => ({
+  rows: collection({ schema: schema as z.ZodType<Row, Row>, key: 'id' }),
 })
 
 /** A device that has the document "a", and sends no drafts until `connect`. */
@@ -30,19 +25,7 @@ async function deviceWith(schema: StandardSchemaV1, fields: object) {
   const start = await offlineDevice(release(schema), {})
   const device = await start()
   await device.db.collections.rows.insert({ id: 'a', ...fields })
-  /** Sends the drafts with the next version of the schema. */
-  async function upgrade(migrate: (old: Row) => Row) {
-    await device.db.close()
-    const next = release(row.loose(), migrate)
-    // Another tab migrates the document first, so that it cannot serve as a base.
-    const tab = createDatabase(device.core, undefined, { collections: collectionLayer(next) })
-    await tab.collections.rows.update('a', {})
-    const { db, connect } = await start(undefined, next)
-    connect()
-    await Promise.allSettled(db.drafts.current!.map(({ committed }) => committed))
-    return { stored: await db.collections.rows.get('a'), reasons: db.drafts.current!.map(({ reason }) => reason) }
-  }
-  return { ...device, upgrade }
+  return device
 }
 
 /** Returns a function that reads the result as a component does. */
@@ -102,23 +85,6 @@ it('an id that a transform copies is the same in both fields, as shown and as st
   await draft.committed
   expect(shown[0]!.thread).toBe(shown[0]!.id)
   expect(await db.collections.posts.find()).toEqual(shown)
-})
-
-it('D11 an update without a base is refused if the migration takes no placeholder', async () => {
-  const { outbox, upgrade } = await deviceWith(row.loose(), { link: 'https://example.com/', n: 1 })
-  const args = encodeArgument({ version: 1, id: 'a', change: { n: 2 } })
-  await outbox.add({ id: 'released', mutator: 'draft.rows.update', args })
-  expect(await upgrade(({ id, link, n }) => ({ id, n, host: new URL(`${link}`).host }))).toEqual({
-    stored: { id: 'a', host: 'example.com', n: 1 },
-    reasons: [expect.stringContaining('cannot be migrated without the rest of the former document')],
-  })
-})
-
-it('D11 an update is migrated although the migration fails on each other value of a field', async () => {
-  const { db, upgrade } = await deviceWith(row.loose(), { currency: 'EUR', n: 1 })
-  db.draft.rows.update('a', { currency: 'EUR', n: 2 })
-  const migrate = ({ id, currency, n }: Row) => ({ id, currency: z.literal('EUR').parse(currency), price: n })
-  expect(await upgrade(migrate)).toEqual({ stored: { id: 'a', currency: 'EUR', price: 2 }, reasons: [] })
 })
 
 it('a page evicts the oldest bases of drafts, and does not take those documents for unseen', () => {

@@ -1,4 +1,5 @@
 /** K23: an update leaves the rest alone, also the values that its schema does not allow. */
+
 import { randomUUID } from 'node:crypto'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -22,6 +23,7 @@ import { putOf, updateOf } from '../../../src/app/collections/write/edits.ts'
 import { decodeDraft } from '../../../src/kv/database/draft-format/decode.ts'
 import { encodeDraft } from '../../../src/kv/database/draft-format/encode.ts'
 import { writtenFields } from '../../../src/kv/database/draft-format/types.ts'
+import { emptyMigrations } from '../../support/migrations.ts'
 
 type Row = Record<string, unknown>
 type Update = (definition: Definition, stored: Row, change: Row) => Promise<unknown>
@@ -264,7 +266,7 @@ describe('after a newer release has added an enum value', () => {
       const schema = z
         .object({ id: z.number(), title: z.string(), state })
         .refine(task => task.state !== 'work' || task.title !== '', 'work needs a title')
-      const tasks = collection({ schema, key: 'id', version })
+      const tasks = collection({ schema, key: 'id', migrations: emptyMigrations(version) })
       const onEvent = ({ type }: { type: string }) => void events.push(type)
       return openDatabase({ name: 'board', storage: { dir }, collections: { tasks }, offline: true, onEvent })
     }

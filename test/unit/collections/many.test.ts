@@ -1,4 +1,5 @@
 /** K17: `insertMany` and `putMany` beside the single calls, and what only they have. */
+
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import fc from 'fast-check'
@@ -11,6 +12,7 @@ import { catalogKey } from '../../../src/app/collections/format/layout.ts'
 import { collectionLayer } from '../../../src/app/collections/layer.ts'
 import type { HarmonyError } from '../../../src/base/errors.ts'
 import { hexEncode } from '../../../src/base/hex.ts'
+import { convertDocument } from '../../../src/index.ts'
 import type { LocalCore } from '../../../src/kv/peer/local-core.ts'
 import type { Core, CoreWrite } from '../../../src/kv/ports/ports.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
@@ -81,7 +83,9 @@ async function upgraded(version: number) {
   const old = open({ people: collection({ schema: schema.extend({ extra: z.number() }), key: 'id' }) })
   for (const id of [0, 1, 2]) await old.collections.people.insert({ id, mail: `m${id}`, extra: id })
   const migrate = (one: Person): Person => ({ ...one, mail: `m${one.id + 1}` })
-  const space = open({ people: collection({ ...indexed, version, ...(version > 1 && { migrate }) }) })
+  const space = open({
+    people: collection({ ...indexed, migrations: version > 1 ? { 2: [convertDocument(migrate)] } : {} }),
+  })
   // The builder declares the indexes, and then stands still.
   await new Promise<void>(resolve => {
     seen.isHeld = ({ ops }) => {

@@ -8,10 +8,14 @@ import {
   arrayRemove,
   arrayUnion,
   type CollectionDefinition,
+  convertDocument,
+  convertField,
   increment,
+  type MigrationStep,
   type NoNames,
   openDatabase,
   patch,
+  renameField,
 } from '../../../platform/node/entry.ts'
 import { draftedEdit } from '../../../src/app/collections/drafted/edit.ts'
 import { collectionLayer } from '../../../src/app/collections/layer.ts'
@@ -260,16 +264,12 @@ describe('a draft', () => {
   const base = { id: 'a', title: 't', n: 0, tags: [], place: { x: 1 } }
   describe.each([base, undefined])('over a migration, with the base %j', known => {
     const change = { title: 'new', n: increment(1), tags: arrayUnion('b'), place: patch({ y: 2 }) }
-    const over = (migrate: (row: typeof base) => Row) =>
-      run(
-        loose,
-        { version: 2, migrate },
-        { ...stored(loose, change), base: known },
-        migrate({ ...base, n: 5, tags: ['a'] as never }),
-      )
+    const over = (step: MigrationStep, now: Row) =>
+      run(loose, { migrations: { 2: [step] } }, { ...stored(loose, change), base: known }, now)
+    const others = { id: 'a', n: 5, tags: ['a'], place: { x: 1 } }
 
     it('works on the stored value of a field that stays', async () => {
-      expect(await over(({ title, ...row }) => ({ ...row, name: title }))).toEqual({
+      expect(await over(renameField('title', 'name'), { ...others, name: 't' })).toEqual({
         id: 'a',
         name: 'new',
         n: 6,
@@ -278,22 +278,20 @@ describe('a draft', () => {
       })
     })
 
-    it.each<[string, (row: typeof base) => Row]>([
-      ['scaled', row => ({ ...row, n: row.n * 100 })],
-      ['renamed', ({ n, ...row }) => ({ ...row, count: n })],
-      ['reset', row => ({ ...row, n: 0 })],
-      ['mapped', row => ({ ...row, tags: row.tags.map(name => ({ name })) })],
-    ])('is refused if its field is %s', async (_, migrate) => {
-      await expect(over(migrate)).rejects.toMatchObject(refused(/the migration changes/))
+    it.each([
+      ['its field is scaled', convertField('n', n => n * 100)],
+      ['its field is reset', convertField('n', () => 0)],
+      ['its field is mapped', convertField('tags', tags => tags.map((name: string) => ({ name })))],
+      ['the whole document is converted', convertDocument(row => row)],
+    ])('is refused if %s', async (_, step) => {
+      await expect(over(step, { ...others, title: 't' })).rejects.toMatchObject(refused(/cannot be migrated: convert/))
     })
 
-    it('names the migration also if the document lacks the renamed field', async () => {
+    it('follows a rename also if the document lacks the field', async () => {
       const renamed = z.object({ id: z.string(), count: z.number().optional() })
-      const migrate = ({ likes, ...row }: Row) => ({ ...row, count: likes })
       const draft = { ...stored(loose, { likes: increment(1) }), base: known }
-      await expect(run(renamed, { version: 2, migrate }, draft, { id: 'a' })).rejects.toMatchObject(
-        refused(/the migration changes "likes"/),
-      )
+      const migrations = { 2: [renameField('likes', 'count')] }
+      expect(await run(renamed, { migrations }, draft, { id: 'a' })).toEqual({ id: 'a', count: 1 })
     })
   })
 })

@@ -347,7 +347,7 @@ describe('include', () => {
     const newer = collection({
       schema: z.object({ id: z.string(), name: z.string(), lot: z.number().default(Math.random) }),
       key: 'id',
-      version: 2,
+      migrations: { 2: [] },
     })
     const found = await openWith({ people: newer, posts }).collections.posts.get(1, { include })
     const lot = found?.author?.lot

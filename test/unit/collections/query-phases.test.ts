@@ -1,4 +1,5 @@
 /** Queries against an array in memory, at each step of a migration and of the builds after it. */
+
 import { expect, it } from 'vitest'
 import { z } from 'zod'
 import { createDatabase } from '../../../src/app/assembly/create-database.ts'
@@ -10,6 +11,7 @@ import { collectionLayer } from '../../../src/app/collections/layer.ts'
 import { IdSet } from '../../../src/app/collections/query/id-set.ts'
 import { createLivePage } from '../../../src/app/live/live-page.ts'
 import { type SeededRandom, seededRandom } from '../../../src/base/random.ts'
+import { convertDocument } from '../../../src/index.ts'
 import { readDefaults } from '../../../src/kv/options/options.ts'
 import { EntryReader } from '../../../src/kv/ports/entries.ts'
 import type { Core } from '../../../src/kv/ports/ports.ts'
@@ -23,9 +25,8 @@ const turned = (task: Task): Task => ({ ...task, rank: 9 - task.rank })
 const tasks = collection({
   schema,
   key: 'id',
-  version: 2,
   indexes: { rank: ['rank'], days: ['days'] },
-  migrate: (task: Task) => (task.isBad ? Promise.reject(new Error('bad')) : turned(task)),
+  migrations: { 2: [convertDocument((task: Task) => (task.isBad ? Promise.reject(new Error('bad')) : turned(task)))] },
 })
 
 /** Newer code over these documents. Its writes in the background wait until the test calls them. */

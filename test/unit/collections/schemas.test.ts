@@ -1,4 +1,5 @@
 /** What writes make of schemas, with three validators: transforms, defaults and unknown fields. */
+
 import type { StandardSchemaV1 } from '@standard-schema/spec'
 import { type } from 'arktype'
 import * as v from 'valibot'
@@ -10,6 +11,7 @@ import { collectionLayer } from '../../../src/app/collections/layer.ts'
 import { acceptedOutput } from '../../../src/app/collections/revision/revision.ts'
 import { definitionsOf } from '../../../src/app/collections/schema/definitions.ts'
 import { carriedOut } from '../../../src/app/collections/schema/validation.ts'
+import { convertDocument } from '../../../src/index.ts'
 import type { LocalCore } from '../../../src/kv/peer/local-core.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 
@@ -127,7 +129,11 @@ describe.each(Object.entries(validators))('%s', (_, { bill, shop, strict, drawn 
     await rowsOf(bill).insert(input)
     expect(await rowsOf(bill, { version: 2 }).get('a')).toEqual(output)
     const migrate = async (old: Row) => ({ ...old, amount: 7, lines: [] })
-    expect(await rowsOf(bill, { version: 3, migrate }).get('a')).toEqual({ ...output, amount: 700, lines: [] })
+    expect(await rowsOf(bill, { migrations: { 2: [], 3: [convertDocument(migrate)] } }).get('a')).toEqual({
+      ...output,
+      amount: 700,
+      lines: [],
+    })
   })
 
   it('K8: a host accepts from a guest only what it need not transform', async () => {

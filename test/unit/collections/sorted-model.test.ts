@@ -1,4 +1,5 @@
 /** K20: planned and sorted queries equal an array in memory, whatever the state of the indexes. */
+
 import { execFileSync } from 'node:child_process'
 import { expect, it } from 'vitest'
 import type { Collection, CollectionDefinition } from '../../../src/api/types.ts'
@@ -6,6 +7,7 @@ import { createDatabase } from '../../../src/app/assembly/create-database.ts'
 import { collectionLayer } from '../../../src/app/collections/layer.ts'
 import { createLivePage } from '../../../src/app/live/live-page.ts'
 import { type SeededRandom, seededRandom } from '../../../src/base/random.ts'
+import { convertDocument } from '../../../src/index.ts'
 import type { Core } from '../../../src/kv/ports/ports.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 import { isDeep, seedsOf } from '../../support/seeds.ts'
@@ -100,7 +102,11 @@ it.each(seedsOf(8, 400))('before, while and after indexes are built and document
     if (request.idempotencyKey === undefined) await new Promise<void>(resolve => waiting.push(resolve))
     return core.write(request)
   }
-  const db = openOn(Object.create(core, { write: { value: write } }), indexes, migrates ? { version: 2, migrate } : {})
+  const db = openOn(
+    Object.create(core, { write: { value: write } }),
+    indexes,
+    migrates ? { migrations: { 2: [convertDocument(migrate)] } } : {},
+  )
   const { items } = db.collections
   const checkLive = await watch(
     items,

@@ -1,4 +1,5 @@
 /** Documents in a snapshot and at an earlier version. */
+
 import { afterEach, expect, test } from 'vitest'
 import { z } from 'zod'
 import { createMemoryDirectory } from '../../../platform/memory/directory.ts'
@@ -6,6 +7,7 @@ import type { CollectionDefinitions } from '../../../src/api/collection-types.ts
 import { createDatabase } from '../../../src/app/assembly/create-database.ts'
 import { collection } from '../../../src/app/collections/define.ts'
 import { collectionLayer } from '../../../src/app/collections/layer.ts'
+import { convertDocument } from '../../../src/index.ts'
 import type { LocalCore } from '../../../src/kv/peer/local-core.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 
@@ -61,8 +63,7 @@ test('documents of an older schema are migrated, and nothing can be written or l
   const newer = collection({
     schema: z.object({ id: z.string(), title: z.string() }),
     key: 'id',
-    version: 2,
-    migrate: ({ id }) => ({ id: String(id), title: `a cup of ${id}` }),
+    migrations: { 2: [convertDocument(({ id }) => ({ id: String(id), title: `a cup of ${id}` }))] },
   })
   const db = over(core, { todos: newer })
   await db.collections.todos.put({ id: 'tea', title: 'green' })

@@ -1,22 +1,31 @@
 /** What declared steps make of stored documents, and what an app is told about its mistakes. */
+
 import type { StandardSchemaV1 } from '@standard-schema/spec'
 import { type } from 'arktype'
 import * as v from 'valibot'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { z } from 'zod'
-import type { Migrations } from '../../../src/api/types.ts'
+import type { MigrationStep, Migrations } from '../../../src/api/types.ts'
 import { createDatabase } from '../../../src/app/assembly/create-database.ts'
 import { collection } from '../../../src/app/collections/define.ts'
 import { decodeCatalog } from '../../../src/app/collections/format/catalog.ts'
 import { catalogKey } from '../../../src/app/collections/format/layout.ts'
 import { collectionLayer } from '../../../src/app/collections/layer.ts'
-import { convertField, deriveFields, dropField, renameField } from '../../../src/app/collections/migrations/define.ts'
+import {
+  convertDocument,
+  convertField,
+  deriveFields,
+  dropField,
+  keepMutators,
+  renameField,
+} from '../../../src/app/collections/migrations/define.ts'
 import { increment } from '../../../src/app/collections/operators.ts'
 import { createLivePage } from '../../../src/app/live/live-page.ts'
 import { readDefaults } from '../../../src/kv/options/options.ts'
 import { EntryReader } from '../../../src/kv/ports/entries.ts'
 import type { Core } from '../../../src/kv/ports/ports.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
+import { emptyMigrations } from '../../support/migrations.ts'
 
 const anything = z.looseObject({ id: z.string() })
 type Row = z.infer<typeof anything>
@@ -49,11 +58,134 @@ const rewritten = (version: number) =>
 const failure = (part: string) => ({ code: 'VALIDATION', message: expect.stringContaining(part) })
 
 /** The document as a release reads it. */
-async function stepped(row: object, schema: StandardSchemaV1, migrations: Migrations, more?: object) {
+async function stepped(row: object, schema: StandardSchemaV1, migrations: Migrations) {
   await store({ id: 'a', ...row })
-  const { id: _, ...rest } = (await open(schema, migrations, more).get('a'))!
+  const { id: _, ...rest } = (await open(schema, migrations).get('a'))!
   return rest
 }
+
+describe('convertDocument', () => {
+  const answers = z.object({ id, answers: z.record(text, z.unknown()) })
+
+  it('converts keys that users have chosen, once, although it is asynchronous', async () => {
+    await store({ id: 'a', tea: 'yes', age: 36 })
+    const convert = vi.fn(async ({ id, ...rest }: Row) => ({ id, answers: rest }))
+    const migrations = { 2: [convertDocument(convert)] }
+    const rows = open(answers, migrations)
+    const converted = { id: 'a', answers: { tea: 'yes', age: 36 } }
+    expect(await rows.get('a')).toEqual(converted)
+    await rewritten(2)
+    convert.mockClear()
+    expect(await open(answers, { ...migrations, 3: [] }).find()).toEqual([converted])
+    expect([convert.mock.calls.length, errors]).toEqual([0, []])
+  })
+
+  it.each([
+    [1, { id: 'a', title: 'x' }, ['second: x from 1', 'third: x! from 1']],
+    [2, { id: 'a', name: 'x!' }, ['third: x! from 2']],
+    [3, { id: 'a', label: 'x!?' }, []],
+  ])(
+    'runs in order with other steps, and is told that a document was stored in version %i',
+    async (from, row, calls) => {
+      await open(anything, emptyMigrations(from)).insert(row)
+      const seen = new Set<string>()
+      const append = (step: string, mark: string) =>
+        convertDocument(({ id, name }, storedVersion) => {
+          seen.add(`${step}: ${name} from ${storedVersion}`)
+          return { id, name: name + mark }
+        })
+      const migrations = {
+        2: [renameField('title', 'name'), append('second', '!')],
+        3: [append('third', '?'), renameField('name', 'label')],
+        4: [],
+      }
+      expect(await open(z.object({ id, label: text }), migrations).get('a')).toEqual({ id: 'a', label: 'x!?' })
+      expect([...seen]).toEqual(calls)
+    },
+  )
+
+  const named = z.object({ id, name: text })
+  const spreading = convertDocument(old => ({ ...old, name: old.title }))
+
+  it('keeps and reports a field that it passes on, and that the schema lacks', async () => {
+    expect(await stepped({ title: 'x' }, named, { 2: [spreading] })).toEqual({ name: 'x', title: 'x' })
+    expect(errors).toEqual([expect.stringContaining("dropField('title')")])
+  })
+
+  it('loses such a field to a dropField of the same version', async () => {
+    expect(await stepped({ title: 'x' }, named, { 2: [spreading, dropField('title')] })).toEqual({ name: 'x' })
+    expect(errors).toEqual([])
+  })
+
+  it('yields stored values: defaults, trim and coercions run, and a transform that would repeat does not', async () => {
+    const cents = z.number().transform(euros => euros * 100)
+    const schema = z.object({ id, cents, name: text.trim(), at: z.coerce.date(), done: z.boolean().default(false) })
+    const step = convertDocument(({ id, euros }) => ({ id, cents: euros * 100, name: ' x ', at: 5 }))
+    expect(await stepped({ euros: 3 }, schema, { 2: [step] })).toEqual({
+      cents: 300,
+      name: 'x',
+      at: new Date(5),
+      done: false,
+    })
+  })
+
+  it('may change its argument, return an instance of a class, and share a value among documents', async () => {
+    await store({ id: 'a', tags: ['x'] }, { id: 'b', tags: [] })
+    const shared: string[] = []
+    class Note {
+      readonly seen = shared
+      constructor(old: Row & { tags: string[] }) {
+        old.tags.push('new')
+        Object.assign(this, old)
+      }
+    }
+    const rows = open(anything, { 2: [convertDocument(old => new Note(old))] })
+    await rows.find()
+    shared.push('later')
+    expect(await rows.find()).toStrictEqual([
+      { id: 'a', tags: ['x', 'new'], seen: [] },
+      { id: 'b', tags: ['new'], seen: [] },
+    ])
+  })
+
+  it.each<[string, (old: Row) => unknown]>([
+    ['has returned undefined; return the document', () => {}],
+    ['has returned null; return the document', async () => null],
+    ['; return the document', old => [old]],
+    ['; return the document', old => new Map(Object.entries(old))],
+    ['cannot change the id', old => ({ ...old, id: 'b' })],
+    ['cannot change the id', old => Object.assign(old, { id: 'b' })],
+    ['from version 1: no rate', () => Promise.reject(new Error('no rate'))],
+  ])('a wrong function fails its document, which a corrected one gets whole: %s, %#', async (message, convert) => {
+    await store({ id: 'a', title: 'x' })
+    const wrong = open(anything, { 2: [convertDocument(convert as (old: Row) => Row)] })
+    await expect(wrong.get('a')).rejects.toMatchObject(failure(message))
+    await expect.poll(catalog).toMatchObject({ isMigrating: true, rewrittenTo: 2 })
+    expect(await open(named, { 2: [spreading, dropField('title')] }).find()).toEqual([{ id: 'a', name: 'x' }])
+  })
+
+  it('needs a function, and keepMutators in an app with mutators', () => {
+    expect(() => open(named, { 2: [convertDocument(undefined as never)] })).toThrow('convertDocument needs a function')
+    const layerWith = (...steps: MigrationStep[]) =>
+      collectionLayer({ rows: collection({ schema: named, key: 'id', migrations: { 2: steps } }) })
+    const mutators = { add() {} }
+    expect(() => layerWith(spreading).assertKeepMutators(mutators)).toThrow(
+      'migrations.2 converts whole documents, so it needs the step keepMutators',
+    )
+    layerWith(spreading).assertKeepMutators({})
+    layerWith(spreading, keepMutators()).assertKeepMutators(mutators)
+  })
+
+  it('is not needed to keep a field: a version without steps deletes none', async () => {
+    const schema = z.object({ id, mobile: text.optional() })
+    expect(await stepped({ phone: '555' }, schema, { 2: [] })).toEqual({ phone: '555' })
+    await rewritten(2)
+    expect(await open(schema, { 2: [], 3: [renameField('phone', 'mobile')] }).get('a')).toEqual({
+      id: 'a',
+      mobile: '555',
+    })
+  })
+})
 
 describe('K24', () => {
   const cents = convertField('price', (euros: number) => euros * 100)
@@ -68,7 +200,7 @@ describe('K24', () => {
       await open(version === 4 ? last : anything, migrations).get('a')
       await rewritten(version)
     }
-    expect(await open(anything, {}, { version: 4 }).find()).toEqual([
+    expect(await open(anything, emptyMigrations(4)).find()).toEqual([
       { id: 'a', name: 'Lisbon', price: 1250, author: 'A B' },
     ])
     expect(errors).toEqual([])
@@ -121,29 +253,6 @@ describe('K24', () => {
       done: false,
       kind: 'a',
     })
-  })
-
-  it('what migrate changes is an input, and what it passes on is not', async () => {
-    const schema = z.object({
-      id,
-      price: toCents,
-      tax: z.string().transform(one => `${one}!`),
-      fee: toCents.optional(),
-    })
-    const migrate = (old: Row) => ({ ...old, vat: 'low' })
-    const steps = [renameField('cost', 'price'), renameField('vat', 'tax'), convertField('fee', fee => fee + 1)]
-    expect(await stepped({ cost: 1250, fee: 9 }, schema, { 3: steps }, { migrate })).toEqual({
-      price: 1250,
-      tax: 'low!',
-      fee: 10,
-    })
-  })
-
-  it('migrate gets only the documents below its version', async () => {
-    await open(anything, {}, { version: 2 }).insert({ id: 'a', price: 1 })
-    const migrate = vi.fn()
-    expect(await open(anything, { 3: [cents] }, { migrate }).get('a')).toEqual({ id: 'a', price: 100 })
-    expect(migrate).not.toHaveBeenCalled()
   })
 
   it('a function gets only its stored values, and cannot damage them', async () => {
@@ -349,22 +458,6 @@ describe('K25', () => {
     const schema = z.object({ id, map: z.record(text.toLowerCase(), text) }).transform(one => ({ ...one, size: 1 }))
     expect(await stepped({ map: { K: 'x' }, size: 1 }, schema, { 2: [] })).toEqual({ map: { k: 'x' }, size: 1 })
     expect(errors).toEqual([])
-  })
-
-  const passing = (old: Row) => ({ ...old, name: old['title'] })
-  it('migrate alone drops what the schema strips', async () => {
-    expect(await stepped({ title: 'x' }, z.object({ id, name: text }), {}, { version: 2, migrate: passing })).toEqual({
-      name: 'x',
-    })
-    expect(errors).toEqual([])
-  })
-
-  it('before steps, a field that migrate passes on stays', async () => {
-    expect(await stepped({ title: 'x' }, z.object({ id, name: text }), { 3: [] }, { migrate: passing })).toEqual({
-      name: 'x',
-      title: 'x',
-    })
-    expect(errors).toEqual([expect.stringContaining('"title", which migrate passes on')])
   })
 
   describe('a misspelt path', () => {

@@ -1,7 +1,7 @@
 /** Totals: their declaration and types, changes of the app, migrations, files and merges. */
 import { describe, expect, expectTypeOf, it, vi } from 'vitest'
 import { z } from 'zod'
-import { openDatabase as openInNode } from '../../../platform/node/entry.ts'
+import { convertDocument, openDatabase as openInNode } from '../../../platform/node/entry.ts'
 import { coreOf, simulate } from '../../../platform/simulation/cluster.ts'
 import type { CollectionDefinitions, Transaction } from '../../../src/api/types.ts'
 import { createDatabase } from '../../../src/app/assembly/create-database.ts'
@@ -175,15 +175,16 @@ describe('a new version of the schema', () => {
   const renamed = collection({
     schema: z.object({ id: z.number(), sku: z.string(), pieces: z.number().min(0) }),
     key: 'id',
-    version: 2,
-    migrate: ({ count, ...rest }: ReturnType<typeof line>) => ({ ...rest, pieces: 2 * count }),
+    migrations: {
+      2: [convertDocument(({ count, ...rest }: ReturnType<typeof line>) => ({ ...rest, pieces: 2 * count }))],
+    },
     totals: { stock: { by: ['sku'], sum: 'pieces', min: 0, max: 9 } },
   })
 
   onDevice('removes totals that it does not declare, and their rows', async ({ open, pause, stored, rowsIn }) => {
     await open({ lines: upTo(5) }).collections.lines.insert(line(1, 5))
     const { number } = (await stored()).totals![0]!
-    await open({ lines: { ...plain, version: 2 } }).collections.lines.insert(line(2, 100))
+    await open({ lines: { ...plain, migrations: { 2: [] } } }).collections.lines.insert(line(2, 100))
     await pause()
     expect([(await stored()).totals, await rowsIn(number)]).toEqual([undefined, 0])
   })

@@ -3,7 +3,7 @@
  * under @ts-expect-error is a mistake that an editor underlines.
  */
 import { z } from 'zod'
-import { collection, openDatabase, renameField } from '../../../platform/node/entry.ts'
+import { collection, convertDocument, keepMutators, openDatabase } from '../../../platform/node/entry.ts'
 import type { Database, Document } from '../../../src/api/types.ts'
 
 type Same<A, B> = (<T>() => T extends A ? 1 : 2) extends <T>() => T extends B ? 1 : 2 ? true : false
@@ -28,8 +28,7 @@ const todos = collection({
   key: 'id',
   indexes: { byDone: ['done', 'at'], mail: { on: ['mail'], unique: true }, tags: ['tags', 'at'], due: ['due'] },
   references: { by: 'people' },
-  version: 2,
-  migrate: (old, from) => ({ ...old, at: from < 2 ? Number(old['at']) : (old['at'] as number) }),
+  migrations: { 2: [convertDocument((old, from) => ({ ...old, at: from < 2 ? Number(old.at) : old.at }))] },
 })
 const shapes = collection({
   schema: z.discriminatedUnion('kind', [
@@ -40,19 +39,20 @@ const shapes = collection({
   indexes: { r: ['r'], kind: ['kind', 'id'] },
 })
 type Todo = Document<typeof todos>
-/** `migrate` may name the type of the old documents, so that the rest of one can be passed on. */
+/** The function may name the type of the old documents. */
 const tasks = collection({
   schema: z.object({ id: z.string(), at: z.number(), what: z.string(), amount: z.number() }),
   key: 'id',
-  version: 2,
-  migrate: ({ text, ...rest }: { id: string; at: number; text: string }) => ({ ...rest, what: text, amount: 1 }),
+  migrations: {
+    2: [
+      convertDocument(({ text, ...rest }: { id: string; at: number; text: string }) => ({
+        ...rest,
+        what: text,
+        amount: 1,
+      })),
+    ],
+  },
 })
-/** Before steps, `migrate` stays as it was, and so yields names that the schema has no longer. */
-const named = z.object({ id: z.string(), name: z.string() })
-const toTitle = ({ id, text }: { id: string; text: string }) => ({ id, title: text })
-collection({ schema: named, key: 'id', migrate: toTitle, migrations: { 3: [renameField('title', 'name')] } })
-// @ts-expect-error: without steps, it has to yield the present version.
-collection({ schema: named, key: 'id', version: 2, migrate: toTitle })
 same<Todo['done'], boolean>(true)
 
 const definitions = { todos, people, shapes, tasks }
@@ -79,8 +79,7 @@ export async function openInline(): Promise<void> {
         schema: z.object({ id: z.string(), text: z.string().transform(text => text.trim()) }),
         key: 'id',
         indexes: { text: ['text'] },
-        version: 2,
-        migrate: old => ({ id: String(old['id']), text: '' }),
+        migrations: { 2: [convertDocument(old => ({ id: String(old.id), text: '' })), keepMutators()] },
       }),
     },
   })

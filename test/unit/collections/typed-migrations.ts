@@ -1,7 +1,15 @@
 /** What the compiler accepts and refuses in `migrations`. Nothing here runs. */
 import { z } from 'zod'
 import type { MigrationStep, Migrations } from '../../../src/api/types.ts'
-import { collection, convertField, deriveFields, dropField, keepMutators, renameField } from '../../../src/index.ts'
+import {
+  collection,
+  convertDocument,
+  convertField,
+  deriveFields,
+  dropField,
+  keepMutators,
+  renameField,
+} from '../../../src/index.ts'
 
 const schema = z.object({ id: z.string(), name: z.string(), price: z.number(), author: z.string() })
 const migrations = {
@@ -15,7 +23,11 @@ const migrations = {
 }
 const declared: Migrations = migrations
 collection({ schema, key: 'id', migrations })
-collection({ schema, key: 'id', migrations: declared, version: 4 })
+collection({ schema, key: 'id', migrations: declared })
+// @ts-expect-error: the version follows from `migrations`.
+collection({ schema, key: 'id', migrations, version: 4 })
+// @ts-expect-error: such a function belongs in `convertDocument`.
+collection({ schema, key: 'id', migrate: () => ({ id: 'a', name: '', price: 1, author: '' }) })
 collection({ schema, key: 'id', migrations: { 2: [convertField('price', euros => euros * 100)] } as const })
 // @ts-expect-error: a function is no step.
 collection({ schema, key: 'id', migrations: { 2: [(old: object) => old] } })
@@ -44,6 +56,12 @@ export const accepted: MigrationStep[] = [
   deriveFields(['a'], ['x'], (fields: Record<string, unknown>) => ({ x: fields['a'] })),
   deriveFields(['a'], ['a'], () => ({})),
   deriveFields([], ['x'], () => ({ x: 1 })),
+  convertDocument(authorOf),
+  convertDocument(({ id, ...answers }) => ({ id, answers })),
+  convertDocument(async (old, storedVersion) => (storedVersion < 2 ? { ...old, price: 0 } : old)),
+  convertDocument((old: Readonly<Record<string, unknown>>) => old),
+  convertDocument((old: Names): Author | Promise<Author> => authorOf(old)),
+  convertDocument((old: object) => old),
 ]
 
 export const refused: MigrationStep[] = [
@@ -71,4 +89,14 @@ export const refused: MigrationStep[] = [
   deriveFields(['a'], ['x'], async ({ a }) => ({ x: a })),
   // @ts-expect-error: the function returns no object.
   deriveFields(['a'], ['x'], () => {}),
+  // @ts-expect-error: the function returns no document.
+  convertDocument(() => {}),
+  // @ts-expect-error: its promise has no document.
+  convertDocument(async () => {}),
+  // @ts-expect-error: a step cannot delete a document.
+  convertDocument(({ id }) => (id ? { id } : null)),
+  // @ts-expect-error: a step cannot split a document.
+  convertDocument(old => [old, old]),
+  // @ts-expect-error: the version is a number.
+  convertDocument((old, _: string) => old),
 ]

@@ -1,4 +1,5 @@
-/** A document that `migrate` refuses fails only the queries that select it. */
+/** A document that its migration refuses fails only the queries that select it. */
+
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { z } from 'zod'
 import type { DatabaseEvent } from '../../../src/api/types.ts'
@@ -9,6 +10,7 @@ import { catalogKey } from '../../../src/app/collections/format/layout.ts'
 import { collectionLayer } from '../../../src/app/collections/layer.ts'
 import { createLivePage } from '../../../src/app/live/live-page.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
+import { convertDocument } from '../../../src/index.ts'
 import { readDefaults } from '../../../src/kv/options/options.ts'
 import { EntryReader } from '../../../src/kv/ports/entries.ts'
 import type { Core } from '../../../src/kv/ports/ports.ts'
@@ -36,10 +38,13 @@ function open(release: object = {}) {
 }
 
 const failing = (change = (note: Note) => note) => ({
-  version: 2,
-  migrate(note: Note) {
-    if (note.id === 30) throw new TypeError('no title')
-    return change(note)
+  migrations: {
+    2: [
+      convertDocument((note: Note) => {
+        if (note.id === 30) throw new TypeError('no title')
+        return change(note)
+      }),
+    ],
   },
 })
 
@@ -108,7 +113,7 @@ it.each(['delete', 'put'])('the migration ends after a %s of the document, with 
 })
 
 it('it ends after more repairs than a pass reports, although a read fails', async () => {
-  const notes = open({ version: 2, migrate: (note: Note) => (note.id < 25 ? {} : note) })
+  const notes = open({ migrations: { 2: [convertDocument((note: Note) => (note.id < 25 ? {} : note))] } })
   await notes.get(100)
   await passed()
   const scan = vi.spyOn(core, 'scan').mockRejectedValueOnce(new HarmonyError('NO_QUORUM', 'no leader'))
@@ -120,7 +125,7 @@ it('it ends after more repairs than a pass reports, although a read fails', asyn
 it('corrected code finds the document by its new values at once, and ends the migration', async () => {
   await open(failing()).get(0)
   await passed()
-  const notes = open({ version: 2, migrate: (note: Note) => ({ ...note, owner: 99 }) })
+  const notes = open({ migrations: { 2: [convertDocument((note: Note) => ({ ...note, owner: 99 }))] } })
   expect(ids(await notes.find({ index: 'byOwner', eq: [99] }))).toEqual([30])
   await expect.poll(stored).toMatchObject({ isMigrating: false })
   expect(await stored()).not.toHaveProperty('rewrittenTo')

@@ -1,4 +1,5 @@
 /** Documents that were stored under another declaration, or by an earlier build. */
+
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { z } from 'zod'
 import type { CollectionDefinitions } from '../../../src/api/collection-types.ts'
@@ -10,6 +11,7 @@ import { catalogKey, encodeId, entryKeys, prefixOf, rowsOf } from '../../../src/
 import { collectionLayer } from '../../../src/app/collections/layer.ts'
 import { pagesOf } from '../../../src/app/collections/maintenance/background.ts'
 import { concatBytes } from '../../../src/base/bytes.ts'
+import { convertDocument } from '../../../src/index.ts'
 import { encodeValue } from '../../../src/kv/encoding/value-encode.ts'
 import { readDefaults } from '../../../src/kv/options/options.ts'
 import type { LocalCore } from '../../../src/kv/peer/local-core.ts'
@@ -121,7 +123,10 @@ describe('K13: unique values during a migration', () => {
   it('a value is taken before its document is rewritten, and free once the document gives it up', async () => {
     await fill(['Ada', 'Bob'])
     const migrate = (old: z.output<typeof schema>) => ({ ...old, mail: old.mail.toLowerCase() })
-    const db = open({ users: collection({ schema, key: 'id', indexes, version: 2, migrate }) }, stalled())
+    const db = open(
+      { users: collection({ schema, key: 'id', indexes, migrations: { 2: [convertDocument(migrate)] } }) },
+      stalled(),
+    )
     const { users } = db.collections
     expect(await codeOf(users.insert({ id: 5, mail: 'ada' }))).toBe('UNIQUE')
     expect(await codeOf(db.transaction(tx => tx.collections.users.put({ id: 5, mail: 'bob' })))).toBe('UNIQUE')
@@ -137,8 +142,7 @@ describe('K13: unique values during a migration', () => {
       schema: z.object({ id: z.number(), email: z.string() }),
       key: 'id',
       indexes: { email: { on: ['email'], unique: true } },
-      version: 2,
-      migrate: async ({ id, mail }: z.output<typeof schema>) => ({ id, email: mail }),
+      migrations: { 2: [convertDocument(async ({ id, mail }: z.output<typeof schema>) => ({ id, email: mail }))] },
     })
     const { users } = open({ users: renamed }, stalled()).collections
     await users.update(1, {})
@@ -150,7 +154,9 @@ describe('K13: unique values during a migration', () => {
   it('documents may take the values that others had before', async () => {
     await fill(Array.from({ length: 100 }, (_, id) => `${id}`))
     const migrate = ({ id }: z.output<typeof schema>) => ({ id, mail: `${(id + 1) % 100}` })
-    const { users } = open({ users: collection({ schema, key: 'id', indexes, version: 2, migrate }) }).collections
+    const { users } = open({
+      users: collection({ schema, key: 'id', indexes, migrations: { 2: [convertDocument(migrate)] } }),
+    }).collections
     await migrated(users)
     expect(events).toEqual([])
     const ids = (await users.find({ index: 'mail' })).map(({ id, mail }) => (Number(mail) + 99 - id) % 100)
@@ -161,7 +167,11 @@ describe('K13: unique values during a migration', () => {
 describe('K12: a default that a migration draws', () => {
   const first = collection({ schema: z.object({ id: z.number() }), key: 'id' })
   const albumsWith = (draw: () => string) =>
-    collection({ schema: z.object({ id: z.number(), link: z.string().default(draw) }), key: 'id', version: 2 })
+    collection({
+      schema: z.object({ id: z.number(), link: z.string().default(draw) }),
+      key: 'id',
+      migrations: { 2: [] },
+    })
   beforeEach(async () => {
     for (const id of [1, 2, 3]) await open({ albums: first }).collections.albums.insert({ id })
   })
@@ -197,9 +207,11 @@ it('a new field with a default and no new version is reported once, with the rem
   const schema = z.object({ id: z.number(), archived: z.boolean().default(false), tag: z.string().optional() })
   const { notes } = open({ notes: collection({ schema, key: 'id' }) }).collections
   for (let n = 0; n < 5; n++) await notes.find()
-  const error = { message: expect.stringContaining('set version to 2'), issues: [{ path: ['archived'] }] }
+  const error = { message: expect.stringContaining('add 2: [] to migrations'), issues: [{ path: ['archived'] }] }
   await expect.poll(() => events).toMatchObject([{ type: 'error', error }])
-  const raised = open({ notes: collection({ schema, key: 'id', version: 2, indexes: { archived: ['archived'] } }) })
+  const raised = open({
+    notes: collection({ schema, key: 'id', migrations: { 2: [] }, indexes: { archived: ['archived'] } }),
+  })
   expect(await raised.collections.notes.find({ index: 'archived', eq: [false] })).toEqual([{ id: 1, archived: false }])
   expect(events).toHaveLength(1)
 })

@@ -3,7 +3,7 @@ import { type } from 'arktype'
 import * as v from 'valibot'
 import { describe, expect } from 'vitest'
 import { z } from 'zod'
-import { arrayRemove, arrayUnion, collection, increment, patch } from '../../../src/index.ts'
+import { arrayRemove, arrayUnion, collection, convertDocument, increment, patch } from '../../../src/index.ts'
 import { onDevice } from './device.ts'
 
 let drawn = 0
@@ -156,9 +156,13 @@ onDevice('K8 a transform takes effect once, and cannot change the id', async ({ 
 onDevice('a document that cannot be migrated is not replaced', async ({ open }) => {
   const schema = z.object({ id: z.string(), name: z.string().default('') })
   await open({ all: collection({ schema, key: 'id' }) }).collections.all.insert({ id: 'a', name: 'kept' })
-  const failing = collection({ schema, key: 'id', version: 2, migrate: () => Promise.reject(new Error('a bug')) })
+  const failing = collection({
+    schema,
+    key: 'id',
+    migrations: { 2: [convertDocument(() => Promise.reject(new Error('a bug')))] },
+  })
   await expect(open({ all: failing }).collections.all.upsert('a', {})).rejects.toMatchObject(invalid)
-  const mended = collection({ schema, key: 'id', version: 2, migrate: (old: { id: string }) => old })
+  const mended = collection({ schema, key: 'id', migrations: { 2: [convertDocument((old: { id: string }) => old)] } })
   expect(await open({ all: mended }).collections.all.get('a')).toEqual({ id: 'a', name: 'kept' })
 })
 

@@ -11,6 +11,7 @@ import { catalogKey, encodeId, prefixOf } from '../../../src/app/collections/for
 import { collectionLayer } from '../../../src/app/collections/layer.ts'
 import { createLivePage } from '../../../src/app/live/live-page.ts'
 import { concatBytes, equalBytes } from '../../../src/base/bytes.ts'
+import { convertDocument } from '../../../src/index.ts'
 import { isNote } from '../../../src/kv/merge/notes.ts'
 import { readDefaults } from '../../../src/kv/options/options.ts'
 import type { LocalCore } from '../../../src/kv/peer/local-core.ts'
@@ -139,10 +140,13 @@ it('newer code migrates documents when it reads them, and older code is told to 
     schema: z.object({ id: z.number(), first: z.string(), last: z.string(), vip: z.boolean().default(false) }),
     key: 'id',
     indexes: { last: ['last'], vip: ['vip', 'first'] },
-    version: 2,
-    migrate: ({ id, name }) => {
-      const [first = '', last = ''] = String(name).split(' ')
-      return { id: Number(id), first, last }
+    migrations: {
+      2: [
+        convertDocument(({ id, name }) => {
+          const [first = '', last = ''] = String(name).split(' ')
+          return { id: Number(id), first, last }
+        }),
+      ],
     },
   })
   const second = open({ guests }).collections.guests
@@ -158,7 +162,9 @@ it('newer code migrates documents when it reads them, and older code is told to 
   for (let reads = 0; reads < 300; reads++) await second.get(reads)
   expect(await second.count({ index: 'vip', eq: [true] })).toBe(1)
   expect(await second.count({ index: 'vip', eq: [false] })).toBe(199)
-  expect(await open({ guests: { ...guests, migrate: () => ({}) } }).collections.guests.get(9)).toMatchObject({
+  expect(
+    await open({ guests: { ...guests, migrations: { 2: [convertDocument(() => ({}))] } } }).collections.guests.get(9),
+  ).toMatchObject({
     last: '9',
   })
 })
@@ -175,7 +181,7 @@ it('newer code gives up values that were unique, and references', async () => {
   await before.people.insert({ id: 'ada' })
   for (let id = 0; id < 100; id++) await before.notes.insert({ id, mail: `${id}`, by: 'ada' })
 
-  const notes = collection({ schema, key: 'id', indexes: { mail: ['mail'], by: ['by'] }, version: 2 })
+  const notes = collection({ schema, key: 'id', indexes: { mail: ['mail'], by: ['by'] }, migrations: { 2: [] } })
   const { collections } = open({ people, notes })
   expect(await refusal(collections.notes.insert({ id: 100, mail: '0', by: 'eve' }))).toBe('fulfilled')
   expect(await refusal(collections.notes.update(1, { mail: '0' }))).toBe('fulfilled')
@@ -203,7 +209,8 @@ it('a document keeps its id when it is migrated, and an error names the one that
   const first = open({ guests: collection({ schema, key: 'id' }) }).collections.guests
   await first.insert({ id: 7, name: 'Ada' })
   const migrated = (migrate: (document: Readonly<Record<string, unknown>>) => { id: number; name: string }) =>
-    open({ guests: collection({ schema, key: 'id', version: 2, migrate }) }).collections.guests
+    open({ guests: collection({ schema, key: 'id', migrations: { 2: [convertDocument(migrate)] } }) }).collections
+      .guests
   for (const migrate of [
     () => ({ id: 8, name: 'x' }),
     () => ({ id: 7 }) as never,
@@ -222,7 +229,7 @@ it('older code hears that it is outdated, also if it does everything in transact
   const schema = z.object({ id: z.number() })
   const before = open({ guests: collection({ schema, key: 'id' }) })
   await before.collections.guests.insert({ id: 1 })
-  await open({ guests: collection({ schema, key: 'id', version: 2 }) }).collections.guests.insert({ id: 2 })
+  await open({ guests: collection({ schema, key: 'id', migrations: { 2: [] } }) }).collections.guests.insert({ id: 2 })
   for (let n = 0; n < 2; n++) {
     expect(await refusal(before.transaction(tx => tx.collections.guests.insert({ id: 3 })))).toBe('VERSION_MISMATCH')
     expect(await refusal(before.transaction(tx => tx.collections.guests.get(1)))).toBe('VERSION_MISMATCH')
@@ -244,7 +251,7 @@ it('a live result of older code fails once, and not again with each commit', asy
     errors++
     heardBefore ??= [...events]
   })
-  const newer = open({ guests: collection({ schema, key: 'id', version: 2 }) }).collections.guests
+  const newer = open({ guests: collection({ schema, key: 'id', migrations: { 2: [] } }) }).collections.guests
   for (let id = 1; id < 50; id++) await newer.insert({ id })
   await expect.poll(() => live.error).toMatchObject({ code: 'VERSION_MISMATCH' })
   // For each change of the catalog: when the migration begins, and when it ends.
@@ -273,7 +280,7 @@ it('a document that does not fit into a new index is migrated all the same', asy
   const first = open({ notes: collection({ schema, key: 'id' }) }).collections.notes
   await first.insert({ id: 1, title: 'x'.repeat(3000) })
   await first.insert({ id: 2, title: 'y' })
-  const notes = collection({ schema, key: 'id', version: 2, indexes: { title: ['title'] } })
+  const notes = collection({ schema, key: 'id', migrations: { 2: [] }, indexes: { title: ['title'] } })
   const second = open({ notes }).collections.notes
   for (let reads = 0; reads < 300 && (await indexes()).length === 0; reads++) await second.get(1)
   await expect.poll(indexes).toEqual(['title ready'])
@@ -284,7 +291,9 @@ it('a migration that cannot go on is reported once', async () => {
   const schema = z.object({ id: z.number(), name: z.string() })
   await open({ guests: collection({ schema, key: 'id' }) }).collections.guests.insert({ id: 7, name: 'Ada' })
   const migrate = () => ({ id: 7 }) as never
-  const { guests } = open({ guests: collection({ schema, key: 'id', version: 2, migrate }) }).collections
+  const { guests } = open({
+    guests: collection({ schema, key: 'id', migrations: { 2: [convertDocument(migrate)] } }),
+  }).collections
   for (let n = 0; n < 50; n++) await guests.count()
   expect(events).toMatchObject([{ type: 'error', error: { code: 'VALIDATION' } }])
 })
@@ -297,7 +306,9 @@ it('a document that cannot be migrated can be deleted, and holds up the others n
     if (id === 7) throw new TypeError('no name')
     return { id, name } as { id: number; name: string }
   }
-  const { guests } = open({ guests: collection({ schema, key: 'id', version: 2, migrate }) }).collections
+  const { guests } = open({
+    guests: collection({ schema, key: 'id', migrations: { 2: [convertDocument(migrate)] } }),
+  }).collections
   await expect(guests.find()).rejects.toMatchObject({ code: 'VALIDATION' })
   await guests.delete(7)
   expect(await guests.find()).toEqual([{ id: 1, name: 'Ada' }])
@@ -311,7 +322,7 @@ it('a document that cannot be migrated can be replaced, but not updated', async 
   const migrate = () => {
     throw new TypeError('no name')
   }
-  const db = open({ guests: collection({ schema, key: 'id', indexes, version: 2, migrate }) })
+  const db = open({ guests: collection({ schema, key: 'id', indexes, migrations: { 2: [convertDocument(migrate)] } }) })
   const { guests } = db.collections
   expect(await refusal(guests.update(7, { name: 'Eve' }))).toBe('VALIDATION')
   expect((await guests.put({ id: 7, name: 'Eve' })).document).toEqual({ id: 7, name: 'Eve' })
@@ -340,7 +351,7 @@ it('a migration gives up all unique values that two documents share then', async
   const migrate = ({ id, a, b, c, d }: Readonly<Record<string, unknown>>) => {
     return { id: Number(id), a: lower(a), b: lower(b), c: lower(c), d: lower(d) }
   }
-  const newer = collection({ schema, key: 'id', indexes: declared, version: 2, migrate })
+  const newer = collection({ schema, key: 'id', indexes: declared, migrations: { 2: [convertDocument(migrate)] } })
   const { guests } = open({ guests: newer }).collections
   await guests.get(1)
   await expect
@@ -366,7 +377,7 @@ it('a migration keeps an index if the document that had a taken value changes me
     name: String(name).toLowerCase(),
   })
   const { guests } = open({
-    guests: collection({ schema, key: 'id', indexes: declared, version: 2, migrate }),
+    guests: collection({ schema, key: 'id', indexes: declared, migrations: { 2: [convertDocument(migrate)] } }),
   }).collections
   const second = concatBytes(prefixOf(16), encodeId(2, 'id'))
   const getMany = core.getMany.bind(core)
@@ -393,7 +404,9 @@ it('a migration that cannot go on does not read all documents again with each ca
   const schema = z.object({ id: z.number() })
   await open({ guests: collection({ schema, key: 'id' }) }).collections.guests.insert({ id: 7 })
   const migrate = () => ({}) as never
-  const { guests } = open({ guests: collection({ schema, key: 'id', version: 2, migrate }) }).collections
+  const { guests } = open({
+    guests: collection({ schema, key: 'id', migrations: { 2: [convertDocument(migrate)] } }),
+  }).collections
   const scan = vi.spyOn(core, 'scan')
   for (let n = 0; n < 100; n++) await guests.get(8)
   expect(events).toMatchObject([{ type: 'error' }])
@@ -404,7 +417,7 @@ it('a migration that cannot go on does not keep other collections from their ind
   const schema = z.object({ id: z.number() })
   const before = open({ guests: collection({ schema, key: 'id' }), notes: collection({ schema, key: 'id' }) })
   for (const one of [before.collections.guests, before.collections.notes]) await one.insert({ id: 7 })
-  const guests = collection({ schema, key: 'id', version: 2, migrate: () => ({}) as never })
+  const guests = collection({ schema, key: 'id', migrations: { 2: [convertDocument(() => ({}) as never)] } })
   const notes = collection({ schema, key: 'id', indexes: { id: ['id'] } })
   await open({ guests, notes }).collections.notes.find()
   await expect.poll(indexes).toEqual(['id ready'])

@@ -20,6 +20,7 @@ import { seededRandom } from '../../../src/base/random.ts'
 import type { Core, Cursor } from '../../../src/kv/ports/ports.ts'
 import { packBatches } from '../../../src/kv/ports/watch-batches.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
+import { emptyMigrations } from '../../support/migrations.ts'
 import { seedsOf } from '../../support/seeds.ts'
 import { HandClock } from '../hand-clock.ts'
 
@@ -411,7 +412,9 @@ describe('live queries over documents', () => {
     const schema = z.object({ id: z.number() })
     for (const version of [1, 2]) {
       const core = await openLoneCore()
-      const collections = collectionLayer({ items: collection({ schema, key: 'id', version }) })
+      const collections = collectionLayer({
+        items: collection({ schema, key: 'id', migrations: emptyMigrations(version) }),
+      })
       const made = createDatabase<object, { add: number }>(core, undefined, { collections, live: createLivePage })
       const outbox = await openFileOutbox(createMemoryDirectory(), nodeRandom)
       outbox.exclusively = () => new Promise(() => {})
