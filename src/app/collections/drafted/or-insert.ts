@@ -8,7 +8,6 @@ import { equalBytes } from '../../../base/bytes.ts'
 import type { ObjectDefaults } from '../../../kv/database/draft-format/types.ts'
 import { invalid } from '../../../kv/options/options.ts'
 import { encodeId, type Fields } from '../format/layout.ts'
-import type { StoredBytes } from '../format/stored-document.ts'
 import { fieldOf, isSame } from '../format/values.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { merged, withoutOperators } from '../schema/operators.ts'
@@ -62,12 +61,12 @@ export function eitherOf(
   const encoded = encodeId(id, definition.key)
   let inserting: Soon<Edit> | undefined
   let updating: Soon<Edit> | undefined
-  function* deciding(current: Fields | undefined, stored?: StoredBytes): Coroutine<Fields | undefined> {
+  function* deciding(current: Fields | undefined): Coroutine<Fields | undefined> {
     if (current === undefined) inserting ??= insert()
     else updating ??= update()
     const edit = yield* awaited((current === undefined ? inserting : updating)!)
     if (!equalBytes(edit.id, encoded)) throw invalid(`this is no draft of db.draft.${definition.name}.upsert`)
-    return yield* awaited(edit.decide(current, stored))
+    return yield* awaited(edit.decide(current))
   }
-  return { id: encoded, kind: 'update', decide: (...found) => carriedOut(deciding(...found)) }
+  return { id: encoded, kind: 'update', decide: current => carriedOut(deciding(current)) }
 }

@@ -223,10 +223,9 @@ export class Executions {
     return writes.filter(op => op !== undefined)
   }
 
-  /** The writes of a key by the app's mutators, each with the drafted write that it replaces. */
-  mutationsOf(key: Uint8Array): { readonly op: CoreOp; readonly former: () => CoreOp | undefined }[] {
-    const entries = this.indexes.mutations.get(key)?.filter(({ step }) => this.has(step)) ?? []
-    return entries.map(({ step, value }) => ({ op: value, former: () => this.first(step.at - this.from).get(key) }))
+  /** Whether one of the app's mutators has written this key. */
+  isMutated(key: Uint8Array): boolean {
+    return this.lastOf(this.indexes.mutations.get(key)) !== undefined
   }
 
   /**
