@@ -5,6 +5,7 @@
 import { z } from 'zod'
 import type { Database, Transaction } from '../../src/api/types.ts'
 import { collection } from '../../src/app/collections/define.ts'
+import { convertField, keepMutators, renameField } from '../../src/app/collections/migrations/define.ts'
 import type { Rules } from '../../src/hosting/sync/rules/rules.ts'
 
 const fields = {
@@ -31,8 +32,9 @@ export const nextCollections = {
   cards: collection({
     ...layout,
     schema: z.object({ ...fields, cents: z.number() }),
-    version: 2,
-    migrate: ({ price, ...rest }: z.output<typeof schema>) => ({ ...rest, cents: price * 100 }),
+    migrations: {
+      2: [renameField('price', 'cents'), convertField('cents', (price: number) => price * 100), keepMutators('log')],
+    },
   }),
 }
 

@@ -5,6 +5,7 @@
 import { z } from 'zod'
 import type { Database, DatabaseEvent } from '../../src/api/types.ts'
 import { collection } from '../../src/app/collections/define.ts'
+import { convertDocument } from '../../src/app/collections/migrations/define.ts'
 import type { Build } from './app.ts'
 import { Findings } from './findings.ts'
 
@@ -23,12 +24,15 @@ const second = (stopsAt: number) =>
   collection({
     schema: z.object({ id: z.number(), given: z.string(), family: z.string() }),
     key: 'id',
-    version: 2,
     indexes: { family: { on: ['family'], unique: true } },
-    migrate: ({ id, name }: { id: number; name: string }) => {
-      if (id >= stopsAt) throw new Error('not yet')
-      const [given = '', family = ''] = name.split(' ')
-      return { id, given, family }
+    migrations: {
+      2: [
+        convertDocument(({ id, name }) => {
+          if (id >= stopsAt) throw new Error('not yet')
+          const [given = '', family = ''] = name.split(' ')
+          return { id, given, family }
+        }),
+      ],
     },
   })
 

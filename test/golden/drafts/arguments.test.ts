@@ -4,12 +4,14 @@
  */
 
 import { describe, expect, test } from 'vitest'
+import { decodeArgument } from '../../../src/app/drafts/format/arguments.ts'
+import { passedArgument } from '../../../src/kv/database/draft-format/decode.ts'
 import { releases as allReleases, lastRelease } from '../../released/fixture.ts'
 import { preload } from '../../simulation/laws/site.ts'
 import { type Build, releasedBuild, thisBuild } from '../../simulation/releases/mixed-builds.ts'
 import { goldenArguments, goldenDrafts, partsOf, withNumberedIds } from './arguments.ts'
 import { cases, casesOf } from './cases.ts'
-import { collectionsOf, outcomeOf, upgrades, writtenBy } from './play.ts'
+import { byFunction, collectionsOf, outcomeOf, textOf, upgrades, writtenBy } from './play.ts'
 
 async function loadAll(build: Build): Promise<void> {
   await preload(build)
@@ -41,6 +43,12 @@ function newTitlesOf(release: string): string[] {
 const isRefused = (release: string, title: string): boolean =>
   title === 'value that the stored variant refuses' || (release === '0.3' && title === 'undeclared field')
 
+const passesFunction = (title: string, mutator: string): boolean =>
+  /insert|delete/.test(mutator) || title === 'upsert of a new document'
+
+const argsOf = (mutator: string, bytes: Uint8Array): unknown =>
+  mutator.startsWith('draft.') ? passedArgument(decodeArgument(bytes)) : decodeArgument(bytes)
+
 describe.each(releases)('the arguments of %s', release => {
   test('are recorded for each case', () => {
     for (const [title, { writes }] of casesOf(release))
@@ -64,6 +72,21 @@ describe.each(releases)('the arguments of %s', release => {
       }
     },
   )
+
+  test('pass convertDocument unless they change a stored document, and keep their arguments', async () => {
+    for (const title of newTitlesOf(release)) {
+      const [one, drafts] = [cases[title] ?? { writes: [] }, draftsOf(release, title)]
+      const { args, ends, documents } = await outcomeOf(thisBuild, one, drafts, byFunction)
+      const passing = drafts.filter(({ mutator }) => passesFunction(title, mutator))
+      expect(
+        drafts.filter((_, at) => ends[at] === 'committed'),
+        title,
+      ).toEqual(passing)
+      expect(args, title).toEqual(drafts.map(({ mutator, bytes }) => textOf(argsOf(mutator, bytes))))
+      const byStep = await outcomeOf(thisBuild, one, passing, upgrades['a rename by a step'])
+      expect(documents, title).toBe(byStep.documents)
+    }
+  })
 })
 
 test('the cases have each field and note, from the release that first wrote it', () => {

@@ -44,9 +44,8 @@ async function editOffline(build: Build & HostBuild, site: Site): Promise<void> 
   }
   drafts.push(db.draft.things.put({ id: 'd0', title: 'Swim' }))
   await drafts.at(-1)!.kept
-  // The later drafts then name its field in `refused`.
   await drafts[0]!.withdraw()
-  await site.host(build, 'host', optionsOf(upgrades['a rename by migrate']), listener)
+  await site.host(build, 'host', optionsOf(upgrades['a rename by a step']), listener)
   await Promise.allSettled(drafts.map(({ committed }) => committed))
 }
 

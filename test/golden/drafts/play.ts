@@ -1,8 +1,7 @@
 /** Runs a case on a simulated device with any build. */
 import { inspect } from 'node:util'
-import { renameField } from '../../../src/index.ts'
+import { convertDocument, renameField } from '../../../src/index.ts'
 import type { App } from '../../simulation/laws/model/app.ts'
-import type { Fields } from '../../simulation/laws/model/values.ts'
 import { type Page, Site } from '../../simulation/laws/site.ts'
 import type { Build } from '../../simulation/releases/mixed-builds.ts'
 import type { Written } from './arguments.ts'
@@ -15,9 +14,11 @@ export const textOf = (value: unknown): string =>
 /** How the app that runs a draft differs from its author. */
 export const upgrades = {
   'the same schema': undefined,
-  'a rename by migrate': { version: 2, migrate: ({ title, ...rest }: Fields) => ({ ...rest, name: title }) },
   'a rename by a step': { migrations: { 2: [renameField('title', 'name')] } },
 }
+
+/** The same rename, in a form that only a new document can pass. */
+export const byFunction = { migrations: { 2: [convertDocument(({ title, ...rest }) => ({ ...rest, name: title }))] } }
 
 export const collectionsOf = (form: Case['form'], upgrade?: object) => ({
   things: { key: 'id', schema: schemaOf(form, upgrade && 'name'), ...upgrade },

@@ -3,8 +3,16 @@ import { type } from 'arktype'
 import * as v from 'valibot'
 import { describe, expect, test } from 'vitest'
 import { z } from 'zod'
-import { type Database, defineRules } from '../../../src/index.ts'
-import { declaring, type Old, type Row, type Rows, rowsWith } from '../../unit/drafts/migrations.ts'
+import {
+  convertDocument,
+  convertField,
+  type Database,
+  defineRules,
+  dropField,
+  keepMutators,
+  type MigrationStep,
+} from '../../../src/index.ts'
+import { declaring, type Row, type Rows, rowsWith } from '../../unit/drafts/migrations.ts'
 import { authenticate, startHosted } from '../hosts/hosted-kit.ts'
 
 describe.each(['member', 'guest'] as const)('a %s', access => {
@@ -43,35 +51,58 @@ describe.each(['member', 'guest'] as const)('a %s', access => {
     return { hosted, db, use, [Symbol.asyncDispose]: () => hosted[Symbol.asyncDispose]() }
   }
 
-  test('D11 goes on with an old page, before and after its host has migrated the room', async () => {
-    const first = rowsWith(declaring('first', 'last'))
-    const migrate = (old: Old) => ({ ...old, name: `${old.first} ${old.last}` })
+  const nextRules = (schema: object, ...steps: MigrationStep[]) =>
+    rulesWith(rowsWith(schema, { migrations: { 2: [...steps, keepMutators()] } }), 2)
+
+  test('D18 goes on with an old page, before and after its host has migrated the room', async () => {
+    const first = rowsWith(declaring().extend({ price: z.number().transform(async euros => Math.round(euros)) }))
     await using app = await site(first, first)
     const { hosted, db, use } = app
-    await db.collections.rows.put({ id: 'a', first: 'A', last: 'B' })
-    await use(rows => rows.put({ id: 'b', first: 'A', last: 'B' }))
+    await db.collections.rows.put({ id: 'a', price: 1 })
+    await use(rows => rows.put({ id: 'b', price: 1 }))
     await db.collections.rows.get('b')
     await hosted.restart(
       async () => {
-        await db.draft.rows.update('a', { first: 'C' }).kept
-        await db.draft.rows.update('a', { last: 'D' }).kept
+        for (const price of [2.25, 2.75]) await db.draft.rows.update('a', { price }).kept
       },
-      rulesWith(rowsWith(declaring('name'), { version: 2, migrate }), 2),
+      nextRules(
+        declaring('price'),
+        convertField('price', (euros: number) => euros * 100),
+      ),
     )
     for (const id of ['a', 'b']) await use(rows => rows.update(id, {}))
     await Promise.all(db.drafts.current!.map(({ committed }) => committed))
-    for (const id of ['a', 'b']) await db.draft.rows.update(id, { first: 'E' }).committed
-    await use(rows => rows.update('b', { name: 'E F' }))
-    await expect(db.draft.rows.update('b', { first: 'G' }).committed).rejects.toMatchObject({
-      cause: { code: 'VALIDATION' },
-    })
-    await expect(db.collections.rows.insert({ id: 'c', first: 'A' })).rejects.toMatchObject({
-      code: 'VERSION_MISMATCH',
-    })
+    await db.draft.rows.update('b', { price: 4.25 }).committed
+    await expect(db.collections.rows.insert({ id: 'c', price: 1 })).rejects.toMatchObject({ code: 'VERSION_MISMATCH' })
     expect(await use(rows => rows.find())).toEqual([
-      { id: 'a', name: 'E D' },
-      { id: 'b', name: 'E F' },
+      { id: 'a', price: 300 },
+      { id: 'b', price: 400 },
     ])
+  })
+
+  describe('D11 with a field that convertDocument passes on', () => {
+    const first = rowsWith(declaring('first'))
+    const named = convertDocument(old => ({ ...old, name: old.first }))
+    const document = { id: 'a', first: 'Ada' }
+
+    test('inserts a document if a step drops that field', async () => {
+      await using app = await site(first, first)
+      await app.hosted.restart(undefined, nextRules(declaring('name'), named, dropField('first')))
+      await app.db.draft.rows.insert(document).committed
+      expect(await app.use(rows => rows.find())).toEqual([{ id: 'a', name: 'Ada' }])
+    })
+
+    test('is otherwise told the field and the missing step', async () => {
+      await using app = await site(first, first)
+      await app.hosted.restart(undefined, nextRules(declaring('name'), named))
+      const draft = app.db.draft.rows.insert(document)
+      await draft.committed.catch(() => {})
+      expect(draft).toMatchObject({
+        code: 'VALIDATION',
+        reason: expect.stringMatching(/first.*dropField/),
+        args: { document },
+      })
+    })
   })
 
   const shape = (...names: string[]) => rowsWith(declaring(...names).extend({ list: z.array(declaring(...names)) }))
@@ -145,7 +176,10 @@ describe.each(['member', 'guest'] as const)('a %s', access => {
       // A field that stays as it is stored, and one that the page does not declare either.
       await mutate.put!(documentWith({ due: 1, isOpen: true })).committed
       expect(await use(rows => rows.find())).toEqual([documentWith({ due: 1 })])
-      await hosted.restart(undefined, rulesWith(rowsWith(schema(), { version: 2 }), 3))
+      await hosted.restart(
+        undefined,
+        rulesWith(rowsWith(schema(), { migrations: { 2: [dropField('due'), dropField('list.*.due')] } }), 3),
+      )
       await mutate.put!(documentWith({ due: 2 })).committed
       expect(await use(rows => rows.find())).toEqual([documentWith({})])
     },

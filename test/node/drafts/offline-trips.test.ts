@@ -1,7 +1,7 @@
 /** Drafts and operators that wait while the host is down, also over a migration. */
 import { expect } from 'vitest'
 import { z } from 'zod'
-import { arrayRemove, arrayUnion, collection, patch } from '../../../platform/node/entry.ts'
+import { addField, arrayRemove, arrayUnion, collection, dropField, patch } from '../../../platform/node/entry.ts'
 import type { CollectionDefinitions, Database, Transaction } from '../../../src/api/types.ts'
 import { until } from '../../released/board-content.ts'
 import type { Site } from '../../released/board-site.ts'
@@ -104,34 +104,6 @@ for (const access of ['member', 'guest'] as const) {
     const { rows, refused } = await travel(site, { ...jotting(), access })
     expect([rows.map(row => row['text']), refused]).toEqual([['', 'Fine', 'Buy tea'], []])
   })
-
-  test(`a ${access} updates a merged field after a refused mutator`, async ({ site }) => {
-    const migrate = ({ done, started, ...rest }: Row) => ({
-      ...rest,
-      state: done ? 'done' : started ? 'doing' : 'todo',
-    })
-    const { rows, refused } = await travel(site, {
-      access,
-      first: rowsOf({ text, done: z.boolean(), started: z.boolean() }),
-      second: rowsOf({ text, state: z.string() }, { version: 2, migrate }),
-      mutators: {
-        async claim({ collections: { rows } }, { id }) {
-          await rows.update(id, { text: 'mine' })
-          if (await rows.get('lock')) throw new Error('too late')
-        },
-      },
-      stored: [{ id: 'a', done: true, started: false }],
-      async offline(db, shows) {
-        db.mutate.claim!({ id: 'a' })
-        db.draft.rows.update('a', { done: true })
-        await shows(([row]) => row!['text'] === 'mine')
-        db.mutate.claim!({ id: 'a' })
-        db.draft.rows.update('a', { text: 'typed', done: false })
-      },
-      meanwhile: [{ id: 'lock', state: 'done' }],
-    })
-    expect([rows[0], refused]).toEqual([{ id: 'a', text: 'typed', state: 'todo' }, ['claim', 'claim']])
-  })
 }
 
 test('an edit of a name that its mutator gives up is refused, beside a found folder', async ({ site }) => {
@@ -155,11 +127,11 @@ test('an edit of a name that its mutator gives up is refused, beside a found fol
   expect([rows.map(({ id }) => id), refused]).toEqual([['drinks', 'start', 'tea', 'tea-2'], ['draft.rows.delete']])
 })
 
-test('a pending mutator writes a field that a higher version has removed', async ({ site }) => {
+test('a pending mutator writes a field that a migration has dropped', async ({ site }) => {
   const outcome = await travel(site, {
     access: 'member',
     first: rowsOf({ text, seen: z.boolean().optional() }),
-    second: rowsOf({ text }, { version: 2 }),
+    second: rowsOf({ text }, { migrations: { 2: [dropField('seen')] } }),
     mutators: { save: (tx, { id, ...fields }) => tx.collections.rows.update(id, fields) },
     stored: [{ id: 'a' }],
     offline: db => db.mutate.save!({ id: 'a', text: 'typed', seen: true }),
@@ -188,7 +160,7 @@ test('two users remove one element, one of them over a migration', async ({ site
   const outcome = await travel(site, {
     access: 'member',
     first: rowsOf(fields),
-    second: rowsOf({ ...fields, text }, { version: 2, migrate: (row: Row) => ({ ...row, text: '' }) }),
+    second: rowsOf({ ...fields, text }, { migrations: { 2: [addField('text', '')] } }),
     stored: [{ id: 'a', shares: [ada, bob] }],
     offline: db => db.draft.rows.update('a', { shares: arrayRemove(bob) }),
     meanwhile: [{ id: 'a', shares: [ada] }],

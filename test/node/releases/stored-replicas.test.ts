@@ -7,9 +7,10 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import type { HostOptions } from '../../../platform/node/hosting/entry.ts'
 import type { Database, DatabaseEvent } from '../../../src/api/types.ts'
+import { convertField } from '../../../src/index.ts'
 import { type Board, rules } from '../../released/board.ts'
 import { storedPorts } from '../../released/board-site.ts'
-import { declaring, type Old, type Rows, rowsWith } from '../../unit/drafts/migrations.ts'
+import { declaring, type Rows, rowsWith } from '../../unit/drafts/migrations.ts'
 import { current } from '../any-build.ts'
 import { putBack } from './stored-album.ts'
 
@@ -58,8 +59,8 @@ test('the waiting draft of a deleted room is listed', async () => {
 // A later build changed `first` from "A" to "C" in a draft, while `last` was "B". The preview of
 // 0.3 has then stored defaults beside the draft's base.
 test('D18 a draft that has a base is converted after 0.3 has shown it', async () => {
-  const migrate = (old: Old) => ({ ...old, name: `${old.first} ${old.last}` })
-  const collections = rowsWith(declaring('name'), { version: 2, migrate })
+  const migrations = { 2: [convertField('first', (first: string) => `${first}.`)] }
+  const collections = rowsWith(declaring('first', 'last', 'list'), { migrations })
   const { host, enter } = await started('based', {
     rules: {
       version: 3,
@@ -73,5 +74,5 @@ test('D18 a draft that has a base is converted after 0.3 has shown it', async ()
   await host.use('home', room => (room as unknown as Database<Rows>).collections.rows.update('a', {}))
   const db = await enter<Database<Rows>>({ collections, mutators: undefined, offline: true })
   await Promise.all(db.drafts.current!.map(({ committed }) => committed))
-  expect(await db.collections.rows.get('a')).toMatchObject({ name: 'C B' })
+  expect(await db.collections.rows.get('a')).toMatchObject({ first: 'C.', last: 'B' })
 })

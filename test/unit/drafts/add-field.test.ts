@@ -8,6 +8,7 @@ import {
   arrayRemove,
   arrayUnion,
   collection,
+  convertDocument,
   convertField,
   deriveFields,
   editText,
@@ -21,8 +22,8 @@ import type { Row } from './migrations.ts'
 
 type Schema = z.ZodType<{ id: string } & Row, { id: string } & Row>
 
-const releaseOf = (fields: z.ZodRawShape, migrations: Migrations = {}, more: object = {}) => ({
-  rows: collection({ schema: z.object({ id: z.string(), ...fields }) as Schema, key: 'id', migrations, ...more }),
+const releaseOf = (fields: z.ZodRawShape, migrations: Migrations = {}) => ({
+  rows: collection({ schema: z.object({ id: z.string(), ...fields }) as Schema, key: 'id', migrations }),
 })
 type Release = ReturnType<typeof releaseOf>
 const definitionOf = (...given: Parameters<typeof releaseOf>) => definitionsOf(releaseOf(...given))[0]!
@@ -41,12 +42,15 @@ describe('K24 a stored document', () => {
     expect((await migrated({ id: 'b' }, 1, definition)).x).toEqual({ tags: ['new'], at: new Date(5) })
   })
 
-  it('gets the value as stored, and that of migrate as an input', async () => {
-    const migrate = (old: Row) => (old.id === 'b' ? { ...old, x: 3 } : old)
-    const definition = definitionOf({ x: z.number().transform(x => x * 100) }, { 3: [addField('x', 500)] }, { migrate })
+  it('gets the value as stored, also after convertDocument', async () => {
+    const convert = convertDocument(old => (old.id === 'b' ? { ...old, x: 3 } : old))
+    const definition = definitionOf(
+      { x: z.number().transform(x => x * 100) },
+      { 2: [convert], 3: [addField('x', 500)] },
+    )
     expect((await migrated({ id: 'a' }, 2, definition)).x).toBe(500)
     expect((await migrated({ id: 'a' }, 1, definition)).x).toBe(500)
-    expect((await migrated({ id: 'b' }, 1, definition)).x).toBe(300)
+    expect((await migrated({ id: 'b' }, 1, definition)).x).toBe(3)
   })
 
   it('that the schema refuses names the repair', async () => {
@@ -100,11 +104,6 @@ describe('D39 a pending update', () => {
 
   it.each([...cases, edit])('%s', async (_, x, value, stored, change, result) => {
     const second = releaseOf({ x }, { 2: [addField('x', value)] })
-    expect((await carry(releaseOf({ x: x.optional() }), second, { x: stored }, { x: change })).x).toEqual(result)
-  })
-
-  it.each(cases)('%s, also over migrate', async (_, x, value, stored, change, result) => {
-    const second = releaseOf({ x }, { 3: [addField('x', value)] }, { migrate: (old: Row) => old })
     expect((await carry(releaseOf({ x: x.optional() }), second, { x: stored }, { x: change })).x).toEqual(result)
   })
 

@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { z } from 'zod'
 import {
   collection,
+  convertDocument,
   convertField,
   deriveFields,
   dropField,
@@ -147,9 +148,9 @@ it.each<[string, z.ZodRawShape, object, Row, string?]>([
   ['a drop', {}, steps(dropField('body')), {}],
   ['a derivation', { body, size: z.number() }, steps(sized), { body: both, size: both.length }],
   ['a step in another variant', { body }, steps(dropField('body.from')), { body: both }],
-  ['a version without a migration', { body }, { version: 2 }, { body: both }],
+  ['a version without steps', { body }, { migrations: { 2: [] } }, { body: both }],
   ['a conversion', { body }, steps(convertField('body', String)), { body: theirs }, 'VALIDATION'],
-  ['migrate', { body }, { version: 2, migrate: (row: Row) => row }, { body: theirs }, 'VALIDATION'],
+  ['convertDocument', { body }, steps(convertDocument(row => row)), { body: theirs }, 'VALIDATION'],
 ])('D39 a pending edit meets %s', async (_, fields, migration, result, code = undefined) => {
   const start = await offlineDevice(releaseOf({ body }), {})
   const old = await start()

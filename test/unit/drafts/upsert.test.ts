@@ -3,7 +3,15 @@ import { describe, expect, it } from 'vitest'
 import { z } from 'zod'
 import { decodeArgument } from '../../../src/app/drafts/format/arguments.ts'
 import type { Outbox } from '../../../src/app/drafts/outbox/outbox.ts'
-import { arrayUnion, collection, type Draft, increment, patch, type Transaction } from '../../../src/index.ts'
+import {
+  arrayUnion,
+  collection,
+  convertDocument,
+  type Draft,
+  increment,
+  patch,
+  type Transaction,
+} from '../../../src/index.ts'
 import { decodeDraft } from '../../../src/kv/database/draft-format/decode.ts'
 import { writtenFields } from '../../../src/kv/database/draft-format/types.ts'
 import { isIdempotent } from '../../../src/kv/encoding/operator.ts'
@@ -181,7 +189,7 @@ describe.each([false, true])('D24 with a screen: %s', isWatched => {
   })
 })
 
-describe('D11 over a migration', () => {
+describe('D11 over convertDocument', () => {
   const text = z.string().default('')
   const before = z.object({ id: z.string(), first: text, last: text, town: text })
   const first = { people: collection({ schema: before, key: 'id' }) }
@@ -189,8 +197,9 @@ describe('D11 over a migration', () => {
     people: collection({
       schema: z.object({ id: z.string(), name: text, home: text }),
       key: 'id',
-      version: 2,
-      migrate: ({ id, first, last, town }: z.output<typeof before>) => ({ id, name: `${first}/${last}`, home: town }),
+      migrations: {
+        2: [convertDocument(({ id, first, last, town }) => ({ id, name: `${first}/${last}`, home: town }))],
+      },
     }),
   }
 
@@ -214,16 +223,11 @@ describe('D11 over a migration', () => {
     return [await outcomes, await db.collections.people.get('a')]
   }
 
-  it('the new document is migrated, and is the base of the next draft', async () => {
-    expect(await upgraded([{ first: 'Ada' }, { last: 'King', town: 'Bern' }])).toEqual([
-      ['committed', 'committed'],
-      { id: 'a', name: 'Ada/King', home: 'Bern' },
+  it('the new document is converted, and the next change of it is refused', async () => {
+    expect(await upgraded([{ first: 'Ada', town: 'Bern' }, { last: 'King' }])).toEqual([
+      ['committed', 'VALIDATION'],
+      { id: 'a', name: 'Ada/', home: 'Bern' },
     ])
-  })
-
-  it('a stored document gets only the named fields', async () => {
-    const theirs = { name: 'Bob/Byron' }
-    expect(await upgraded([{ town: 'Bern' }], theirs)).toEqual([['committed'], { id: 'a', ...theirs, home: 'Bern' }])
   })
 
   it.each([0, 1])("no default replaces a part of another user's field, after %i withdrawals", async withdrawn => {
