@@ -18,6 +18,12 @@ type App = Database<typeof collections>
 
 const brief = { timeoutMs: 4000 }
 
+const outcomeOf = (writing: Promise<unknown>) =>
+  writing.then(
+    () => 'written',
+    ({ code, maybeCommitted }) => (maybeCommitted ? 'unknown' : code),
+  )
+
 /** The host's rule holds the first draft, and so all later ones, until `send` is called. */
 async function withSlowDrafts(site: Site, access: 'member' | 'guest') {
   const listener = await site.listen()
@@ -49,31 +55,29 @@ async function withSlowDrafts(site: Site, access: 'member' | 'guest') {
 }
 
 for (const access of ['member', 'guest'] as const) {
-  test(`the harmless writes of a ${access} overtake its slow drafts`, async ({ site }) => {
+  test(`only an update of other fields overtakes the slow drafts of a ${access}`, async ({ site }) => {
     const { notes, send } = await withSlowDrafts(site, access)
-    await Promise.all([
-      notes.update(1, { text: ' draft ', n: 1 }, brief),
+    const writes = [
+      notes.update(1, { n: 1 }, brief),
       notes.update(2, note => ({ ...note, n: 1 }), brief),
       notes.upsert(3, { text: 'draft', n: 1 }, brief),
-      notes.put({ id: 4, text: 'draft', n: 1 }, brief),
-    ])
-    expect(await send()).toEqual([1, 2, 3, 4].map(id => ({ id, text: 'draft', n: 1 })))
+      notes.update(4, { text: 'draft', n: 1 }, brief),
+    ]
+    expect(await Promise.all(writes.map(outcomeOf))).toEqual(['written', 'TIMEOUT', 'TIMEOUT', 'TIMEOUT'])
+    expect(await send()).toEqual([1, 2, 3, 4].map(id => ({ id, text: 'draft', n: id === 1 ? 1 : 0 })))
   })
 
-  test(`a ${access} overtakes a slow draft that shares only its time of edit`, async ({ site }) => {
+  test(`a ${access} waits for a slow draft that shares only its time of edit`, async ({ site }) => {
     const { notes, draft, send } = await withSlowDrafts(site, access)
-    const { committed } = draft.update(1, { text: 'draft', updatedAt: Date.now() - 1 })
-    await notes.update(1, { n: 1, updatedAt: Date.now() }, brief)
+    const { committed } = draft.update(1, { updatedAt: Date.now() - 1 })
+    expect(await outcomeOf(notes.update(1, { n: 1, updatedAt: Date.now() }, brief))).toBe('TIMEOUT')
     await Promise.all([send(), committed])
-    expect(await notes.get(1)).toMatchObject({ text: 'draft', n: 1 })
+    expect(await notes.get(1)).toMatchObject({ text: 'draft', n: 0 })
   })
 
   test(`a ${access} is not told that a put has succeeded which its earlier draft replaces`, async ({ site }) => {
     const { notes, send } = await withSlowDrafts(site, access)
-    const outcome = await notes.put({ id: 1, text: 'later' }, brief).then(
-      () => 'written',
-      ({ code, maybeCommitted }) => (maybeCommitted ? 'unknown' : code),
-    )
+    const outcome = await outcomeOf(notes.put({ id: 1, text: 'later' }, brief))
     expect([outcome, (await send())[0]!.text]).toEqual(['TIMEOUT', 'draft'])
   })
 }
@@ -85,4 +89,22 @@ test('a direct write behind a draft is answered when its database closes', async
   db.draft.notes.update(1, { text: 'draft' })
   const [{ document }] = await Promise.all([db.collections.notes.update(1, { text: 'later', n: 1 }), db.close()])
   expect(document.n).toBe(1)
+})
+
+test('drafts and direct writes keep their order when their database closes', async ({ site }) => {
+  const options = { name: 'notes', storage: { dir: site.folder }, collections, offline: true }
+  const db = await openDatabase(options)
+  const { notes } = db.collections
+  await notes.putMany([1, 2].map(id => ({ id, text: '' })))
+  const writes = ['a', 'b', 'c'].map(text => {
+    db.draft.notes.update(1, { text })
+    return notes.update(1, note => ({ ...note, text: `${note.text}!` })).then(({ document }) => document.text)
+  })
+  db.draft.notes.update(1, { text: 'last' })
+  const hanging = outcomeOf(notes.update(2, () => new Promise<never>(() => {})))
+  db.draft.notes.update(2, { text: 'behind' })
+  await db.close()
+  expect(await Promise.all([...writes, hanging])).toEqual(['a!', 'b!', 'c!', 'CLOSED'])
+  await using again = await openDatabase({ ...options, offline: false })
+  expect((await again.collections.notes.find()).map(({ text }) => text)).toEqual(['last', 'behind'])
 })

@@ -25,15 +25,19 @@ const refusing: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
 const causesMax = 8
 
 /** @returns The reason that the user reads, or undefined if the draft may still be committed. */
-export function refusalOf(error: unknown): string | undefined {
+export const refusalOf = (error: unknown): string | undefined =>
+  passingIn(error) === undefined ? textOf(thrownIn(error)) : undefined
+
+/** The error of the database, perhaps a wrapped one, that a later attempt need not meet. */
+export function passingIn(error: unknown): HarmonyError | undefined {
   let cause = error
   for (let i = 0; i < causesMax && typeof cause === 'object' && cause !== null; i++) {
     // `tx.abort(reason)` is a way to refuse, too.
     if (isHarmonyError(cause) && cause.code !== 'ABORTED' && (cause.retryable || !refusing.has(cause.code)))
-      return undefined
+      return cause
     cause = (cause as { readonly cause?: unknown }).cause
   }
-  return textOf(thrownIn(error))
+  return undefined
 }
 
 const thrownIn = (error: unknown): unknown =>

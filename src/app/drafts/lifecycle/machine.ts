@@ -92,6 +92,7 @@ import type {
   Target,
   Trace,
 } from './state.ts'
+import { anyMutator } from './state.ts'
 
 export type Status =
   | { readonly type: 'ready' | 'recording' }
@@ -138,8 +139,8 @@ export function mayTouch(
   { isOfApp, isSendable, target }: Lifecycle,
   { space, collection, document }: QueryWrite,
 ): boolean {
-  if (document !== undefined) return target?.name === document
-  return isOfApp ? isSendable : space === '' && target?.collection === collection
+  if (document !== undefined && document !== anyMutator) return target?.name === document
+  return isOfApp ? isSendable : document === undefined && space === '' && target?.collection === collection
 }
 
 /** Returns the status of each next draft. One that is ready counts as in flight from then on. */
@@ -186,10 +187,10 @@ export function holdOf(state: View, draft: Lifecycle): Hold | undefined {
   if (state.reach === 'seeking' && namesRoom(draft) && namesRoom(state.undecided.all.at(-1) ?? draft)) return 'offline'
   if (state.pauses > 0) return 'paused'
   if (isBehind(state, draft)) return 'behind'
-  // D13: a database that closes cannot wait.
-  if (state.database === 'closing') return undefined
-  if (draft.after.some(query => state.queries.has(query))) return 'query'
-  return draft.runner === 'any' ? undefined : 'author'
+  // D13: a database that closes waits neither for a write by query, nor for an author.
+  const isOpen = state.database === 'open'
+  if (draft.after.some(query => state.queries.has(query) && (isOpen || query.document !== undefined))) return 'query'
+  return draft.runner === 'any' || !isOpen ? undefined : 'author'
 }
 
 /** The outbox lock may come before the messages of its last holder, which may refuse the draft. */

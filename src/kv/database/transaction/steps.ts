@@ -52,6 +52,11 @@ export class Steps {
   /** The functions of updates that are running. */
   private changeCount = 0
 
+  /** Whether the function is not waiting for its transaction, or that waits for an update's. */
+  get isInAppCode(): boolean {
+    return this.openCount === 0 || this.changeCount > 0
+  }
+
   /** Call `close` when the step has its answer. */
   open(): void {
     this.hasOverlap ||= this.openCount > 0

@@ -1,6 +1,7 @@
 /**
- * Decides whether a direct write may go before earlier drafts (pending writes) of its document
- * (K33). It may only if the order cannot matter: all are updates, and they name different fields.
+ * Decides whether a direct write and a draft (a pending write) of its document may change places
+ * (K33). The stored document is not known here. So they may only if both are updates without a
+ * function, of the same schema version, and name different top-level fields.
  */
 
 import type { DecodedDraft } from '../../../kv/database/draft-format/types.ts'
