@@ -34,7 +34,8 @@ function candidateFor(shape: ObjectShape, id: string, shown: Fields | undefined,
   if (method === 'delete') return { method, id }
   if (method === 'insert' || method === 'put') return { method, document: whole }
   const some = Object.keys(whole).filter(name => name !== 'id' && name !== 'kind' && dice.at(name).chance('also', 20))
-  const change = { ...pick(whole, some), ...changeFor(shape, shown, dice.at('change')) }
+  // A correct app names no undeclared field in a change.
+  const { typo: _, ...change }: Fields = { ...pick(whole, some), ...changeFor(shape, shown, dice.at('change')) }
   return { method, id, change: method === 'upsert' ? withRequired(shape, shown, change, dice.at('rest')) : change }
 }
 
