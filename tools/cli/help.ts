@@ -21,6 +21,7 @@ Values:
   {"$bigint":"123"}  {"$bytes":"base64"}  {"$date":"2026-11-23T00:00:00Z"}  {"$number":"NaN"}  {"$undefined":true}
   {"$map":[[key,value],...]}  {"$set":[...]}  {"$typed":["Float32Array","base64"]}  {"$buffer":"base64"}  {"$dataview":"base64"}
   {"$blob":{"type":"image/png","bytes":"base64"}}  {"$file":{"name":"a.png","lastModified":0,"type":"image/png","bytes":"base64"}}
+  $date takes milliseconds, an ISO day, or an ISO time with Z or an offset.
   An object that looks like one of these is written {"$object":[["$set",[...]]]}.
 
 Documents:

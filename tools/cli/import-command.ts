@@ -3,9 +3,9 @@
  *
  * A record that cannot be imported is reported with its line number and skipped; the others go in,
  * and the exit status is 1. A file without any valid record gets one message that names the cause.
- * Of records with the same key the last one stays, with a note. A batch is written once, however
- * often it is retried: it carries an idempotency key. Memory is two batches, and a hash of
- * each key.
+ * A fault of a header ends the import there. Of records with the same key the last one stays, with
+ * a note. A batch is written once, however often it is retried: it carries an idempotency key.
+ * Memory is two batches, and a hash of each key.
  *
  * With `--collection`, the records are documents (`documents/`), and every problem is shown.
  */
@@ -26,7 +26,7 @@ import {
 } from '../../src/index.ts'
 import { dataOf, withTarget } from './data-commands.ts'
 import { CommandExit, describe, exitStatus, systemFailure, usage } from './exit-status.ts'
-import type { Destination, ImportOptions, Input } from './import-input.ts'
+import type { Destination, HeaderFault, ImportOptions, Input } from './import-input.ts'
 import { recordsOf } from './import-records.ts'
 import type { Output } from './output.ts'
 import { ProgressLine } from './progress.ts'
@@ -59,7 +59,6 @@ export async function importFile(file: string, options: ImportOptions, output: O
   const source = await openSource(file)
   const { collection, rules, keyFields, prefix } = options
   if (collection !== undefined && prefix.length > 0) throw usage('--prefix is for keys, not for documents')
-  if (collection === undefined && options.type?.size) output.note('--type has no effect without --collection')
   const mayCreate = collection === undefined || rules !== undefined || keyFields.length > 0
   await withTarget(options, mayCreate ? 'create' : 'existing', output, async (db, target) => {
     if (collection === undefined) return new Import(db, file, source, options, output).run()
@@ -133,7 +132,8 @@ class Import {
       const { file, source, options, destination } = this
       const again = source.bytes === undefined ? undefined : source.stream
       const inputs = recordsOf(file, this.counted(), again, options, note, destination)
-      for await (const input of destination ? readAhead(inputs, options.batch) : inputs) await this.take(input)
+      for await (const input of destination ? readAhead(inputs, options.batch) : inputs)
+        await ('fault' in input ? this.stopAt(input) : this.take(input))
       await this.flush()
     } catch (cause) {
       if (isHarmonyError(cause) || cause instanceof CommandExit) throw this.stopped(cause)
@@ -184,6 +184,12 @@ class Import {
     this.batch.lines.push(number)
     this.batch.bytes += bytes
     if (this.batch.ops.length >= this.options.batch) await this.flush()
+  }
+
+  private async stopAt({ number, fault }: HeaderFault): Promise<never> {
+    await this.flush()
+    this.release(false)
+    throw new CommandExit(exitStatus.failed, `line ${number}: ${fault}`)
   }
 
   private async flush(): Promise<void> {
@@ -279,10 +285,14 @@ class Import {
 }
 
 /** Starts the checks of a batch together, so that they share their requests to a server. */
-async function* readAhead(inputs: AsyncIterable<Input>, count: number): AsyncGenerator<Input> {
+async function* readAhead(
+  inputs: AsyncIterable<Input | HeaderFault>,
+  count: number,
+): AsyncGenerator<Input | HeaderFault> {
   const started: Input[] = []
   let bytes = 0
   for await (const input of inputs) {
+    if ('fault' in input) return yield* [...started, input]
     // The first failure ends the import, which then awaits no other.
     if (input.record instanceof Promise) input.record.catch(() => {})
     bytes += input.bytes

@@ -10,13 +10,13 @@ import type { DecimalMark } from './csv/notation.ts'
 import type { TimeCensus } from './csv/time-census.ts'
 import type { CommonOptions, SpaceOption } from './data-commands.ts'
 
-export interface RecordOptions {
+export interface RecordOptions extends DateOptions {
   readonly format: 'auto' | 'json' | 'csv'
   /** The fields that make up the key; empty for records with "key" and "value". */
   readonly keyFields: readonly string[]
   /** Put before every key. */
   readonly prefix: readonly KeyPart[]
-  /** CSV: read numbers, booleans and JSON in cells. Otherwise they are strings. */
+  /** CSV: infer the type of each column from its cells. Otherwise they are strings. */
   readonly typed: boolean
   readonly decimal?: DecimalMark | undefined
   readonly quotes: Quotes
@@ -26,18 +26,18 @@ export interface RecordOptions {
   readonly padRows?: boolean | undefined
   /** The encoding of a file without a byte-order mark. Default: UTF-8. */
   readonly encoding?: string | undefined
+  /** Types, by the name of a column or the dotted name of a field. */
+  readonly type?: ReadonlyMap<string, FieldType | 'skip'> | undefined
 }
 
 export const fieldTypes = ['string', 'number', 'bigint', 'boolean', 'date', 'json'] as const
 export type FieldType = (typeof fieldTypes)[number]
 
-export interface ImportOptions extends CommonOptions, RecordOptions, SpaceOption, DateOptions {
+export interface ImportOptions extends CommonOptions, RecordOptions, SpaceOption {
   readonly batch: number
   readonly collection?: string | undefined
   readonly rules?: string | undefined
   readonly ifAbsent?: boolean | undefined
-  /** Types, by the name of a column or the dotted name of a field. */
-  readonly type?: ReadonlyMap<string, FieldType | 'skip'> | undefined
 }
 
 export interface TableColumn {
@@ -48,7 +48,7 @@ export interface TableColumn {
   readonly own: ColumnMark | undefined
 }
 
-export type RowReader = (cells: readonly string[], line: number) => Promise<Result<ImportedRecord>>
+export type RowReader = (cells: readonly string[], line: number) => Input['record']
 
 /** A collection. The key of each record is then an id, and its value a document. */
 export interface Destination {
@@ -79,6 +79,12 @@ export interface Input {
   readonly bytes: number
   /** A promise while a schema checks it. */
   readonly record: Result<ImportedRecord> | Promise<Result<ImportedRecord>>
+}
+
+/** Ends the import, because no row below this line can be read. The rows above it are stored. */
+export interface HeaderFault {
+  readonly number: number
+  readonly fault: string
 }
 
 /** Tells the user what was left out or interpreted, although no record has failed. */

@@ -14,7 +14,9 @@ import {
   valueFromJson,
 } from '../../src/index.ts'
 import type { Result } from '../../src/platform.ts'
-import type { Destination, ImportedRecord, Input, Note, RecordOptions } from './import-input.ts'
+import { endMark, strayEndMark, withoutEndMark } from './end-mark.ts'
+import { usage } from './exit-status.ts'
+import type { Destination, HeaderFault, ImportedRecord, Input, Note, RecordOptions } from './import-input.ts'
 import { documentsOf } from './json-documents.ts'
 import { type JsonSurvey, surveyOfFile, surveyOfPipe } from './json-survey.ts'
 import type { Line } from './lines.ts'
@@ -36,21 +38,25 @@ export async function* recordsOf(
   options: RecordOptions,
   note: Note,
   destination?: Destination,
-): AsyncGenerator<Input> {
+): AsyncGenerator<Input | HeaderFault> {
   const source = { file, encoding: options.encoding, advice: encodingAdvice }
-  const { head, all } = await withHead(asUtf8(chunks, source), head => /\S\s?\n/.test(head.toString()))
+  const textOf = (bytes: AsyncIterable<Uint8Array>) => withoutEndMark(asUtf8(bytes, source))
+  const { head, all } = await withHead(textOf(chunks), head => /\S\s?\n/.test(head.toString()))
   const format = options.format === 'auto' ? formatOf(file, destination && head) : options.format
   if (format === 'csv') {
     const { inputsOfTable } = await import('./csv/table.ts')
-    return yield* inputsOfTable(all, again && (() => asUtf8(again(), source)), options, note, destination)
+    return yield* inputsOfTable(all, again && (() => textOf(again())), options, note, destination)
   }
   const linesIn = (text: AsyncIterable<Uint8Array>) =>
-    documentsOf(head.includes('\r') && !head.includes('\n') ? withLineFeeds(text) : text, textBytesMax)
+    filled(documentsOf(head.includes('\r') && !head.includes('\n') ? withLineFeeds(text) : text, textBytesMax))
   if (destination !== undefined) {
-    const lines = filled(linesIn(all))
-    const survey = again ? surveyOfFile(lines, () => filled(linesIn(asUtf8(again(), source)))) : surveyOfPipe(lines)
+    const { zone } = options
+    const lines = linesIn(all)
+    const survey = again ? surveyOfFile(lines, () => linesIn(textOf(again())), zone) : surveyOfPipe(lines, zone)
     return yield* documentsFor(destination, survey, note)
   }
+  const unused = (['type', 'dates'] as const).find(name => options[name] !== undefined)
+  if (unused !== undefined) throw usage(`--${unused} needs --collection, unless the file is CSV`)
   const others = new Set<string>()
   const frame = new TextFrame()
   for await (const line of linesIn(all)) {
@@ -66,13 +72,12 @@ export async function* recordsOf(
         continue
       }
     }
-    const input = ofDocument(line, options, name => {
+    yield ofDocument(line, options, name => {
       if (others.has(name) || others.size >= otherFieldsMax) return
       others.add(name)
       const text = `only "key" and "value" are stored, and not: ${name.slice(0, 80)}; --key stores whole records`
       note(line.number, text)
     })
-    if (input !== undefined) yield input
   }
   frame.assertClosed()
 }
@@ -89,13 +94,12 @@ async function* withLineFeeds(chunks: AsyncIterable<Uint8Array>): AsyncGenerator
   for await (const chunk of chunks) yield chunk.map(byte => (byte === 0x0d ? 0x0a : byte))
 }
 
-/** Some files separate their lines by commas, and some end in Ctrl-Z. */
-const trimmed = (line: string): string => line.split('\u001a', 1)[0]!.trim().replace(/,$/, '')
-
 async function* filled(lines: AsyncIterable<Line>): AsyncGenerator<Line> {
   for await (const line of lines) {
-    const text = 'text' in line ? trimmed(line.text) : undefined
-    if (text !== '') yield text === undefined ? line : { number: line.number, text }
+    // Some files separate their lines by commas.
+    const text = 'text' in line ? line.text.trim().replace(/,$/, '') : undefined
+    if (text?.includes(endMark)) yield { number: line.number, problem: strayEndMark }
+    else if (text !== '') yield text === undefined ? line : { number: line.number, text }
   }
 }
 
@@ -126,11 +130,10 @@ function advised(record: Result<ImportedRecord>, given: unknown, { key }: Destin
   return invalidValue(record.error.message + unwrapAdvice(given))
 }
 
-function ofDocument(line: Line, options: RecordOptions, onOther: (name: string) => void): Input | undefined {
+function ofDocument(line: Line, options: RecordOptions, onOther: (name: string) => void): Input {
   const { number } = line
   if ('problem' in line) return { number, bytes: 0, record: invalidValue(line.problem) }
-  const text = trimmed(line.text)
-  return text === '' ? undefined : { number, bytes: text.length, record: parseRecord(text, options, onOther) }
+  return { number, bytes: line.text.length, record: parseRecord(line.text, options, onOther) }
 }
 
 /** @param onOther Called with each field that is not stored. */
@@ -158,7 +161,7 @@ export function parseRecord(
   const chosen = keyFields.map(name => (fields as Record<string, unknown>)[name])
   const decodedKey = keyFromJson(keyFields.length === 0 ? key : chosen)
   if (!decodedKey.ok) return decodedKey
-  const decoded = valueFromJson(keyFields.length === 0 ? value : fields)
+  const decoded = valueFromJson(keyFields.length === 0 ? value : fields, options.zone)
   if (!decoded.ok) return decoded
   if (keyFields.length === 0) for (const name in fields) if (!knownFields.includes(name)) onOther?.(name)
   const record = recordOf(prefix, decodedKey.value, decoded.value)

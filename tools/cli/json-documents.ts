@@ -15,8 +15,8 @@ const arrayStart = 0x5b
 const arrayEnd = 0x5d
 const objectStart = 0x7b
 const objectEnd = 0x7d
-/** White space, the bytes of a byte-order mark, and the Ctrl-Z that ends some files of Windows. */
-const blanks: ReadonlySet<number> = new Set([0x20, 0x09, newline, 0x0d, 0x1a, 0xef, 0xbb, 0xbf])
+/** White space, and the bytes of a byte-order mark. */
+const blanks: ReadonlySet<number> = new Set([0x20, 0x09, newline, 0x0d, 0xef, 0xbb, 0xbf])
 
 /** The texts of the records, each with the number of its first line. */
 export async function* documentsOf(chunks: AsyncIterable<Uint8Array>, bytesMax: number): AsyncGenerator<Line> {
@@ -87,7 +87,8 @@ class Scanner {
 
   /** Whether a number or word at the top level ends before this byte. */
   endsBefore(byte: number): boolean {
-    return this.depth === 0 && !this.inString && (blanks.has(byte) || byte === comma || byte === arrayEnd)
+    if (this.depth !== 0 || this.inString) return false
+    return blanks.has(byte) || byte === comma || byte === arrayEnd || byte === arrayStart || byte === objectStart
   }
 }
 

@@ -4,11 +4,14 @@
  */
 import { invalidValue, parseJson, valueFromJson } from '../../src/index.ts'
 import type { Result } from '../../src/platform.ts'
+import type { DateOptions } from './csv/dates.ts'
 import { TimeCensus } from './csv/time-census.ts'
 import { type Line, linesOf } from './lines.ts'
 import { Spool } from './spool.ts'
 
 const spoolChunkLength = 256 * 1024
+
+type Zone = DateOptions['zone']
 
 export interface JsonRecord {
   readonly line: Line
@@ -21,34 +24,34 @@ export interface JsonSurvey {
   times(): Promise<TimeCensus>
 }
 
-function recordOf(line: Line): JsonRecord {
+function recordOf(line: Line, zone: Zone): JsonRecord {
   const json = 'text' in line ? parseJson(line.text) : invalidValue(line.problem)
-  return { line, value: json.ok ? valueFromJson(json.value) : json }
+  return { line, value: json.ok ? valueFromJson(json.value, zone) : json }
 }
 
-async function* recordsOf(lines: AsyncIterable<Line>, census?: TimeCensus): AsyncGenerator<JsonRecord> {
+async function* recordsOf(lines: AsyncIterable<Line>, zone: Zone, census?: TimeCensus): AsyncGenerator<JsonRecord> {
   for await (const line of lines) {
-    const record = recordOf(line)
+    const record = recordOf(line, zone)
     if (record.value.ok) census?.add(record.value.value)
     yield record
   }
 }
 
 /** @param again Gives the same lines once more. */
-export function surveyOfFile(lines: AsyncIterable<Line>, again: () => AsyncIterable<Line>): JsonSurvey {
+export function surveyOfFile(lines: AsyncIterable<Line>, again: () => AsyncIterable<Line>, zone: Zone): JsonSurvey {
   let surveyed: Promise<TimeCensus> | undefined
   async function survey(): Promise<TimeCensus> {
     const census = new TimeCensus()
-    for await (const _ of recordsOf(again(), census));
+    for await (const _ of recordsOf(again(), zone, census));
     return census
   }
-  return { records: recordsOf(lines), times: () => (surveyed ??= survey()) }
+  return { records: recordsOf(lines, zone), times: () => (surveyed ??= survey()) }
 }
 
 /** A pipe is counted as it passes. The survey takes its rest, and keeps that for `records`. */
-export function surveyOfPipe(lines: AsyncIterable<Line>): JsonSurvey {
+export function surveyOfPipe(lines: AsyncIterable<Line>, zone: Zone): JsonSurvey {
   const census = new TimeCensus()
-  const counted = recordsOf(lines, census)
+  const counted = recordsOf(lines, zone, census)
   const spool = new Spool()
   let surveyed: Promise<TimeCensus> | undefined
   async function* records(): AsyncGenerator<JsonRecord> {
@@ -60,7 +63,7 @@ export function surveyOfPipe(lines: AsyncIterable<Line>): JsonSurvey {
       }
       await surveyed
       for await (const kept of linesOf(spool.read(), Number.POSITIVE_INFINITY))
-        yield recordOf('text' in kept ? JSON.parse(kept.text) : kept)
+        yield recordOf('text' in kept ? JSON.parse(kept.text) : kept, zone)
     } finally {
       await Promise.allSettled([counted.return(undefined), surveyed])
       await spool.close()

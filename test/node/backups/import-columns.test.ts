@@ -93,7 +93,7 @@ describe('numbers', () => {
     const { err } = await runHere(['import', folder.in('input'), '--format', 'csv', ...dir, ...typed])
     expect([(await runHere(['scan', ...dir])).out, err]).toEqual([
       has('"v":0.25,"sign":"+1.5"'),
-      has('"+1.5" in "sign"'),
+      has('like +1.5 are numbers'),
     ])
   })
 })

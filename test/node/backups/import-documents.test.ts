@@ -406,13 +406,9 @@ test('every refused row is reported, and the rest of its batch is stored', async
   })
 })
 
-test.each([
-  ['id,a,a', 'two columns'],
-  ['id,ID,a', 'two columns'],
-  ['x,y,z', 'no column "id"'],
-])('the header %s stores nothing', async (header, cause) => {
-  const content = `${header}\n1,2,3\n4,5,6`
-  expect(await imported(content, ...withoutRules)).toEqual({ status: 1, stored: [], reports: { 1: has(cause) } })
+test('a header without the id stores nothing', async () => {
+  const { status, stored, err } = await imported('x,y,z\n1,2,3\n4,5,6', ...withoutRules)
+  expect([status, stored, err]).toEqual([1, [], has('line 1: there is no column "id"')])
 })
 
 test.each([

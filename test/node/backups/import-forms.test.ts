@@ -101,7 +101,7 @@ describe('a file of another form gets one message, with the cause', () => {
   const forms: Readonly<Record<string, [name: string, content: string | Uint8Array, cause: RegExp]>> = {
     'records without a key': ['a.jsonl', json(rows), /line 1: .*"key".*--key id/],
     'three of them': ['a.jsonl', json(rows.slice(0, 3)), /^line 1: .*"key".*--key id/],
-    'CSV without a key': ['a.csv', 'id,name\n1,a\n2,b\n', /line 2: .*--key id.*header \(line 1\) has: id, name/],
+    'CSV without a key': ['a.csv', 'id,name\n1,a\n2,b\n', /line 1: .*header has: id, name.*--key id/],
     'a truncated array': ['a.json', `[${first.slice(0, -5)}`, /line 1: .*no end.*truncated/],
   }
   for (const [form, [name, content, cause]] of Object.entries(forms)) {
@@ -131,7 +131,7 @@ describe('CSV', () => {
     expect(await imported('people.tsv', content, '--key', 'id', '--typed')).toMatchObject({
       status: 0,
       entries: [
-        [[9], { id: 9, zip: 8001, paid: false }],
+        [[9], { id: 9, zip: '8001', paid: false }],
         [[10], { id: 10, zip: '01234', paid: true }],
       ],
     })
@@ -292,16 +292,15 @@ describe('--typed', () => {
   }
 
   test.each<[string, string[], string[], unknown[], RegExp | undefined]>([
-    [',', ['TRUE', 'False', 'true', 'NULL'], [], [true, false, true, 'NULL'], /line 5: NULL .* as text/],
+    [',', ['TRUE', 'False', 'true', 'NULL'], [], [true, false, true, null], undefined],
     [',', ['1.200', '0.5'], [], [1.2, 0.5], undefined],
     [',', ['47.376', '46.200'], [], [47.376, 46.2], /47.376 .* decimal point/],
-    [',', ['1,200.50', '1,200', '7'], [], [1200.5, 1200, 7], /read as 1200.50/],
+    [',', ['1,200.50', '1,200', '7'], [], [1200.5, 1200, 7], /1,200.50 .* read as 1200.5;/],
     [';', ['1.200', '12,5', '1.200,25', '1 200', '-3'], [], [1200, 12.5, 1200.25, 1200, -3], /1.200 .* read as 1200/],
-    [';', ['1,2', '4,5,6'], [], ['1,2', '4,5,6'], /1,2 .* as text.*--decimal/],
-    [',', ['12,5'], [], ['12,5'], /12,5 .* as text.*--decimal/],
-    [',', ['1,200'], [], ['1,200'], /1,200 .* as text.*--decimal/],
-    [',', ['5', '6', '$7', ''], [], [5, 6, '$7', undefined], /line 4: "\$7" .* as text/],
-    [',', ['$5', '$6'], [], ['$5', '$6'], /line 2: "\$5" .* as text/],
+    [';', ['1,2', '4,5,6'], [], ['1,2', '4,5,6'], /as text.* 1,2 .*--type/],
+    [',', ['12,5'], [], [12.5], /12,5 .* read as 12.5/],
+    [',', ['5', '6', ''], [], [5, 6, undefined], undefined],
+    [',', ['$5', '$6'], [], ['$5', '$6'], /as text.*currency/],
     [',', ['−0.5', '１２'], [], [-0.5, 12], undefined],
     [',', ['1.200', '12,5'], ['--decimal', 'comma'], [1200, 12.5], undefined],
     [';', ['1.200', '1,200'], ['--decimal', 'point'], [1.2, 1200], undefined],
@@ -320,9 +319,17 @@ describe('--typed', () => {
     },
   )
 
+  test.each([
+    [['5', '6', '$7'], [5, 6], /^line 4: n: "\$7" is no number/m],
+    [['1,200'], [], /^line 2: n: 1,200 can be .*--decimal/m],
+  ])('refuses the last of %j', async (cells, values, cause) => {
+    const result = await typed(',', cells)
+    expect([result.status, column(result, 'n'), result.err]).toEqual([1, values, expect.stringMatching(cause)])
+  })
+
   test.each([',', ';', '\t'])('between %j refuses a number that has two readings', async separator => {
     const result = await typed(separator, ['950', '1.200'])
     expect([result.status, column(result, 'n')]).toEqual([1, [950]])
-    expect(result.err).toMatch(/^line 3: 1.200 in "n" can be 1.2 or 1200; .*--decimal/m)
+    expect(result.err).toMatch(/^line 3: n: 1.200 can be 1.2 or 1200; .*--decimal/m)
   })
 })

@@ -73,31 +73,20 @@ describe('keys and values as text', () => {
     expect(read.date.getTime()).toBeNaN()
   })
 
-  test('a date is refused if JavaScript would read another day', () => {
-    const isRead = (text: string) => parseValue(JSON.stringify({ $date: text })).ok
-    expect(['01/02/2026', '1.2.2026', '2026-02-30', '2026-04-31T10:00Z'].filter(isRead)).toEqual([])
-    expect(['2026-02-30Z', '30Feb2026'].filter(isRead)).toEqual([])
-    expect(['02/13/2026', '2028-02-29', '2026-01-31T23:00-05:00', 'Feb 1, 2026'].every(isRead)).toBe(true)
-    expect(parseValue('{"$date":"01/02/2026"}')).toMatchObject({
-      error: { message: expect.stringContaining('YYYY-MM-DD') },
-    })
-    const forms = ['02/DD/2026', '2026/02/DD', 'Feb DD, 2026 11:30 PM', 'DD-Feb-2026', 'Feb DD 23:31:29 GMT-0800 2026']
-    expect(forms.map(form => form.replace('DD', '29')).filter(isRead)).toEqual([])
-    const valid = forms.flatMap(form => [form.replace('DD', '28'), form.replace('DD', '29').replace('2026', '2028')])
-    expect([...valid, '3/31/30', '2026-03-01T00:30:00+14:00'].filter(text => !isRead(text))).toEqual([])
-  })
-
-  test('an impossible day with a zone and no time is refused west of Greenwich, too', () => {
+  test('a date is an ISO day, an ISO time with an offset, or milliseconds, in any zone of the machine', () => {
     vi.stubEnv('TZ', 'America/Los_Angeles')
     onTestFinished(() => void vi.unstubAllEnvs())
-    const days = [
-      'Feb 29 2026 UTC',
-      'Apr 31 2026 GMT',
-      'Feb 30 2026 GMT +0100',
-      'Apr 30 2026 GMT',
-      'Mar 1 2026 GMT+0530',
-    ]
-    expect(days.map($date => parseValue(JSON.stringify({ $date })).ok)).toEqual([false, false, false, true, true])
+    const read = ($date: unknown) => parseValue(JSON.stringify({ $date }))
+    const sameTimes = ['2028-02-29', '2028-02-28T19:00-05:00', '2028-02-29 01:00:00+01', '2028-02-29T05:30:00,0+0530']
+    for (const given of [...sameTimes, '2028-02-29t00:00:00.000001z', Date.UTC(2028, 1, 29)])
+      expect(read(given), `${given}`).toEqual({ ok: true, value: new Date(Date.UTC(2028, 1, 29)) })
+    for (const value of [-8.64e15, -6e13, 8.64e15].map(time => new Date(time)))
+      expect(parseValue(valueToText(value))).toEqual({ ok: true, value })
+    const impossible = ['2026-02-29', '2026-04-31T10:00Z', '2026-02-30Z', '2026-02-01T25:00Z', '2026-13-01']
+    const others = ['01/02/2026', '02/13/2026', '1.2.2026', 'Feb 1, 2026', 'Apr 30 2026 GMT', 'room 5', '2026', '']
+    for (const text of [...impossible, ...others])
+      expect(read(text), text).toMatchObject({ error: { message: expect.stringContaining('YYYY-MM-DD') } })
+    expect(read('2026-02-01T10:00')).toMatchObject({ error: { message: expect.stringContaining('no time zone') } })
   })
 
   test('arrays keep their named properties, and objects that look like that stay objects', () => {

@@ -1,21 +1,12 @@
 /**
- * Reads the cells of one column as numbers, booleans and JSON. `1.200` is 1.2 in some countries and
- * 1200 in others, so the decimal mark comes from an option, or from the other cells in the file.
- * A cell that stays ambiguous is never guessed silently.
+ * Reads the cells of one column as numbers. `1.200` is 1.2 in some countries and 1200 in others, so
+ * the decimal mark comes from an option, or from the other cells in the file. A cell that stays
+ * ambiguous is never guessed silently.
  */
 import { invalidValue, parseJson, parseValue, valueFromJson } from '../../../src/index.ts'
 import type { Result } from '../../../src/platform.ts'
-import { type Census, isCode, isLetterCode, isNull, mayBeCode } from './census.ts'
-import {
-  bare,
-  type DecimalMark,
-  hasUnit,
-  isAmbiguous,
-  numberWith,
-  plain,
-  resemblesNumber,
-  withZero,
-} from './notation.ts'
+import { type Census, isLetterCode, isNull, mayBeCode } from './census.ts'
+import { bare, type DecimalMark, isAmbiguous, numberWith, plain, resemblesNumber, withZero } from './notation.ts'
 
 /** How the numbers of a column are read, and on what grounds. */
 export type Numbers =
@@ -63,28 +54,20 @@ const advice = 'name the decimal mark with --decimal point or --decimal comma'
 export class ColumnReader {
   private readonly name: string
   private readonly numbers: Numbers
-  readonly hasNumbers: boolean
   private readonly hasLetterCodes: boolean
-  /** As numbers, the keys `.5` and `.50` would be one. */
+  /** Among text, `.22` may be a name. */
   private readonly addsZero: boolean
   private readonly note: (line: number, text: string) => void
   private readonly noted = new Set<string>()
 
   /** @param note Called once for each kind of doubt, at the first cell that raises it. */
-  constructor(
-    name: string,
-    numbers: Numbers,
-    census: Census,
-    note: (line: number, text: string) => void,
-    isKey = false,
-  ) {
+  constructor(name: string, numbers: Numbers, census: Census, note: (line: number, text: string) => void) {
     this.name = JSON.stringify(name)
     this.numbers = numbers
     this.note = note
     this.hasLetterCodes = census.hasLetterCodes
     const count = census.with[numbers.mark ?? 'point']
-    this.hasNumbers = count > 0 && 2 * count >= census.filled
-    this.addsZero = this.hasNumbers && !isKey
+    this.addsZero = count > 0 && 2 * count >= census.filled
   }
 
   /** Undefined if the cell has no number, in any notation. */
@@ -134,36 +117,10 @@ export class ColumnReader {
     return invalidValue(`${cell} can be ${Number(readings.point)} or ${Number(readings.comma)}; ${advice}`)
   }
 
-  /** What is no number, boolean or JSON stays text. */
-  typed(text: string, line: number): Result<unknown> {
-    if (this.hasLetterCodes && isLetterCode(text)) {
-      this.once(
-        line,
-        'code',
-        `${text.trim()} in ${this.name} is stored as text; a number needs the sign of its exponent`,
-      )
-      return { ok: true, value: text }
-    }
-    const number = this.number(text, line)
-    if (number !== undefined) return number
-    if (/^\s*(?:true|false)\s*$/i.test(text)) return parseValue(text.trim().toLowerCase())
-    // A failed attempt at JSON costs more than all the rest of a cell.
-    const parsed = /^\s*(?:[[{"]|null\s*$|-?\d[\d.e+-]{99})/i.test(text) ? parseValue(text) : undefined
-    const value = parsed?.ok ? parsed.value : text
-    if (typeof value !== 'string' || value.trim() === '' || isNull(value)) return { ok: true, value }
-    if (this.hasNumbers || hasUnit(value) || (resemblesNumber(text) && !isCode(text)))
-      this.once(
-        line,
-        'text',
-        `${JSON.stringify(value.slice(0, 40))} in ${this.name} is stored as text, not as a number`,
-      )
-    return { ok: true, value }
-  }
-
   /** For a cell whose type is inferred, and which has become a number. */
   noteNotation(text: string, stored: unknown, line: number): void {
     const cell = plain(text)
-    const isSpelled = this.numbers.by !== 'option' && Number.isNaN(Number(cell)) && resemblesNumber(cell)
+    const isSpelled = this.numbers.by !== 'option' && Number(cell) !== Number(stored) && resemblesNumber(cell)
     const mayBeName = withZero(cell) !== cell || mayBeCode(cell) || (this.hasLetterCodes && isLetterCode(cell))
     if (!isSpelled && !mayBeName) return
     const fix = `if it is text, add --type ${this.name.slice(0, -1)}=string"`

@@ -1,6 +1,5 @@
 /** Counts the kinds of cells in a column. All that is inferred follows from these counts. */
-import { parseValue } from '../../../src/index.ts'
-import { dateOf } from './dates.ts'
+import { parseJson } from '../../../src/index.ts'
 import { bare, hasUnit, isAmbiguous, isGrouped, numberWith, plain, resemblesNumber, withZero } from './notation.ts'
 import { TimeCensus } from './time-census.ts'
 
@@ -14,6 +13,8 @@ export const mayBeCode = (text: string): boolean => /^[+-]?0\d/.test(plain(text)
 export const isLetterCode = (text: string): boolean => /^\d+e\d+$/i.test(plain(text))
 
 const marksOf = (cell: string) => (['point', 'comma'] as const).filter(mark => numberWith(mark, cell) !== undefined)
+
+const isLongInteger = (json: string): boolean => /^-?\d+$/.test(json) && !Number.isSafeInteger(Number(json))
 
 /** Counts the cells of one kind, and keeps the first for a note. */
 class Tally {
@@ -37,7 +38,6 @@ export class Census {
   grouped = 0
   /** `1.200` and `1,200`; of these, those with a point; of these, those that end in a zero. */
   readonly ambiguous = { all: 0, dotted: 0, round: 0 }
-  hasDates = false
   hasUnits = false
   /** `1,2,3` or `1, 2`. */
   hasLists = false
@@ -65,7 +65,7 @@ export class Census {
   }
 
   private addJson(text: string): void {
-    const parsed = parseValue(text)
+    const parsed = parseJson(text)
     if (!parsed.ok) return
     this.json++
     this.times.add(parsed.value)
@@ -84,7 +84,6 @@ export class Census {
     if (marks.length === 0) {
       if (isCode(cell)) this.codes++
       this.hasUnits ||= hasUnit(cell)
-      this.hasDates ||= dateOf(cell, {}) !== undefined
       return
     }
     if (number !== cell) this.withoutZero++
@@ -93,7 +92,7 @@ export class Census {
     for (const mark of marks) this.with[mark]++
     if (marks.length === 1) this.onlyWith[marks[0]!]++
     if (isGrouped(cell)) this.grouped++
-    if (/^-?\d{16,}$/.test(cell) && !Number.isSafeInteger(Number(cell))) this.longIntegers++
+    if (cell.length >= 16 && isLongInteger(numberWith(marks[0]!, number)!)) this.longIntegers++
     if (!isAmbiguous(cell)) return
     this.ambiguous.all++
     if (!cell.includes('.')) return

@@ -37,7 +37,7 @@ export function dateOf(text: string, { dates, zone }: DateOptions): Result<Date>
   const [, hour, minute, seconds = '0', fraction = '', half, offset] = timePart.exec(time ?? '0:00') ?? []
   if (mark === undefined || hour === undefined) return undefined
   const [a, b, c] = [Number(first), Number(second), Number(third)]
-  const order = first.length === 4 ? 'ymd' : named ? 'dmy' : (dates ?? orderOf(a, b, mark))
+  const order = first.length === 4 ? 'ymd' : named ? 'dmy' : (dates ?? orderOf(a, b))
   if (order !== 'ymd' && third.length < 4) return invalidValue(`${text} needs a year with four digits`)
   if (order === undefined)
     return invalidValue(`${text} can begin with the day or the month; add --dates dmy or --dates mdy`)
@@ -57,13 +57,15 @@ export function dateOf(text: string, { dates, zone }: DateOptions): Result<Date>
   return { ok: true, value: new Date(date.getTime() - offsetMs) }
 }
 
-/** Whether a date, such as 01/02/2026, can begin with the day or the month. */
-export function lacksOrder(text: string): boolean {
-  const [, first = '', mark, second] = datePart.exec(text.trim()) ?? []
-  return mark !== undefined && first.length < 4 && orderOf(Number(first), Number(second), mark) === undefined
+/** The mark in a date such as 01/02/2026, which can begin with the day or the month. */
+export function markIfUnordered(text: string): string | undefined {
+  const [, first = '', mark, second, third = ''] = datePart.exec(text.trim()) ?? []
+  return first.length < 4 && third.length === 4 && orderOf(Number(first), Number(second)) === undefined
+    ? mark
+    : undefined
 }
 
-function orderOf(first: number, second: number, mark: string): DateOptions['dates'] {
-  if (mark === '.' || first > 12 || first === second) return 'dmy'
+function orderOf(first: number, second: number): DateOptions['dates'] {
+  if (first > 12 || first === second) return 'dmy'
   return second > 12 ? 'mdy' : undefined
 }

@@ -13,6 +13,10 @@ export interface Layout {
   /** The line of the header. */
   readonly header: number
   readonly names: readonly string[]
+  /** The columns by which the header was recognised. */
+  readonly keys: readonly string[]
+  /** The first cell of each line above the header. */
+  readonly titles: readonly string[]
   readonly isHeaderQuoted: boolean
 }
 
@@ -33,7 +37,22 @@ export function columnOf(names: readonly string[], wanted: string): number | und
   return alike.length === 1 ? alike[0] : undefined
 }
 
+export const noColumn = (name: string, names: readonly string[]): string =>
+  `there is no column ${JSON.stringify(name)}; the header has: ${names.filter(one => one !== '').join(', ')}`
+
 export const namesOf = ({ cells }: Cells): string[] => cells.map(cell => cell.trim())
+
+/** The second column named `km` becomes `km_2`, or takes the next number that is free. */
+export function distinct(names: readonly string[]): string[] {
+  const taken = new Set(names.map(name => name.toLowerCase()))
+  return names.map((name, at) => {
+    if (name === '' || names.indexOf(name) === at) return name
+    let count = 2
+    while (taken.has(`${name}_${count}`.toLowerCase())) count++
+    taken.add(`${name}_${count}`.toLowerCase())
+    return `${name}_${count}`
+  })
+}
 
 /** @param wanted Columns by which the header is recognised below a title. */
 export function layoutOf(sample: Sample, wanted: readonly string[], quotes: Quotes): Layout {
@@ -41,16 +60,13 @@ export function layoutOf(sample: Sample, wanted: readonly string[], quotes: Quot
   const guesses = (declared === undefined ? separators : [declared]).map(separator =>
     guessWith(sample, { separator, quotes: quotes !== 'off', isSpaced: false }, wanted),
   )
-  const { dialect, header } = guesses.reduce((best, guess) => (isBetter(guess, best) ? guess : best))
-  if (header === undefined) return { dialect, header: 0, names: [], isHeaderQuoted: false }
+  const { dialect, header, titles } = guesses.reduce((best, guess) => (isBetter(guess, best) ? guess : best))
+  if (header === undefined) return { dialect, header: 0, names: [], keys: [], titles, isHeaderQuoted: false }
   const [parsed] = recordsIn({ bytes: header.source, isWhole: true }, dialect)
   const names = namesOf(parsed !== undefined && 'cells' in parsed ? parsed : header)
-  return { dialect, header: header.number, names, isHeaderQuoted: header.source.includes('"') }
+  const keys = wanted.filter(name => columnOf(names, name) !== undefined)
+  return { dialect, header: header.number, names, keys, titles, isHeaderQuoted: header.source.includes('"') }
 }
-
-/** Files that were joined have their header several times. */
-export const repeatsHeader = ({ cells }: Cells, names: readonly string[]): boolean =>
-  cells.length > 1 && names.every((name, at) => cells[at]?.trim() === name)
 
 /** Whether each line of a record with several would be a row of the same width by itself. */
 export function mayBeRows({ cells, source }: Cells, separator: string): boolean {
@@ -62,6 +78,7 @@ export function mayBeRows({ cells, source }: Cells, separator: string): boolean 
 interface Guess {
   readonly dialect: Dialect
   readonly header: Cells | undefined
+  readonly titles: readonly string[]
   /** Greater is better. The first number that differs decides. */
   readonly rank: readonly number[]
 }
@@ -85,7 +102,8 @@ function guessWith(sample: Sample, given: Dialect, wanted: readonly string[]): G
   const [, ...later] = unspaced !== undefined && 'cells' in unspaced ? unspaced.cells : []
   const isSpaced = later.length > 0 && later.every(name => name.startsWith(' '))
   const rank = [Number(named.length > 0), Number(filled(header) > 1), -(header?.number ?? 0), filled(header)]
-  return { dialect: { ...given, isSpaced }, header, rank }
+  const titles = records.slice(0, header && records.indexOf(header)).map(record => namesOf(record)[0]!)
+  return { dialect: { ...given, isSpaced }, header, titles, rank }
 }
 
 function recordsIn({ bytes, isWhole }: Sample, dialect: Dialect, linesMax?: number): CsvRecord[] {

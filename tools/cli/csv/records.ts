@@ -23,6 +23,10 @@ export interface Cells {
 
 export type CsvRecord = Cells | { readonly number: number; readonly problem: string }
 
+/** Whether a cell has this character, and no quotation marks around it. */
+export const hasUnquoted = ({ cells, source }: Cells, character: string): boolean =>
+  cells.some(cell => cell.includes(character) && !source.includes(`"${cell.replaceAll('"', '""')}"`))
+
 const newline = 0x0a
 const carriageReturn = 0x0d
 const space = 0x20

@@ -5,9 +5,10 @@
 import type { RecordOptions } from '../import-input.ts'
 import { textBytesMax } from '../text-input.ts'
 import { Census } from './census.ts'
-import { isBlank, type Layout, mayBeRows, type Quotes, repeatsHeader } from './layout.ts'
+import { hasStrayEndMark, kindsIn, withoutMarks } from './joined.ts'
+import { isBlank, type Layout, mayBeRows, type Quotes } from './layout.ts'
 import { padded, withNullMark } from './missing-cells.ts'
-import { type Cells, type CsvRecord, type Dialect, RecordReader } from './records.ts'
+import { type Cells, type CsvRecord, type Dialect, hasUnquoted, RecordReader } from './records.ts'
 
 export interface Survey {
   readonly dialect: Dialect
@@ -30,15 +31,20 @@ export async function surveyOf(
   return plain.misfits + given.doubledQuotes < doubts ? plain : given
 }
 
-async function surveyWith(text: AsyncIterable<Uint8Array>, { dialect, header, names }: Layout, options: RecordOptions) {
+async function surveyWith(text: AsyncIterable<Uint8Array>, layout: Layout, options: RecordOptions) {
+  const { dialect, header, names } = layout
+  const kindOf = kindsIn(layout)
   const survey = { dialect, columns: names.map(() => new Census()), misfits: 0, oddQuotes: 0, doubledQuotes: 0 }
   const width = names.findLastIndex(name => name !== '') + 1
   for await (const records of blocksOf(text, dialect))
     for (const row of records) {
       if (row.number <= header || isBlank(row)) continue
+      const kind = 'cells' in row ? kindOf(row) : 'row'
+      if (kind === 'other header') return survey
+      if (kind !== 'row') continue
       if ('problem' in row || row.cells.length !== names.length) survey.misfits++
       else if (hasBareQuote(row) || mayBeRows(row, dialect.separator)) survey.oddQuotes++
-      if ('problem' in row || repeatsHeader(row, names)) continue
+      if ('problem' in row || hasStrayEndMark(row)) continue
       const cells = padded(row.cells, width, options)
       if (cells.some(cell => cell.includes('"')) && !hasBareQuote(row)) survey.doubledQuotes++
       // The cells of a row that is too short or too long may be in the wrong columns.
@@ -49,17 +55,12 @@ async function surveyWith(text: AsyncIterable<Uint8Array>, { dialect, header, na
 }
 
 /** A program that quotes cells would have doubled this mark. */
-const hasBareQuote = ({ cells, source }: Cells): boolean =>
-  cells.some(cell => cell.includes('"') && !source.includes(`"${cell.replaceAll('"', '""')}"`))
+const hasBareQuote = (row: Cells): boolean => hasUnquoted(row, '"')
 
-/** The records of a file, some at a time. Without a final Ctrl-Z. */
+/** The records of a file, some at a time. */
 export async function* blocksOf(text: AsyncIterable<Uint8Array>, dialect: Dialect): AsyncGenerator<CsvRecord[]> {
   const reader = new RecordReader(dialect, textBytesMax)
-  let held: Uint8Array = new Uint8Array()
-  for await (const chunk of text) {
-    if (chunk.length === 0) continue
-    yield reader.add(held, false)
-    held = chunk
-  }
-  yield reader.add(held.at(-1) === 0x1a ? held.subarray(0, -1) : held, true)
+  const read = (chunk: Uint8Array, isLast: boolean) => reader.add(chunk, isLast).map(one => withoutMarks(one, dialect))
+  for await (const chunk of text) yield read(chunk, false)
+  yield read(new Uint8Array(), true)
 }

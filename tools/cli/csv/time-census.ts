@@ -21,12 +21,15 @@ export function timeIn(value: unknown): number | undefined {
   return typeof value === 'string' && /^\s*(?!\d{4}\s*$)-?\d+(?:\.\d+)?\s*$/.test(value) ? Number(value) : undefined
 }
 
+const isOnlyDay = (digits: string | undefined): boolean => Number(digits) > 12 && Number(digits) <= 31
+
 export class TimeColumn {
   private numbers = 0
   private milliseconds = 0
   /** Seconds from 1901 to 2038, microseconds, and days in digits. */
   private otherUnits = 0
   private readonly orders = new Set<DateOptions['dates']>()
+  private readonly dottedOrders = new Set<DateOptions['dates']>()
 
   add(value: unknown): void {
     const time = timeIn(value)
@@ -37,9 +40,10 @@ export class TimeColumn {
       if (Math.abs(time) < 2 ** 31 || Math.abs(time) >= year10000 || compactTime.test(`${time}`)) this.otherUnits++
       else if (!isOddTime(time)) this.milliseconds++
     } else if (typeof value === 'string') {
-      const [, first, second] = /^\s*(\d\d?)[-/](\d\d?)[-/]\d{4}(?!\d)/.exec(value) ?? []
-      if (Number(first) > 12) this.orders.add('dmy')
-      if (Number(second) > 12) this.orders.add('mdy')
+      const [, first, mark, second] = /^\s*(\d\d?)([-/.])(\d\d?)\2\d{4}(?!\d)/.exec(value) ?? []
+      const orders = mark === '.' ? this.dottedOrders : this.orders
+      if (isOnlyDay(first) && Number(second) <= 12) orders.add('dmy')
+      if (isOnlyDay(second) && Number(first) <= 12) orders.add('mdy')
     }
   }
 
@@ -48,9 +52,14 @@ export class TimeColumn {
     return this.milliseconds > 0 && 2 * this.otherUnits < this.numbers
   }
 
-  /** Undefined if the days show no order, or both. */
-  get order(): DateOptions['dates'] {
-    return this.orders.size === 1 ? [...this.orders][0] : undefined
+  /**
+   * The order in the dates with this mark. Undefined if the days show both, or none. Dots begin
+   * with the day unless the column shows otherwise, so they say nothing about other marks.
+   */
+  orderWith(mark: string): DateOptions['dates'] {
+    const orders = mark === '.' && this.dottedOrders.size > 0 ? this.dottedOrders : this.orders
+    if (mark === '.' && orders.size === 0) return 'dmy'
+    return orders.size === 1 ? [...orders][0] : undefined
   }
 }
 

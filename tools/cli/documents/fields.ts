@@ -1,6 +1,6 @@
 /** What a cell of CSV, or a value of JSON, can mean as the field of a document. */
 import { fieldOf, isRecord, type Path } from '../../../src/app/collections/format/values.ts'
-import { invalidValue, parseJson, parseValue, valueToText } from '../../../src/index.ts'
+import { invalidValue, parseJson, valueFromJson, valueToText } from '../../../src/index.ts'
 import type { Result } from '../../../src/platform.ts'
 import type { ColumnReader } from '../csv/cells.ts'
 import { isCode, isJson, isNull } from '../csv/census.ts'
@@ -49,18 +49,19 @@ export const isNumeric = (type: FieldType | undefined): boolean => type === 'num
 interface Cell {
   readonly text: string
   readonly line: number
+  readonly zone: DateOptions['zone']
 }
 
 /** Undefined if the text does not look like this type. */
 function read(
-  { text, line }: Cell,
+  { text, line, zone }: Cell,
   type: Exclude<FieldType, 'date'>,
   column: ColumnReader,
 ): Result<unknown> | undefined {
   if (type === 'string') return is(text)
   if (type === 'json') {
-    const parsed = isJson(text) ? parseValue(text) : undefined
-    return parsed?.ok ? parsed : undefined
+    const parsed = isJson(text) ? parseJson(text) : undefined
+    return parsed?.ok ? valueFromJson(parsed.value, zone) : undefined
   }
   if (type === 'boolean') {
     // Spreadsheets write booleans in the user's language.
@@ -165,7 +166,7 @@ export function fieldAt(
     if (own === 'number' && type === 'string' && typeof written?.() === 'string') return is(written())
     // The decimal mark of the file does not apply to a number of JSON.
     if (own === 'number' && type === 'bigint') return Number.isSafeInteger(value) ? is(BigInt(text)) : undefined
-    return hasText ? read({ text, line: reading.line }, type, reader) : undefined
+    return hasText ? read({ text, line: reading.line, zone: reading.zone }, type, reader) : undefined
   }
   const refusal = (type: FieldType, otherFix = '') =>
     invalidValue(isNo(type, hasText ? text : valueToText(value), otherFix))

@@ -1,7 +1,7 @@
 /** Reads a value that must be a date. What the value leaves open, its column decides. */
 import { invalidValue } from '../../../src/index.ts'
 import type { Result } from '../../../src/platform.ts'
-import { type DateOptions, dateOf, lacksOrder } from '../csv/dates.ts'
+import { type DateOptions, dateOf, markIfUnordered } from '../csv/dates.ts'
 import { isOddTime, type TimeColumn, timeIn, year10000 } from '../csv/time-census.ts'
 
 type Note = (kind: string, predicate: string) => void
@@ -37,9 +37,11 @@ export function dayOf(
   column: () => TimeColumn,
   note: Note,
 ): Result<Date> | undefined {
-  const dates = options.dates === undefined && lacksOrder(text) ? column().order : undefined
+  const mark = options.dates === undefined ? markIfUnordered(text) : undefined
+  const dates = mark === undefined ? undefined : column().orderWith(mark)
   if (dates === undefined) return dateOf(text, options)
   const date = dateOf(text, { dates, zone: options.zone })
-  if (date?.ok) note('order', `is read with the ${dates === 'dmy' ? 'day' : 'month'} first, as other rows have it`)
+  if (date?.ok && (mark !== '.' || dates === 'mdy'))
+    note('order', `is read with the ${dates === 'dmy' ? 'day' : 'month'} first, as other rows have it`)
   return date
 }

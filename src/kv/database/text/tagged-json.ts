@@ -30,6 +30,9 @@ import { type Invalid, invalidKey, invalidValue } from './invalid.ts'
 const depthMax = 500
 const shownCharsMax = 60
 
+/** The zone of a time under `$date` that has no offset. Undefined: such a time is refused. */
+type Zone = 'utc' | 'local' | undefined
+
 /** Parses a key as typed: `["user",1]`, or a plain string. */
 export function parseKey(text: string): Result<Key> {
   if (!text.startsWith('[')) return { ok: true, value: [text] }
@@ -45,7 +48,7 @@ export function keyFromJson(json: unknown): Result<Key> {
   if (json.length === 0) return invalidKey('a key needs at least one part')
   const parts: KeyPart[] = []
   for (const [i, item] of json.entries()) {
-    const decoded = decode(item, 0)
+    const decoded = decode(item, 0, undefined)
     if (!decoded.ok) return invalidKey(`part ${i}: ${decoded.error.message}`)
     const part = decoded.value
     if (Number.isNaN(part)) return invalidKey(`part ${i} is NaN, which cannot be ordered`)
@@ -60,9 +63,9 @@ export function keyFromJson(json: unknown): Result<Key> {
  * Parses a value as typed: JSON, or else a plain string. Text that begins like JSON (`{`, `[`, `"`)
  * must be JSON.
  */
-export function parseValue(text: string): Result<unknown> {
+export function parseValue(text: string, zone?: Zone): Result<unknown> {
   const parsed = parseJson(text)
-  if (parsed.ok) return decode(parsed.value, 0)
+  if (parsed.ok) return decode(parsed.value, 0, zone)
   if (/^\s*[{["]/.test(text)) {
     return invalidValue(
       `${shown(text)} looks like JSON but is invalid: ${parsed.error.message}; --string stores it as plain text`,
@@ -72,7 +75,7 @@ export function parseValue(text: string): Result<unknown> {
 }
 
 /** Decodes a value within JSON. */
-export const valueFromJson = (json: unknown): Result<unknown> => decode(json, 0)
+export const valueFromJson = (json: unknown, zone?: Zone): Result<unknown> => decode(json, 0, zone)
 
 export const keyToText = (key: readonly KeyPart[]): string => JSON.stringify(key.map(jsonOf))
 
@@ -147,16 +150,16 @@ const tags: ReadonlySet<string> = new Set([
   ...['$map', '$set', '$array', '$object', '$blob', '$file'],
 ])
 
-function decode(json: unknown, depth: number): Result<unknown> {
+function decode(json: unknown, depth: number, zone: Zone): Result<unknown> {
   if (typeof json !== 'object' || json === null) return { ok: true, value: json }
   if (depth >= depthMax) return invalidValue(`nested deeper than ${depthMax}`)
-  if (Array.isArray(json)) return decodeArray(json, depth)
+  if (Array.isArray(json)) return decodeArray(json, depth, zone)
   const entries = Object.entries(json)
   const tag = tagOf(entries)
-  return tag === undefined ? decodeEntries(entries, depth) : decodeTagged(tag, entries[0]?.[1], depth)
+  return tag === undefined ? decodeEntries(entries, depth, zone) : decodeTagged(tag, entries[0]?.[1], depth, zone)
 }
 
-function decodeTagged(tag: string, content: unknown, depth: number): Result<unknown> {
+function decodeTagged(tag: string, content: unknown, depth: number, zone: Zone): Result<unknown> {
   switch (tag) {
     case '$bigint':
       return typeof content === 'string' && /^-?[0-9]{1,5000}$/.test(content) ? ok(BigInt(content)) : malformed(tag)
@@ -171,7 +174,7 @@ function decodeTagged(tag: string, content: unknown, depth: number): Result<unkn
     case '$hole':
       return invalidValue('$hole is only valid in arrays')
     case '$date':
-      return decodeDate(content)
+      return decodeDate(content, zone)
     case '$bytes':
     case '$buffer':
     case '$dataview': {
@@ -193,9 +196,9 @@ function decodeTagged(tag: string, content: unknown, depth: number): Result<unkn
       if (pairs === undefined) return malformed(tag)
       const map = new Map<unknown, unknown>()
       for (const [key, item] of pairs) {
-        const decodedKey = decode(key, depth + 1)
+        const decodedKey = decode(key, depth + 1, zone)
         if (!decodedKey.ok) return decodedKey
-        const decoded = decode(item, depth + 1)
+        const decoded = decode(item, depth + 1, zone)
         if (!decoded.ok) return decoded
         map.set(decodedKey.value, decoded.value)
       }
@@ -203,30 +206,30 @@ function decodeTagged(tag: string, content: unknown, depth: number): Result<unkn
     }
     case '$set': {
       if (!Array.isArray(content)) return malformed(tag)
-      const items = decodeArray(content, depth)
+      const items = decodeArray(content, depth, zone)
       return items.ok ? ok(new Set(items.value)) : items
     }
     case '$array': {
       const found = namedArrayOf(content)
       if (found === undefined) return malformed(tag)
-      const items = decodeArray(found.items, depth)
-      return items.ok ? decodeEntries(found.named, depth, items.value) : items
+      const items = decodeArray(found.items, depth, zone)
+      return items.ok ? decodeEntries(found.named, depth, zone, items.value) : items
     }
     case '$object': {
       const pairs = pairsOf(content)
       if (pairs === undefined || !pairs.every(([name]) => typeof name === 'string')) return malformed(tag)
-      return decodeEntries(pairs as [string, unknown][], depth)
+      return decodeEntries(pairs as [string, unknown][], depth, zone)
     }
     default:
       return malformed(tag)
   }
 }
 
-function decodeArray(items: readonly unknown[], depth: number): Result<unknown[]> {
+function decodeArray(items: readonly unknown[], depth: number, zone: Zone): Result<unknown[]> {
   const value: unknown[] = new Array(items.length)
   for (const [i, item] of items.entries()) {
     if (isHole(item)) continue
-    const decoded = decode(item, depth + 1)
+    const decoded = decode(item, depth + 1, zone)
     if (!decoded.ok) return decoded
     value[i] = decoded.value
   }
@@ -243,43 +246,38 @@ const isHole = (item: unknown): boolean =>
 function decodeEntries(
   entries: readonly (readonly [string, unknown])[],
   depth: number,
+  zone: Zone,
   into: object = {},
 ): Result<unknown> {
   const decodedEntries: [string, unknown][] = []
   for (const [name, item] of entries) {
-    const decoded = decode(item, depth + 1)
+    const decoded = decode(item, depth + 1, zone)
     if (!decoded.ok) return decoded
     decodedEntries.push([name, decoded.value])
   }
   return ok(withProperties(into, decodedEntries))
 }
 
-function decodeDate(content: unknown): Result<unknown> {
+const isoDate = /^((?:\d{4}|[+-]\d{6})-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:[.,]\d+)?)?)(Z|[+-]\d\d(?::?\d\d)?)?)?$/i
+
+/** Only ISO 8601 reaches `Date`, which finds a day in almost any text. */
+function decodeDate(content: unknown, zone: Zone): Result<unknown> {
   if (content === null) return ok(new Date(Number.NaN))
-  if (typeof content !== 'string' && typeof content !== 'number') return malformed('$date')
-  const date = new Date(content)
-  if (Number.isNaN(date.getTime())) return malformed('$date')
-  if (typeof content === 'number' || !isMisread(content)) return ok(date)
+  if (typeof content === 'number' && !Number.isNaN(new Date(content).getTime())) return ok(new Date(content))
+  if (typeof content !== 'string') return malformed('$date')
+  const [, day = '', time, offset] = isoDate.exec(content) ?? []
+  const suffix = offset?.toUpperCase().replace(/(\d\d):?(\d\d)?/, (_, hours, minutes = '00') => `${hours}:${minutes}`)
+  const date = new Date(time ? `${day}T${time.replace(',', '.')}${suffix ?? (zone === 'local' ? '' : 'Z')}` : day)
+  // `Date` takes 30 February for a day in March.
+  if (Number.isNaN(date.getTime()) || new Date(day).getUTCDate() !== Number(day.slice(-2)))
+    return invalidValue(
+      `${shown(content)} under $date is no valid date in ISO 8601; write YYYY-MM-DD, or YYYY-MM-DDThh:mm:ssZ`,
+    )
+  if (time === undefined || offset !== undefined || zone !== undefined) return ok(date)
   return invalidValue(
-    `${shown(content)} under $date is an ambiguous or impossible day; write a valid one as YYYY-MM-DD`,
+    `${shown(content)} under $date has no time zone; end it in Z or an offset such as +01:00, or import it with --zone utc or --zone local`,
   )
 }
-
-/**
- * Whether `Date` may misread the day: it takes 01/02/2026 for January, and 30 February for March.
- */
-function isMisread(text: string): boolean {
-  const [, first, second] = /^\s*(\d\d?)[-/.](\d\d?)[-/.]\d/.exec(text)?.map(Number) ?? []
-  if (first !== undefined && first !== second && second! <= 12) return true
-  const [iso] = /^\d{4}-\d\d-\d\d/.exec(text) ?? []
-  if (iso !== undefined) return !new Date(iso).toJSON()?.startsWith(iso)
-  // Without its time and zone, the day is read in the local zone.
-  const day = text.replace(timeAndZone, ' ').replace(zoneAlone, ' ')
-  return new Date(day).getMonth() > new Date(day.replace(/(?<!\d)(29|30|31)(?!\d)/, '28')).getMonth()
-}
-
-const timeAndZone = /T?\d\d?:[\d:.]+\s*([AP]M)?\s*(Z|UTC?|GMT|[ECMP][SD]T)?\s*([+-]\d[\d:]*)?/i
-const zoneAlone = /\b(Z|UTC?|GMT|[ECMP][SD]T)\b\s*([+-]\d[\d:]*)?/i
 
 /** Missing in older platforms. */
 const { Float16Array } = globalThis as { readonly Float16Array?: Float32ArrayConstructor }
