@@ -101,7 +101,7 @@ test('drafts and direct writes keep their order when their database closes', asy
     return notes.update(1, note => ({ ...note, text: `${note.text}!` })).then(({ document }) => document.text)
   })
   db.draft.notes.update(1, { text: 'last' })
-  const hanging = outcomeOf(notes.update(2, () => new Promise<never>(() => {})))
+  const hanging = outcomeOf(notes.update(2, (() => new Promise(() => {})) as never))
   db.draft.notes.update(2, { text: 'behind' })
   await db.close()
   expect(await Promise.all([...writes, hanging])).toEqual(['a!', 'b!', 'c!', 'CLOSED'])
