@@ -82,7 +82,7 @@ describe('K11: empty arrays in a compound index', () => {
     expect(await list.count({ index: 'byTeam', eq: ['red', null] as never })).toBe(599)
   })
 
-  it('entries that an earlier build leaves behind are ignored and removed, and so is its copy after a week', async () => {
+  it('entries that an earlier build leaves behind are ignored and removed, and so is its copy', async () => {
     const list = open({ people }).collections.people
     for (const id of [1, 2, 3]) await list.insert({ id, team: 'red', skills: [] })
     const [own] = (await stored()).indexes
@@ -93,18 +93,13 @@ describe('K11: empty arrays in a compound index', () => {
       ]),
       { type: 'delete', key: concatBytes(prefixOf(16), encodeId(1, 'id')) },
       ...writesOf({ id: 2, team: 'blue', skills: [] }),
+      ...writesOf({ id: 4, team: 'green', skills: ['tea'] }),
+      { type: 'put', key: concatBytes(prefixOf(18), encodeId(4, 'id')), value: encodeId(4, 'id') },
     ])
     expect([await list.find(red), await list.count(red)]).toMatchObject([[{ id: 3 }], 1])
     await expect.poll(() => list.count({ index: 'byTeam', eq: ['blue'] })).toBe(1)
-    await expect.poll(() => entriesIn(17)).toBe(2)
-    await list.insert({ id: 4, team: 'red', skills: ['tea'] })
-    expect(await entriesIn(18)).toBe(1)
-
-    const later = core.clock.wall() + 8 * 24 * 3600 * 1000
-    vi.spyOn(core.clock, 'wall').mockReturnValue(later)
-    await open({ people }).collections.people.get(3)
     await expect.poll(async () => (await stored()).indexes).toEqual([own])
-    expect(await entriesIn(18)).toBe(0)
+    expect([await entriesIn(17), await entriesIn(18)]).toEqual([3, 0])
   })
 })
 

@@ -36,7 +36,10 @@ export interface StoredIndex extends TextOptions {
    * `repairing`: documents from before may lack those entries.
    */
   readonly empties?: 'repairing' | 'kept' | undefined
-  /** When an earlier build's copy of this index was first seen, in milliseconds since 1970. */
+  /**
+   * When an earlier build's copy of this index was first seen, in milliseconds since 1970. It stays
+   * until the index is repaired.
+   */
   readonly sharedSince?: number
 }
 

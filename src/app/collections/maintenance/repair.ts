@@ -8,8 +8,8 @@
  *     copy.
  *
  * So an index of an earlier build is taken over and repaired once. A copy shows that such a build
- * still writes. Queries then check each entry against its document, and each `openDatabase` repairs
- * again.
+ * has written since. The copy is removed, and the index is repaired again. Until then, queries check
+ * each entry against its document.
  */
 import { equalBytes } from '../../../base/bytes.ts'
 import type { WriteCheck } from '../../../engine/raft-group/state-machine/command.ts'
@@ -30,55 +30,36 @@ import { storedFields } from '../format/stored-document.ts'
 import { type Background, pagesOf } from './background.ts'
 
 const rowsAtOnce = 500
-/** A copy costs each write another entry. An earlier build that still runs makes a new one. */
-const copyKeptMs = 7 * 24 * 3600 * 1000
 
-export class IndexRepairs {
-  private readonly background: Background
-  /** Numbers of the shared indexes that this handle has repaired. */
-  private readonly repaired = new Set<number>()
+/** Takes the next step. The caller reads the catalog again afterwards. */
+export async function advanceRepair(
+  background: Background,
+  known: KnownCatalog,
+  collection: StoredCollection,
+  index: StoredIndex,
+): Promise<void> {
+  const replace = (one: StoredIndex, by: StoredIndex | undefined): Promise<boolean> =>
+    background.writeCatalog(withReplaced(known.catalog, one, by), known)
+  const [copy] = copiesOf(collection, index)
+  if (index.empties === undefined) await replace(index, { ...index, empties: 'repairing' })
+  else if (copy === undefined) await repair(background, collection, index)
+  else if (index.sharedSince === undefined)
+    await replace(index, { ...index, sharedSince: background.core.clock.wall() })
+  else if (copy.state !== 'failed') await replace(copy, { ...copy, state: 'failed' })
+  else if (await background.clear(copy, known)) await replace(copy, undefined)
+}
 
-  constructor(background: Background) {
-    this.background = background
-  }
-
-  hasRepaired({ number }: StoredIndex): boolean {
-    return this.repaired.has(number)
-  }
-
-  /** Takes the next step. The caller reads the catalog again afterwards. */
-  async advance(known: KnownCatalog, collection: StoredCollection, index: StoredIndex): Promise<void> {
-    const { background } = this
-    const replace = (one: StoredIndex, by: StoredIndex | undefined): Promise<boolean> =>
-      background.writeCatalog(withReplaced(known.catalog, one, by), known)
-    const now = background.core.clock.wall()
-    const [copy] = copiesOf(collection, index)
-    if (index.empties === undefined) await replace(index, { ...index, empties: 'repairing' })
-    else if (copy !== undefined && index.sharedSince === undefined) await replace(index, { ...index, sharedSince: now })
-    else if (copy === undefined || now < index.sharedSince! + copyKeptMs) await this.repair(collection, index)
-    else if (copy.state !== 'failed') await replace(copy, { ...copy, state: 'failed' })
-    else if (await background.clear(copy, known)) {
-      // A new copy is kept for the whole time again.
-      const without = withReplaced(known.catalog, copy, undefined)
-      await background.writeCatalog(withReplaced(without, index, { ...index, sharedSince: now }), known)
-    }
-  }
-
-  private async repair(collection: StoredCollection, index: StoredIndex): Promise<void> {
-    const { background } = this
-    for await (const suspects of suspectsIn(background, collection, index))
-      if (!(await corrected(background, collection, index, suspects))) return
-    for (;;) {
-      const known = await background.readCatalog()
-      const found = stillIn(known, collection, index)
-      if (found === undefined) return
-      const { sharedSince, ...alone } = found.index
-      const isCopied = copiesOf(found.collection, found.index).length > 0
-      const done: StoredIndex = { ...(isCopied ? found.index : alone), empties: 'kept' }
-      const isUnchanged = found.index.empties === 'kept' && done.sharedSince === sharedSince
-      if (isUnchanged || (await background.writeCatalog(withReplaced(known.catalog, found.index, done), known))) break
-    }
-    if (isShared(collection, index)) this.repaired.add(index.number)
+async function repair(background: Background, collection: StoredCollection, index: StoredIndex): Promise<void> {
+  for await (const suspects of suspectsIn(background, collection, index))
+    if (!(await corrected(background, collection, index, suspects))) return
+  for (;;) {
+    const known = await background.readCatalog()
+    const found = stillIn(known, collection, index)
+    if (found === undefined) return
+    const { sharedSince, ...alone } = found.index
+    if (alone.empties === 'kept' && sharedSince === undefined) return
+    if (await background.writeCatalog(withReplaced(known.catalog, found.index, { ...alone, empties: 'kept' }), known))
+      return
   }
 }
 

@@ -70,7 +70,7 @@ export class QueryPlan {
   readonly index: Choice['index']
   readonly indexName: string | undefined
   readonly source: Choice['source']
-  readonly check: Choice['check']
+  readonly needsCheck: boolean
   /** Whether the planner has chosen the ranges. */
   readonly isPlanned: boolean
   readonly order: Order | undefined
@@ -158,7 +158,7 @@ export class QueryPlan {
     this.index = choice.index
     this.indexName = choice.declared?.name ?? parts?.find(part => part.indexName)?.indexName
     this.source = choice.source
-    this.check = choice.check
+    this.needsCheck = choice.needsCheck === true
     this.whole = ranges
     this.terms = terms
     this.sorts = order === undefined ? choice.source === 'collection' : ordered === undefined

@@ -43,11 +43,8 @@ export interface Choice extends Access {
   readonly decided: readonly string[]
   /** Undefined if the entries lack the `Order`. */
   readonly ordered: Ordered | undefined
-  /**
-   * Whether the index has to be checked for documents that it cannot hold (`blanks.ts`). `once`:
-   * only another schema allows those.
-   */
-  readonly check?: 'once' | 'always' | undefined
+  /** Whether the index has to be checked for documents that it cannot hold (`blanks.ts`). */
+  readonly needsCheck?: boolean
   /** Higher is better. 0: a full scan. 1 to 3: it reads less, or as `opennessOf`. 4: loaded. */
   readonly grade?: number
 }
@@ -97,8 +94,8 @@ export function namedChoice(planning: Planning, branch: Selection | undefined): 
   assertUncrossed(query, declared)
   const isUsable = order !== undefined && source !== 'collection' && !(index && avoids?.(index))
   const ordered = isUsable ? orderedIn(planning, index, query) : undefined
-  const check = ordered && collection.open === undefined ? checkOf(planning, index, query) : undefined
-  return { declared, index, source, selection, decided: [], ordered, check }
+  const needsCheck = ordered !== undefined && collection.open === undefined && mayHide(planning, index, query)
+  return { declared, index, source, selection, decided: [], ordered, needsCheck }
 }
 
 export function plannedChoice(planning: Planning): Choice {
@@ -177,10 +174,10 @@ function candidateOf(planning: Planning, declared: DeclaredIndex, named?: Candid
   const openness = named?.openness ?? opennessOf(open, index, selection)
   const isLoaded = (open === undefined || openness > 0) && selection.ranges.every(range => hasLoaded?.(range))
   if (!isUseful && !isLoaded) return undefined
-  const check = isOnlyWay ? undefined : checkOf(planning, index, ranges)
+  const needsCheck = !isOnlyWay && mayHide(planning, index, ranges)
   const grade = isLoaded ? 4 : open === undefined ? Number(isNarrow) : openness
   return {
-    choice: { declared, index, source, selection, decided, ordered, check, grade },
+    choice: { declared, index, source, selection, decided, ordered, needsCheck, grade },
     openness,
     merits: [
       Number(isLoaded),
@@ -301,13 +298,13 @@ function orderedIn(planning: Planning, index: StoredIndex | undefined, ranges: G
 const isScalar = ({ definition, collection }: Planning, field: string): boolean =>
   !collection.isMigrating && fieldsOf(definition).isScalar(field)
 
-/** If the schema lets every match fit, only the documents of another schema can be blank. */
-function checkOf(planning: Planning, index: StoredIndex | undefined, ranges: GivenRanges): Choice['check'] {
-  if (index === undefined) return undefined
+/** In a compound index, a document of another schema can be blank even if every match fits ours. */
+function mayHide(planning: Planning, index: StoredIndex | undefined, ranges: GivenRanges): boolean {
+  if (index === undefined) return false
+  if (index.on.length > 1) return true
   const equal = isArray(ranges.eq) ? ranges.eq.length : 0
   const fields = fieldsOf(planning.definition)
   const isShort = (column: string): boolean =>
     fields.typesOf(column).every(one => one === 'number' || one === 'boolean')
-  if (!index.on.every((column, i) => isScalar(planning, column) && (i < equal || isShort(column)))) return 'always'
-  return index.on.length > 1 ? 'once' : undefined
+  return !index.on.every(column => isScalar(planning, column) && (equal > 0 || isShort(column)))
 }
