@@ -3,7 +3,7 @@
  * drafts there. A member has an ordinary store in it, and the folder of a guest (`guest-store.ts`).
  */
 
-import { type HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
+import { HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
 import type { Device } from '../../../src/hosting/sync/client/guest-core.ts'
 import type { Replica, ReplicaDeps } from '../../../src/hosting/sync/replica/replica.ts'
 import type { DatabaseEvent, ReplicaStore } from '../../../src/index.ts'
@@ -20,6 +20,13 @@ export interface NodeDeviceOptions {
   readonly encrypt: (directory: Directory) => Directory
   readonly onEvent: ((event: DatabaseEvent) => void) | undefined
   readonly openCore: (onEvent: (event: DatabaseEvent) => void) => Promise<ReplicaStore>
+}
+
+/** Guests of one name are easily mistaken for separate visitors. */
+function withAdvice(cause: unknown): never {
+  if (!isHarmonyError(cause, 'LOCKED')) throw cause
+  const advice = "each guest keeps its drafts in a directory, so give it another name, or pass storage: 'memory'"
+  throw new HarmonyError('LOCKED', `${advice}: ${cause.message}`, { cause })
 }
 
 export class NodeDevice implements Device {
@@ -49,7 +56,7 @@ export class NodeDevice implements Device {
     const keepsDrafts = use.dir !== undefined
     if (dir !== undefined && device.found === 'copy') await use.begin(dir)
     if (dir !== undefined && (keepsDrafts || device.found === 'copy')) {
-      device.store = await openGuestStore(dir, encrypt, device.seed)
+      device.store = await openGuestStore(dir, encrypt, device.seed).catch(withAdvice)
       device.seed = device.store.seed
     }
     return device

@@ -1,7 +1,7 @@
-/** A guest in Node that has a directory keeps its drafts, and stays the same visitor. */
+/** A guest in Node keeps its drafts in its directory, and stays the same visitor. */
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { afterEach, beforeEach, expect, it } from 'vitest'
+import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest'
 import { defineRules, openDatabase } from '../../../platform/node/entry.ts'
 import type { EncryptionKey, Transaction } from '../../../src/api/types.ts'
 import { strict, withAnyArgs } from '../../support/open-rules.ts'
@@ -47,6 +47,26 @@ it.each([undefined, 'kim'])('a draft survives a restart, and takes effect once (
   await using second = await start(user)
   await second.mutate.say('again').committed
   expect(await host.db.get(['said', id])).toEqual(['online', 'offline', 'again'])
+})
+
+it.each([undefined, 'auto'] as const)('with the storage %s, its name gives it the directory', async storage => {
+  const home = process.cwd()
+  process.chdir(folder.path)
+  onTestFinished(() => process.chdir(home))
+  const options = { name: 'meter', cluster: { guest: host.address }, ...(storage && { storage }) }
+  await (await openDatabase(options)).close()
+  expect(readdirSync(folder.path)).toEqual([])
+
+  const first = await openDatabase({ ...options, mutators: { say } })
+  const { id } = first.cluster.status().guest!
+  await expect(openDatabase({ ...options, mutators: { say } })).rejects.toThrow(
+    "another name, or pass storage: 'memory'",
+  )
+  await leaveDraft(first, 'offline')
+  await using second = await openDatabase({ ...options, mutators: { say } })
+  await second.mutate.say('again').committed
+  expect(await host.db.get(['said', id])).toEqual(['offline', 'again'])
+  expect(readdirSync(folder.path)).toEqual(['meter.harmony'])
 })
 
 it('a draft whose answer was lost is not executed again', async () => {
