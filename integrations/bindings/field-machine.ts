@@ -29,6 +29,8 @@
  * FLD8  With `merge`, an edit starts from what the shown text stands for. So it deletes no word
  *       that the user has not seen, repeats none, and carries those of a refused keystroke.
  * FLD9  With `merge`, a focused input follows the value after a pause, and keeps typed blanks.
+ * FLD10 A keystroke into typed text counts as made on the data of the draft before it. So text that
+ *       was typed before a join never replaces that of the room's document with the same id.
  */
 import { withTypedBlanks } from './text-positions.ts'
 
@@ -79,6 +81,8 @@ export interface State<D> {
   /** What the input shows. */
   readonly text: string
   readonly origin: Origin<D>
+  /** The last draft of the text, until the input shows the value again (FLD10). */
+  readonly typedOn: D | undefined
   readonly focus: 'blurred' | 'focused' | 'composing'
   /** Whether a component shows the field. */
   readonly isAttached: boolean
@@ -133,6 +137,7 @@ export const initial = <D>(value: string | undefined): State<D> => ({
   value,
   text: value ?? '',
   origin: { type: 'text', text: value ?? '' },
+  typedOn: undefined,
   focus: 'blurred',
   isAttached: true,
   newest: undefined,
@@ -243,7 +248,8 @@ function returned<D>(before: State<D>, { number, draft, edit }: Returned<D>, eff
     draft === undefined || edit === undefined
       ? { type: 'text', text: state.newest.text }
       : { type: 'edit', draft, edit }
-  return noting({ ...state, origin }, number, { progress: draft === undefined ? 'committed' : 'drafted', origin })
+  const progress = draft === undefined ? 'committed' : 'drafted'
+  return noting({ ...state, origin, typedOn: draft }, number, { progress, origin })
 }
 
 /** A call of `save` has ended that is not the newest. */
@@ -275,7 +281,9 @@ const isAlike = (value: string | undefined, text: string | undefined): boolean =
 function settled<D>(before: State<D>): State<D> {
   const state = withEcho(before)
   const phase = duePhase(state)
-  return { ...state, phase, ...(state.focus !== 'composing' && shownIn(phase, state)) }
+  if (state.focus === 'composing') return { ...state, phase }
+  const showsValue = phase.type === 'following' || (phase.type === 'resting' && state.text === state.value)
+  return { ...state, phase, ...shownIn(phase, state), typedOn: showsValue ? undefined : state.typedOn }
 }
 
 /** An edit knows its exact text. After a false echo, the next one would start from an old value. */

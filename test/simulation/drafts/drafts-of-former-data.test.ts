@@ -1,6 +1,7 @@
 /** D40, D41: a draft belongs to the data that its user saw, and the screen shows what is there. */
 import { describe, expect, test } from 'vitest'
 import { z } from 'zod'
+import { FieldDriver } from '../../../integrations/bindings/field.ts'
 import { simulate } from '../../../platform/simulation/cluster.ts'
 import type { Draft, Mutator } from '../../../src/api/types.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
@@ -471,3 +472,47 @@ test.each(['discard-local', 'merge'] as const)(
     )
   },
 )
+
+describe.each(['discard-local', 'merge'] as const)('FLD10 typing through a join with %s', onConflict => {
+  /** Types into the phone's note until the join is over, and the input has had time to follow. */
+  async function typedThrough(w: World, id: string, isComposing: boolean): Promise<FieldDriver> {
+    const { cluster, phone } = w
+    const live = phone.db.collections.notes.liveOne(id)
+    const save = (text: string) => phone.db.draft.notes.update(id, { text })
+    const field = new FieldDriver(undefined, save, {})
+    field.startTimer = () => () => {}
+    field.subscribe(() => {})
+    live.subscribe(note => field.receive((note as Note | null)?.text, save, {}))
+    await cluster.run(live.ready)
+    const target = { value: 'phone', selectionStart: null, selectionEnd: null }
+    if (isComposing) field.onCompositionStart({ target })
+    const type = async (): Promise<void> => {
+      target.value = `${field.current().text}x`
+      if (isComposing) field.onInput({ target })
+      else field.set(target.value)
+      await cluster.advance(10)
+    }
+    await type()
+    let isJoined = false
+    void phone.db.cluster.join(w.link, { onConflict }).then(() => {
+      isJoined = true
+    })
+    for (let key = 0; key < 300 && !isJoined; key++) await type()
+    expect(isJoined).toBe(true)
+    for (let key = 0; key < 20; key++) await type()
+    return field
+  }
+
+  test.each([false, true])("leaves the room's text in place; in one composition: %s", async isComposing => {
+    const w = await world(`typing ${onConflict}`)
+    await typedThrough(w, 'a', isComposing)
+    expect(await w.room()).toMatch(/^a=laptopx* b=laptop /)
+  })
+
+  test.runIf(onConflict === 'merge')('keeps each key in a note that the room lacks', async () => {
+    const w = await world('typing in its own')
+    await w.cluster.run(w.phone.db.collections.notes.insert({ id: 'own', text: 'phone' }))
+    const field = await typedThrough(w, 'own', false)
+    expect([(await w.room()).split('own=')[1], w.listed()]).toEqual([field.current().text, ''])
+  })
+})
