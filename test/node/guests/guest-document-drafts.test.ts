@@ -2,12 +2,12 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { expect, onTestFinished, test } from 'vitest'
+import { describe, expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
 import { openDatabase } from '../../../platform/node/entry.ts'
-import { collection, type Database, type Draft, defineRules } from '../../../src/index.ts'
+import { collection, type Database, type Draft, defineRules, type Mutator } from '../../../src/index.ts'
 import { slowFile } from '../../conformance/ways/blobs.ts'
-import { strict } from '../../support/open-rules.ts'
+import { strict, withAnyArgs } from '../../support/open-rules.ts'
 import { sleep } from '../../support/waiting.ts'
 import { authenticate, startHosted } from '../hosts/hosted-kit.ts'
 
@@ -120,6 +120,57 @@ test('an app that began alone goes on as a member, also while its host is away',
   await using db = await openDatabase({ ...app, cluster })
   await reasonsOf(db.drafts.current!)
   expect(await db.collections.notes.get('a')).toMatchObject({ text: 'offline' })
+})
+
+describe("an offline guest's upsert", () => {
+  const days = collection({
+    schema: z.object({ id: z.string(), slug: z.string().optional(), text: z.string().default('') }),
+    key: 'id',
+    indexes: { bySlug: { on: ['slug'], unique: true } },
+  })
+  const name: Mutator<string, { days: typeof days }> = async (tx, id) => {
+    await tx.collections.days.upsert(id, { slug: id })
+  }
+  const rules = defineRules({
+    ...strict,
+    version: 1,
+    collections: { days },
+    authenticate,
+    read: () => [{ days: true }],
+    write: { days: { collection: 'days', allow: () => true } },
+    calls: withAnyArgs({ name }),
+  })
+
+  test.each(['db.draft', 'a mutator'])('by %s shows a document only if it is known to be absent', async way => {
+    await using hosted = await startHosted(rules)
+    await hosted.host.rooms.create('app')
+    const given = { collections: { days }, mutators: { name }, offline: true }
+    const opened = await hosted.guest('app', { token: 'good:ada' }, given)
+    const db = opened as unknown as Database<typeof given.collections, { name: string }>
+    await hosted.host.use('app', room =>
+      (room as unknown as typeof db).collections.days.put({ id: 'old', text: 'long' }),
+    )
+    const shown = (id: string) => {
+      const [live, texts] = [db.collections.days.liveOne(id), [] as (string | undefined)[]]
+      onTestFinished(live.subscribe(day => texts.push(day?.text)))
+      return { live, texts }
+    }
+    const absent = shown('new')
+    await absent.live.ready
+    let unloaded!: ReturnType<typeof shown>
+    await hosted.restart(async () => {
+      await expect.poll(() => db.cluster.status().health).not.toBe('ok')
+      for (const id of ['old', 'new']) {
+        await (way === 'db.draft' ? db.draft.days.upsert(id, { slug: id }) : db.mutate.name(id)).kept
+        if (id === 'old') unloaded = shown(id)
+      }
+      await expect.poll(() => absent.live.current).toEqual({ id: 'new', slug: 'new', text: '' })
+    })
+    await expect
+      .poll(() => unloaded.live.current, { timeout: 10_000 })
+      .toEqual({ id: 'old', slug: 'old', text: 'long' })
+    expect(unloaded.texts).not.toContain('')
+  })
 })
 
 test('BLOB4 a photo that is written just before close arrives, as a text does', async () => {

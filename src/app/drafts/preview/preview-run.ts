@@ -61,6 +61,8 @@ export function failureOfCreator(
 }
 
 export class PreviewRun {
+  /** The documents that this run may have created by an upsert. */
+  upserted: DocumentRef[] = []
   private readonly call: Call
   private readonly deps: RecordingDeps
   private readonly inheritance = new Inheritance()
@@ -87,6 +89,8 @@ export class PreviewRun {
       if (wasAbsent) created.add(deps.nameOf(insert))
       if (isOfApp && !(wasAbsent && deps.isTaken(insert))) this.inserts.push(insert)
     }
+    this.upserted = target?.write === 'upsert' ? [target] : []
+    defaults.onUpsert = document => this.upserted.push(document)
     defaults.author = deps.authorCheckOf(call)
     this.takeDefaults = call.defaults.lend(defaults, this.inheritance, shared)
   }
