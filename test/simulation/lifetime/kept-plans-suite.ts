@@ -20,6 +20,8 @@ const told: Readonly<Record<string, string>> = {
   'new-link-with-data-back.json': 'the switch of bob is cancelled',
   'newcomer-misses-an-election.json': 'eve is killed during the join',
   'offline-over-conversion-and-steps.json': 'is refused with VALIDATION',
+  'outdated-page-updates-after-an-earlier-put.json': 'is refused with VALIDATION',
+  'put-with-implied-base.json': 'is refused with VALIDATION',
   'reads-amid-a-replace.json': 'restores a large file',
   'recovery-amid-a-join.json': 'bob recovers',
   'recovery-while-a-copy-merges.json': 'ada recovers',

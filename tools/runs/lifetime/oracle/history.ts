@@ -81,6 +81,16 @@ export function lacksInput(edit: Edit, derivation: Derivation): boolean {
   return given > 0 && given < derivation.inputs.length
 }
 
+/** Users put only the shared notes, `a` and `b`, which are always stored. */
+const changeOfStoredNote = /^draft (update of|of a photo)|^(put|draft upsert of) [ab]$/
+
+/**
+ * Whether a draft from before one of these `convertDocument` steps changes a stored document.
+ * Inserts, deletions, mutators and the upsert of a new note have to pass them.
+ */
+export const crossesConversion = ({ release, aim, text }: Edit, conversions: readonly string[]): boolean =>
+  (aim?.type === 'update' || changeOfStoredNote.test(text)) && conversions.some(change => !release.includes(change))
+
 export type Outcome = { readonly atMs: number } & (
   | { readonly type: 'committed' | 'withdrawn' }
   | { readonly type: 'refused'; readonly code: string; readonly reason: string; readonly hasArguments: boolean }

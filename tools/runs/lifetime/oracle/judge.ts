@@ -10,6 +10,7 @@
 import type { Allowance } from './allowance.ts'
 import { ErrorJudge } from './errors.ts'
 import {
+  crossesConversion,
   described,
   type Edit,
   type End,
@@ -172,6 +173,10 @@ export class Judge implements Standing {
     const mayWait = isOwn && (edit.outcome?.atMs ?? never) > atMs - patienceMs
     if (mayWait && edit.release.some(change => !viewer.release.includes(change)) && allowance.allows('older schema'))
       return true
+    // Older code has committed a draft that this page cannot preview, and its data are on their way.
+    const isArriving = mayWait && edit.outcome?.type === 'committed'
+    const conversions = history.conversions.filter(change => viewer.release.includes(change))
+    if (isArriving && crossesConversion(edit, conversions) && allowance.allows('doubted draft')) return true
     const failures = history.powerFailures.filter(one => one.device === viewer.device && one.atMs <= atMs)
     const isUnsynced = failures.some(
       one => this.learnedMs(edit, one.device) > one.atMs - syncMs && edit.madeMs <= one.atMs,
