@@ -110,19 +110,25 @@ export async function leaveEdits(db: Board, list: string): Promise<void> {
 
 type Card = Awaited<ReturnType<Board['collections']['cards']['find']>>[number] & { readonly cents?: number }
 
-async function compareEdits(found: Findings, db: Board, list: string, cards: readonly Card[]): Promise<void> {
+async function compareEdits(
+  found: Findings,
+  db: Board,
+  list: string,
+  cards: readonly Card[],
+  isPriceRefused = false,
+): Promise<void> {
   const rowOf = async ({ id, price, cents = price * 100, grams, isPrivate, photo }: Card) =>
     [id, cents, grams, isPrivate, await photo?.text()].join()
   found.compare('the cards', await Promise.all(cards.map(rowOf)), [
     `${list} inserted,100,20,false,drawn`,
     `${list} replaced,200,1,false,`,
-    `${list} updated,600,1,true,`,
+    `${list} updated,${isPriceRefused ? 100 : 600},1,true,`,
   ])
   const refused = db.drafts.current?.filter(({ state }) => state === 'refused')
   found.compare(
     'the refused drafts',
     refused?.map(({ mutator, code }) => `${mutator}: ${code}`),
-    ['draft.cards.insert: UNIQUE'],
+    ['draft.cards.insert: UNIQUE', ...(isPriceRefused ? ['draft.cards.update: VALIDATION'] : [])],
   )
 }
 
@@ -135,10 +141,10 @@ export async function waitingDifferences(db: Board, list: string): Promise<strin
 }
 
 /** After `leaveEdits`: each draft takes effect once, and before a new one. Takes both schemas. */
-export async function sentDifferences(db: Board, list: string): Promise<string[]> {
+export async function sentDifferences(db: Board, list: string, isPriceRefused = false): Promise<string[]> {
   const found = new Findings()
   await db.mutate.log({ list, text: 'new' }).committed
-  await compareEdits(found, db, list, await db.collections.cards.find({ index: 'list', eq: [list] }))
+  await compareEdits(found, db, list, await db.collections.cards.find({ index: 'list', eq: [list] }), isPriceRefused)
   found.compare('the log', await db.get(['log', list]), ['sent', 'waited', 'new'])
   found.compare('the totals of the list', await totalsOf(db, list), [3, 22])
   return found.lines

@@ -11,21 +11,22 @@ import { preload } from '../../simulation/laws/site.ts'
 import { type Build, releasedBuild, thisBuild } from '../../simulation/releases/mixed-builds.ts'
 import { goldenArguments, goldenDrafts, partsOf, withNumberedIds } from './arguments.ts'
 import { cases, casesOf } from './cases.ts'
-import { byFunction, collectionsOf, outcomeOf, textOf, upgrades, writtenBy } from './play.ts'
+import { byFunction, outcomeOf, textOf, upgrades, writtenBy } from './play.ts'
 
-async function loadAll(build: Build): Promise<void> {
-  await preload(build)
-  await build.collectionLayer(collectionsOf(undefined, upgrades['a rename by a step']) as never).load?.(true)
-}
-
-const released = await releasedBuild(lastRelease, loadAll)
-await loadAll(thisBuild)
+const released = await releasedBuild(lastRelease, preload)
+await preload(thisBuild)
 
 const golden = goldenDrafts()
 const draftsOf = (release: string, title: string) =>
   golden.filter(one => one.release === release && one.title === title)
 
-test.each(casesOf(lastRelease))('this build writes the bytes of the last release: %s', async (title, one) => {
+const written = casesOf(lastRelease).filter(([title]) => title !== 'undeclared field')
+
+test('this build makes no draft with an undeclared field', async () => {
+  await expect(writtenBy(thisBuild, cases['undeclared field']!)).rejects.toThrow('typo')
+})
+
+test.each(written)('this build writes the bytes of the last release: %s', async (title, one) => {
   expect(withNumberedIds(await writtenBy(thisBuild, one))).toEqual(withNumberedIds(draftsOf(lastRelease, title)))
 })
 

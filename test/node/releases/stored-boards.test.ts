@@ -35,6 +35,8 @@ describe.each(releasesWith('board'))('the stores of release %s', release => {
   let stored: StoredBoard
   let folder: TemporaryFolder
   let site: Site
+  // A conversion needs the output of the former schema, which an update of 0.3 does not record.
+  const isPriceRefused = release === '0.3'
 
   beforeAll(() => {
     stored = readFixture(release, 'board')
@@ -87,7 +89,7 @@ describe.each(releasesWith('board'))('the stores of release %s', release => {
     test('convert their waiting drafts to a newer schema', async () => {
       await site.peer(current, 'laptop', { collections: nextCollections })
       const phone = await site.peer(current, 'encrypted-phone', { collections: nextCollections })
-      expect(await sentDifferences(phone, 'phone')).toEqual([])
+      expect(await sentDifferences(phone, 'phone', isPriceRefused)).toEqual([])
     })
 
     test('finish a merge that was half done', async () => {
@@ -160,7 +162,7 @@ describe.each(releasesWith('board'))('the stores of release %s', release => {
     await site.host(current, 'host', { rules: nextRules }, listener)
     for (const name of users) {
       const db = await site.user(current, name, listener, { collections: nextCollections })
-      expect(await sentDifferences(db, name)).toEqual([])
+      expect(await sentDifferences(db, name, isPriceRefused)).toEqual([])
     }
   })
 
