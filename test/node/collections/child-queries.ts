@@ -2,6 +2,7 @@
  * A child process with a small heap: `DIR COUNT BYTES`. It stores COUNT documents of BYTES each,
  * and prints what queries find during an index build, after it, and during a migration.
  */
+
 import { setTimeout } from 'node:timers/promises'
 import { z } from 'zod'
 import { collection, openDatabase } from '../../../platform/node/entry.ts'
@@ -11,6 +12,7 @@ import { catalogKey } from '../../../src/app/collections/format/layout.ts'
 import { spaceRefOf } from '../../../src/kv/database/space-ref.ts'
 import { readDefaults } from '../../../src/kv/options/options.ts'
 import { EntryReader } from '../../../src/kv/ports/entries.ts'
+import { emptyMigrations } from '../../support/migrations.ts'
 
 const [dir = '', ...numbers] = process.argv.slice(2)
 const [count = 0, bytes = 0] = numbers.map(Number)
@@ -55,7 +57,7 @@ for (const [state, version] of [
   ['stale', 2],
 ] as const) {
   await db.close()
-  db = await open({ version })
+  db = await open({ migrations: emptyMigrations(version) })
   await queryWhile(state)
 }
 await db.close()

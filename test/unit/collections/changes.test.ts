@@ -6,16 +6,17 @@ import * as v from 'valibot'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { z } from 'zod'
 import { arrayRemove, arrayUnion, collection, increment, openDatabase, patch } from '../../../platform/node/entry.ts'
+import type { MigrationStep } from '../../../src/api/types.ts'
 import { createDatabase } from '../../../src/app/assembly/create-database.ts'
 import { draftedEdit } from '../../../src/app/collections/drafted/edit.ts'
 import { collectionLayer } from '../../../src/app/collections/layer.ts'
+import { convertDocument, dropField } from '../../../src/app/collections/migrations/define.ts'
 import { definitionsOf } from '../../../src/app/collections/schema/definitions.ts'
 import { fieldsOf } from '../../../src/app/collections/schema/field-tree.ts'
 import { insertOf, updateOf } from '../../../src/app/collections/write/edits.ts'
 import { decodeArgument, encodeArgument } from '../../../src/app/drafts/format/arguments.ts'
 import { decodeDraft } from '../../../src/kv/database/draft-format/decode.ts'
 import { TransactionDefaults } from '../../../src/kv/database/transaction/defaults.ts'
-import { emptyMigrations } from '../../support/migrations.ts'
 import { offlineDevice, shownBy } from '../drafts/device.ts'
 import { type Row, rowsWith } from '../drafts/migrations.ts'
 
@@ -88,20 +89,21 @@ const options = ['x', 'y', 'z'].map(id => ({ id, text: id }))
 const block = { id: 'a', body: { kind: 'note', text: 'old' }, tags: ['t'], shares: [ada, bob], options }
 const dot = { id: 'a', kind: 'dot', look: { size: 1, label: 'old' } }
 
-const definitionOf = (schema: StandardSchemaV1, version = 1) =>
-  definitionsOf(rowsWith(schema, { migrations: emptyMigrations(version) }))[0]!
+/** @param steps Those of version 2. Without them, the collection has version 1. */
+const definitionOf = (schema: StandardSchemaV1, steps?: readonly MigrationStep[]) =>
+  definitionsOf(rowsWith(schema, { migrations: steps && { 2: steps } }))[0]!
 const drafted = (schema: StandardSchemaV1, change: Row) =>
   decodeArgument(
     encodeArgument(collectionLayer(rowsWith(schema)).draftedArgument('rows', 'update', ['a', change])),
   ) as Row
-const run = async (schema: StandardSchemaV1, argument: Row, stored: Row, version = 1) =>
-  (await draftedEdit(definitionOf(schema, version), decodeDraft('update', argument))).decide(stored)
+const run = async (schema: StandardSchemaV1, argument: Row, stored: Row, steps?: readonly MigrationStep[]) =>
+  (await draftedEdit(definitionOf(schema, steps), decodeDraft('update', argument))).decide(stored)
 
 type Update = (schema: StandardSchemaV1, stored: Row, change: Row) => Promise<unknown>
 const direct: Update = async (schema, stored, change) => updateOf(definitionOf(schema), 'a', change).decide(stored)
 const asDraft: Update = async (schema, stored, change) => run(schema, drafted(schema, change), stored)
 const migrated: Update = async (schema, stored, change) =>
-  run(schema, { ...drafted(schema, change), base: stored }, stored, 2)
+  run(schema, { ...drafted(schema, change), base: stored }, stored, [])
 
 describe('over a migration and the write of another user', () => {
   const schema = z.object({ id: z.string(), seen: z.date().default(new Date(0)) })
@@ -109,11 +111,11 @@ describe('over a migration and the write of another user', () => {
 
   it('undefined leaves a field with a default alone', async () => {
     const argument = { ...drafted(schema, { seen: undefined }), base, made: { seen: base!.seen } }
-    expect(await run(schema, argument, stored!, 2)).toEqual(stored)
+    expect(await run(schema, argument, stored!, [])).toEqual(stored)
   })
 
   it('a date of 1970 is written', async () => {
-    expect(await run(schema, { ...drafted(schema, { seen: new Date(0) }), base }, stored!, 2)).toEqual(base)
+    expect(await run(schema, { ...drafted(schema, { seen: new Date(0) }), base }, stored!, [])).toEqual(base)
   })
 })
 
@@ -122,7 +124,10 @@ it('an older draft stores no nested field that the new version has dropped', asy
   const base = { id: 'a', look: { size: 1, label: 'old' } }
   const argument = { ...drafted(older, { look: { size: 2, label: 'new' } }), base }
   const schema = z.object({ id: z.string(), look: z.object({ size: z.number() }) })
-  expect(await run(schema, argument, schema.parse(base), 2)).toEqual({ id: 'a', look: { size: 2 } })
+  expect(await run(schema, argument, schema.parse(base), [dropField('look.label')])).toEqual({
+    id: 'a',
+    look: { size: 2 },
+  })
 })
 
 it('arrayRemove does not take a default of 1970 for the clock', async () => {
@@ -173,9 +178,10 @@ describe.each(Object.entries(validators))('with %s', (_, { block: schema, figure
     })
   })
 
-  it('arrayRemove is refused over a migration if an element is not from its base', async () => {
+  it('arrayRemove of an absent element changes nothing over a version, and is refused over convertDocument', async () => {
     const argument = { ...drafted(schema, { shares: arrayRemove({ user: 'eve' }) }), base: { ...block, shares: [ada] } }
-    await expect(run(schema, argument, block, 2)).rejects.toThrow('is of version 1')
+    expect(await run(schema, argument, block, [])).toEqual(block)
+    await expect(run(schema, argument, block, [convertDocument(old => old)])).rejects.toThrow('made for version 1')
   })
 
   it('D10 a draft fixes the id of an element in a list with a minimum', async () => {
@@ -194,8 +200,7 @@ describe.each(Object.entries(validators))('with %s', (_, { block: schema, figure
   it('runs a patch of release 0.5, which has recorded only the tag', async () => {
     const names = { '[]': ['body', 'id'], '["body"]': ['kind'] }
     const argument = { ...drafted(schema, { body: patch({ text: 'new' }) }), names }
-    for (const version of [1, 2])
-      expect(await run(schema, { ...argument, base: block }, block, version)).toMatchObject({ body: { text: 'new' } })
+    expect(await run(schema, { ...argument, base: block }, block)).toMatchObject({ body: { text: 'new' } })
   })
 
   it('lists the fields of all variants', () => {
@@ -358,7 +363,10 @@ it('a patch with only empty objects crosses a migration', async () => {
 it('K9 a run under a new version keeps only the defaults that are still valid', async () => {
   const [first, second] = [new TransactionDefaults(), new TransactionDefaults()]
   const insert = async (shape: z.ZodRawShape, version: number, defaults: TransactionDefaults) => {
-    const definition = definitionOf(z.object({ id: z.string().default(newId), ...shape }), version)
+    const definition = definitionOf(
+      z.object({ id: z.string().default(newId), ...shape }),
+      version === 1 ? undefined : [],
+    )
     return (await insertOf(definition, {}, { defaults, space: '' })).likely!
   }
   const { id } = await insert({ gone: z.string().default('x'), n: z.string().default('1') }, 1, first)
@@ -596,7 +604,7 @@ it('without convertDocument, an older arrayRemove of a whole element that is gon
   const schema = z.object({ id: z.string(), list: z.array(z.object({ name: z.string() })) })
   for (const list of [[], [{ name: 'b' }]]) {
     const argument = { ...drafted(schema, { list: arrayRemove({ name: 'a' }) }), base: { id: 'a', list } }
-    const definition = definitionOf(schema, 2)
+    const definition = definitionOf(schema, [])
     expect(await (await draftedEdit(definition, decodeDraft('update', argument))).decide({ id: 'a', list })).toEqual(
       argument.base,
     )
@@ -626,8 +634,8 @@ describe('a draft stores the defaults of its own page', () => {
     const [page, host] = [schemaOf(() => 'page'), schemaOf(() => 'host')]
     const argument = drafted(page, { review: patch({ stars: increment(1), reply: patch({ stars: 2 }) }) })
     const reply = { by: 'page', stars: 2 }
-    for (const version of [1, 2]) {
-      const resultOf = async (base: Row) => (await run(host, { ...argument, base }, base, version))!['review']
+    for (const steps of [undefined, []]) {
+      const resultOf = async (base: Row) => (await run(host, { ...argument, base }, base, steps))!['review']
       expect(await resultOf({ id: 'a' })).toEqual({ by: 'page', stars: 1, reply })
       expect(await resultOf({ id: 'a', review: { by: 'bob', stars: 1 } })).toEqual({ by: 'bob', stars: 2, reply })
     }
@@ -647,7 +655,7 @@ describe('a draft stores the defaults of its own page', () => {
   it('but none that a later version has dropped', async () => {
     const argument = { ...drafted(schemasOf.zod(newId), { review: patch({ stars: 1 }) }), base: { id: 'a' } }
     const later = z.object({ id: z.string(), review: z.object({ stars: z.number() }).optional() })
-    expect(await run(later, argument, { id: 'a' }, 2)).toEqual({ id: 'a', review: { stars: 1 } })
+    expect(await run(later, argument, { id: 'a' }, [dropField('review.by')])).toEqual({ id: 'a', review: { stars: 1 } })
   })
 })
 

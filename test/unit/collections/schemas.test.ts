@@ -125,13 +125,13 @@ describe.each(Object.entries(validators))('%s', (_, { bill, shop, strict, drawn 
     expect(await rows.get('a')).toEqual(output)
   })
 
-  it('K8: a migration transforms only what it changes', async () => {
+  it('K8: a migration yields stored values, which no transform changes again', async () => {
     await rowsOf(bill).insert(input)
-    expect(await rowsOf(bill, { version: 2 }).get('a')).toEqual(output)
+    expect(await rowsOf(bill, { migrations: { 2: [] } }).get('a')).toEqual(output)
     const migrate = async (old: Row) => ({ ...old, amount: 7, lines: [] })
     expect(await rowsOf(bill, { migrations: { 2: [], 3: [convertDocument(migrate)] } }).get('a')).toEqual({
       ...output,
-      amount: 700,
+      amount: 7,
       lines: [],
     })
   })
