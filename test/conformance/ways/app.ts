@@ -73,8 +73,8 @@ export const mutators = {
     await tx.collections.tasks.deleteMany({ ...mine, lt: rank })
     await tx.collections.tasks.updateMany(mine, { title: 'kept' })
   },
-  async countCards(tx: AppTransaction, { author }: { author?: string }) {
-    const count = await tx.collections.cards.count({ index: 'byBoard', eq: ['doing'], where: { author: author! } })
+  async countCards(tx: AppTransaction, field: string) {
+    const count = await tx.collections.cards.count({ index: 'byBoard', eq: ['doing'], where: { [field]: 'bob' } })
     tx.put(['k', 'a'], count)
   },
   addAndCommit(tx: AppTransaction, n: number) {

@@ -21,7 +21,7 @@ export const manyRules = [
       ).toEqual({ count: 38 })
       expect(await tasks.deleteMany({ ...mine, orderBy: 'rank', offset: 4 }, { atomic })).toEqual({ count: 36 })
       await failsAt(tasks.updateMany(mine, { slug: 'same' }, { atomic }), 'UNIQUE', 'slug')
-      await expect(tasks.deleteMany({ ...mine, lt: undefined }, { atomic })).rejects.toThrow('lt is undefined')
+      await expect(tasks.deleteMany({ ...mine, lt: undefined as never }, { atomic })).rejects.toThrow('lt is undefined')
       expect(await tasks.find(mine)).toEqual([0, 1, 102, 103].map((rank, i) => taskOf(`t${i}`, rank)))
 
       await people.putMany(['ada', 'bob'].map(id => ({ id, team: owner, name: id })))

@@ -179,12 +179,12 @@ export const queryRules = [
     },
   },
   {
-    title: 'WAY4 a mutator with an undefined condition is refused',
+    title: 'WAY4 a mutator that queries a misspelt field is refused',
     needs: 'drafts',
     async run(way: Way) {
       await fill(way)
-      await expect(way.db.mutate.countCards({}).committed).rejects.toMatchObject({ code: 'REFUSED' })
-      await way.db.mutate.countCards({ author: 'bob' }).committed
+      await expect(way.db.mutate.countCards('auhtor').committed).rejects.toThrow('where has the field "auhtor"')
+      await way.db.mutate.countCards('author').committed
       expect(await way.elsewhere.get(['k', 'a'], { consistency: 'linearizable' })).toBe(1)
     },
   },

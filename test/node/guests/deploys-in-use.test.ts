@@ -45,7 +45,7 @@ test('a user for whom read throws joins a team behind an edit, which then commit
 })
 
 test('an operator knows a lookup by a missing value from the beginning of its error', async ({ site }) => {
-  const run = ({ collections }: App) => collections.notes.find({ where: { owner: undefined } })
+  const run = ({ collections }: App) => collections.notes.find({ where: { owner: undefined as never } })
   const app = await deployed(site, { calls: { mine: { args: null, run } } })
   await expect((await app.page(1)).call.mine!()).rejects.toMatchObject({ code: 'REFUSED' })
   const told = (site.errors as Error[]).map(({ message, cause }) => `${message} ${cause}`).join()

@@ -90,11 +90,11 @@ test('each lookup of an action refuses an undefined condition, and takes a value
   expect(await db.collections.orders.find()).toEqual([{ id: 'b', org: 'b' }])
 })
 
-test('the action fails also if it catches the error, and the host still drops such a condition', async () => {
-  const query = { where: { org: undefined } }
+test('the action fails also if it catches the error, and the host refuses the query, too', async () => {
+  const query = { where: { org: undefined as never } }
   const { errors, db } = await inAction(db => db.collections.orders.find(query).catch(() => []))
   await expect.poll(() => errors[0], { timeout: 10_000 }).toContain('where.org is undefined')
-  expect(await db.collections.orders.count(query)).toBe(2)
+  await expect(db.collections.orders.count(query)).rejects.toMatchObject({ code: 'VALIDATION' })
 })
 
 test('the database of an action is otherwise as usual', async () => {
@@ -112,7 +112,7 @@ test('the database of an action is otherwise as usual', async () => {
 
 test.for([undefined, true])('with strictActions: %s, the condition is refused', async strictActions => {
   const { result } = await inAction(
-    db => db.collections.orders.count({ where: { org: undefined } }).catch(String),
+    db => db.collections.orders.count({ where: { org: undefined as never } }).catch(String),
     strictActions,
   )
   expect(result).toContain('where.org is undefined')

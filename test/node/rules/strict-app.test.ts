@@ -41,7 +41,7 @@ const rules = defineRules({
       },
     },
     // It forgets the users without a team.
-    backlog: { args: null, run: tx => tx.collections.tickets.count({ where: { team: tx.who.claims.team } }) },
+    backlog: { args: null, run: tx => tx.collections.tickets.count({ where: { team: tx.who.claims.team! } }) },
     broken: { args: null, run: () => Promise.reject(new Error('marker')) },
   },
   guests: { limits },

@@ -49,6 +49,9 @@ const mutators = {
   pluck: (tx: Tx, element: object) => tx.collections.notes.update(1, { list: arrayRemove(element) } as never),
   restyle: (tx: Tx, font: string | undefined) => tx.collections.notes.update(1, { style: patch({ font }) }),
   purge: (tx: Tx, tag: string) => tx.collections.notes.deleteMany({ where: { tag } }),
+  tagged: (tx: Tx, tag: string) => tx.collections.notes.find({ where: { or: [{ tag }] } }),
+  ranked: (tx: Tx, _: string) => tx.collections.notes.count({ orderBy: 'style.font' }),
+  misspelt: (tx: Tx, tga: string) => tx.collections.notes.page({ where: { tga } as object }),
   async file({ collections: { notes } }: Tx, bodies: string[]) {
     const last = (await notes.find()).at(-1)?.id ?? 0
     await notes.insertMany(bodies.map((body, i) => ({ id: last + 1 + i, body })))
@@ -72,7 +75,15 @@ const renamed = releaseAfter(z.object({ id, text, tag: text, style: z.object({})
 type Args = Record<'save' | 'edit' | 'quietly' | 'convert' | 'checked', AnyNote> & { file: string[]; ensure: number[] }
 type App = Database<
   Release,
-  Args & { sign: number; tidy: AnyNote; pluck: object; restyle: string | undefined; purge: string; jot: string }
+  Args &
+    Record<'tagged' | 'ranked' | 'misspelt', string> & {
+      sign: number
+      tidy: AnyNote
+      pluck: object
+      restyle: string | undefined
+      purge: string
+      jot: string
+    }
 >
 type Kind = 'peer' | 'guest'
 
@@ -237,7 +248,7 @@ describe('D29', () => {
     })
 
   const plain = release(z.object({ id, style: z.object({}).optional() }))
-  for (const mutator of ['restyle', 'purge'] as const)
+  for (const mutator of ['restyle', 'purge', 'tagged', 'ranked'] as const)
     story('peer', `an older tab does not refuse a call for a new field: ${mutator}`, plain, async given => {
       const [older, newer] = [await given.open(plain), await given.open(widest)]
       await given.stored.put({ id: 1 })
@@ -246,6 +257,13 @@ describe('D29', () => {
       await given.sleep(20_000)
       expect(await newer.send()).toEqual(['ok'])
     })
+
+  story('peer', 'an older tab refuses a query by a field that no tab declares', plain, async ({ open }) => {
+    const [older, newer] = [await open(plain), await open(widest)]
+    const draft = newer.db.mutate.misspelt('new')
+    void older.send()
+    expect(await codeOfDraft(draft)).toBe('VALIDATION')
+  })
 
   const listed = (more: object) =>
     release(z.object({ id, list: z.array(z.object({ name: z.string().trim(), ...more })) }))
