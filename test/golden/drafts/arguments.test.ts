@@ -7,11 +7,10 @@ import { describe, expect, test } from 'vitest'
 import { decodeArgument } from '../../../src/app/drafts/format/arguments.ts'
 import { passedArgument } from '../../../src/kv/database/draft-format/decode.ts'
 import { releases as allReleases, lastRelease } from '../../released/fixture.ts'
-import { preload } from '../../simulation/laws/site.ts'
 import { type Build, releasedBuild, thisBuild } from '../../simulation/releases/mixed-builds.ts'
-import { goldenArguments, goldenDrafts, partsOf, withNumberedIds } from './arguments.ts'
+import { type Golden, goldenArguments, goldenDrafts, partsOf, withNumberedIds } from './arguments.ts'
 import { cases, casesOf } from './cases.ts'
-import { byFunction, outcomeOf, textOf, upgrades, writtenBy } from './play.ts'
+import { byFunction, outcomeOf, preload, textOf, upgrades, writtenBy } from './play.ts'
 
 const released = await releasedBuild(lastRelease, preload)
 await preload(thisBuild)
@@ -44,8 +43,12 @@ function newTitlesOf(release: string): string[] {
 const isRefused = (release: string, title: string): boolean =>
   title === 'value that the stored variant refuses' || (release === '0.3' && title === 'undeclared field')
 
-const passesFunction = (title: string, mutator: string): boolean =>
-  /insert|delete/.test(mutator) || title === 'upsert of a new document'
+function passesFunction({ release, title, mutator }: Golden): boolean {
+  // The mutator is not kept. These releases do not note that the put builds on it, so the put runs
+  // and finds no document.
+  if (title === 'edits of a computed id') return mutator.endsWith('put') && ['0.3', '0.4'].includes(release)
+  return /insert|delete/.test(mutator) || title === 'upsert of a new document'
+}
 
 const argsOf = (mutator: string, bytes: Uint8Array): unknown =>
   mutator.startsWith('draft.') ? passedArgument(decodeArgument(bytes)) : decodeArgument(bytes)
@@ -78,7 +81,7 @@ describe.each(releases)('the arguments of %s', release => {
     for (const title of newTitlesOf(release)) {
       const [one, drafts] = [cases[title] ?? { writes: [] }, draftsOf(release, title)]
       const { args, ends, documents } = await outcomeOf(thisBuild, one, drafts, byFunction)
-      const passing = drafts.filter(({ mutator }) => passesFunction(title, mutator))
+      const passing = drafts.filter(passesFunction)
       expect(
         drafts.filter((_, at) => ends[at] === 'committed'),
         title,

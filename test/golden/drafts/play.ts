@@ -24,6 +24,11 @@ export const collectionsOf = (form: Case['form'], upgrade?: object) => ({
   things: { key: 'id', schema: schemaOf(form, upgrade && 'name'), ...upgrade },
 })
 
+/** A build loads the code for steps in real time, which does not pass in a simulation. */
+export async function preload(build: Build): Promise<void> {
+  await build.collectionLayer(collectionsOf(undefined, upgrades['a rename by a step']) as never).load?.(true)
+}
+
 /** Takes declared collections in place of a drawn app. */
 class CaseSite extends Site {
   protected override collectionsOf(app: App): never {

@@ -11,12 +11,11 @@ const { decodeArgument } = await import('../../../src/app/drafts/format/argument
 const { bundlesOf } = await import('../../node/bundles.ts')
 const { buildOf, hostBuildOf } = await import('../../released/builds.ts')
 const { lastRelease: release } = await import('../../released/fixture.ts')
-const { preload } = await import('../../simulation/laws/site.ts')
 const { releasedBuild } = await import('../../simulation/releases/mixed-builds.ts')
 const { goldenDrafts, goldenFile } = await import('./arguments.ts')
 const { casesOf } = await import('./cases.ts')
 const { sentBy } = await import('./guest.ts')
-const { textOf, writtenBy } = await import('./play.ts')
+const { preload, textOf, writtenBy } = await import('./play.ts')
 
 const recorded = goldenDrafts()
 

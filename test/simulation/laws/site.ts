@@ -1,5 +1,4 @@
 /** The simulated devices of one case: the user's pages, and the peer or host that has the data. */
-import { z } from 'zod'
 import { coreOf, simulate } from '../../../platform/simulation/cluster.ts'
 import type { Outbox } from '../../../src/app/drafts/outbox/outbox.ts'
 import { type GuestCore, openGuestCore } from '../../../src/hosting/sync/client/guest-core.ts'
@@ -38,8 +37,8 @@ export const isHosted = (role: Role): boolean => role === 'member' || role === '
 
 /** A build loads some of its code in real time, which does not pass in a simulation. */
 export async function preload(build: Build): Promise<void> {
-  const things = { key: 'id', schema: z.object({ id: z.string() }), migrations: { 2: [] } }
-  await build.collectionLayer({ things } as never).load?.(true)
+  const app: App = { library: 'zod', shape: { type: 'object', fields: [] }, indexes: {}, convert: one => one }
+  await build.collectionLayer(collectionsOf(app, new Generator()) as never).load?.(true)
 }
 
 export class Site {
