@@ -78,7 +78,7 @@ const breaches: readonly Breach[] = [
     likely: 'seed 2',
     needs: ['upserts'],
     file: 'src/app/collections/drafted/or-insert.ts',
-    edits: [['(...found) => carriedOut(deciding(...found))', '() => carriedOut(deciding(undefined))']],
+    edits: [['current => carriedOut(deciding(current))', '() => carriedOut(deciding(undefined))']],
   },
   {
     promise: 'Intent',

@@ -33,8 +33,6 @@ export const replacesObject = (change: Fields): boolean =>
 export const namesTag = (change: Fields): boolean => contains(change, part => isFields(part) && 'kind' in part)
 
 export interface Changing extends Parsing {
-  /** A function has returned the whole document, so the schema strips what it lacks. */
-  readonly isWhole?: boolean
   /** Called with an element of `arrayRemove` that the list lacks. */
   onAbsent(element: unknown): void
 }
@@ -49,7 +47,7 @@ export function changed(shape: ObjectShape, stored: Fields, change: Fields, run:
     else if ((isOperator(value) || isPatch) && setsValue(value)) refuse('an operator names an undeclared field')
     else if (shape.variants?.flat().some(one => one.name === name)) run.doubt('a field belongs to another variant')
     // The mutator of an older version may name a field that only its own schema has.
-    else if (value !== undefined && run.later === undefined && !run.isWhole) refuse('a change names an undeclared field')
+    else if (value !== undefined && run.later === undefined) refuse('a change names an undeclared field')
   }
   // A new variant may also add defaults to the objects that are stored already.
   const generate: Changing['generate'] = (input, field, isOfChange) =>
@@ -58,7 +56,7 @@ export function changed(shape: ObjectShape, stored: Fields, change: Fields, run:
 }
 
 function valueFor(field: Field, stored: unknown, value: unknown, run: Changing): unknown {
-  if (isOperator(value)) return operated(field.shape, startOf(field, stored), value, run)
+  if (isOperator(value)) return operated(field.shape, startOf(field, stored, run.library), value, run)
   if (value !== undefined || !hasDefault(field)) return value
   return attempt(() => parse(field.shape, stored, run)) instanceof Refusal ? undefined : stored
 }

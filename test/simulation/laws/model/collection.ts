@@ -89,7 +89,7 @@ class Run {
   call(call: Call): unknown {
     if ('query' in call) return this.byQuery(call)
     if (call.method === 'upsert') return this.upsert(call)
-    if ('change' in call) return this.update(call.id, call.change, call.method === 'rewrite')
+    if ('change' in call) return this.update(call.id, call.change)
     if ('id' in call) return void this.documents.delete(call.id)
     const id = call.method === 'insertNext' ? nextId(this.before) : (call.document.id as string)
     const document = parseObject(this.before.app.shape, call.document, this.changing(id), this.documents.get(id))
@@ -108,11 +108,11 @@ class Run {
     }
   }
 
-  private update(id: string, change: Fields, isWhole = false): void {
+  private update(id: string, change: Fields): void {
     // The database may check the change first.
     const stored = this.documents.get(id) ?? refuse('the document is absent', ['ABSENT', 'VALIDATION'])
     if (stored === this.before.unmigrated) refuse('the document cannot be migrated')
-    this.documents.set(id, changed(this.before.app.shape, stored, change, { ...this.changing(id), isWhole }))
+    this.documents.set(id, changed(this.before.app.shape, stored, change, this.changing(id)))
   }
 
   /** The call must be able to insert, even if the document exists. */

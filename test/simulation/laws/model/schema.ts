@@ -84,11 +84,13 @@ export function constantOf(shape: Shape): unknown {
 }
 
 /**
- * What an operator meets. Of the defaults that operators can meet, only a number is declared as a
- * constant. The others are functions, and count as nothing, as `null` does.
+ * What an operator meets. `null` and a generated default count as nothing. The default of a list or
+ * an object is a function, and valibot shows that, so there it counts as generated.
  */
-export const startOf = ({ shape, presence }: Field, stored: unknown): unknown =>
-  stored === undefined && presence === 'constant' && shape.type === 'number' ? constantOf(shape) : (stored ?? undefined)
+export function startOf({ shape, presence }: Field, stored: unknown, library?: Library): unknown {
+  const isConstant = presence === 'constant' && (isScalar(shape) || library !== 'valibot')
+  return stored === undefined && isConstant ? constantOf(shape) : (stored ?? undefined)
+}
 
 const takesLater = ({ later }: Parsing, field: Field, what: Later['takes']): boolean =>
   later?.field === field && later.takes === what
