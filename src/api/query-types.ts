@@ -103,7 +103,7 @@ export interface Operators<V> {
 type Compared<V> = NonNullable<unknown extends V ? Indexable : Extract<Member<V>, Indexable>>
 /** Unlike an index, a condition also looks into a Set. */
 type Member<V> = V extends ReadonlySet<infer E> ? E : Element<V>
-/** Only the `not` of the key may be `undefined`, but the type of a document does not name its key. */
+/** Only the `not` of the key may be `undefined`, but the type of a document does not name it. */
 type Test<V> = V | null | (Operators<V> & { not?: V | null | undefined | Operators<V> })
 
 /** What a path can lead into. */
