@@ -23,6 +23,8 @@ export interface Details {
   readonly isDiverged?: boolean | undefined
   /** The peer has no whole state to read, and gets one only while it can write. */
   readonly awaitsData?: boolean | undefined
+  /** A direct write has waited for drafts in vain. */
+  readonly isBehindDrafts?: boolean | undefined
   /** No call has failed with this error, so each tab prints it for the developer. */
   readonly isWarning?: boolean | undefined
 }

@@ -83,16 +83,18 @@ test('a mutator that writes through db is refused, ahead of a draft and a write 
   expect(await textsOf(db)).toEqual(['a', '', ''])
 })
 
-test('a mutator awaits a direct write that has a draft behind the mutator', async ({ site }) => {
+test('a mutator is refused if it awaits a direct write that has a draft behind it', async ({ site }) => {
   let writing: Promise<unknown> | undefined
   const db = await alone(site, { run: () => writing })
-  const drafts = [db.mutate.run(0), db.draft.notes.update(1, { text: 'a' })]
+  const [mutating, draft] = [db.mutate.run(0), db.draft.notes.update(1, { text: 'a' })]
   writing = db.collections.notes.putMany(
-    [1, 2].map(id => ({ id, text: 'a' })),
-    patient,
+    [1, 2].map(id => ({ id, text: 'b' })),
+    { timeoutMs: 300 },
   )
-  await Promise.all(drafts.map(({ committed }) => committed))
-  expect(await textsOf(db)).toEqual(['a', 'a', ''])
+  await expect(writing).rejects.toMatchObject({ code: 'TIMEOUT', maybeCommitted: false })
+  await expect(mutating.committed).rejects.toThrow('Write through tx')
+  await draft.committed
+  expect(await textsOf(db)).toEqual(['a', '', ''])
 })
 
 test('the function of an update awaits a draft, and a write behind a draft', async ({ site }) => {
@@ -104,7 +106,7 @@ test('the function of an update awaits a draft, and a write behind a draft', asy
     await notes.update(3, { text: 'log' }, patient)
     return { ...note, text: 'a' }
   }
-  await Promise.all([notes.update(1, logged as never, patient), db.draft.notes.update(1, { text: 'a' }).committed])
+  await Promise.all([db.draft.notes.update(1, { text: 'b' }).committed, notes.update(1, logged as never, patient)])
   expect(await textsOf(db)).toEqual(['a', 'log', 'log'])
 })
 
@@ -114,9 +116,12 @@ test('an app writes directly while a mutator of its former release is stuck', as
   await former.mutate.run(0).kept
   await former.close()
   const db = await open({ other() {} })
-  db.draft.notes.put({ id: 1, text: 'a' })
-  await db.collections.notes.putMany(three, patient)
-  await db.collections.notes.update(1, { text: 'b' }, patient)
+  const { notes } = db.collections
+  const draft = db.draft.notes.put({ id: 1, text: 'a' })
+  await notes.putMany(three.slice(1), patient)
+  await expect(notes.putMany(three, { timeoutMs: 300 })).rejects.toMatchObject({ code: 'TIMEOUT' })
+  await db.drafts.withdraw(draft.id)
+  await notes.put({ id: 1, text: 'b' }, patient)
   expect(await textsOf(db)).toEqual(['b', '', ''])
 })
 
