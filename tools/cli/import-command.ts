@@ -277,7 +277,7 @@ class Import {
   /** Adds to the error how many records were imported before it. */
   private stopped(error: HarmonyError | CommandExit): Error {
     this.progress.end()
-    const message = `${error.message}; ${this.imported} records were imported before that`
+    const message = `${error.message}; ${this.imported} ${this.imported === 1 ? 'record was' : 'records were'} imported before that`
     if (error instanceof CommandExit) return new CommandExit(error.status, message)
     const { code, retryable, maybeCommitted } = error
     return new HarmonyError(code, message, { retryable, maybeCommitted, cause: error })

@@ -91,14 +91,20 @@ describe.each([
     ])
   })
 
-  test.each(['v,id,w', '\ufeff"id","w","v"', '\u001aW,V,ID', 'id,x,v', 'v,id', 'id,v,w,x', '\ufeffid,x,y'])(
-    'the import ends at the second header %j',
-    async header => {
-      const { status, rows, err } = await imported('a.csv', `id,v,w\na,1,2\n${header}\nx,b,y\ny,c,z\n`, '--typed')
-      expect([status, rows]).toEqual([1, [{ id: 'a', v: 1, w: 2 }]])
-      expect(err).toMatch(/line 3: .*second header.*1 records? w\w+ imported before/)
-    },
-  )
+  test.each([
+    'v,id,w',
+    '\ufeff"id","w","v"',
+    '\u001aW,V,ID',
+    'id,x,v',
+    'v,id',
+    'id,v,w,x',
+    '\ufeffid,x,y',
+    'b,3,4w,id,v',
+  ])('the import ends at the second header %j', async header => {
+    const { status, rows, err } = await imported('a.csv', `id,v,w\na,1,2\n${header}\nx,b,y\ny,c,z\n`, '--typed')
+    expect([status, rows]).toEqual([1, [{ id: 'a', v: 1, w: 2 }]])
+    expect(err).toMatch(/line 3: .*second header.*1 record was imported before/)
+  })
 
   test('rows that only resemble the header are stored', async () => {
     const { status, rows } = await imported('a.csv', 'id,v,w\na,w,v\nid,v,x\nv,w,\nw,id,id\n')

@@ -43,6 +43,10 @@ export function kindsIn({ names, keys, titles }: Layout): (row: Cells) => LineKi
     if (filled[0]?.startsWith('sep=') && declaredSeparator(row.source.toString().trimStart())) return 'title'
     if (!filled.some(cell => known.has(cell))) return 'row'
     const cells = row.cells.map(fold)
+    // After a file without a last line end, the next header begins within the last cell of a row.
+    const glued = cells.length === 2 * names.length - 1 ? cells.slice(names.length) : []
+    if (glued.length > 0 && glued.every(cell => known.has(cell)))
+      return glued.every((cell, at) => cell === folded[at + 1]) ? 'row' : 'other header'
     const isMarked = marksBefore(row) !== ''
     const isSame = cells.every((cell, at) => cell === (folded[at] ?? '')) && folded.slice(cells.length).join('') === ''
     // Names that differ only in their case may have changed places.

@@ -3,7 +3,6 @@
  * first of these that knows it: `--type`, the schema, the stored documents, and with `--typed` the
  * cells. Otherwise it is text.
  */
-import type { Path } from '../../../src/app/collections/format/values.ts'
 import type { Census } from '../csv/census.ts'
 import { withNullMark } from '../csv/missing-cells.ts'
 import type { FieldType, RecordOptions, TableColumn } from '../import-input.ts'
@@ -54,7 +53,7 @@ export function typedColumn(
   // Only a stored row shows whether the schema has taken the text.
   const mayStayText = doubt && !isFixed && (doubted !== undefined || census.hasLetterCodes)
   const column = { reader, type, isFixed, isInferred: given === undefined, mark: own?.mark }
-  const timesAt = (path: Path) => census.times.at(path.slice(1))
+  const timesAt: Reading['timesAt'] = path => census.times.at(path.slice(1))
   // A column of `--type string` keeps its null marks, each as it is written.
   const cellOf = (text: string): string => (given === 'string' ? text : withNullMark(text, options))
   return {
