@@ -20,6 +20,7 @@ const tasks = collection({
     slug: z.string().optional(),
     tags: z.array(z.string()).optional(),
     votes: z.record(z.string(), z.number()).optional(),
+    players: z.record(z.string(), z.object({ lives: z.number().default(3) })).optional(),
     file: z.instanceof(Blob).optional(),
   }),
   key: 'id',
@@ -53,6 +54,8 @@ export type AppTransaction = Transaction<typeof collections>
 
 export const mine = { index: 'byOwner', eq: [owner] } as const
 
+export const hitOf = (name: string) => ({ players: patch({ [name]: patch({ lives: increment(-1) }) }) })
+
 export const mutators = {
   add: async (tx: AppTransaction, task: Task) => void (await tx.collections.tasks.insert(task)),
   addAll: async (tx: AppTransaction, tasks: Task[]) => void (await tx.collections.tasks.insertMany(tasks)),
@@ -66,6 +69,12 @@ export const mutators = {
   },
   async sign(tx: AppTransaction, { id, name }: { id: string; name: string }) {
     await tx.collections.tasks.upsert(id, { owner, rank: 0, votes: patch({ [name]: increment(1) }) })
+  },
+  async hit(tx: AppTransaction, { id, name }: { id: string; name: string }) {
+    await tx.collections.tasks.update(id, hitOf(name))
+  },
+  async edit(tx: AppTransaction, { id, ...fields }: { id: string; title?: string }) {
+    await tx.collections.tasks.update(id, fields)
   },
   take: (tx: AppTransaction, count: number) => tx.add(['k', 'a'], -count, { min: 0 }),
   stock: async (tx: AppTransaction, line: Line) => void (await tx.collections.lines.insert(line)),

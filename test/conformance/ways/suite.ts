@@ -33,6 +33,7 @@ import { queryRules } from './queries.ts'
 import { randomCalls } from './random-calls.ts'
 import { roomLockRules } from './room-locks.ts'
 import { totalRules } from './totals.ts'
+import { updateRules } from './updates.ts'
 import { upsertRules } from './upserts.ts'
 import { waitingRules } from './waiting.ts'
 import { eventually, lacksOf, type Way, type WayName, ways } from './ways.ts'
@@ -353,6 +354,7 @@ const rules: readonly WayRule[] = [
   { title: 'WAY6 a Blob stays the same object while its document changes', run: blobsInDocuments },
   { title: 'WAY7 a Blob in a draft is shown, and committed', needs: 'drafts', run: blobsInDrafts },
   ...operatorRules,
+  ...updateRules,
   ...upsertRules,
   ...totalRules,
   ...manyRules,

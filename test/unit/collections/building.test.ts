@@ -9,6 +9,7 @@ import { collection } from '../../../src/app/collections/define.ts'
 import { decodeCatalog } from '../../../src/app/collections/format/catalog.ts'
 import { catalogKey } from '../../../src/app/collections/format/layout.ts'
 import { collectionLayer } from '../../../src/app/collections/layer.ts'
+import { convertField } from '../../../src/app/collections/migrations/define.ts'
 import { openDrafts } from '../../../src/app/drafts/open-drafts.ts'
 import { openFileOutbox } from '../../../src/app/drafts/outbox/file-outbox.ts'
 import { createLivePage } from '../../../src/app/live/live-page.ts'
@@ -196,6 +197,50 @@ it('K18 stored duplicates can be repaired, and the index holds from the next ope
   await expect(open().insert({ id: -1, mail: '248' })).rejects.toMatchObject({ code: 'UNIQUE' })
 })
 
+it.each(Object.entries(collisions))('K18 two stored documents with one value do not admit %s', async (_, write) => {
+  await insertWithoutIndex()
+  await createDatabase(core, undefined, { collections: collectionLayer(old) }).collections.people.update(2, {
+    mail: '1',
+  })
+  const people = open()
+  await people.count()
+  await becomes('failed', 'ready')
+  await expect(write(people)).rejects.toMatchObject({ code: 'UNIQUE' })
+})
+
+it('K18 such a pair stays editable, gets no third document, and is reported once', async () => {
+  const before = createDatabase(core, undefined, { collections: collectionLayer(old) }).collections.people
+  await before.insertMany([0, 1].map(id => ({ id, mail: 'twin' })))
+  const people = open()
+  await people.count()
+  await becomes('failed', 'ready')
+  const third = () => expect(people.insert({ id: 2, mail: 'twin' })).rejects.toMatchObject({ code: 'UNIQUE' })
+  await third()
+  await people.update(0, { tags: ['a'] })
+  await people.put({ id: 1, mail: 'twin', tags: ['b'] })
+  await people.updateMany({}, { tags: [] })
+  await people.delete(0)
+  await third()
+  await people.update(1, { mail: 'other' })
+  await people.insert({ id: 2, mail: 'twin' })
+  expect(events).toHaveLength(1)
+})
+
+it('K18 a duplicate that a migration makes admits no other, while a document holds that up', async () => {
+  await open().insertMany(['ADA', 'ada', 'bob', 'fails'].map((mail, id) => ({ id, mail })))
+  await becomes('ready', 'ready')
+  const lower = convertField('mail', (mail: string) => (mail === 'fails' ? (undefined as never) : mail.toLowerCase()))
+  const next = { people: { ...today.people, migrations: { 2: [lower] } } }
+  const collections = collectionLayer(next, event => events.push(event))
+  const { people } = createDatabase(core, undefined, { collections }).collections
+  await people.get(2)
+  await expect.poll(() => events.map(({ type }) => type)).toEqual(['duplicate', 'error'])
+  for (const mail of ['ada', 'bob'])
+    await expect(people.insert({ id: 9, mail })).rejects.toMatchObject({ code: 'UNIQUE' })
+  await people.insert({ id: 9, mail: 'cy' })
+  for (const id of [0, 1]) await people.update(id, { tags: ['a'] })
+})
+
 it('K18 only the draft with a taken value is refused', async () => {
   await insertWithoutIndex()
   const db = createDatabase<typeof today, { add: number }>(core, undefined, {
@@ -222,9 +267,9 @@ it('two documents with one value are reported, and a later open tries again', as
   expect(events).toEqual([{ type: 'duplicate', collection: 'people', index: 'mail', ids: [0, 4] }])
   expect(await people.find({ index: 'mail', eq: ['0'] })).toHaveLength(2)
   await people.update(4, { mail: '4' })
-  expect(await states()).toEqual(['failed', 'ready'])
+  expect(await states()).toEqual(['building', 'ready'])
   await open().count()
-  await becomes('ready', 'ready')
+  await expect.poll(states, { timeout: 20_000 }).toEqual(['ready', 'ready'])
   await expect(people.update(4, { mail: '0' })).rejects.toMatchObject({ code: 'UNIQUE' })
   expect(events).toHaveLength(1)
 })

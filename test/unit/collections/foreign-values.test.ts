@@ -196,7 +196,9 @@ describe.each(Object.entries({ direct, asDraft }))('K23 %s', (_, update) => {
       { id: 2, name: 'bob', place: 'home' },
     ]
     const change = { field: [{ ...first, name: 'cy ' }, second] }
-    expect(await update(definition, row([first, second]), change)).toMatchObject(row([second, { id: 1, name: 'cy' }]))
+    expect(await update(definition, row([first, second]), change)).toMatchObject(
+      row([second, { ...first, name: 'cy' }]),
+    )
   })
 
   it('removes an object as the app has shown it, with a fallback inside', async () => {

@@ -268,10 +268,32 @@ describe('K24', () => {
     expect([...seen]).toEqual(['0', '{"tags":["x","y"]}'])
   })
 
-  it('an omitted output and a value converted to nothing are cleared', async () => {
+  it('an omitted output is cleared, and so is a field that its converted object lacks', async () => {
     const schema = type({ id: 'string', 'a?': 'number', in: { 'b?': 'number' } })
-    const steps = [deriveFields(['a'], ['a'], () => ({})), convertField('in.b', () => undefined)]
+    const steps = [deriveFields(['a'], ['a'], () => ({})), convertField('in', () => ({}))]
     expect(await stepped({ a: 1, in: { b: 1 } }, schema, { 2: steps })).toStrictEqual({ in: {} })
+  })
+
+  it.each([
+    ['in', 'XL', 4],
+    ['in.size', { size: 'XL' }, { size: 4 }],
+    ['in.*', ['S', 'XL'], [1, 4]],
+  ])('a conversion of %s to undefined fails the document, until the code is corrected', async (path, value, made) => {
+    const by = (sizes: Record<string, number>) => ({ 2: [convertField(path, size => sizes[size]!)] })
+    await store({ id: 'a', in: value })
+    await expect(open(anything, by({ S: 1 })).get('a')).rejects.toMatchObject(failure('has returned undefined'))
+    expect(await open(anything, by({ S: 1, XL: 4 })).get('a')).toEqual({ id: 'a', in: made })
+  })
+
+  it('a conversion before the rename to its field is refused, unless a later step makes up for it', () => {
+    const [convert, rename] = [convertField('cents', n => n * 100), renameField('euros', 'cents')]
+    const inside = convertField('cents.*.n', n => n)
+    for (const migrations of [{ 2: [convert, rename] }, { 2: [convert], 3: [rename] }, { 2: [inside, rename] }])
+      expect(() => open(anything, migrations)).toThrow("comes before renameField('euros', 'cents')")
+    open(anything, { 2: [rename, convert] })
+    open(anything, { 2: [convert, renameField('cents', 'total'), rename] })
+    open(anything, { 2: [convert, rename], 3: [convertField('cents', n => n * 100)] })
+    open(anything, { 2: [convert, rename], 3: [dropField('cents')] })
   })
 
   it('a step applies in each variant that has its path', async () => {

@@ -11,9 +11,11 @@ import type { ObjectDefaults } from '../../../kv/database/draft-format/types.ts'
 import { operatorOf } from '../../../kv/encoding/operator.ts'
 import type { Fields } from '../format/layout.ts'
 import { fieldOf, isRecord, valueAt } from '../format/values.ts'
+import { picked } from '../migrations/run-steps.ts'
 import { filledIn } from '../schema/defaults.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { fieldsOf } from '../schema/field-tree.ts'
+import { withStartsAtOnce } from '../schema/operator-starts.ts'
 import { applied, isPatch, merged } from '../schema/operators.ts'
 import { parsersAt } from '../schema/parts.ts'
 import type { Place } from '../schema/watched-fields.ts'
@@ -38,12 +40,17 @@ export function objectDefaultsOf(
     return own.length === 0 ? undefined : Object.fromEntries(own.map(([[name], value]) => [name, value]))
   }
 
+  const starts = Object.values(change).some(isPatch) ? withStartsAtOnce(definition, {}, change) : {}
+  /** The object that a patch would create. Operators work on their defaults, to give valid values. */
+  const createdBy = (fields: Fields, place: Place): Fields =>
+    applied(definition, picked(valueAt(starts, place), Object.keys(fields)), fields)
+
   const recorded: ObjectDefaults[] = []
   const visit = (fields: Fields, place: Place, variants = tree.root): void => {
     const fitting = tree.fitting(variants, fields)
     const tags = variants.length > 1 ? tree.tagsOf(variants).get(fitting[0]!) : undefined
     const tag = tags?.find(([name]) => fields[name] !== undefined)?.[0]
-    let defaults = place.length > 0 ? defaultsAt(place, applied(definition, {}, fields)) : undefined
+    let defaults = place.length > 0 ? defaultsAt(place, createdBy(fields, place)) : undefined
     // The new variant may be valid only together with the fields that the object has already.
     if (tag !== undefined) defaults ??= defaultsAt(place, valueAt(whole(), place))
     if (defaults !== undefined) recorded.push(tag === undefined ? [place, defaults] : [place, defaults, tag])

@@ -8,10 +8,12 @@ import { equalBytes } from '../../../base/bytes.ts'
 import type { ObjectDefaults } from '../../../kv/database/draft-format/types.ts'
 import { invalid } from '../../../kv/options/options.ts'
 import { encodeId, type Fields } from '../format/layout.ts'
-import { fieldOf, isSame } from '../format/values.ts'
+import { fieldOf, isSame, valueAt } from '../format/values.ts'
 import type { Definition } from '../schema/definitions.ts'
+import { withStartsAtOnce } from '../schema/operator-starts.ts'
 import { merged, withoutOperators } from '../schema/operators.ts'
 import { awaited, type Coroutine, carriedOut, type Soon } from '../schema/validation.ts'
+import type { Place } from '../schema/watched-fields.ts'
 import type { Edit } from '../write/edits.ts'
 import { newDocument } from '../write/upsert.ts'
 import { isDeclaredIn } from './names.ts'
@@ -36,8 +38,12 @@ export function orInsertOf(
       `db.draft.${definition.name}.upsert returns at once, but this schema is asynchronous; write a mutator`,
     )
   }
-  const completed = (start: Fields): Fields =>
-    withObjectDefaults(defaults, start, change, (...field) => isDeclaredIn(definition, merged(start, change), ...field))
+  const completed = (plain: Fields): Fields => {
+    const start = withStartsAtOnce(definition, plain, change)
+    const isWanted = (place: Place, name: string): boolean =>
+      valueAt(start, [...place, name]) === undefined && isDeclaredIn(definition, merged(start, change), place, name)
+    return withObjectDefaults(defaults, plain, change, isWanted)
+  }
   const document = documentOf(defaults.length === 0 ? change : completed(documentOf(withoutOperators(change))))
   // The draft's encoder stores a value once if the document and the change share it by identity.
   return Object.fromEntries(

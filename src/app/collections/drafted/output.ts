@@ -12,12 +12,13 @@
  *   the schema is asynchronous                    the input
  *   the variants of a union give other outputs    the input, with generated ids and times
  *   a fallback (`catch`) replaces a stored value  that value, so that the executor keeps it (K23)
+ *   that value has no known place in the output   the input, which the executor may refuse
  */
 import { isOperator, operatorOf } from '../../../kv/encoding/operator.ts'
 import { isArray } from '../../../kv/options/options.ts'
 import type { Fields } from '../format/layout.ts'
 import { encoded, isSame, valueAt } from '../format/values.ts'
-import { withoutFallbacks } from '../revision/foreign-values.ts'
+import { lostIn, withoutFallbacks } from '../revision/foreign-values.ts'
 import { withAll } from '../schema/defaults.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { leavesOf } from '../schema/generated-ids.ts'
@@ -73,7 +74,8 @@ export function outputOf(
         // Without the document, any input that can be stored may be the stored value.
         const mayBeStored = document === undefined ? encoded(input) !== undefined : seenElements.has(input)
         const stored = mayBeStored ? input : part === 'value' ? seenValue : undefined
-        return withoutFallbacks({ stored, given: input, made: outputs[i], again: undefined }, fallbacks[i])
+        const made = withoutFallbacks({ stored, given: input, made: outputs[i], again: undefined }, fallbacks[i])
+        return lostIn({ stored, given: input, made }, fallbacks[i]).length === 0 ? made : input
       })
     }
     return keepingMost(seen, outputs, keeping) ?? keeping()

@@ -32,7 +32,7 @@ type Tag = readonly [name: string, values: readonly unknown[]]
 export const fitsTag = (value: unknown, values: readonly unknown[]): boolean =>
   value === undefined || value === null || values.includes(value)
 
-const isUnknown = ({ type }: Shape): boolean => type === 'any' || type === 'transform'
+export const isUnknown = ({ type }: Shape): boolean => type === 'any' || type === 'transform'
 const isObject = ({ type }: Shape): boolean => type === 'object'
 const isMap = (one: Shape): boolean => isObject(one) && one.rest !== undefined
 const declares = ({ fields }: Shape, name: string): boolean => fieldOf(fields, name) !== undefined
@@ -143,13 +143,28 @@ class FieldTree {
     return objects.length > 0 && objects[by](one => one.others === 'strips' && !declares(one, name))
   }
 
+  /** Whether some of these variants strip this field, and all others refuse it. */
+  noneKeeps(shapes: readonly Shape[], name: string): boolean {
+    if (shapes.some(one => declares(one, name) || isMap(one)) || this.mayTakeAny(shapes, name)) return false
+    return shapes.some(({ others }) => others === 'strips')
+  }
+
+  /** Whether one of these variants may take any value for this field. */
+  mayTakeAny(shapes: readonly Shape[], name: string): boolean {
+    return shapes.some(one => isUnknown(one) || missesPattern(one, name) || this.passes(one, name))
+  }
+
+  private passes(one: Shape, name: string): boolean {
+    if (!isObject(one) || declares(one, name)) return false
+    return one.others ? one.others === 'takes' && !one.rest : this.passesUndeclared
+  }
+
   /** Whether a variant that the document's tags allow takes any value at this path. */
   mayPass(path: Path, document: unknown): boolean {
-    const passes = ({ others, rest }: Shape) => (others ? others === 'takes' && !rest : this.passesUndeclared)
     return path.some((step, i) => {
       const shapes = this.shapes('input', this.schemasAt(path.slice(0, i), document))
       const variants = this.fitting(shapes, path.slice(0, i).reduce(fieldOf, document))
-      return variants.some(one => isObject(one) && passes(one) && !declares(one, `${step}`))
+      return variants.some(one => this.passes(one, `${step}`))
     })
   }
 

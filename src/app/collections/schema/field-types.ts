@@ -182,19 +182,6 @@ function wrapsMissing(vendor: string, schema: Fields): boolean {
 export const mayLack = ({ fields, optional }: Shape, name: string): boolean =>
   optional?.includes(name) === true || lenient.has(fields![name] as object)
 
-/** The default as a schema declares it: a value, or a function. It runs no part of the schema. */
-export function declaredDefault(vendor: string, schema: unknown): unknown {
-  // A schema allows anything if it is missing, or if reading it has thrown.
-  if (shapesOf(vendor, 'input', schema).includes(anything)) return undefined
-  if (vendor === 'zod') {
-    const { defaultValue, innerType, in: first } = zodDefinition(schema)
-    return defaultValue === undefined ? declaredDefault(vendor, innerType ?? first) : defaultValue
-  }
-  const { type, default: value, wrapped } = schema as Fields
-  // The default of valibot's `nullable` replaces only `null`.
-  return value === undefined || type === 'nullable' ? declaredDefault(vendor, wrapped) : value
-}
-
 export const isReadable = (vendor: string): boolean => Object.hasOwn(readers, vendor)
 
 /** The variants of a schema, or of one of its parts. */

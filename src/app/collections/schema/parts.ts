@@ -18,7 +18,8 @@ import type { Place } from './watched-fields.ts'
 /** Returns the output for each value, or `undefined` for one that the schema refuses. */
 export type Parser = (values: readonly unknown[]) => Coroutine<readonly unknown[]>
 
-function* parsed(schema: StandardSchemaV1, input: unknown): Coroutine<unknown> {
+/** Undefined if the schema refuses the input. */
+export function* parsed(schema: StandardSchemaV1, input: unknown): Coroutine<unknown> {
   try {
     const result = yield* awaited(schema['~standard'].validate(copyOf(input)))
     return result.issues === undefined ? result.value : undefined

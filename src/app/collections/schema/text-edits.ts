@@ -7,6 +7,7 @@ import { editsText, isTextEdit, operatorOf, withPlainTexts } from '../../../kv/e
 import type { Fields } from '../format/layout.ts'
 import { valueAt } from '../format/values.ts'
 import type { Definition } from './definitions.ts'
+import { withStartsAtOnce } from './operator-starts.ts'
 import { applied, mapChange, merged, refusal, transformed } from './operators.ts'
 import { parsersAt } from './parts.ts'
 import type { Coroutine } from './validation.ts'
@@ -54,10 +55,11 @@ export function* withParsedTexts(definition: Definition, stored: Fields, change:
  */
 export function withMergedTexts(definition: Definition, stored: Fields, change: Fields): Fields {
   if (!editsText(change)) return change
-  const result = applied(definition, stored, change)
+  const start = withStartsAtOnce(definition, stored, change)
+  const result = applied(definition, start, change)
   return mapChange(change, (value, place) =>
     isTextEdit(value)
-      ? operatorOf('editText', { from: valueAt(stored, place) ?? '', to: valueAt(result, place) })
+      ? operatorOf('editText', { from: valueAt(start, place) ?? '', to: valueAt(result, place) })
       : value,
   )
 }

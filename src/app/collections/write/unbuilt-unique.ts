@@ -2,7 +2,7 @@
  * Enforces a unique index that is not built yet, by checking a new value against the documents.
  * Older documents may have no entry yet, so the index cannot tell whether a value is free.
  *
- * K18 A declared unique index holds from the first write, unless it has failed.
+ * K18 A declared unique index holds for each new value, also if stored documents contradict it.
  *
  * Every writer maintains an index that is `building`, so documents without entries only get fewer.
  * One scan is therefore enough. It keeps a hash of each value. A write never waits for the build,
