@@ -488,8 +488,9 @@ describe.each(['discard-local', 'merge'] as const)('FLD10 typing through a join 
     if (isComposing) field.onCompositionStart({ target })
     const type = async (): Promise<void> => {
       target.value = `${field.current().text}x`
-      if (isComposing) field.onInput({ target })
-      else field.set(target.value)
+      // Without a note, the input is read-only.
+      if (live.current && isComposing) field.onInput({ target })
+      else if (live.current) field.set(target.value)
       await cluster.advance(10)
     }
     await type()
