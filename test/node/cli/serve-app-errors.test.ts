@@ -31,6 +31,7 @@ it('serve reports what a function throws outside of its promise, and goes on', a
   const mutators = { reject: nothing, later: nothing, odd: nothing, note: nothing }
   const db = await openDatabase({
     name: 'page',
+    storage: 'memory',
     cluster: { guest: (host as { guest?: string }).guest ?? '' },
     mutators,
   })
@@ -66,6 +67,7 @@ it('serve ends at a failed assertion of its own, also in a promise', async () =>
   const report = host.line(line => eventOf(line, 'guests'), 'a report').catch(() => exit)
   const db = await openDatabase({
     name: 'page',
+    storage: 'memory',
     cluster: { guest: (host as { guest?: string }).guest ?? '' },
     mutators: { bug() {} },
   })

@@ -76,7 +76,7 @@ test('serve runs what the call of a guest schedules, and tells of failures', asy
     const { guest = '', metrics = '' } = host as Listening & { guest?: string; metrics?: string }
     await host.line(line => eventOf(line, 'joined'), 'joined')
     const mutators = { hold: (tx: Transaction) => tx.schedule('release') }
-    await using db = await openDatabase({ name: 'page', cluster: { guest }, mutators })
+    await using db = await openDatabase({ name: 'page', storage: 'memory', cluster: { guest }, mutators })
     await db.mutate.hold().committed
     await expect.poll(() => db.get(['seat']), patiently).toBe('free')
     const failure = await host.line(line => eventOf(line, 'timerFailed'), 'a failure')
