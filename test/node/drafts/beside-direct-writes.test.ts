@@ -120,7 +120,7 @@ test('an app writes directly while a mutator of its former release is stuck', as
   const draft = db.draft.notes.put({ id: 1, text: 'a' })
   await notes.putMany(three.slice(1), patient)
   await expect(notes.putMany(three, { timeoutMs: 300 })).rejects.toMatchObject({ code: 'TIMEOUT' })
-  await db.drafts.withdraw(draft.id)
+  await draft.withdraw()
   await notes.put({ id: 1, text: 'b' }, patient)
   expect(await textsOf(db)).toEqual(['b', '', ''])
 })
