@@ -18,6 +18,16 @@ interface StoredIndexes {
 
 const stores = readFixture<StoredIndexes[]>('0.4', 'indexes')
 
+/** Leaves out the conditions without a value, which 0.4 has ignored. Undefined if none is left. */
+function withoutGaps(part: unknown): unknown {
+  if (part?.constructor !== Object) return part
+  const kept = Object.entries(part).flatMap(([name, one]) => {
+    const value = withoutGaps(one)
+    return value === undefined ? [] : [[name, value]]
+  })
+  return kept.length === 0 ? undefined : Object.fromEntries(kept)
+}
+
 test.each(stores)('the answers of 0.4 over its store %#', async ({ files, indexes, answers }) => {
   const folder = temporaryFolder()
   onTestFinished(() => folder.remove())
@@ -34,10 +44,15 @@ test.each(stores)('the answers of 0.4 over its store %#', async ({ files, indexe
   })
   const { items } = db.collections
   const own = []
-  for (const { query } of answers) {
+  for (const { query: stored } of answers) {
+    const query = withoutGaps(stored) ?? {}
     const found = await items.find(query)
     const rest = await items.find({ ...query, after: found[1] } as object)
-    own.push({ query, pages: [found, rest].map(page => page.map(({ id }) => id)), count: await items.count(query) })
+    own.push({
+      query: stored,
+      pages: [found, rest].map(page => page.map(({ id }) => id)),
+      count: await items.count(query),
+    })
   }
   expect(own).toEqual(answers)
 })

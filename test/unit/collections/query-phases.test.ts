@@ -56,7 +56,7 @@ const queryOf = (random: SeededRandom) => ({
   gte: random.below(8),
   reverse: random.chance(0.5),
   limit: random.pick([1, 3, 7, 1000]),
-  where: { rank: { not: random.pick([undefined, undefined, 4, 8]) as number } },
+  where: random.pick<{ rank?: { not: number } }>([{}, {}, { rank: { not: 4 } }, { rank: { not: 8 } }]),
 })
 
 /** Without the limit. */
@@ -70,7 +70,7 @@ function selected(all: Iterable<Task>, { index, gte, reverse, where }: ReturnTyp
         .map(value => sign * value),
     )
   return [...all]
-    .filter(task => Number.isFinite(placeOf(task)) && task.rank !== where.rank.not)
+    .filter(task => Number.isFinite(placeOf(task)) && task.rank !== where.rank?.not)
     .sort((a, b) => placeOf(a) - placeOf(b) || sign * (a.id - b.id))
 }
 
