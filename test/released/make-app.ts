@@ -129,7 +129,12 @@ export async function makeHost(
     const member = await openDatabase({ name: 'member', storage: 'memory' })
     await member.cluster.join({ ...room, signaling: host.signal })
     for (const [id, sub] of ['welcome', 'blocked'].entries()) {
-      const guest = await openDatabase({ name: sub, cluster: { guest: host.guest, token: () => tokenOf(sub) }, ...app })
+      const guest = await openDatabase({
+        name: sub,
+        storage: 'memory',
+        cluster: { guest: host.guest, token: () => tokenOf(sub) },
+        ...app,
+      })
       await guest.put(['own', `shop:${sub}`], 'kept')
       await guest.collections.orders.insert({ id, by: 'ada', owner: `shop:${sub}`, item: 'desk' })
       await guest.close()

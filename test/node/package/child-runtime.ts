@@ -71,7 +71,7 @@ const steps: Readonly<Record<string, (...args: string[]) => Promise<unknown>>> =
   },
 
   async guest(guest) {
-    const db = await openDatabase({ name: 'guest', cluster: { guest }, ...app })
+    const db = await openDatabase({ name: 'guest', storage: 'memory', cluster: { guest }, ...app })
     await db.mutate.note({ list: 'member', text: 'called' }).committed
     const notes = await db.get(['notes', 'member'])
     await db.close()

@@ -231,7 +231,12 @@ describe('with the host of this build, the last release', () => {
 
   test('is a host after a rollback, which takes the drafts and calls of this build', async () => {
     const before = await start(await bundle(), 'host')
-    await using guest = await current.openDatabase({ name: 'guest', cluster: { guest: before.guest }, ...app })
+    await using guest = await current.openDatabase({
+      name: 'guest',
+      storage: 'memory',
+      cluster: { guest: before.guest },
+      ...app,
+    })
     await guest.call['book']!({ seat: 1 })
     await before.stop()
     await start(entriesOf(lastRelease), 'host', '--port', new URL(before.guest).port)

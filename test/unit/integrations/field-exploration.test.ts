@@ -32,11 +32,7 @@ it.each(['draft', 'promise'] as const)('they hold for three keys over a %s', sav
 const faults: readonly (readonly [rule: string, how: string, scene: keyof typeof scenes, from: string, to: string])[] =
   [
     ['FLD1', 'an echo counts before the draft is kept', 'drafts', "progress === 'kept' && isEchoed", 'isEchoed'],
-<<<<<<< HEAD
     ['FLD2', 'a composition is ignored', 'drafts', "if (state.focus === 'composing') return { ...state, phase }", ''],
-=======
-    ['FLD2', 'a composition is ignored', 'drafts', "if (state.focus === 'composing') return", 'if (false) return'],
->>>>>>> b34cc72ab (Type into no read-only input in the test of joins)
     ['FLD3', 'an older failure is shown', 'drafts', 'input.number !== newest?.number ||', 'newest === undefined ||'],
     ['FLD3', 'a blur ends no rest', 'drafts', "if (focus === 'blurred') return following", ''],
     [
