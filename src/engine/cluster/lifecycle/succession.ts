@@ -2,10 +2,9 @@
  * Decides which cluster has a room after a recovery, when the old side is there too.
  *
  * ROOM17 Of the clusters with data that recoveries relate (`recovery/lineage.ts`), one has the
- *        room,
- *       whatever options their peers have: the one with a linked server, and otherwise the one that
- *       supersedes. Its members ignore the others, and so do newcomers. A member of another one
- *       that is not giving way is forked (FORK5), so it commits nothing more.
+ *        room, whatever options their peers have: the one with a linked server, and otherwise the
+ *        one that supersedes. Its members ignore the others, and so do newcomers. A member of
+ *        another one that is not giving way is forked (FORK5), so it commits nothing more.
  *
  * Servers come first, so that one browser's `recover` cannot stop three of them. A witness that
  * votes comes before servers. A peer whose own cluster has a witness leaves the decision to that
