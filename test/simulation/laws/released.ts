@@ -10,7 +10,7 @@ interface Declared {
 /** That release lacks `convertDocument`, and takes the same function as an option. */
 function withMigrate(build: Build): Build {
   const collectionLayer: Build['collectionLayer'] = (collections, ...rest) => {
-    const { migrations, ...things } = collections['things'] as Declared
+    const { migrations, ...things } = collections['things'] as unknown as Declared
     const migrate = migrations?.[2].find(({ kind }) => kind === 'convertDocument')?.convert
     const declared = migrate ? { things: { ...things, version: 2, migrate } } : collections
     return build.collectionLayer(declared as typeof collections, ...rest)

@@ -65,7 +65,7 @@ function declared(step: Step, onCall: OnCall): unknown {
     return deriveFields(step.inputs, step.outputs, fields => resultOf(step, fields, onCall) as Fields)
   const path = step.path.join('.')
   if (step.kind === 'addField') return addField(path, step.value)
-  if (step.kind === 'convertField') return convertField(path, value => resultOf(step, value, onCall))
+  if (step.kind === 'convertField') return convertField(path, value => resultOf(step, value, onCall) as object)
   return step.kind === 'renameField' ? renameField(path, step.to) : dropField(path)
 }
 
