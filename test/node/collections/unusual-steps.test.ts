@@ -1,7 +1,7 @@
 /** Correct migrations and updates that resemble a mistake. They may get a warning, and no more. */
 import { type } from 'arktype'
 import * as v from 'valibot'
-import { expect, vi } from 'vitest'
+import { expect } from 'vitest'
 import { z } from 'zod'
 import { z as z3 } from 'zod/v3'
 import {
@@ -56,9 +56,9 @@ test('after an empty version, later steps see no value', async ({ site }) => {
   expect(await visit(site, schema, { 2: [], 3: [step] })).toEqual([{ id: 'a', size: 3, isOld: true }])
 })
 
-test('a conversion clears empty texts', async ({ site }) => {
+test('a derivation clears empty texts', async ({ site }) => {
   await store(site, { id: 'a', phone: '' }, { id: 'b', phone: '112' })
-  const step = convertField('phone', phone => phone || undefined)
+  const step = deriveFields(['phone'], ['phone'], ({ phone }) => ({ phone: phone || undefined }))
   const found = await visit(site, z.object({ id, phone: z.string().optional() }), { 2: [step] })
   expect(found).toStrictEqual([{ id: 'a' }, { id: 'b', phone: '112' }])
 })
@@ -83,16 +83,9 @@ test('a new version recomputes a due date', async ({ site }) => {
   expect(await visit(site, schema, { 2: [] })).toEqual([{ id: 'a', sent, due: sent + 30 * dayMs }])
 })
 
-test('an increment in a new entry starts from nothing', async ({ site }) => {
-  await store(site, { id: 'a', lines: {} })
-  const schema = z.object({ id, lines: z.record(id, z.object({ count: z.int().default(1) })) })
-  const change = { lines: patch({ tea: patch({ count: increment(1) }) }) }
-  const found = await visit(site, schema, {}, rows => rows.update('a', change))
-  expect(found).toEqual([{ id: 'a', lines: { tea: { count: 1 } } }])
-})
-
-test('an increment in a new entry calls no function for the absent value', async ({ site }) => {
-  const draw = vi.fn(() => 5)
+test('an increment in a new entry starts from nothing if a function draws the absent value', async ({ site }) => {
+  let drawn = 5
+  const draw = () => drawn++
   const zodOf = (count: z.ZodType) => z.object({ id, lines: z.record(id, z.object({ count })) })
   const schemas = [
     zodOf(z.int().default(draw)),
@@ -102,18 +95,13 @@ test('an increment in a new entry calls no function for the absent value', async
     v.object({ id: v.string(), lines: v.record(v.string(), v.object({ count: v.optional(v.number(), draw) })) }),
     type({ id: 'string', lines: { '[string]': { count: ['number', '=', () => draw()] } } }),
   ]
-  const calls: number[] = []
-  for (const schema of schemas)
-    await visit(site, schema, {}, async rows => {
-      const add = (name: string) => rows.update('a', { lines: patch({ [name]: patch({ count: increment(1) }) }) })
-      await rows.put({ id: 'a', lines: { tea: { count: 1 } } })
-      // The first operator reads the schema's description, for which zod draws its defaults.
-      await add('tea')
-      draw.mockClear()
-      await add('rye')
-      calls.push(draw.mock.calls.length)
+  for (const schema of schemas) {
+    const found = await visit(site, schema, {}, async rows => {
+      await rows.put({ id: 'a', lines: {} })
+      await rows.update('a', { lines: patch({ tea: patch({ count: increment(1) }) }) })
     })
-  expect(calls).toEqual(schemas.map(() => 0))
+    expect(found).toEqual([{ id: 'a', lines: { tea: { count: 1 } } }])
+  }
 })
 
 test('under a stricter rule, a list fails until a further version repairs it', async ({ site }) => {

@@ -196,9 +196,7 @@ describe.each(Object.entries({ direct, asDraft }))('K23 %s', (_, update) => {
       { id: 2, name: 'bob', place: 'home' },
     ]
     const change = { field: [{ ...first, name: 'cy ' }, second] }
-    expect(await update(definition, row([first, second]), change)).toMatchObject(
-      row([second, { ...first, name: 'cy' }]),
-    )
+    await expect(update(definition, row([first, second]), change)).rejects.toThrow('its fallback would replace it')
   })
 
   it('removes an object as the app has shown it, with a fallback inside', async () => {

@@ -77,6 +77,8 @@ describe.each(Object.entries(ways))('%s', (name, write) => {
     ['a generated id', withId.prefault({ a: 5 }), patch({ a: increment(1) }), { id: expect.any(String), a: 6 }],
     ['a variant', kinds, patch({ kind: 'dog', lives: increment(1) }), { kind: 'dog', lives: 2 }],
     ['a required neighbour', pair.extend({ b: z.int() }), patch({ a: increment(1), b: increment(1) }), { a: 2, b: 1 }],
+    ['a fallback', z.int().catch(5), increment(1), 1],
+    ['a default and a fallback', z.int().default(5).catch(5), increment(1), 6],
     ['no default', z.int(), increment(1), 1],
     ['a counter', z.int().default(() => ++count), increment(1), 1],
     ['the clock', z.number().default(Date.now), increment(1), 1],

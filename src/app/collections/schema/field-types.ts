@@ -182,6 +182,29 @@ function wrapsMissing(vendor: string, schema: Fields): boolean {
 export const mayLack = ({ fields, optional }: Shape, name: string): boolean =>
   optional?.includes(name) === true || lenient.has(fields![name] as object)
 
+/**
+ * Whether a schema declares a default that is not known to be generated. Only valibot shows which
+ * are functions. A fallback is no default.
+ */
+export function mayHaveConstantDefault(vendor: string, schema: unknown, depth = 0): boolean {
+  // A lazy schema may contain itself without an object in between.
+  if (schema === undefined || depth > wrappersMax) return false
+  try {
+    const own = vendor === 'zod' ? zodDefinition(schema) : (schema as Fields)
+    const { name, type, default: value, getter, options, left, right } = own
+    if (name === 'default' || name === 'prefault') return true
+    // The default of valibot's `nullable` replaces only `null`.
+    if (value !== undefined && type !== 'nullable') return typeof value !== 'function'
+    const wrapped = own['innerType'] ?? own['in'] ?? own['schema'] ?? own['wrapped'] ?? (name === 'branded' && type)
+    const inner = [wrapped, typeof getter === 'function' && getter(), options, left, right].flat()
+    return inner.some(one => typeof one === 'object' && mayHaveConstantDefault(vendor, one, depth + 1))
+  } catch {
+    return false // The validation of the whole document reports what a function of the app throws.
+  }
+}
+
+const wrappersMax = 8
+
 export const isReadable = (vendor: string): boolean => Object.hasOwn(readers, vendor)
 
 /** The variants of a schema, or of one of its parts. */

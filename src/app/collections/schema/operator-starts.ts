@@ -14,7 +14,7 @@ import { copyOf, fieldOf, isRecord, isSame, valueAt, withoutUndefined } from '..
 import { isPresentTime, unitOf } from '../revision/present-time.ts'
 import type { Definition } from './definitions.ts'
 import { fieldsOf, isUnknown } from './field-tree.ts'
-import type { Shape } from './field-types.ts'
+import { mayHaveConstantDefault, type Shape } from './field-types.ts'
 import { leavesOf } from './generated-ids.ts'
 import { isPatch, merged } from './operators.ts'
 import { parsed } from './parts.ts'
@@ -23,9 +23,6 @@ import type { Place } from './watched-fields.ts'
 
 /** A default that throws a die must not pass for a constant. */
 const runs = 12
-
-/** The parts of schemas that make nothing of a missing value. Most need no further run. */
-const withoutDefault = new WeakSet<object>()
 
 /** The stored document with the constant default of each absent field that has an operator. */
 export function* withStarts(definition: Definition, stored: Fields, change: Fields): Coroutine<Fields> {
@@ -78,21 +75,13 @@ function* declaredStart(
 function* startOfDefault(definition: Definition, given: unknown): Coroutine<unknown> {
   const validate = () => ({ value: typeof given === 'function' ? given() : given })
   const schema: StandardSchemaV1 = { '~standard': { version: 1, vendor: 'arktype', validate } }
-  return yield* constantOf(definition, () => parsed(schema, undefined))
+  const value = yield* constantOf(definition, () => parsed(schema, undefined))
+  return typeof given === 'function' && typeof value !== 'object' ? undefined : value
 }
 
 function* startOfPart(definition: Definition, part: StandardSchemaV1 | undefined): Coroutine<unknown> {
-  if (part === undefined || withoutDefault.has(part) || isGenerated(part)) return undefined
-  return yield* constantOf(definition, function* () {
-    const output = yield* parsed(part, undefined)
-    if (output === undefined) withoutDefault.add(part)
-    return output
-  })
-}
-
-/** Only valibot shows that a default is a function. */
-function isGenerated(part: StandardSchemaV1): boolean {
-  return part['~standard'].vendor === 'valibot' && typeof fieldOf(part, 'default') === 'function'
+  if (part === undefined || !mayHaveConstantDefault(definition.schema['~standard'].vendor, part)) return undefined
+  return yield* constantOf(definition, () => parsed(part, undefined))
 }
 
 /**
