@@ -12,7 +12,7 @@ import {
   renameField,
 } from '../../../src/app/collections/migrations/define.ts'
 
-const same = (value: unknown) => value
+const same = (value: string) => value
 const none = () => ({})
 const [id, item] = [z.string(), z.object({ count: z.number() })]
 const schemas = {

@@ -6,7 +6,7 @@ import { arrayUnion } from '../../../src/app/collections/operators.ts'
 import { putOf } from '../../../src/app/collections/write/edits.ts'
 import { committed, definitionOf, draftOf, type Row, ways } from './update-ways.ts'
 
-const ranked = (people: { name: string }[]) =>
+const ranked = (people: { name: string; place: 'work' | 'home' }[]) =>
   people
     .map(one => ({ ...one, name: one.name.trim() }))
     .sort((a, b) => a.name.localeCompare(b.name))
