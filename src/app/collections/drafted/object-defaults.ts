@@ -41,7 +41,9 @@ export function objectDefaultsOf(
   }
 
   const starts = Object.values(change).some(isPatch) ? withStartsAtOnce(definition, {}, change) : {}
-  /** The object that a patch would create. Operators work on their defaults, to give valid values. */
+  /**
+   * The object that a patch would create. Operators work on their defaults, to give valid values.
+   */
   const createdBy = (fields: Fields, place: Place): Fields =>
     applied(definition, picked(valueAt(starts, place), Object.keys(fields)), fields)
 

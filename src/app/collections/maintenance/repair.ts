@@ -8,8 +8,8 @@
  *     copy.
  *
  * So an index of an earlier build is taken over and repaired once. A copy shows that such a build
- * has written since. The copy is removed, and the index is repaired again. Until then, queries check
- * each entry against its document.
+ * has written since. The copy is removed, and the index is repaired again. Until then, queries
+ * check each entry against its document.
  */
 import { equalBytes } from '../../../base/bytes.ts'
 import type { WriteCheck } from '../../../engine/raft-group/state-machine/command.ts'

@@ -11,13 +11,13 @@ import type { StandardSchemaV1 } from '@standard-schema/spec'
 import { isOperator, operatorOf } from '../../../kv/encoding/operator.ts'
 import type { Fields } from '../format/layout.ts'
 import { copyOf, fieldOf, isRecord, isSame, valueAt, withoutUndefined } from '../format/values.ts'
-import { isPresentTime, unitOf } from '../revision/present-time.ts'
 import type { Definition } from './definitions.ts'
 import { fieldsOf, isUnknown } from './field-tree.ts'
 import { mayHaveConstantDefault, type Shape } from './field-types.ts'
 import { leavesOf } from './generated-ids.ts'
 import { isPatch, merged } from './operators.ts'
 import { parsed } from './parts.ts'
+import { isPresentTime, unitOf } from './present-time.ts'
 import { type Coroutine, carriedOut } from './validation.ts'
 import type { Place } from './watched-fields.ts'
 
@@ -111,14 +111,11 @@ function withoutNewObjects(stored: unknown, change: Fields, depth: number): Fiel
   return Object.fromEntries(entries)
 }
 
-function* constantOf(
-  { now = Date.now }: Definition,
-  outputOf: (run: number) => Coroutine<unknown>,
-): Coroutine<unknown> {
-  const fromMs = now()
+function* constantOf({ now }: Definition, outputOf: (run: number) => Coroutine<unknown>): Coroutine<unknown> {
+  const fromMs = now?.()
   let value = yield* outputOf(0)
   for (let i = 1; i < runs && !isNothing(value); i++) {
-    const [other, toMs] = [yield* outputOf(i), now()]
+    const [other, toMs] = [yield* outputOf(i), now?.()]
     value = constantPart(value, other, one => unitOf(one) !== undefined && isPresentTime(one, fromMs, toMs))
   }
   return isNothing(value) ? undefined : copyOf(value)

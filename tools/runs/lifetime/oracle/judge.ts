@@ -173,7 +173,8 @@ export class Judge implements Standing {
     const mayWait = isOwn && (edit.outcome?.atMs ?? never) > atMs - patienceMs
     if (mayWait && edit.release.some(change => !viewer.release.includes(change)) && allowance.allows('older schema'))
       return true
-    // Older code has committed a draft that this page cannot preview, and its data are on their way.
+    // Older code has committed a draft that this page cannot preview, and its data are on their
+    // way.
     const isArriving = mayWait && edit.outcome?.type === 'committed'
     const conversions = history.conversions.filter(change => viewer.release.includes(change))
     if (isArriving && crossesConversion(edit, conversions) && allowance.allows('doubted draft')) return true
