@@ -1,8 +1,10 @@
 /** Direct writes that wait for pending drafts of their documents cause no deadlock. */
+import { setTimeout as sleep } from 'node:timers/promises'
 import { expect } from 'vitest'
 import { z } from 'zod'
 import { collection } from '../../../platform/node/entry.ts'
-import type { Database } from '../../../src/api/types.ts'
+import type { Database, Transaction } from '../../../src/api/types.ts'
+import { outsideScope } from '../../../src/base/async-context.ts'
 import { until } from '../../released/board-content.ts'
 import type { Site } from '../../released/board-site.ts'
 import { current } from '../any-build.ts'
@@ -96,6 +98,36 @@ test('a mutator is refused if it awaits a direct write that has a draft behind i
   await draft.committed
   expect(await textsOf(db)).toEqual(['a', '', ''])
 })
+
+test('a mutator that awaits a timer outlasts the writes of the page that conflict with it', async ({ site }) => {
+  const conflicts = 32
+  let runs = 0
+  const db = await alone(site, {
+    async run(tx: Transaction<typeof collections>) {
+      runs++
+      const { text } = (await tx.collections.notes.get(1))!
+      await sleep(30)
+      await tx.collections.notes.update(2, { text })
+    },
+  })
+  const mutating = db.mutate.run(0)
+  for (let i = 0; runs <= conflicts && !['refused', 'committed'].includes(mutating.state); i++) {
+    await db.collections.notes.update(1, { text: `${i}` })
+    await sleep(1)
+  }
+  await mutating.committed
+  expect((await textsOf(db))[1]).not.toBe('')
+}, 60_000)
+
+test('a mutator is refused if it awaits a direct write that conflicts with it', async ({ site }) => {
+  const db = await alone(site, {
+    async run(tx: Transaction<typeof collections>) {
+      const { text } = (await tx.collections.notes.get(1))!
+      await outsideScope(() => db.collections.notes.update(1, { text: `${text}a` }))
+    },
+  })
+  await expect(db.mutate.run(0).committed).rejects.toThrow('seems to await a write through db')
+}, 60_000)
 
 test('the function of an update awaits a draft, and a write behind a draft', async ({ site }) => {
   const db = await alone(site)

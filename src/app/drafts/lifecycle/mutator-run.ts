@@ -7,11 +7,15 @@
  *   blocked      the write times out, because it waits for drafts that are behind the mutator
  *   enclosed     the write commits, and conflicts with what the mutator has read
  *
- * Other code of the page may write while a mutator runs. But a correct mutator then awaits its
- * transaction, so a write counts only if this one awaits something else.
+ * Other code of the page may write while a mutator runs. So a write counts only if the mutator
+ * awaits something else than its transaction. That may be a timer or a request, beside which the
+ * page writes steadily. So an enclosed write counts only if its end lets the mutator go on.
  */
 
 import type { Steps } from '../../../kv/database/transaction/steps.ts'
+
+/** Covers the async functions through which the outcome of a write reaches the app. */
+const resumingMicrotasks = 32
 
 /** One call of a mutator by the sender. */
 export class MutatorRun {
@@ -30,12 +34,22 @@ export class MutatorRun {
     return wasBlocked => {
       if (!this.isElsewhere()) return
       if (wasBlocked) this.write = 'blocked'
-      else if (wasElsewhere && this.write === 'none') this.write = 'enclosed'
+      else if (wasElsewhere) void this.noteIfResumed()
     }
   }
 
   end(): void {
     this.tx = undefined
+  }
+
+  /** No timer and no other answer can come between these microtasks. */
+  private async noteIfResumed(): Promise<void> {
+    const { steps } = this.tx!
+    for (let left = resumingMicrotasks; left > 0 && this.write === 'none'; left--) {
+      // A transaction begins new steps when its mutator returns.
+      if (this.tx?.steps !== steps || !steps.isInAppCode) this.write = 'enclosed'
+      await undefined
+    }
   }
 
   private isElsewhere(): boolean {
