@@ -15,8 +15,10 @@ export type Row = Record<string, unknown>
 type Kind = 'put' | 'update' | 'upsert'
 type Way = (definition: Definition, stored: Row | undefined, change: Row) => Promise<Row | undefined>
 
-export const definitionOf = (schema: StandardSchemaV1): Definition =>
-  definitionsOf({ rows: { schema, key: 'id' } } as never, true)[0]!
+export const definitionOf = (schema: StandardSchemaV1): Definition => ({
+  ...definitionsOf({ rows: { schema, key: 'id' } } as never, true)[0]!,
+  now: () => Date.now(),
+})
 
 /** @param seen The document "a", if the page has read it. */
 export function draftOf(definition: Definition, kind: Kind, fields: Row, seen?: Row): WriteDraft {
