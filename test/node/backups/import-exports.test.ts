@@ -100,10 +100,29 @@ describe.each([
     'id,v,w,x',
     '\ufeffid,x,y',
     'b,3,4w,id,v',
+    '"b","3","4"\ufeff"w","id","v"',
+    '"b","3","4"w,id,v',
+    'b,3,"4,5""w","id","v"',
   ])('the import ends at the second header %j', async header => {
     const { status, rows, err } = await imported('a.csv', `id,v,w\na,1,2\n${header}\nx,b,y\ny,c,z\n`, '--typed')
     expect([status, rows]).toEqual([1, [{ id: 'a', v: 1, w: 2 }]])
     expect(err).toMatch(/line 3: .*second header.*1 record was imported before/)
+  })
+
+  test('a row that is joined to the same header is refused, and the import goes on', async () => {
+    const { status, rows, err } = await imported('a.csv', 'id,v\n"a","1"\ufeff"id","v"\nb,2\n')
+    expect([status, rows, err]).toEqual([1, [{ id: 'b', v: '2' }], has('line 2: ')])
+  })
+
+  test('a row with one filled cell is no title', async () => {
+    const { status, rows } = await imported('a.csv', ',Report,\nv,id,w\n,a,\n,Report,\nv,id,w\n,b,\n')
+    expect([status, rows.map(row => row.id)]).toEqual([0, ['a', 'b']])
+  })
+
+  test('a repeated title of several cells is skipped', async () => {
+    const head = 'Account,Savings,\nid,v,w\n'
+    const { status, rows } = await imported('a.csv', `${head}a,1,2\n${head}b,3,4\n`)
+    expect([status, rows.map(row => row.id)]).toEqual([0, ['a', 'b']])
   })
 
   test('rows that only resemble the header are stored', async () => {

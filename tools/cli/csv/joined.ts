@@ -3,7 +3,7 @@
  * tells those lines from rows.
  */
 import { endMark } from '../end-mark.ts'
-import { declaredSeparator, type Layout } from './layout.ts'
+import { declaredSeparator, filledIn, type Layout } from './layout.ts'
 import { type Cells, type CsvRecord, type Dialect, hasUnquoted, RecordReader } from './records.ts'
 
 /** Below an "other header", the cells do not belong to the columns of the first. */
@@ -33,20 +33,34 @@ export function withoutMarks(record: CsvRecord, dialect: Dialect): CsvRecord {
 /** Within quotation marks, Ctrl-Z is text. */
 export const hasStrayEndMark = (row: Cells): boolean => marksBefore(row).includes(endMark) || hasUnquoted(row, endMark)
 
-export function kindsIn({ names, keys, titles }: Layout): (row: Cells) => LineKind {
-  const fold = (cell: string): string => cell.trim().toLowerCase()
+const fold = (cell: string): string => cell.trim().toLowerCase()
+
+/**
+ * After a file without a last line end, the next header begins within the last cell of a row. That
+ * may break the quotation marks of the line, so they are ignored.
+ */
+function endsInOtherHeader({ source }: CsvRecord, { names, dialect }: Layout): boolean {
+  const piecesOf = (text: string): string[] => text.replaceAll('"', '').split(dialect.separator).map(fold)
+  const header = piecesOf(names.join(dialect.separator))
+  const line = piecesOf(source.toString())
+  if (line.length < 2 * header.length - 1) return false
+  const end = line.slice(line.length - header.length + 1)
+  const isNamed = end.some(piece => piece !== '') && end.every(piece => header.includes(piece))
+  return isNamed && end.some((piece, at) => piece !== header[at + 1])
+}
+
+export function kindsIn(layout: Layout): (row: CsvRecord) => LineKind {
+  const { names, keys, titles } = layout
   const folded = names.map(fold)
   const known = new Set(folded.filter(name => name !== ''))
   return row => {
+    if (('problem' in row || row.cells.length > names.length) && endsInOtherHeader(row, layout)) return 'other header'
+    if ('problem' in row) return 'row'
     const filled = row.cells.map(fold).filter(cell => cell !== '')
-    if (filled.length === 1 && known.size > 1 && titles.includes(row.cells[0]!.trim())) return 'title'
+    if (titles.length > 0 && filled.length < known.size && titles.includes(filledIn(row))) return 'title'
     if (filled[0]?.startsWith('sep=') && declaredSeparator(row.source.toString().trimStart())) return 'title'
     if (!filled.some(cell => known.has(cell))) return 'row'
     const cells = row.cells.map(fold)
-    // After a file without a last line end, the next header begins within the last cell of a row.
-    const glued = cells.length === 2 * names.length - 1 ? cells.slice(names.length) : []
-    if (glued.length > 0 && glued.every(cell => known.has(cell)))
-      return glued.every((cell, at) => cell === folded[at + 1]) ? 'row' : 'other header'
     const isMarked = marksBefore(row) !== ''
     const isSame = cells.every((cell, at) => cell === (folded[at] ?? '')) && folded.slice(cells.length).join('') === ''
     // Names that differ only in their case may have changed places.

@@ -15,7 +15,7 @@ export interface Layout {
   readonly names: readonly string[]
   /** The columns by which the header was recognised. */
   readonly keys: readonly string[]
-  /** The first cell of each line above the header. */
+  /** The lines above the header, by `filledIn`. */
   readonly titles: readonly string[]
   readonly isHeaderQuoted: boolean
 }
@@ -41,6 +41,9 @@ export const noColumn = (name: string, names: readonly string[]): string =>
   `there is no column ${JSON.stringify(name)}; the header has: ${names.filter(one => one !== '').join(', ')}`
 
 export const namesOf = ({ cells }: Cells): string[] => cells.map(cell => cell.trim())
+
+/** Equal for lines that have the same texts, whatever empty cells a spreadsheet has added. */
+export const filledIn = (record: Cells): string => JSON.stringify(namesOf(record).filter(cell => cell !== ''))
 
 /** The second column named `km` becomes `km_2`, or takes the next number that is free. */
 export function distinct(names: readonly string[]): string[] {
@@ -102,7 +105,7 @@ function guessWith(sample: Sample, given: Dialect, wanted: readonly string[]): G
   const [, ...later] = unspaced !== undefined && 'cells' in unspaced ? unspaced.cells : []
   const isSpaced = later.length > 0 && later.every(name => name.startsWith(' '))
   const rank = [Number(named.length > 0), Number(filled(header) > 1), -(header?.number ?? 0), filled(header)]
-  const titles = records.slice(0, header && records.indexOf(header)).map(record => namesOf(record)[0]!)
+  const titles = records.slice(0, header && records.indexOf(header)).map(filledIn)
   return { dialect: { ...given, isSpaced }, header, titles, rank }
 }
 

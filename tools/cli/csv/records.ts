@@ -21,7 +21,14 @@ export interface Cells {
   readonly source: Buffer
 }
 
-export type CsvRecord = Cells | { readonly number: number; readonly problem: string }
+interface Malformed {
+  readonly number: number
+  readonly problem: string
+  /** The bytes of its first line, as far as they have been read. */
+  readonly source: Buffer
+}
+
+export type CsvRecord = Cells | Malformed
 
 /** Whether a cell has this character, and no quotation marks around it. */
 export const hasUnquoted = ({ cells, source }: Cells, character: string): boolean =>
@@ -117,7 +124,7 @@ export class RecordReader {
   }
 
   private refuse(problem: string, records: CsvRecord[]): void {
-    records.push({ number: this.line, problem })
+    records.push({ number: this.line, problem, source: this.pending.subarray(0, endOfLine(this.pending)) })
     this.skipLine()
   }
 

@@ -39,7 +39,7 @@ async function surveyWith(text: AsyncIterable<Uint8Array>, layout: Layout, optio
   for await (const records of blocksOf(text, dialect))
     for (const row of records) {
       if (row.number <= header || isBlank(row)) continue
-      const kind = 'cells' in row ? kindOf(row) : 'row'
+      const kind = kindOf(row)
       if (kind === 'other header') return survey
       if (kind !== 'row') continue
       if ('problem' in row || row.cells.length !== names.length) survey.misfits++

@@ -71,8 +71,10 @@ async function* inputsOf(
             record: invalidValue(`the row is above the header (line ${layout.header})`),
           }
         else note(number, `skipped above the header: ${shown(text)}`)
-      } else if ('problem' in record) yield { number, bytes: 0, record: invalidValue(record.problem) }
-      else if (table === undefined) {
+      } else if ('problem' in record) {
+        if (kindOf(record) === 'other header') return yield { number, fault: otherHeader(layout) }
+        yield { number, bytes: 0, record: invalidValue(record.problem) }
+      } else if (table === undefined) {
         const read = rowReaderOf(record, layout, options, note, destination)
         if (!read.ok) return yield { number, fault: read.error.message }
         table = new Table(record, read.value, layout, options, note)
