@@ -92,14 +92,26 @@ describe.each(['member', 'guest'] as const)('a %s', access => {
       expect(await app.use(rows => rows.find())).toEqual([{ id: 'a', name: 'Ada' }])
     })
 
-    test('is otherwise told the field and the missing step', async () => {
+    test('creates documents without that step, too, if the function has used the field', async () => {
       await using app = await site(first, first)
       await app.hosted.restart(undefined, nextRules(declaring('name'), named))
-      const draft = app.db.draft.rows.insert(document)
+      const { rows } = app.db.draft
+      await rows.insert(document).committed
+      await rows.put({ ...document, id: 'b' }).committed
+      await rows.upsert('c', { first: 'Ada' }).committed
+      expect(await app.use(rows => rows.find())).toEqual(['a', 'b', 'c'].map(id => ({ id, name: 'Ada' })))
+    })
+
+    test('is told the field and the missing step if its value would be lost', async () => {
+      const wider = rowsWith(declaring('first', 'phone'))
+      await using app = await site(wider, wider)
+      const stamped = convertDocument(old => ({ ...old, name: old.first, at: Math.random() }))
+      await app.hosted.restart(undefined, nextRules(declaring('name', 'at'), stamped))
+      const draft = app.db.draft.rows.insert({ ...document, phone: '555' })
       await draft.committed.catch(() => {})
       expect(draft).toMatchObject({
         code: 'VALIDATION',
-        reason: expect.stringMatching(/first.*dropField/),
+        reason: expect.stringMatching(/phone.*dropField/),
         args: { document },
       })
     })

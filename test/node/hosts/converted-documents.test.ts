@@ -66,9 +66,7 @@ describe.for(cases)('a $access of $build, if the host drops the former field: $d
     const host = await deploy(2, second(drops))
     const db = await open<App>(build === thisBuild ? second(drops) : secondWithMigrate)
     await expect.poll(() => db.drafts.current?.filter(({ state }) => state !== 'refused')).toEqual([])
-    // K15: a host takes no new value for a field that its schema lacks.
-    const listed = { args: { document: { id: 'new', euros: 2 } }, reason: expect.stringContaining('dropField') }
-    expect(db.drafts.current).toMatchObject(drops ? [] : [listed])
+    expect(db.drafts.current).toEqual([])
     const { prices } = db.collections
     await expect.poll(() => prices.get('kept')).toMatchObject({ cents: 100 })
     await prices.put({ id: 'put', cents: 300 })
@@ -78,7 +76,7 @@ describe.for(cases)('a $access of $build, if the host drops the former field: $d
 
     const wanted = [
       { id: 'kept', cents: 100 },
-      ...(drops ? [{ id: 'new', cents: 200 }] : []),
+      { id: 'new', cents: 200 },
       { id: 'put', cents: 300, note: 'drafted' },
       { id: 'updated', cents: 400, note: 'direct' },
     ]
