@@ -39,6 +39,9 @@ export const historyIn = (cluster: string): string => cluster.slice(0, 8)
 /** The prefix of a detached snapshot's name (`CoreSnapshot.isDetached`). Its history follows. */
 export const detachedMark = 'former.'
 
+/** A part of the name of the empty state that live results show after `discard-local`. */
+export const emptiedMark = '.emptied'
+
 /** As `historyOf`, but a detached state counts for the cluster whose data it has. */
 export const historyShownBy = (state: string): string =>
   historyOf(state.startsWith(detachedMark) ? state.slice(detachedMark.length) : state)

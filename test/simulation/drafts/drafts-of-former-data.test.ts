@@ -5,6 +5,7 @@ import { FieldDriver } from '../../../integrations/bindings/field.ts'
 import { simulate } from '../../../platform/simulation/cluster.ts'
 import type { Draft, Mutator } from '../../../src/api/types.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
+import { editText } from '../../../src/index.ts'
 import { via } from '../witnesses/witness-world.ts'
 
 const collections = { notes: { schema: z.object({ id: z.string(), text: z.string() }), key: 'id' } } as const
@@ -293,6 +294,59 @@ describe('discard-local', () => {
       expect(screen()).toBe(`${cancels ? 'o=other' : untouched} x=new`)
     },
   )
+
+  /** The phone shows no note, because it has dropped its data, and lacks those of the room. */
+  async function emptied(seed: string, prepare: (w: World) => Promise<unknown>) {
+    const w = await seeking(seed, prepare)
+    w.cluster.heal()
+    await w.untilDropped()
+    await w.cluster.advance(500)
+    return w
+  }
+
+  test("keeps a put or an upsert on the emptied screen from replacing the room's document", async () => {
+    const w = await emptied('blank', ({ show }) => show())
+    const { notes } = w.phone.db.draft
+    notes.insert({ id: 'y', text: 'new' })
+    for (const text of ['t', 'ty']) {
+      for (const id of ['a', 'x', 'y']) notes.upsert(id, { text } as never)
+      for (const id of ['b', 'z']) notes.put({ id, text })
+      await w.cluster.advance(100)
+    }
+    notes.upsert('c', { text: editText('', 'typed') } as never)
+    w.cluster.heal()
+    await w.cluster.run(w.joining)
+    expect(await w.room()).toBe('a=laptop b=laptop c=laptop\ntyped d=laptop e=laptop x=ty y=ty z=ty')
+    expect(w.listed()).toBe('ABSENT,ABSENT,ABSENT,ABSENT')
+  })
+
+  test.each(['a', 'new'])("an input on the emptied screen loses neither the room's text nor its own: %s", async id => {
+    const save = (text: string): Draft => w.phone.db.draft.notes.upsert(id, { text } as never)
+    const field = new FieldDriver(undefined, save, {})
+    field.startTimer = () => () => {}
+    field.subscribe(() => {})
+    const w = await emptied('blank input', ({ cluster, phone }) => {
+      const live = phone.db.collections.notes.liveOne(id)
+      live.subscribe(note => field.receive((note as Note | null)?.text ?? '', save, {}))
+      return cluster.run(live.ready)
+    })
+    expect(field.current().text).toBe('')
+    let [keys, isJoined] = [0, false]
+    const type = async (): Promise<void> => {
+      field.set(`${field.current().text}x`)
+      keys++
+      await w.cluster.advance(50)
+    }
+    await type()
+    w.cluster.heal()
+    void w.joining.then(() => {
+      isJoined = true
+    })
+    while (!isJoined) await type()
+    for (let key = 0; key < 10; key++) await type()
+    if (id === 'a') expect(await w.room()).toMatch(/^a=laptopx* b=/)
+    else expect([await w.room(), w.listed()]).toEqual([`${untouched} new=${'x'.repeat(keys)}`, ''])
+  })
 })
 
 describe('a merge', () => {

@@ -13,6 +13,9 @@ export const idBytes = 16
 const letterAt = 23
 const roomAt = 2 * idBytes
 
+/** Stands for the cluster while live results are empty, because `discard-local` awaits the room. */
+export const emptiedHistory = 'nnnnnnnn'
+
 /** What the user saw when a draft was made. */
 export interface Seen {
   /** Names the cluster whose data were shown: the start of the snapshot's name (`historyOf`). */

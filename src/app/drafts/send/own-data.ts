@@ -5,17 +5,21 @@
  *
  * D40  A draft is refused if it edits or deletes a document that `discard-local` has dropped for an
  *      unrelated database. `../record/seen-data.ts` marks it while the document is still there.
+ *      After the drop, each document looks absent until the room's data arrive. A put or an upsert
+ *      of that time is refused if it would replace values of the room's document.
  */
 import { HarmonyError } from '../../../base/errors.ts'
 import type { DonePart } from '../../../kv/database/transaction/across-spaces.ts'
 import type { CoreTransaction } from '../../../kv/database/transaction/transaction.ts'
+import { isOperator } from '../../../kv/encoding/operator.ts'
 import { type VerdictOwner, verdictRow } from '../../../kv/merge/verdicts.ts'
 import { readDefaults } from '../../../kv/options/options.ts'
 import { historyIn } from '../../../kv/ports/conflicts.ts'
 import type { StatusSnapshot } from '../../../kv/ports/ports.ts'
 import { catalogRow } from '../../../kv/rows/backup-rows.ts'
 import { rawRows } from '../../../kv/rows/own-row.ts'
-import { roomDigitsOf, seenBy } from '../format/draft-id.ts'
+import { decodeBuiltIn } from '../format/built-in.ts'
+import { emptiedHistory, roomDigitsOf, seenBy } from '../format/draft-id.ts'
 import type { Call } from '../lifecycle/call.ts'
 
 const keysAtOnce = 1000
@@ -40,6 +44,14 @@ export function isOfOtherData({ id }: Call, status: StatusSnapshot): boolean {
 export function isOfDropped({ id }: Call, { draftData }: StatusSnapshot): boolean {
   const history = seenBy(id)?.history
   return draftData?.dropped.some(cluster => historyIn(cluster) === history) === true
+}
+
+export const isOfEmptied = ({ id }: Call): boolean => seenBy(id)?.history === emptiedHistory
+
+/** Whether the draft creates an absent document, and replaces values of a stored one. */
+function createsOrReplaces(call: Call): boolean {
+  const draft = decodeBuiltIn(call.mutator, call.argument())
+  return draft?.kind === 'put' || (draft?.kind === 'upsert' && !Object.values(draft.change).every(isOperator))
 }
 
 const dropped = (): HarmonyError =>
@@ -74,6 +86,11 @@ export async function runChecked(
   // them. Of the room's rows, its user has seen only those that the drafts before it have written.
   const isUnchecked = isOnDropped && call.isOfApp && call.defaults.base.isOnStored === undefined
   if (isUnchecked && (await changesStored(tx, dataIn, isDrafted))) throw dropped()
+  if (isOfEmptied(call) && createsOrReplaces(call) && (await changesStored(tx, dataIn, isDrafted)))
+    throw new HarmonyError(
+      'ABSENT',
+      "it was made before the room's data had arrived, and would replace the room's document",
+    )
 }
 
 /** Whether the transaction changes a stored key or document, other than a drafted one. */
