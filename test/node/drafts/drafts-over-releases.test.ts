@@ -107,12 +107,13 @@ describe.each(['member', 'guest'] as const)('a %s', access => {
       await using app = await site(wider, wider)
       const stamped = convertDocument(old => ({ ...old, name: old.first, at: Math.random() }))
       await app.hosted.restart(undefined, nextRules(declaring('name', 'at'), stamped))
-      const draft = app.db.draft.rows.insert({ ...document, phone: '555' })
+      const whole = { ...document, phone: '555' }
+      const draft = app.db.draft.rows.insert(whole)
       await draft.committed.catch(() => {})
       expect(draft).toMatchObject({
         code: 'VALIDATION',
         reason: expect.stringMatching(/phone.*dropField/),
-        args: { document },
+        args: { document: whole },
       })
     })
   })
