@@ -125,6 +125,13 @@ describe.each([
     expect([status, rows.map(row => row.id)]).toEqual([0, ['a', 'b']])
   })
 
+  test('another title above a second header is refused, and a last row is not', async () => {
+    const text = 'May,,\nid,v,w\na,1,2\nJune,,\n,,\nid,v,w\nb,3,4\nid,v,w\nc,,\n'
+    const { status, rows, err } = await imported('a.csv', text)
+    expect([status, rows.map(row => row.id)]).toEqual([1, ['a', 'b', 'c']])
+    expect(err).toMatch(/^line 4: .*another title/m)
+  })
+
   test('rows that only resemble the header are stored', async () => {
     const { status, rows } = await imported('a.csv', 'id,v,w\na,w,v\nid,v,x\nv,w,\nw,id,id\n')
     expect([status, rows.length]).toEqual([0, 4])

@@ -3,7 +3,7 @@
  * tells those lines from rows.
  */
 import { endMark } from '../end-mark.ts'
-import { declaredSeparator, filledIn, type Layout } from './layout.ts'
+import { declaredSeparator, filledIn, isBlank, type Layout } from './layout.ts'
 import { type Cells, type CsvRecord, type Dialect, hasUnquoted, RecordReader } from './records.ts'
 
 /** Below an "other header", the cells do not belong to the columns of the first. */
@@ -53,11 +53,12 @@ export function kindsIn(layout: Layout): (row: CsvRecord) => LineKind {
   const { names, keys, titles } = layout
   const folded = names.map(fold)
   const known = new Set(folded.filter(name => name !== ''))
+  const titleTexts = new Set(titles.map(title => title.map(fold).join('\n')))
   return row => {
     if (('problem' in row || row.cells.length > names.length) && endsInOtherHeader(row, layout)) return 'other header'
     if ('problem' in row) return 'row'
     const filled = row.cells.map(fold).filter(cell => cell !== '')
-    if (titles.length > 0 && filled.length < known.size && titles.includes(filledIn(row))) return 'title'
+    if (filled.length < known.size && titleTexts.has(filled.join('\n'))) return 'title'
     if (filled[0]?.startsWith('sep=') && declaredSeparator(row.source.toString().trimStart())) return 'title'
     if (!filled.some(cell => known.has(cell))) return 'row'
     const cells = row.cells.map(fold)
@@ -76,4 +77,33 @@ export function kindsIn(layout: Layout): (row: CsvRecord) => LineKind {
     const isNamed = new Set(shared).size === shared.length && shared.length > Math.max(1, filled.length / 2)
     return isMoved && isNamed ? 'other header' : 'row'
   }
+}
+
+const otherTitle = 'this line above a second header looks like another title; if it is a row, remove that header'
+
+/**
+ * A later file may have another title, such as that of its month, which a spreadsheet has filled up
+ * with empty cells. Only the header below it shows that, so that many lines are held back.
+ */
+export async function* refusingTitles(blocks: AsyncIterable<CsvRecord[]>, layout: Layout): AsyncGenerator<CsvRecord[]> {
+  const { header, names, titles } = layout
+  if (titles.length === 0) return yield* blocks
+  const kindOf = kindsIn(layout)
+  const widths = titles.map(({ length }) => length).filter(width => width < names.length)
+  function judged(line: CsvRecord): CsvRecord {
+    if (line.number <= header || 'problem' in line || kindOf(line) !== 'row') return line
+    const { number, source } = line
+    return widths.includes(filledIn(line).length) ? { number, source, problem: otherTitle } : line
+  }
+  const held: CsvRecord[] = []
+  for await (const records of blocks) {
+    const passed: CsvRecord[] = []
+    for (const record of records.filter(one => !isBlank(one))) {
+      const kind = kindOf(record)
+      if (kind === 'header' || kind === 'other header') passed.push(...held.splice(0).map(judged))
+      if (held.push(record) > titles.length) passed.push(held.shift()!)
+    }
+    yield passed
+  }
+  yield held
 }

@@ -15,8 +15,8 @@ export interface Layout {
   readonly names: readonly string[]
   /** The columns by which the header was recognised. */
   readonly keys: readonly string[]
-  /** The lines above the header, by `filledIn`. */
-  readonly titles: readonly string[]
+  /** The filled cells of each line above the header. */
+  readonly titles: readonly (readonly string[])[]
   readonly isHeaderQuoted: boolean
 }
 
@@ -42,8 +42,7 @@ export const noColumn = (name: string, names: readonly string[]): string =>
 
 export const namesOf = ({ cells }: Cells): string[] => cells.map(cell => cell.trim())
 
-/** Equal for lines that have the same texts, whatever empty cells a spreadsheet has added. */
-export const filledIn = (record: Cells): string => JSON.stringify(namesOf(record).filter(cell => cell !== ''))
+export const filledIn = (record: Cells): string[] => namesOf(record).filter(cell => cell !== '')
 
 /** The second column named `km` becomes `km_2`, or takes the next number that is free. */
 export function distinct(names: readonly string[]): string[] {
@@ -81,7 +80,7 @@ export function mayBeRows({ cells, source }: Cells, separator: string): boolean 
 interface Guess {
   readonly dialect: Dialect
   readonly header: Cells | undefined
-  readonly titles: readonly string[]
+  readonly titles: readonly (readonly string[])[]
   /** Greater is better. The first number that differs decides. */
   readonly rank: readonly number[]
 }

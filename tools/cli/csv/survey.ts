@@ -5,7 +5,7 @@
 import type { RecordOptions } from '../import-input.ts'
 import { textBytesMax } from '../text-input.ts'
 import { Census } from './census.ts'
-import { hasStrayEndMark, kindsIn, withoutMarks } from './joined.ts'
+import { hasStrayEndMark, kindsIn, refusingTitles, withoutMarks } from './joined.ts'
 import { isBlank, type Layout, mayBeRows, type Quotes } from './layout.ts'
 import { padded, withNullMark } from './missing-cells.ts'
 import { type Cells, type CsvRecord, type Dialect, hasUnquoted, RecordReader } from './records.ts'
@@ -36,7 +36,7 @@ async function surveyWith(text: AsyncIterable<Uint8Array>, layout: Layout, optio
   const kindOf = kindsIn(layout)
   const survey = { dialect, columns: names.map(() => new Census()), misfits: 0, oddQuotes: 0, doubledQuotes: 0 }
   const width = names.findLastIndex(name => name !== '') + 1
-  for await (const records of blocksOf(text, dialect))
+  for await (const records of refusingTitles(blocksOf(text, dialect), layout))
     for (const row of records) {
       if (row.number <= header || isBlank(row)) continue
       const kind = kindOf(row)

@@ -12,7 +12,7 @@ import { type LastRow, noteTotal } from '../total-row.ts'
 import { ColumnReader, numbersOf } from './cells.ts'
 import { Census } from './census.ts'
 import { marksOf } from './column-marks.ts'
-import { hasStrayEndMark, kindsIn } from './joined.ts'
+import { hasStrayEndMark, kindsIn, refusingTitles } from './joined.ts'
 import { keyRowsOf } from './key-rows.ts'
 import { declaredSeparator, distinct, isBlank, type Layout, layoutOf, mayBeRows, namesOf } from './layout.ts'
 import { padded } from './missing-cells.ts'
@@ -56,7 +56,7 @@ async function* inputsOf(
   const kindOf = kindsIn(layout)
   let table: Table | undefined
   let last: LastRow | undefined
-  for await (const records of blocksOf(chunks, layout.dialect)) {
+  for await (const records of refusingTitles(blocksOf(chunks, layout.dialect), layout)) {
     for (const record of records) {
       const { number } = record
       if (isBlank(record)) continue
