@@ -82,22 +82,18 @@ export class QueryCall {
       admitWrites?.()
       drafts?.admitLater()
     }
-    // The app's code, in this call or an earlier write, may await a draft that this call holds.
+    // The function of an earlier write may await a draft that this call holds.
     const admitIfStalled = (work: Promise<unknown>, timeoutMs = options.timeoutMs): void => {
       if (drafts === undefined) return
       const afterMs = Math.min(stalledMs, options.timeoutMs / 4, timeoutMs / 4)
       const cancel = space.core.clock.after(afterMs, () => drafts.admitLater())
       work.then(cancel, cancel)
     }
-    // An async change may wait for a later write, which would otherwise wait for this call.
-    const onAsync = (result: Promise<unknown>): void => {
-      admitWrites!()
-      admitIfStalled(result)
-    }
     try {
       admitWrites = await space.order.alone(space, definition, { timeoutMs: options.timeoutMs, signal }, admitIfStalled)
       if (drafts?.earlier !== undefined) await this.awaitDrafts(drafts.earlier, untilMs)
-      const write = reportingAsync(this.write, onAsync)
+      // An async change may wait for a later write, which would otherwise wait for this call.
+      const write = reportingAsync(this.write, admitWrites)
       // A direct write would time out behind many batches, but a draft can wait.
       if (this.given.atomic === false) await this.inBatches(write, (await this.select(admitWrites)).groups())
       else this.report(await this.commit(write))
@@ -257,11 +253,11 @@ export class QueryCall {
 
 const isNoMatch = (error: unknown): boolean => isHarmonyError(error, 'ABSENT') && detailsOf(error).intent === 'no-match'
 
-function reportingAsync(write: QueryWrite, onAsync: (result: Promise<unknown>) => void): QueryWrite {
+function reportingAsync(write: QueryWrite, onAsync: () => void): QueryWrite {
   if (typeof write.change !== 'function') return write
   const change = (document: Fields): unknown => {
     const result = (write.change as typeof change)(document)
-    if (result instanceof Promise) onAsync(result)
+    if (result instanceof Promise) onAsync()
     return result
   }
   return { ...write, change }
