@@ -207,17 +207,18 @@ describe.each(Object.entries(validators))('with %s', (_, { block: schema, figure
     expect(fieldsOf({ schema }).allPlaces().map(String)).toEqual(expect.arrayContaining(['body,text', 'body,url']))
   })
 
-  it('warns once of each stripped field', async () => {
+  it('warns once of each stripped field of a whole value', async () => {
     const warn = vi.spyOn(console, 'warn').mockImplementation(() => {})
     const db = await openDatabase({ name: newId(), storage: 'memory', collections: rowsWith(schema), mutators: {} })
     onTestFinished(() => db.close().finally(() => warn.mockRestore()))
     await db.collections.rows.insert({ ...block, due: 1 })
+    await db.collections.rows.put({ ...block, due: 2 })
     await db.collections.rows.update('a', {
-      due: 1,
       shares: arrayUnion({ user: 'bob' }),
       options: arrayUnion({ text: '', two: 2 }),
     } as Row)
-    await db.draft.rows.update('a', { done: true, body: patch({ kind: 'link', url: 'u' }) } as Row).committed
+    await db.draft.rows.update('a', { body: patch({ kind: 'link', url: 'u' }) } as Row).committed
+    await db.draft.rows.put({ ...block, done: true }).committed
     expect(warn.mock.calls.map(([text]) => /no field "(.+?)"/.exec(text)?.[1])).toEqual(['due', 'options.two', 'done'])
   })
 })

@@ -113,23 +113,20 @@ onDevice('writes go on if the level of the room does not allow their unique inde
   expect(await notes.count()).toBe(2)
 })
 
-onDevice(
-  'K20 a query fails with its check for blank entries, unless those are forbidden',
-  async ({ open, core, stored }) => {
-    const indexed = { notes: collection({ schema, key: 'id', indexes: { byText: ['text'] } }) }
-    await open(indexed).collections.notes.insertMany(['a', 'b'].map((text, id) => ({ id, text })))
-    const blanks = blanksOf((await stored()).indexes[0]!)
-    const findWith = async (error: HarmonyError) => {
-      const scan: Core['scan'] = request =>
-        request.from !== undefined && equalBytes(request.from, blanks.from) ? Promise.reject(error) : core.scan(request)
-      const { notes } = open(indexed, { scan, peekPage: () => undefined }).collections
-      await notes.get(0)
-      return notes.find({ where: { text: { gt: 'a' } } })
-    }
-    expect(await findWith(new HarmonyError('FORBIDDEN', 'closed'))).toEqual([{ id: 1, text: 'b' }])
-    await expect(findWith(new HarmonyError('CORRUPT', 'damaged'))).rejects.toMatchObject({ code: 'CORRUPT' })
-  },
-)
+onDevice('K20 a query fails with its check for blank entries', async ({ open, core, stored }) => {
+  const indexed = { notes: collection({ schema, key: 'id', indexes: { byText: ['text'] } }) }
+  await open(indexed).collections.notes.insertMany(['a', 'b'].map((text, id) => ({ id, text })))
+  const blanks = blanksOf((await stored()).indexes[0]!)
+  const findWith = async (error: HarmonyError) => {
+    const scan: Core['scan'] = request =>
+      request.from !== undefined && equalBytes(request.from, blanks.from) ? Promise.reject(error) : core.scan(request)
+    const { notes } = open(indexed, { scan, peekPage: () => undefined }).collections
+    await notes.get(0)
+    return notes.find({ where: { text: { gt: 'a' } } })
+  }
+  for (const code of ['FORBIDDEN', 'CORRUPT'] as const)
+    await expect(findWith(new HarmonyError(code, 'failed'))).rejects.toMatchObject({ code })
+})
 
 onDevice("a guest's write succeeds although its database closes with the answer", async ({ core, open }) => {
   const { notes } = open(plain).collections

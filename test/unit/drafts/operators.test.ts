@@ -35,7 +35,7 @@ it('they are shown after a restart, on top of later commits', async () => {
   for (let n = 0; n < 50; n++) first.db.draft.posts.update('a', { likes: increment(1) })
   await first.db.close()
   const { db, connect } = await start()
-  await db.collections.posts.update('a', { likes: increment(100) })
+  await db.transaction(tx => tx.collections.posts.update('a', { likes: increment(100) }))
   expect(await db.collections.posts.liveOne('a').ready).toMatchObject({ likes: 150 })
   connect()
   await db.drafts.current!.at(-1)!.committed
