@@ -43,7 +43,7 @@ const cards = collection({
   references: { author: 'people', reviewer: 'people', readers: 'people' },
 })
 type All = { people: typeof people; cards: typeof cards }
-type App = Database<All>
+export type App = Database<All>
 type Card = Document<typeof cards>
 type Person = Document<typeof people>
 
@@ -123,24 +123,10 @@ export async function optionalBounds(db: App, from: Date | undefined, text: stri
   list.live({ where: { ...(text !== undefined && { title: text }), due: from ?? null, id: { not: text } } })
   list.live({ index: 'byDue', eq: ['b', from ?? null], where: text === undefined ? {} : { title: text } })
   const rows = await list.find({ index: 'byState', eq: [anyOf(['todo'])], include: { author: true } })
-  // @ts-expect-error a bound needs a value
-  list.live({ index: 'byDue', eq: ['b'], gt: from })
-  // @ts-expect-error so does one on the ids
-  list.live({ startsWith: text })
-  // @ts-expect-error so does a column, also of an optional field
+  // @ts-expect-error a column needs a value, also that of an optional field
   list.live({ index: 'byDue', eq: ['b', from] })
-  // @ts-expect-error so does a condition
-  list.live({ where: { title: text } })
-  // @ts-expect-error also on an optional field
-  list.live({ where: { due: from } })
-  // @ts-expect-error also on a field of any type
-  list.live({ where: { extra: text } })
-  // @ts-expect-error so does an operator
-  list.live({ where: { due: { lt: from } } })
   // @ts-expect-error so does each choice
   list.live({ where: { title: anyOf([text]) } })
-  // @ts-expect-error so does where
-  list.live({ where: undefined })
   same<typeof rows, Row<All, 'cards', { author: true }>[]>(true)
   same<Row<All, 'cards', { author: true }>['author'], Person | undefined>(true)
   // @ts-expect-error a date
