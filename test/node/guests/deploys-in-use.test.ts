@@ -52,7 +52,7 @@ test('an operator knows a lookup by a missing value from the beginning of its er
   expect(told).toContain('where.owner is undefined in a lookup of "notes"; check the value first, ')
 })
 
-test('a mutator and an earlier write behind a draft may await each other', async ({ site }) => {
+test('a mutator may await an earlier write behind a draft, and the reverse fails in time', async ({ site }) => {
   let writing: Promise<unknown> | undefined
   const mutators = { write: () => writing, join() {} }
   const db = await (await deployed(site)).page(1, { cluster: undefined, mutators })
@@ -64,10 +64,11 @@ test('a mutator and an earlier write behind a draft may await each other', async
 
   db.draft.notes.update('own', { text: 'c' })
   const afterJoining = (note: object) => joining.committed.then(() => ({ ...note, text: 'd' }))
-  writing = notes.update('own', afterJoining as never, patient)
+  writing = notes.update('own', afterJoining as never, { timeoutMs: 1000 })
   const joining = db.mutate.join(undefined)
-  await writing
-  expect(await notes.get('own')).toMatchObject({ text: 'd' })
+  await expect(writing).rejects.toMatchObject({ code: 'TIMEOUT', maybeCommitted: false })
+  await joining.committed
+  expect(await notes.get('own')).toMatchObject({ text: 'c' })
 })
 
 test('offline, a mutator is kept and shown behind a write that waits for a draft', async ({ site }) => {

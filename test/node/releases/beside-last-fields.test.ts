@@ -26,7 +26,12 @@ const schemas = {
   'zod, recursive': zTree,
   'zod, preprocessed': z.preprocess(copied, zod),
   'zod, a union': zod.extend({ part: z.union([zPart, z.object({ c: z.number() })]) }),
-  'zod 3': z3.object({ id: z3.string(), part: z3.preprocess(copied, z3.object({ b: z3.string().optional() })) }),
+  'zod 3': z3.object({
+    id: z3.string(),
+    part: z3.preprocess(copied, z3.object({ b: z3.string().optional() })),
+    parts: z3.array(z3.object({ a: z3.number() })),
+    map: z3.record(z3.object({ a: z3.number() })),
+  }),
   valibot,
   'valibot, preprocessed': v.pipe(v.unknown(), v.transform(copied as never), valibot as never),
   'valibot, a preprocessed part': v.object({
