@@ -4,26 +4,28 @@
  */
 
 import { describe, expect, test } from 'vitest'
+import { decodeArgument } from '../../../src/app/drafts/format/arguments.ts'
+import { passedArgument } from '../../../src/kv/database/draft-format/decode.ts'
 import { releases as allReleases, lastRelease } from '../../released/fixture.ts'
-import { preload } from '../../simulation/laws/site.ts'
 import { type Build, releasedBuild, thisBuild } from '../../simulation/releases/mixed-builds.ts'
-import { goldenArguments, goldenDrafts, partsOf, withNumberedIds } from './arguments.ts'
+import { type Golden, goldenArguments, goldenDrafts, partsOf, withNumberedIds } from './arguments.ts'
 import { cases, casesOf } from './cases.ts'
-import { collectionsOf, outcomeOf, upgrades, writtenBy } from './play.ts'
+import { byFunction, outcomeOf, preload, textOf, upgrades, writtenBy } from './play.ts'
 
-async function loadAll(build: Build): Promise<void> {
-  await preload(build)
-  await build.collectionLayer(collectionsOf(undefined, upgrades['a rename by a step']) as never).load?.(true)
-}
-
-const released = await releasedBuild(lastRelease, loadAll)
-await loadAll(thisBuild)
+const released = await releasedBuild(lastRelease, preload)
+await preload(thisBuild)
 
 const golden = goldenDrafts()
 const draftsOf = (release: string, title: string) =>
   golden.filter(one => one.release === release && one.title === title)
 
-test.each(casesOf(lastRelease))('this build writes the bytes of the last release: %s', async (title, one) => {
+const written = casesOf(lastRelease).filter(([title]) => title !== 'undeclared field')
+
+test('this build makes no draft with an undeclared field', async () => {
+  await expect(writtenBy(thisBuild, cases['undeclared field']!)).rejects.toThrow('typo')
+})
+
+test.each(written)('this build writes the bytes of the last release: %s', async (title, one) => {
   expect(withNumberedIds(await writtenBy(thisBuild, one))).toEqual(withNumberedIds(draftsOf(lastRelease, title)))
 })
 
@@ -40,6 +42,16 @@ function newTitlesOf(release: string): string[] {
 /** 0.3 records no names, so the run cannot tell a typing error from a field of a newer schema. */
 const isRefused = (release: string, title: string): boolean =>
   title === 'value that the stored variant refuses' || (release === '0.3' && title === 'undeclared field')
+
+function passesFunction({ release, title, mutator }: Golden): boolean {
+  // The mutator is not kept. These releases do not note that the put builds on it, so the put runs
+  // and finds no document.
+  if (title === 'edits of a computed id') return mutator.endsWith('put') && ['0.3', '0.4'].includes(release)
+  return /insert|delete/.test(mutator) || title === 'upsert of a new document'
+}
+
+const argsOf = (mutator: string, bytes: Uint8Array): unknown =>
+  mutator.startsWith('draft.') ? passedArgument(decodeArgument(bytes)) : decodeArgument(bytes)
 
 describe.each(releases)('the arguments of %s', release => {
   test('are recorded for each case', () => {
@@ -64,6 +76,21 @@ describe.each(releases)('the arguments of %s', release => {
       }
     },
   )
+
+  test('pass convertDocument unless they change a stored document, and keep their arguments', async () => {
+    for (const title of newTitlesOf(release)) {
+      const [one, drafts] = [cases[title] ?? { writes: [] }, draftsOf(release, title)]
+      const { args, ends, documents } = await outcomeOf(thisBuild, one, drafts, byFunction)
+      const passing = drafts.filter(passesFunction)
+      expect(
+        drafts.filter((_, at) => ends[at] === 'committed'),
+        title,
+      ).toEqual(passing)
+      expect(args, title).toEqual(drafts.map(({ mutator, bytes }) => textOf(argsOf(mutator, bytes))))
+      const byStep = await outcomeOf(thisBuild, one, passing, upgrades['a rename by a step'])
+      expect(documents, title).toBe(byStep.documents)
+    }
+  })
 })
 
 test('the cases have each field and note, from the release that first wrote it', () => {

@@ -1,8 +1,10 @@
 /** Direct writes that wait for pending drafts of their documents cause no deadlock. */
+import { setTimeout as sleep } from 'node:timers/promises'
 import { expect } from 'vitest'
 import { z } from 'zod'
 import { collection } from '../../../platform/node/entry.ts'
-import type { Database } from '../../../src/api/types.ts'
+import type { Database, Transaction } from '../../../src/api/types.ts'
+import { outsideScope } from '../../../src/base/async-context.ts'
 import { until } from '../../released/board-content.ts'
 import type { Site } from '../../released/board-site.ts'
 import { current } from '../any-build.ts'
@@ -83,17 +85,49 @@ test('a mutator that writes through db is refused, ahead of a draft and a write 
   expect(await textsOf(db)).toEqual(['a', '', ''])
 })
 
-test('a mutator awaits a direct write that has a draft behind the mutator', async ({ site }) => {
+test('a mutator is refused if it awaits a direct write that has a draft behind it', async ({ site }) => {
   let writing: Promise<unknown> | undefined
   const db = await alone(site, { run: () => writing })
-  const drafts = [db.mutate.run(0), db.draft.notes.update(1, { text: 'a' })]
+  const [mutating, draft] = [db.mutate.run(0), db.draft.notes.update(1, { text: 'a' })]
   writing = db.collections.notes.putMany(
-    [1, 2].map(id => ({ id, text: 'a' })),
-    patient,
+    [1, 2].map(id => ({ id, text: 'b' })),
+    { timeoutMs: 300 },
   )
-  await Promise.all(drafts.map(({ committed }) => committed))
-  expect(await textsOf(db)).toEqual(['a', 'a', ''])
+  await expect(writing).rejects.toMatchObject({ code: 'TIMEOUT', maybeCommitted: false })
+  await expect(mutating.committed).rejects.toThrow('Write through tx')
+  await draft.committed
+  expect(await textsOf(db)).toEqual(['a', '', ''])
 })
+
+test('a mutator that awaits a timer outlasts the writes of the page that conflict with it', async ({ site }) => {
+  const conflicts = 32
+  let runs = 0
+  const db = await alone(site, {
+    async run(tx: Transaction<typeof collections>) {
+      runs++
+      const { text } = (await tx.collections.notes.get(1))!
+      await sleep(30)
+      await tx.collections.notes.update(2, { text })
+    },
+  })
+  const mutating = db.mutate.run(0)
+  for (let i = 0; runs <= conflicts && !['refused', 'committed'].includes(mutating.state); i++) {
+    await db.collections.notes.update(1, { text: `${i}` })
+    await sleep(1)
+  }
+  await mutating.committed
+  expect((await textsOf(db))[1]).not.toBe('')
+}, 60_000)
+
+test('a mutator is refused if it awaits a direct write that conflicts with it', async ({ site }) => {
+  const db = await alone(site, {
+    async run(tx: Transaction<typeof collections>) {
+      const { text } = (await tx.collections.notes.get(1))!
+      await outsideScope(() => db.collections.notes.update(1, { text: `${text}a` }))
+    },
+  })
+  await expect(db.mutate.run(0).committed).rejects.toThrow('seems to await a write through db')
+}, 60_000)
 
 test('the function of an update awaits a draft, and a write behind a draft', async ({ site }) => {
   const db = await alone(site)
@@ -104,7 +138,7 @@ test('the function of an update awaits a draft, and a write behind a draft', asy
     await notes.update(3, { text: 'log' }, patient)
     return { ...note, text: 'a' }
   }
-  await Promise.all([notes.update(1, logged as never, patient), db.draft.notes.update(1, { text: 'a' }).committed])
+  await Promise.all([db.draft.notes.update(1, { text: 'b' }).committed, notes.update(1, logged as never, patient)])
   expect(await textsOf(db)).toEqual(['a', 'log', 'log'])
 })
 
@@ -114,9 +148,12 @@ test('an app writes directly while a mutator of its former release is stuck', as
   await former.mutate.run(0).kept
   await former.close()
   const db = await open({ other() {} })
-  db.draft.notes.put({ id: 1, text: 'a' })
-  await db.collections.notes.putMany(three, patient)
-  await db.collections.notes.update(1, { text: 'b' }, patient)
+  const { notes } = db.collections
+  const draft = db.draft.notes.put({ id: 1, text: 'a' })
+  await notes.putMany(three.slice(1), patient)
+  await expect(notes.putMany(three, { timeoutMs: 300 })).rejects.toMatchObject({ code: 'TIMEOUT' })
+  await draft.withdraw()
+  await notes.put({ id: 1, text: 'b' }, patient)
   expect(await textsOf(db)).toEqual(['b', '', ''])
 })
 

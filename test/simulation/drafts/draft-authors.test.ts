@@ -4,7 +4,7 @@ import * as v from 'valibot'
 import { describe, expect, it } from 'vitest'
 import { z } from 'zod'
 import { coreOf, type SimulatedPeer, simulate } from '../../../platform/simulation/cluster.ts'
-import type { Database, DatabaseEvent, Transaction } from '../../../src/api/types.ts'
+import type { Database, DatabaseEvent, MigrationStep, Transaction } from '../../../src/api/types.ts'
 import { createDatabase } from '../../../src/app/assembly/create-database.ts'
 import { collection } from '../../../src/app/collections/define.ts'
 import { collectionLayer } from '../../../src/app/collections/layer.ts'
@@ -17,6 +17,7 @@ import { seededRandom } from '../../../src/base/random.ts'
 import { openGuestCore } from '../../../src/hosting/sync/client/guest-core.ts'
 import { draftsOf, type Note } from '../../../src/hosting/sync/client/guest-drafts.ts'
 import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
+import { convertDocument, dropField, keepMutators, renameField } from '../../../src/index.ts'
 import { pause } from '../../../src/kv/clocks/pause.ts'
 import { Profile } from '../../../tools/runs/lifetime/profile.ts'
 import { fixedKey } from '../../support/fixed-key.ts'
@@ -32,24 +33,25 @@ type Release = typeof widest
 const release = (schema: object, more = {}) =>
   ({ notes: collection({ key: 'id', schema, ...more } as never) }) as unknown as Release
 
+/** Its version keeps all mutators. */
+const releaseAfter = (schema: object, ...steps: MigrationStep[]) =>
+  release(schema, { migrations: { 2: [...steps, keepMutators(...Object.keys(mutators), 'checked', 'sign')] } })
+
 const first = release(anyNote.omit({ text: true, tag: true }))
-/** It renames `body`, moves `style.font` to `tag`, and drops `colour`. */
-const migration = {
-  version: 2,
-  migrate: ({ id, body, style }: AnyNote) => ({ id, text: body ?? '', tag: style?.font ?? '', style: {} }),
-}
-const renamed = release(z.object({ id, text, tag: text, style: z.object({}).optional() }), migration)
 
 type Tx = Transaction<Release>
 const mutators = {
   save: (tx: Tx, note: AnyNote) => tx.collections.notes.put(note),
   edit: (tx: Tx, { id, ...fields }: AnyNote) => tx.collections.notes.update(id, fields),
   quietly: (tx: Tx, note: AnyNote) => tx.collections.notes.put(note).catch(() => {}),
-  convert: (tx: Tx, note: AnyNote) => tx.collections.notes.put({ ...note, text: note.body }),
-  tidy: (tx: Tx, note: AnyNote) => tx.collections.notes.insert({ ...note, text: note.body!.trim() }),
+  convert: (tx: Tx, { body, ...note }: AnyNote) => tx.collections.notes.put({ ...note, text: body }),
+  tidy: (tx: Tx, { body, ...note }: AnyNote) => tx.collections.notes.insert({ ...note, text: body!.trim() }),
   pluck: (tx: Tx, element: object) => tx.collections.notes.update(1, { list: arrayRemove(element) } as never),
-  restyle: (tx: Tx, font: string) => tx.collections.notes.update(1, { style: patch({ font }) }),
+  restyle: (tx: Tx, font: string | undefined) => tx.collections.notes.update(1, { style: patch({ font }) }),
   purge: (tx: Tx, tag: string) => tx.collections.notes.deleteMany({ where: { tag } }),
+  tagged: (tx: Tx, tag: string) => tx.collections.notes.find({ where: { or: [{ tag }] } }),
+  ranked: (tx: Tx, _: string) => tx.collections.notes.count({ orderBy: 'style.font' }),
+  misspelt: (tx: Tx, tga: string) => tx.collections.notes.page({ where: { tga } as object }),
   async file({ collections: { notes } }: Tx, bodies: string[]) {
     const last = (await notes.find()).at(-1)?.id ?? 0
     await notes.insertMany(bodies.map((body, i) => ({ id: last + 1 + i, body })))
@@ -62,10 +64,26 @@ const mutators = {
     await mutators.file(tx, [body])
   },
 }
+
+/** They rename `body`, move `style.font` to `tag`, and drop `colour`. */
+const steps = [
+  dropField('colour'),
+  convertDocument(({ id, body, style }: AnyNote) => ({ id, text: body ?? '', tag: style?.font ?? '', style: {} })),
+]
+const renamed = releaseAfter(z.object({ id, text, tag: text, style: z.object({}).optional() }), ...steps)
+
 type Args = Record<'save' | 'edit' | 'quietly' | 'convert' | 'checked', AnyNote> & { file: string[]; ensure: number[] }
 type App = Database<
   Release,
-  Args & { sign: number; tidy: AnyNote; pluck: object; restyle: string; purge: string; jot: string }
+  Args &
+    Record<'tagged' | 'ranked' | 'misspelt', string> & {
+      sign: number
+      tidy: AnyNote
+      pluck: object
+      restyle: string | undefined
+      purge: string
+      jot: string
+    }
 >
 type Kind = 'peer' | 'guest'
 
@@ -213,6 +231,8 @@ describe('D31', () => {
   })
 })
 
+const styled = (name: string) => z.object({ id, style: z.object({ [name]: text }).default({ [name]: 'serif' }) })
+
 describe('D29', () => {
   for (const mutator of ['save', 'quietly'] as const)
     story('peer', `an older tab leaves a new field to its author: ${mutator}`, first, async given => {
@@ -228,7 +248,7 @@ describe('D29', () => {
     })
 
   const plain = release(z.object({ id, style: z.object({}).optional() }))
-  for (const mutator of ['restyle', 'purge'] as const)
+  for (const mutator of ['restyle', 'purge', 'tagged', 'ranked'] as const)
     story('peer', `an older tab does not refuse a call for a new field: ${mutator}`, plain, async given => {
       const [older, newer] = [await given.open(plain), await given.open(widest)]
       await given.stored.put({ id: 1 })
@@ -237,6 +257,13 @@ describe('D29', () => {
       await given.sleep(20_000)
       expect(await newer.send()).toEqual(['ok'])
     })
+
+  story('peer', 'an older tab refuses a query by a field that no tab declares', plain, async ({ open }) => {
+    const [older, newer] = [await open(plain), await open(widest)]
+    const draft = newer.db.mutate.misspelt('new')
+    void older.send()
+    expect(await codeOfDraft(draft)).toBe('VALIDATION')
+  })
 
   const listed = (more: object) =>
     release(z.object({ id, list: z.array(z.object({ name: z.string().trim(), ...more })) }))
@@ -251,14 +278,13 @@ describe('D29', () => {
     expect(await given.stored.get(1)).toEqual(note)
   })
 
-  const styled = (name: string) => z.object({ id, style: z.object({ [name]: text }).default({ [name]: 'serif' }) })
   story('peer', 'a shown default gets the new names of its fields', release(styled('font')), async given => {
     const { db, show } = await given.open()
     await show()
     db.mutate.save({ id: 1 })
     await given.sleep()
     await given.quit(db)
-    const next = await given.open(release(styled('face'), { version: 2 }))
+    const next = await given.open(release(styled('face'), { migrations: { 2: [] } }))
     expect(await next.send()).toEqual(['ok'])
     expect(await next.db.collections.notes.get(1)).toEqual({ id: 1, style: { face: 'serif' } })
   })
@@ -315,33 +341,39 @@ describe.each(['peer', 'guest'] as const)('on a %s', kind => {
       },
     )
 
-  story(kind, 'D29 an insert may convert in another way than migrate', renamed, async ({ open, quit, stored }) => {
-    const { db } = await open(first)
-    await db.mutate.tidy({ id: 1, body: 'typed ' }).kept
-    await quit(db)
-    expect(await (await open()).send()).toEqual(['ok'])
-    expect(await stored.find()).toEqual([{ id: 1, text: 'typed' }])
-  })
+  story(
+    kind,
+    'D29 an insert may convert in another way than the migration',
+    renamed,
+    async ({ open, quit, stored }) => {
+      const { db } = await open(first)
+      await db.mutate.tidy({ id: 1, body: 'typed ' }).kept
+      await quit(db)
+      expect(await (await open()).send()).toEqual(['ok'])
+      expect(await stored.find()).toEqual([{ id: 1, text: 'typed' }])
+    },
+  )
 
-  const defaulted = release(z.object({ id, text, tag: z.string().default('red') }), {
-    version: 2,
-    migrate: ({ body, colour, ...rest }: AnyNote) => ({ ...rest, ...(body && { text: body }), tag: colour }),
-  })
+  const defaulted = releaseAfter(
+    z.object({ id, text, tag: z.string().default('red') }),
+    convertDocument(({ body, colour, ...rest }: AnyNote) => ({ ...rest, ...(body && { text: body }), tag: colour })),
+  )
   story(kind, 'D29 the removal of a renamed field is not lost', defaulted, async ({ open, quit, stored }) => {
     const { db } = await open(release(z.object({ id, body: text, colour: z.string().default('red') })))
     await stored.putMany([{ id: 1, text: 'old' }, { id: 2 }])
     db.mutate.edit({ id: 1, body: undefined })
+    // Only the function knows whether these two would change anything.
     db.mutate.edit({ id: 2, body: undefined })
     db.mutate.edit({ id: 1, colour: undefined })
-    await db.mutate.edit({ id: 1, body: undefined, text: undefined }).kept
+    await db.mutate.edit({ id: 1, text: undefined }).kept
     await quit(db)
-    expect(await (await open()).send()).toEqual(['VALIDATION', 'ok', 'ok', 'ok'])
+    expect(await (await open()).send()).toEqual(['VALIDATION', 'VALIDATION', 'VALIDATION', 'ok'])
   })
 
-  const moved = release(z.object({ id, text: z.string().nullish() }), {
-    version: 2,
-    migrate: ({ id, body }: AnyNote) => ({ id, text: body }),
-  })
+  const moved = releaseAfter(
+    z.object({ id, text: z.string().nullish() }),
+    convertDocument(({ id, body }: AnyNote) => ({ id, text: body })),
+  )
   story(kind, 'D29 a null in a renamed field is not lost', moved, async ({ open, quit, stored }) => {
     const { db } = await open(release(z.object({ id, body: z.string().nullish() })))
     await stored.put({ id: 1 })
@@ -350,7 +382,7 @@ describe.each(['peer', 'guest'] as const)('on a %s', kind => {
     expect(await (await open()).send()).toEqual(['VALIDATION'])
   })
 
-  const passing = release(type({ id: 'number', 'text?': 'string', 'tag?': 'string' }), migration)
+  const passing = releaseAfter(type({ id: 'number', 'text?': 'string', 'tag?': 'string' }), ...steps)
   story(kind, 'D29 so does a schema that passes the former field on', passing, async ({ open, quit, stored }) => {
     const { db } = await open(release(type({ id: 'number', 'body?': 'string', 'tag?': 'string' })))
     await stored.put({ id: 1, body: 'left over', text: 'old' })
@@ -364,7 +396,10 @@ describe.each(['peer', 'guest'] as const)('on a %s', kind => {
   story(
     kind,
     'an element of an older version is removed, or refused',
-    release(listOf('to'), { version: 2, migrate: Object }),
+    releaseAfter(
+      listOf('to'),
+      convertDocument(note => note),
+    ),
     async given => {
       const { db } = await given.open(release(listOf('from')))
       await given.stored.put({ id: 1, list: [{ to: 'a' }, { to: 'b' }] } as AnyNote)
@@ -403,9 +438,19 @@ describe.each(['peer', 'guest'] as const)('on a %s', kind => {
     await stored.put({ id: 1, text: 'old' })
     db.mutate.edit({ id: 1, body: undefined })
     db.mutate.edit({ id: 1, colour: undefined })
-    await db.mutate.save({ id: 1, body: undefined }).kept
+    db.mutate.save({ id: 1, body: undefined })
+    await db.mutate.save({ id: 1 }).kept
     await quit(db)
-    expect(await (await open()).send()).toEqual(['VALIDATION', 'ok', 'ok'])
+    expect(await (await open()).send()).toEqual(['VALIDATION', 'ok', 'VALIDATION', 'ok'])
+  })
+
+  const faced = releaseAfter(styled('face'), renameField('style.font', 'face'))
+  story(kind, 'D29 so is the removal of a renamed field inside an object', faced, async ({ open, quit, stored }) => {
+    const { db } = await open(first)
+    await stored.put({ id: 1, style: { face: 'serif' } } as AnyNote)
+    await db.mutate.restyle(undefined).kept
+    await quit(db)
+    expect(await (await open()).send()).toEqual(['VALIDATION'])
   })
 
   story(

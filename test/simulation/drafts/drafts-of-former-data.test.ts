@@ -1,9 +1,11 @@
 /** D40, D41: a draft belongs to the data that its user saw, and the screen shows what is there. */
 import { describe, expect, test } from 'vitest'
 import { z } from 'zod'
+import { FieldDriver } from '../../../integrations/bindings/field.ts'
 import { simulate } from '../../../platform/simulation/cluster.ts'
 import type { Draft, Mutator } from '../../../src/api/types.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
+import { editText } from '../../../src/index.ts'
 import { via } from '../witnesses/witness-world.ts'
 
 const collections = { notes: { schema: z.object({ id: z.string(), text: z.string() }), key: 'id' } } as const
@@ -292,6 +294,59 @@ describe('discard-local', () => {
       expect(screen()).toBe(`${cancels ? 'o=other' : untouched} x=new`)
     },
   )
+
+  /** The phone shows no note, because it has dropped its data, and lacks those of the room. */
+  async function emptied(seed: string, prepare: (w: World) => Promise<unknown>) {
+    const w = await seeking(seed, prepare)
+    w.cluster.heal()
+    await w.untilDropped()
+    await w.cluster.advance(500)
+    return w
+  }
+
+  test("keeps a put or an upsert on the emptied screen from replacing the room's document", async () => {
+    const w = await emptied('blank', ({ show }) => show())
+    const { notes } = w.phone.db.draft
+    notes.insert({ id: 'y', text: 'new' })
+    for (const text of ['t', 'ty']) {
+      for (const id of ['a', 'x', 'y']) notes.upsert(id, { text } as never)
+      for (const id of ['b', 'z']) notes.put({ id, text })
+      await w.cluster.advance(100)
+    }
+    notes.upsert('c', { text: editText('', 'typed') } as never)
+    w.cluster.heal()
+    await w.cluster.run(w.joining)
+    expect(await w.room()).toBe('a=laptop b=laptop c=laptop\ntyped d=laptop e=laptop x=ty y=ty z=ty')
+    expect(w.listed()).toBe('ABSENT,ABSENT,ABSENT,ABSENT')
+  })
+
+  test.each(['a', 'new'])("an input on the emptied screen loses neither the room's text nor its own: %s", async id => {
+    const save = (text: string): Draft => w.phone.db.draft.notes.upsert(id, { text } as never)
+    const field = new FieldDriver(undefined, save, {})
+    field.startTimer = () => () => {}
+    field.subscribe(() => {})
+    const w = await emptied('blank input', ({ cluster, phone }) => {
+      const live = phone.db.collections.notes.liveOne(id)
+      live.subscribe(note => field.receive((note as Note | null)?.text ?? '', save, {}))
+      return cluster.run(live.ready)
+    })
+    expect(field.current().text).toBe('')
+    let [keys, isJoined] = [0, false]
+    const type = async (): Promise<void> => {
+      field.set(`${field.current().text}x`)
+      keys++
+      await w.cluster.advance(50)
+    }
+    await type()
+    w.cluster.heal()
+    void w.joining.then(() => {
+      isJoined = true
+    })
+    while (!isJoined) await type()
+    for (let key = 0; key < 10; key++) await type()
+    if (id === 'a') expect(await w.room()).toMatch(/^a=laptopx* b=/)
+    else expect([await w.room(), w.listed()]).toEqual([`${untouched} new=${'x'.repeat(keys)}`, ''])
+  })
 })
 
 describe('a merge', () => {
@@ -471,3 +526,48 @@ test.each(['discard-local', 'merge'] as const)(
     )
   },
 )
+
+describe.each(['discard-local', 'merge'] as const)('FLD10 typing through a join with %s', onConflict => {
+  /** Types into the phone's note until the join is over, and the input has had time to follow. */
+  async function typedThrough(w: World, id: string, isComposing: boolean): Promise<FieldDriver> {
+    const { cluster, phone } = w
+    const live = phone.db.collections.notes.liveOne(id)
+    const save = (text: string) => phone.db.draft.notes.update(id, { text })
+    const field = new FieldDriver(undefined, save, {})
+    field.startTimer = () => () => {}
+    field.subscribe(() => {})
+    live.subscribe(note => field.receive((note as Note | null)?.text, save, {}))
+    await cluster.run(live.ready)
+    const target = { value: 'phone', selectionStart: null, selectionEnd: null }
+    if (isComposing) field.onCompositionStart({ target })
+    const type = async (): Promise<void> => {
+      target.value = `${field.current().text}x`
+      // Without a note, the input is read-only.
+      if (live.current && isComposing) field.onInput({ target })
+      else if (live.current) field.set(target.value)
+      await cluster.advance(10)
+    }
+    await type()
+    let isJoined = false
+    void phone.db.cluster.join(w.link, { onConflict }).then(() => {
+      isJoined = true
+    })
+    for (let key = 0; key < 300 && !isJoined; key++) await type()
+    expect(isJoined).toBe(true)
+    for (let key = 0; key < 20; key++) await type()
+    return field
+  }
+
+  test.each([false, true])("leaves the room's text in place; in one composition: %s", async isComposing => {
+    const w = await world(`typing ${onConflict}`)
+    await typedThrough(w, 'a', isComposing)
+    expect(await w.room()).toMatch(/^a=laptopx* b=laptop /)
+  })
+
+  test.runIf(onConflict === 'merge')('keeps each key in a note that the room lacks', async () => {
+    const w = await world('typing in its own')
+    await w.cluster.run(w.phone.db.collections.notes.insert({ id: 'own', text: 'phone' }))
+    const field = await typedThrough(w, 'own', false)
+    expect([(await w.room()).split('own=')[1], w.listed()]).toEqual([field.current().text, ''])
+  })
+})

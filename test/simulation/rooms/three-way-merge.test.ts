@@ -10,6 +10,7 @@ import { collection, type Database } from '../../../src/index.ts'
 import { encodeValue } from '../../../src/kv/encoding/value-encode.ts'
 import { hasUnfinishedImport } from '../../../src/kv/peer/unfinished-imports.ts'
 import { importRow } from '../../../src/kv/rows/backup-rows.ts'
+import { emptyMigrations } from '../../support/migrations.ts'
 import { strict } from '../../support/open-rules.ts'
 import { sleepIn } from '../../support/virtual-time.ts'
 import { GuestWorld } from '../guests/guest-world.ts'
@@ -24,8 +25,7 @@ const release = (version: number) => ({
     key: 'id',
     indexes: { bySlug: { on: ['slug'], unique: true } },
     references: { parent: 'notes' },
-    version,
-    migrate: note => note as never,
+    migrations: emptyMigrations(version),
   }),
 })
 type App = ReturnType<typeof release>
@@ -41,7 +41,7 @@ class Room {
   private readonly guests = new GuestWorld(this.cluster, 'three-way')
   private readonly witness = new SimulatedWitness(this.cluster.world)
   private readonly replicas = new Set<string>()
-  private collections = release(1)
+  private version = 1
   private link = ''
 
   constructor(kind: Kind) {
@@ -57,12 +57,12 @@ class Room {
   }
 
   private boot(peer: SimulatedPeer<App>) {
-    Object.assign(peer, { layer: collectionLayer(this.collections, undefined) })
+    Object.assign(peer, { layer: collectionLayer(release(this.version), undefined) })
     return peer.start()
   }
 
   async start(): Promise<void> {
-    const { hub, kind, collections } = this
+    const { hub, kind } = this
     if (kind === 'witness') await this.witness.start()
     await this.boot(hub)
     const write = {
@@ -77,8 +77,8 @@ class Room {
         hub as never,
         {
           ...strict,
-          version: collections.notes.version,
-          collections,
+          version: this.version,
+          collections: release(this.version),
           access: 'member',
           write,
           members: { write: 'allow' },
@@ -98,7 +98,7 @@ class Room {
 
   upgrade(version: number): Promise<void> {
     return this.restart(() => {
-      this.collections = release(version)
+      this.version = version
     })
   }
 
@@ -151,7 +151,7 @@ class Room {
       open: given => Replica.open(ofTab(store), given),
     }
     const seed = new Uint8Array(32).fill(peer.name.charCodeAt(0))
-    return this.guests.member(device, store.clock, isOff, undefined, { seed, collections: this.collections })
+    return this.guests.member(device, store.clock, isOff, undefined, { seed, collections: release(this.version) })
   }
 
   /** `a=1 -b` puts one note and deletes another, each with an entry under the same name. */

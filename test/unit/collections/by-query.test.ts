@@ -11,6 +11,7 @@ import { collection } from '../../../src/app/collections/define.ts'
 import { collectionLayer } from '../../../src/app/collections/layer.ts'
 import { increment, patch } from '../../../src/app/collections/operators.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
+import { convertDocument } from '../../../src/index.ts'
 import type { Core } from '../../../src/kv/ports/ports.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 
@@ -61,14 +62,16 @@ it('refuses a query that would select the wrong documents, also in a transaction
     [{ where: undefined }, 'where is undefined'],
     [{ where: { rank: { not: { lt: undefined } } } }, 'where.rank.not.lt is undefined'],
     [{ where: { rank: { anyOf: [1, undefined] } } }, 'anyOf[1] is undefined'],
-    [{ where: { rank: {} } }, 'an empty condition'],
+    [{ where: { rank: {} } }, 'where.rank is {}'],
     [{ index: 'byRank', eq: [undefined] }, 'eq[0]'],
     [{ where: { or: [{ id: 7 }, { or: [{ rank: undefined }] }] } }, 'where.or[1].or[0].rank is undefined'],
     [{ where: { or: [{ 'place.town': null }] } }, 'it has place.city'],
     [{ orderBy: ['id', { rnak: 'desc' }], limit: 1 }, 'lacks'],
     [{ filter: async () => false }, 'must not be async'],
-    [{ where: { or: [{ id: { not: { anyOf: ['1'] } } }] } }, 'where.id.not is "1"'],
+    [{ where: { or: [{ id: { not: { anyOf: ['1'] } } }] } }, 'where.or[0].id.not.anyOf is "1"'],
     [{ orderBy: { rank: undefined }, offset: 1 }, 'orderBy.rank is undefined'],
+    [{ index: undefined, limit: 1 }, 'index is undefined'],
+    [{ where: { id: { not: undefined } } }, 'where.id.not is undefined'],
     [{ orderBy: 'rank', after: null }, 'after is null'],
     [{ after: undefined, limit: undefined }, 'after is undefined'],
     [{ offset: undefined, limit: Number.POSITIVE_INFINITY }, 'offset is undefined'],
@@ -242,7 +245,7 @@ it('deletes documents that refer to each other, unless one that stays refers to 
 async function withUnmigratable() {
   const { open } = await filled(4)
   const migrate = ({ id }: { id: number }) => ({ id, rank: id === 0 ? Number.NaN : 10 * id })
-  return open({ items: collection({ ...declared, version: 2, migrate }) }).collections.items
+  return open({ items: collection({ ...declared, migrations: { 2: [convertDocument(migrate)] } }) }).collections.items
 }
 
 it('selects by migrated values, and fails as find does at a document that cannot be migrated', async () => {
@@ -283,7 +286,9 @@ it.each(['ready', 'new', 'migrating'])('judges a %s unique index on the result o
   const ranks = fc.oneof(fc.shuffledSubarray(upTo(6), { minLength: 1 }), fc.array(fc.nat(5), { minLength: 1 }))
   const property = fc.asyncProperty(ranks, async given => {
     const { open } = await filled(state === 'ready' ? 0 : 4)
-    const { items } = open({ items: collection({ ...ranked, version: state === 'migrating' ? 2 : 1 }) }).collections
+    const { items } = open({
+      items: collection({ ...ranked, migrations: state === 'migrating' ? { 2: [] } : {} }),
+    }).collections
     if (state === 'ready') await items.insertMany(upTo(4).map(id => ({ id, rank: id })))
     const wanted = upTo(4).map(id => given[id] ?? id)
     const isUnique = new Set(wanted).size === 4

@@ -1,4 +1,5 @@
 /** K23: an update leaves the rest alone, also the values that its schema does not allow. */
+
 import { randomUUID } from 'node:crypto'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -22,6 +23,7 @@ import { putOf, updateOf } from '../../../src/app/collections/write/edits.ts'
 import { decodeDraft } from '../../../src/kv/database/draft-format/decode.ts'
 import { encodeDraft } from '../../../src/kv/database/draft-format/encode.ts'
 import { writtenFields } from '../../../src/kv/database/draft-format/types.ts'
+import { emptyMigrations } from '../../support/migrations.ts'
 
 type Row = Record<string, unknown>
 type Update = (definition: Definition, stored: Row, change: Row) => Promise<unknown>
@@ -194,7 +196,7 @@ describe.each(Object.entries({ direct, asDraft }))('K23 %s', (_, update) => {
       { id: 2, name: 'bob', place: 'home' },
     ]
     const change = { field: [{ ...first, name: 'cy ' }, second] }
-    expect(await update(definition, row([first, second]), change)).toMatchObject(row([second, { id: 1, name: 'cy' }]))
+    await expect(update(definition, row([first, second]), change)).rejects.toThrow('its fallback would replace it')
   })
 
   it('removes an object as the app has shown it, with a fallback inside', async () => {
@@ -264,7 +266,7 @@ describe('after a newer release has added an enum value', () => {
       const schema = z
         .object({ id: z.number(), title: z.string(), state })
         .refine(task => task.state !== 'work' || task.title !== '', 'work needs a title')
-      const tasks = collection({ schema, key: 'id', version })
+      const tasks = collection({ schema, key: 'id', migrations: emptyMigrations(version) })
       const onEvent = ({ type }: { type: string }) => void events.push(type)
       return openDatabase({ name: 'board', storage: { dir }, collections: { tasks }, offline: true, onEvent })
     }

@@ -33,10 +33,10 @@ export interface Field {
   readonly presence: 'required' | 'optional' | 'nullable' | 'constant' | 'generated'
 }
 
-/** A field that takes more in the release which runs the call. */
+/** A newer version runs the call of a mutator. Its changed field may take more. */
 export interface Later {
   readonly field: Field
-  readonly takes: 'a text' | 'no value'
+  readonly takes: 'a text' | 'no value' | undefined
 }
 
 export interface Parsing {
@@ -81,6 +81,15 @@ export function constantOf(shape: Shape): unknown {
     return { text: '1', number: 1, boolean: false, date: new Date(0), set: new Set(), record: {} }[shape.type]
   const fields = variantsOf(shape)[0]!.filter(({ presence }) => presence !== 'optional')
   return Object.fromEntries(fields.map(field => [field.name, constantOf(field.shape)]))
+}
+
+/**
+ * What an operator meets. `null` and a generated default count as nothing. The default of a list or
+ * an object is a function, and valibot shows that, so there it counts as generated.
+ */
+export function startOf({ shape, presence }: Field, stored: unknown, library?: Library): unknown {
+  const isConstant = presence === 'constant' && (isScalar(shape) || library !== 'valibot')
+  return stored === undefined && isConstant ? constantOf(shape) : (stored ?? undefined)
 }
 
 const takesLater = ({ later }: Parsing, field: Field, what: Later['takes']): boolean =>

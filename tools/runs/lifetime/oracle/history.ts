@@ -33,6 +33,7 @@ export interface Edit {
   /** The call, for reports. */
   readonly text: string
   readonly device: string
+  readonly page?: Viewer
   /** Signed in on its page. */
   readonly user: string | undefined
   /** The edits of one queue take effect in order. A restored device has a new one. */
@@ -79,6 +80,16 @@ export function lacksInput(edit: Edit, derivation: Derivation): boolean {
   const given = inputsOf(edit, derivation).length
   return given > 0 && given < derivation.inputs.length
 }
+
+/** Users put only the shared notes, `a` and `b`, which are always stored. */
+const changeOfStoredNote = /^draft (update of|of a photo)|^(put|draft upsert of) [ab]$/
+
+/**
+ * Whether a draft from before one of these `convertDocument` steps changes a stored document.
+ * Inserts, deletions, mutators and the upsert of a new note have to pass them.
+ */
+export const crossesConversion = ({ release, aim, text }: Edit, conversions: readonly string[]): boolean =>
+  (aim?.type === 'update' || changeOfStoredNote.test(text)) && conversions.some(change => !release.includes(change))
 
 export type Outcome = { readonly atMs: number } & (
   | { readonly type: 'committed' | 'withdrawn' }
@@ -297,8 +308,8 @@ export interface End {
 export class History {
   /** The kinds of the events that have begun. */
   readonly events = new Set<string>()
-  /** The released changes whose version has no steps. */
-  readonly inferred = new Set<string>()
+  /** The released changes whose version has `convertDocument`. */
+  readonly conversions: string[] = []
   readonly derivations: Derivation[] = []
   readonly failures: Failure[] = []
   /** By the number of an edit, the user in whose name a host first ran it. */
