@@ -16,11 +16,9 @@ export interface AsyncContexts {
 }
 
 /** HarmonyDB's own value in the context: the running function of a transaction. */
-export interface Scopes {
+interface Scopes {
   current(): object | undefined
   run<T>(scope: object | undefined, work: () => T): T
-  /** Scopes may be forgotten while they are not retained. Returns the release. */
-  retain(): () => void
 }
 
 let running: object | undefined
@@ -37,7 +35,6 @@ const synchronousScopes: Scopes = {
       running = outer
     }
   },
-  retain: () => () => {},
 }
 
 const directly: InContext = work => work()
@@ -54,8 +51,6 @@ export const captureContext = (): InContext => contexts.capture()
 export const inEmptyContext: InContext = work => contexts.empty(work)
 
 export const currentScope = (): object | undefined => contexts.scopes.current()
-
-export const retainScopes = (): (() => void) => contexts.scopes.retain()
 
 export const inScope = <T>(scope: object | undefined, work: () => T): T =>
   scope === currentScope() ? work() : contexts.scopes.run(scope, work)

@@ -2,16 +2,7 @@
 
 /** In the order in which a connection passes them. */
 export type DiagnosisStep =
-  | 'address'
-  | 'tls'
-  | 'upgrade'
-  | 'relay'
-  | 'members'
-  | 'secret'
-  | 'version'
-  | 'link'
-  | 'udp'
-  | 'candidates'
+  'address' | 'tls' | 'upgrade' | 'relay' | 'members' | 'secret' | 'version' | 'link' | 'udp' | 'candidates'
 
 export interface DiagnosisCheck {
   readonly step: DiagnosisStep

@@ -47,8 +47,7 @@ export const checkBytes = 16
 
 /** What an encrypted superblock says, or why this key does not open it. */
 export type OpenedBlock =
-  | { readonly content: Uint8Array; readonly keys: StoreKeys }
-  | { readonly refusal: HarmonyError }
+  { readonly content: Uint8Array; readonly keys: StoreKeys } | { readonly refusal: HarmonyError }
 
 /** Made from the user's key. */
 export interface Encryption {

@@ -20,7 +20,8 @@ const createLadder = () =>
     P: prime,
     type: 'x25519',
     powPminus2: x => pow(x, prime - 2n, prime),
-    adjustScalarBytes(bytes: Uint8Array) {
+    adjustScalarBytes(scalar) {
+      const bytes = Uint8Array.from(scalar)
       bytes[0]! &= 0xf8
       bytes[31] = (bytes[31]! & 0x7f) | 0x40
       return bytes

@@ -127,7 +127,7 @@ export async function* pagesIn(
   const how = { ...read, snapshot, reverse: false, keysOnly: false, limit: pageEntries }
   for (const range of ranges) {
     let after: Uint8Array | undefined
-    for (let done = false; !done; ) {
+    for (let done = false; !done;) {
       const page = await core.scan({ ...how, ...range, continuation: after && { snapshot, after } })
       done = page.done
       if (page.entries.count === 0) continue

@@ -26,7 +26,7 @@ export async function assertWitnessSpace(core: Data & Witnessing, peakBytes: num
     if (space === undefined || needed <= space) return
     // Sessions and the results of idempotent calls stay, so the room's whole size is not freed.
     for await (const page of pagesIn(core, name, [partRows, ...replacedRanges], readDefaults)) {
-      for (const row = new EntryReader(page); row.next(); )
+      for (const row = new EntryReader(page); row.next();)
         space += row.key().length + row.valueTo - row.valueFrom + rowOverheadBytes
       if (needed <= space) return
     }

@@ -71,7 +71,7 @@ export async function tryJob(deps: JobDeps, timer: Listed, job: AnyJob, turns?: 
       bytes.defaults.timerShare = row.share
       own.stage = 'running'
       try {
-        await inEmptyContext(() => bytes.runWhole(job, () => job(calledBy(tx, who), row.args)))
+        await inEmptyContext(() => bytes.runWhole(() => job(calledBy(tx, who), row.args)))
       } catch (error) {
         // After the end of the transaction, each of its calls throws.
         if (!isHarmonyError(bytes.end, 'TIMEOUT')) own.stage = 'thrown'

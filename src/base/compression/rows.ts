@@ -70,7 +70,7 @@ export class RowDecoder {
     const column = (): ByteReader => new ByteReader(values.bytes())
     const [heads, tags, keys] = [column(), column(), column()]
     const rows: Row[] = []
-    for (let before = empty, left = bytesMax; heads.remaining > 0; ) {
+    for (let before = empty, left = bytesMax; heads.remaining > 0;) {
       const start = heads.varint()
       const end = heads.varint()
       const middle = keys.bytes()

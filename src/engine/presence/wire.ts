@@ -84,9 +84,7 @@ export interface Say {
 }
 
 export type TabRequest =
-  | Say
-  | { readonly type: 'listen'; readonly number: number; readonly after: number }
-  | { readonly type: 'lost' }
+  Say | { readonly type: 'listen'; readonly number: number; readonly after: number } | { readonly type: 'lost' }
 
 /** The answer to `listen`. */
 export interface Heard {

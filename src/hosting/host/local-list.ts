@@ -273,7 +273,7 @@ export class LocalList {
   /** The first place in `due` whose time is not later. */
   private placeOf(atMs: number): number {
     let low = 0
-    for (let high = this.due.length; low < high; ) {
+    for (let high = this.due.length; low < high;) {
       const middle = (low + high) >>> 1
       if (this.due[middle]!.atMs! > atMs) low = middle + 1
       else high = middle

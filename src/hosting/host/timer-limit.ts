@@ -79,7 +79,7 @@ export class TimerLimit {
   private async count(snapshot: string): Promise<number> {
     const request = { ...locally, ...scheduledRows, snapshot, reverse: false, keysOnly: true, limit: 10_000 }
     let count = 0
-    for (let after: Uint8Array | undefined; ; ) {
+    for (let after: Uint8Array | undefined; ;) {
       const { entries, done } = await this.local.scan({ ...request, continuation: after && { snapshot, after } })
       count += entries.count
       if (done) return count

@@ -27,7 +27,7 @@ export async function withDrafts<T>(
   clock: Pick<Clock, 'after'>,
 ): Promise<T> {
   // The function may await a draft, and in a full room a draft waits without end.
-  for (let former: Sent | undefined; !(await endsWithin(clock, timeoutMsDefault, running)); ) {
+  for (let former: Sent | undefined; !(await endsWithin(clock, timeoutMsDefault, running));) {
     const oldest = drafts().find(isUndecided)
     if (oldest !== undefined && oldest.id === former?.id) throw undecidedError(oldest)
     former = oldest

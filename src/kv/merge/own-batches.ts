@@ -137,7 +137,7 @@ async function* itemsIn(
   let items: Item[] = []
   let bytes = 0
   let after: Uint8Array | undefined
-  for (let done = false; !done; ) {
+  for (let done = false; !done;) {
     const request = { ...read, ...range, snapshot, reverse: false, keysOnly: false, limit: batchItemsMax }
     const page = await core.scan({ ...request, continuation: after && { snapshot, after } })
     done = page.done

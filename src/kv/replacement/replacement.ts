@@ -103,7 +103,7 @@ export class Replacement {
 
   /** Makes all steps that are left, or waits while another peer makes them. */
   async finish(): Promise<void> {
-    for (let stallMs = 100; this.head !== undefined && this.head.phase !== 'staging'; ) {
+    for (let stallMs = 100; this.head !== undefined && this.head.phase !== 'staging';) {
       try {
         await this.step(this.head)
       } catch (error) {
@@ -202,7 +202,7 @@ export async function rowsIn(core: Data, ranges: readonly ByteRange[], limit: nu
       for (let after: Uint8Array | undefined; rows.length < limit; after = rows.at(-1)?.key) {
         const continuation = after && { snapshot, after }
         const { entries, done } = await core.scan({ ...scan, limit: limit - rows.length, continuation })
-        for (const row = new EntryReader(entries); row.next(); )
+        for (const row = new EntryReader(entries); row.next();)
           rows.push({ key: row.key(), value: row.bytes.subarray(row.valueFrom, row.valueTo) })
         if (done) break
       }

@@ -16,7 +16,7 @@ export interface RawRow {
 
 export function rawRows(entries: PackedEntries): (RawRow | undefined)[] {
   const rows: (RawRow | undefined)[] = []
-  for (const row = new EntryReader(entries); row.next(); )
+  for (const row = new EntryReader(entries); row.next();)
     rows.push(row.present ? { at: row.timestamp(), value: row.bytes.slice(row.valueFrom, row.valueTo) } : undefined)
   return rows
 }

@@ -104,9 +104,9 @@ export async function scanRows(
   visit: (entry: EntryReader) => void,
 ): Promise<void> {
   const request = { ...read, ...range, reverse: false, keysOnly: false, limit: 1000 }
-  for (let continuation: CoreScan['continuation']; ; ) {
+  for (let continuation: CoreScan['continuation']; ;) {
     const page = await core.scan({ ...request, continuation })
-    for (const entry = new EntryReader(page.entries); entry.next(); ) visit(entry)
+    for (const entry = new EntryReader(page.entries); entry.next();) visit(entry)
     if (page.done) return
     continuation = { snapshot: page.snapshot, after: lastKey(page.entries) }
   }

@@ -68,8 +68,7 @@ export type Answer = readonly [id: number, answer: Envelope<unknown>]
 
 /** An event whose HarmonyError is replaced by a record that can be cloned. */
 export type PushedEvent =
-  | Exclude<DatabaseEvent, { type: 'error' }>
-  | { readonly type: 'error'; readonly record: ErrorRecord }
+  Exclude<DatabaseEvent, { type: 'error' }> | { readonly type: 'error'; readonly record: ErrorRecord }
 
 /**
  * The room of a database that tabs share. The tab that runs the peer tells it to the others, so

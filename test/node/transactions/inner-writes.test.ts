@@ -76,12 +76,16 @@ describe('INNER1 an inner write', () => {
     expect([await db.spaces(), await db.timers.isPaused()]).toEqual([[], false])
   })
 
-  test('is refused in each run of a function that has tried one, beside many other transactions', async () => {
+  test('is refused in each run of a busy function', async () => {
     const { db } = await opened()
     const many = Array.from({ length: 200 }, (_, n) => n)
-    await Promise.all(many.map(n => db.transaction(async tx => tx.put(n, (await tx.get(n)) ?? 0))))
-    for (const n of many)
-      await expect(db.transaction(async tx => db.put('n', [await tx.get(n)]))).rejects.toMatchObject(refusal)
+    const run = (n: number, isInner: boolean) =>
+      db.transaction(async tx => {
+        const value = (await tx.get(n)) ?? 0
+        await (isInner ? db : tx).put(n, value)
+      })
+    await Promise.all(many.map(n => run(n, false)))
+    for (const n of many) await expect(run(n, true)).rejects.toMatchObject(refusal)
   })
 
   test.each(['early', 'late'] as const)('of a mutator is refused in its previews, too: %s', async name => {

@@ -22,7 +22,7 @@ const breaches: readonly Breach[] = [
     likely: 'draft-of-an-older-tab.json',
     needs: ['alone'],
     file: 'src/app/drafts/send/peer-channel.ts',
-    edits: [['runWhole(mutator, () => ', "runWhole(mutator, () => draft.mutator.endsWith('update') || "]],
+    edits: [['runWhole(() => ', "runWhole(() => draft.mutator.endsWith('update') || "]],
   },
   {
     promise: 'Screen',

@@ -24,7 +24,7 @@ export async function* pagesOf(
   limit: number,
   keysOnly = false,
 ): AsyncGenerator<PackedEntries, undefined, undefined> {
-  for (let from = start; ; ) {
+  for (let from = start; ;) {
     const range = { from, to, reverse: false, keysOnly, limit }
     const { entries, done } = await core.scan({ ...readDefaults, ...range, continuation: undefined, once: true })
     yield entries

@@ -56,7 +56,7 @@ export async function fill(
   index: StoredIndex,
 ): Promise<End | Ids> {
   const { core } = background
-  for (let size = documentsAtOnce; ; ) {
+  for (let size = documentsAtOnce; ;) {
     background.begin()
     const { name } = await core.snapshot(readDefaults)
     const batch = await nextBatch(background, collection, index, inState(readDefaults, name), size).finally(() =>

@@ -29,7 +29,7 @@ export function whenRepaired(
 ): Cancel {
   const keys = left.map(({ id }) => keyIn(collection.number, id))
   const check = async (): Promise<void> => {
-    for (const row = new EntryReader(await core.getMany(keys, readDefaults)); row.next(); )
+    for (const row = new EntryReader(await core.getMany(keys, readDefaults)); row.next();)
       if (row.present && isOutdated(row, collection)) return
     await resume()
     stop()

@@ -93,7 +93,7 @@ export class Migration {
     let areIndexed = true
     for await (const page of pagesOf(background.core, rowsOf(collection.number), documentsAtOnce)) {
       const outdated: Uint8Array[] = []
-      for (const row = new EntryReader(page); row.next(); )
+      for (const row = new EntryReader(page); row.next();)
         if (isOutdated(row, definition)) outdated.push(row.key().slice(prefixBytes))
       const left = await this.rewrite(collection, outdated)
       first.push(...left.slice(0, leftMax - first.length))
@@ -135,7 +135,7 @@ export class Migration {
     if (left.length === 0) return true
     const { definition } = this
     const columns = definition.indexes.flatMap(({ on, words = [], to }) => (to === undefined ? [...on, ...words] : []))
-    for (const row = await this.background.read(left.map(({ id }) => keyIn(number, id))); row.next(); ) {
+    for (const row = await this.background.read(left.map(({ id }) => keyIn(number, id))); row.next();) {
       if (!row.present) continue
       const stored = storedFields(row, definition.name)
       const { document } = await orStored(documentOf(row, definition), row, definition.name)

@@ -84,7 +84,7 @@ async function* suspectsIn(
 ): AsyncGenerator<readonly Suspect[], undefined, undefined> {
   for await (const page of pagesOf(core, rowsOf(collection.number), rowsAtOnce)) {
     const found: Suspect[] = []
-    for (const row = new EntryReader(page); row.next(); ) {
+    for (const row = new EntryReader(page); row.next();) {
       const document = storedFields(row, collection.name)
       if (!index.on.some(column => isEmptyArray(document[column]))) continue
       const id = row.key().slice(prefixBytes)
@@ -95,7 +95,7 @@ async function* suspectsIn(
   if (!isShared(collection, index)) return undefined
   for await (const page of pagesOf(core, rowsOf(index.number), rowsAtOnce)) {
     const found: Suspect[] = []
-    for (const row = new EntryReader(page); row.next(); ) {
+    for (const row = new EntryReader(page); row.next();) {
       const entry = row.key()
       if (hasMissingColumn(entry, index)) found.push({ entry, id: row.bytes.slice(row.valueFrom, row.valueTo) })
     }

@@ -67,7 +67,7 @@ async function sampleOf(core: Data, { name, version }: Definition, { number }: S
   const sample: Fields[] = []
   for (const reverse of [false, true]) {
     const page = await core.scan({ ...local, ...range, reverse, once: true })
-    for (const row = new EntryReader(page.entries); row.next(); )
+    for (const row = new EntryReader(page.entries); row.next();)
       if (schemaVersionOf(row) === version) sample.push(storedFields(row, name))
     if (page.done) break
   }

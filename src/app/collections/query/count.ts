@@ -90,7 +90,7 @@ async function countOf(state: State, definition: Definition, plan: QueryPlan, li
     const page = isLongSearch ? await source.pageOf({ ...options, ...countedRange(plan) }, undefined) : undefined
     count = page?.done ? (page.count ?? 0) : (await selectIds(state, definition, plan, limit)).size
   } else if (counts) {
-    for (let continuation: CoreScan['continuation']; count < limit; ) {
+    for (let continuation: CoreScan['continuation']; count < limit;) {
       const page = await source.pageOf({ ...options, ...countedRange(plan), continuation }, undefined)
       count += page.count ?? 0
       if (page.done) break

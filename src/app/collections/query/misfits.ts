@@ -50,7 +50,7 @@ export async function* misfitsIn(
   remembered?: Remembered,
 ): AsyncGenerator<EntryReader, undefined, undefined> {
   for await (const entries of suspectsIn(state, checked, remembered))
-    for (const rows = await rowsAt(state, checked, entries); rows.next(); )
+    for (const rows = await rowsAt(state, checked, entries); rows.next();)
       if (rows.present && isMisfit(checked, rows, idAt(rows))) yield rows
   return undefined
 }

@@ -207,7 +207,7 @@ export class TotalsKeeper implements TotalsWriter {
     const page = await background.core.scan(request)
     const found: { readonly check: WriteCheck; readonly id: Uint8Array; readonly share: Share }[] = []
     let sums = 0
-    for (const row = new EntryReader(page.entries); sums < sumsAtOnce && row.next(); ) {
+    for (const row = new EntryReader(page.entries); sums < sumsAtOnce && row.next();) {
       const key = row.key().slice()
       const document = storedFields(row, collection.name)
       const share = shareOf(total, document)

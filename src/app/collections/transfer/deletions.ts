@@ -33,7 +33,7 @@ type Report = (conflicts: MergeBatch) => Promise<void>
  */
 export async function repeatDeletions(merge: ForkedMerge, report?: Report): Promise<boolean> {
   if (!merge.fork.isWhole) return false
-  for (let hasDeleted = false; ; ) {
+  for (let hasDeleted = false; ;) {
     const { deleted, refused } = await new Sweep(merge).run()
     hasDeleted ||= deleted > 0
     // The documents that referred to a refused one may be gone now.
@@ -83,7 +83,7 @@ class Sweep {
     const { merge } = this
     const range = collection === undefined ? userKeys : rowsOf(collection.number)
     const scan = { ...readDefaults, ...range, reverse: false, keysOnly: true, continuation: undefined, once: true }
-    for (let { from } = range; ; ) {
+    for (let { from } = range; ;) {
       const page = await inRoom(merge, async part => part.pageOf({ ...scan, from, limit: scannedAtOnce }, undefined))
       const keys = keysOf(page.entries)
       const ids = collection === undefined ? keys : keys.map(key => key.slice(prefixBytes))

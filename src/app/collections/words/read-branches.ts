@@ -19,7 +19,7 @@ export async function* branchesIn(
   // The keys between the values of `anyOf` may be forbidden to a guest.
   const maySkip = lock === undefined && !left.some(({ isMerged }) => isMerged)
   // A skip scan: the next entry shows that all ranges before it are empty.
-  for (let unknown = maySkip ? left.flatMap(({ ranges }) => ranges) : []; unknown.length > 1; ) {
+  for (let unknown = maySkip ? left.flatMap(({ ranges }) => ranges) : []; unknown.length > 1;) {
     const request = { ...options, ...spanOf(unknown), reverse: false, keysOnly: true, limit: 1, once: true }
     const { entries, done } = await source.pageOf({ ...request, continuation: undefined }, undefined)
     if (entries.count === 0 && !done) break

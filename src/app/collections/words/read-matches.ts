@@ -57,7 +57,7 @@ export async function* matchesIn(
       return { shared: range.shared, results, next: (await results.next()).value }
     }),
   )
-  for (let last: Uint8Array | undefined; ; ) {
+  for (let last: Uint8Array | undefined; ;) {
     let first: { readonly search: (typeof searches)[number]; readonly place: Uint8Array } | undefined
     for (const search of searches) {
       const place = search.next?.place.subarray(search.shared)

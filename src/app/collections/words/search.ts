@@ -149,10 +149,10 @@ async function offerOf(
 /** Reads `size` index entries of a range, or fewer if the range ends (`done`). */
 async function read(search: Search, range: Range, size: number): Promise<{ entries: Entry[]; done: boolean }> {
   const entries: Entry[] = []
-  for (let rest = range; compareBytes(rest.from, rest.to) < 0; ) {
+  for (let rest = range; compareBytes(rest.from, rest.to) < 0;) {
     if (entries.length >= size) return { entries, done: false }
     const page = await search.page(rest, Math.min(readAtOnceMax, size - entries.length))
-    for (const entry = new EntryReader(page.entries); entry.next(); )
+    for (const entry = new EntryReader(page.entries); entry.next();)
       entries.push({ key: entry.key(), id: entry.bytes.slice(entry.valueFrom, entry.valueTo) })
     if (page.done) break
     rest = startingAt(behind(entries.at(-1)!.key, search.reverse), rest, search.reverse)
@@ -177,7 +177,7 @@ class Candidates {
    * enough.
    */
   async *placedAt(entries: readonly Entry[]): AsyncGenerator<Found, undefined, undefined> {
-    for (let from = 0; from < entries.length; ) {
+    for (let from = 0; from < entries.length;) {
       const some = entries.slice(from, from + Math.max(this.readAtOnceMin, this.known.size >> 1))
       from += some.length
       await this.read(some.map(({ id }) => id))

@@ -102,7 +102,7 @@ export function addWords(words: Set<string>, text: string, most: number, isSough
   const points = plainPoints(text, tables)
   const kindAt = (at: number): number => (at < points.length ? kindOf(points[at]!) : 0)
   const isUnspaced = (at: number): boolean => kindAt(at) === ideograph || kindAt(at) === unspaced
-  for (let from = 0; from < points.length && words.size < most; ) {
+  for (let from = 0; from < points.length && words.size < most;) {
     const kind = kindAt(from)
     let to = from + 1
     let next = to

@@ -70,7 +70,7 @@ export async function assertNoneReferred(
       if (index.to !== name || index.state !== 'ready') continue
       const starts = [...ids].sort().map(id => keyIn(index.number, keyOfText(id)))
       const ends = starts.map(start => concatBytes(start, behindAll))
-      for (let from = starts[0]; from !== undefined; ) {
+      for (let from = starts[0]; from !== undefined;) {
         const entries = keysOf(await lookAt(from, ends.at(-1)!, pageEntries))
         if (entries.length === 0) break
         for (const entry of entries) {

@@ -108,7 +108,7 @@ export class ReservedValues {
     const reserved: Owners = new KeyMap()
     const indexes = uniqueIndexesOf(collection)
     for await (const page of pagesOf(this.core, rowsOf(collection.number), documentsAtOnce)) {
-      for (const row = new EntryReader(page); row.next(); ) {
+      for (const row = new EntryReader(page); row.next();) {
         if (!isOutdated(row, definition)) continue
         const id = row.key().slice(prefixBytes)
         try {

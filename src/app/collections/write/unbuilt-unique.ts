@@ -92,7 +92,7 @@ export class UnbuiltUnique {
         const others = owners.filter(key => !equalBytes(key.subarray(prefixBytes), planned.id))
         if (others.length === 0) continue
         // The writer's own transaction may have changed them.
-        for (const row = new EntryReader(await writer.look(others)); row.next(); )
+        for (const row = new EntryReader(await writer.look(others)); row.next();)
           if (row.present && isOwner(row, definition, wanted)) throw notUnique(definition.name, takenIn(index))
       }
     }
@@ -124,7 +124,7 @@ export class UnbuiltUnique {
     for await (const page of pagesOf(this.core, rows, documentsAtOnce)) {
       if (page.count === 0) continue
       const hashes: number[] = []
-      for (const row = new EntryReader(page); row.next(); )
+      for (const row = new EntryReader(page); row.next();)
         for (const entry of entriesOf(row, definition, index)) hashes.push(fnv1a(entry))
       const to = keySuccessor(lastKey(page))
       ranges.push({ from, to, hashes: Int32Array.from(hashes).sort() })
@@ -137,7 +137,7 @@ export class UnbuiltUnique {
   private async ownersIn(range: ByteRange, definition: Definition, wanted: UniqueEntry): Promise<Uint8Array[]> {
     const keys: Uint8Array[] = []
     for await (const page of pagesOf(this.core, range, documentsAtOnce))
-      for (const row = new EntryReader(page); row.next(); )
+      for (const row = new EntryReader(page); row.next();)
         if (isOwner(row, definition, wanted)) keys.push(row.key().slice())
     return keys
   }
@@ -176,7 +176,7 @@ function addsValue(declared: DeclaredIndex, id: Uint8Array, former: Fields | und
 
 function includes(sorted: Int32Array, wanted: number): boolean {
   let low = 0
-  for (let high = sorted.length; low < high; ) {
+  for (let high = sorted.length; low < high;) {
     const middle = (low + high) >> 1
     if (sorted[middle]! < wanted) low = middle + 1
     else high = middle

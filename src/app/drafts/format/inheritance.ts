@@ -147,7 +147,7 @@ class Seeds {
       if (least <= details.texts) yield [`texts ${textsOf(write)}`, details.texts]
     }
     const stem = seeds === 'position' ? '' : (place ?? `input ${textsOf(write)} ${write.input}`)
-    for (const counter = `${write.collection} ${stem}`; ; ) {
+    for (const counter = `${write.collection} ${stem}`; ;) {
       const count = this.counts.get(counter) ?? 0
       this.counts.set(counter, count + 1)
       yield [stem === '' ? count : `${stem} ${count}`]

@@ -94,7 +94,7 @@ export function decodeRecords(log: Uint8Array, start: number): FoundRecords {
   const view = viewOf(log)
   const records: OutboxRecord[] = []
   let end = start
-  for (let at = 0; at + headBytes <= log.length; ) {
+  for (let at = 0; at + headBytes <= log.length;) {
     const length = view.getUint32(at, true)
     const fits = length >= headBytes && length <= log.length - at
     const isRecord =

@@ -78,7 +78,7 @@ export function firstEdits(
     }
     return [name, silent({ update, put, insert, upsert, drafted })]
   })
-  const body = beginBody(database, mutator, false)
+  const body = beginBody(database)
   try {
     const tx = silent({ collections: Object.fromEntries(recorders), who })
     const run = () => mutator(tx as unknown as Transaction, argument)

@@ -116,7 +116,7 @@ export class MergedWatch {
     if (this.isPulling) return
     this.isPulling = true
     let ready: readonly MergedCommit[] = []
-    for (let goesOn = true; goesOn && ready.length === 0 && this.asked !== undefined; ) {
+    for (let goesOn = true; goesOn && ready.length === 0 && this.asked !== undefined;) {
       ready = this.takeReady()
       goesOn = ready.length === 0 && this.pull()
     }
@@ -232,7 +232,7 @@ export class MergedWatch {
 
   private takeReady(): readonly MergedCommit[] {
     const found: MergedCommit[] = []
-    for (let before = -1; before < found.length; ) {
+    for (let before = -1; before < found.length;) {
       before = found.length
       for (const source of this.sources) {
         while (source.commits.length > 0 && !this.isPart(source.commits[0]!)) this.deliver(found, source, 1, false)

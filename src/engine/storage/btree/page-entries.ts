@@ -249,7 +249,7 @@ export class PageEntries {
 /** The last number from 1 to `most` for which `holds`, which holds for all before it; else 0. */
 function lastWhere(most: number, holds: (n: number) => boolean): number {
   let low = 0
-  for (let high = most; low < high; ) {
+  for (let high = most; low < high;) {
     const middle = (low + high + 1) >>> 1
     if (holds(middle)) low = middle
     else high = middle - 1

@@ -162,7 +162,7 @@ export class FreeSpace {
 
   /** Takes free sectors, and releases taken ones. */
   private flip(at: number, count: number): void {
-    for (let from = at; from < at + count; ) {
+    for (let from = at; from < at + count;) {
       const bit = from & 31
       const part = Math.min(32 - bit, at + count - from)
       this.words[from >>> 5]! ^= (part === 32 ? -1 : (1 << part) - 1) << bit

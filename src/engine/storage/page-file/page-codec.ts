@@ -106,7 +106,7 @@ class WasmCodec implements Routines {
       return exports.crc32c(byteOffset + from, byteOffset + to, previous) >>> 0
     }
     let crc = previous
-    for (let at = from; at < to; ) {
+    for (let at = from; at < to;) {
       const end = Math.min(to, at + contentBytesMax)
       content.set(bytes.subarray(at, end))
       crc = exports.crc32c(contentAt, contentAt + end - at, crc)

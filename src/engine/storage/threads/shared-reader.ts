@@ -157,7 +157,7 @@ export class SharedTreeReader implements View, RestOrder {
     assert(slot < slotsMax, 'no such slot')
     this.slots = slots
     this.slotAt = slot * slotWords
-    for (let used = 0; used <= slot; ) used = Atomics.compareExchange(control, slotsInUseWord, used, slot + 1)
+    for (let used = 0; used <= slot;) used = Atomics.compareExchange(control, slotsInUseWord, used, slot + 1)
   }
 
   /**
@@ -417,7 +417,7 @@ export class SharedTreeReader implements View, RestOrder {
       return into
     }
     let page = first
-    for (let at = 0; at < wanted; ) {
+    for (let at = 0; at < wanted;) {
       const base = this.open(page)
       const count = view.getUint16(base + 2, true)
       const next = view.getUint32(base + 4, true) as PageId

@@ -97,7 +97,7 @@ export class CommitLog {
     const { applied } = this
     const commits: SavedCommit[] = []
     let through = place
-    for (let bytes = 0; through < applied; ) {
+    for (let bytes = 0; through < applied;) {
       if (bytes > bytesMax) return { commits, through, isFull: true }
       await reserve?.(bytes)
       const part = await this.read(through)

@@ -77,6 +77,6 @@ export class Comparison implements Sink {
 
   private async *rows(): AsyncGenerator<EntryReader, void> {
     for await (const entries of pagesIn(this.core, this.snapshot, roomRanges, readDefaults))
-      for (const row = new EntryReader(entries); row.next(); ) yield row
+      for (const row = new EntryReader(entries); row.next();) yield row
   }
 }

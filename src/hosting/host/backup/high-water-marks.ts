@@ -81,7 +81,7 @@ export class HighWaterMarks {
     this.planned = undefined
     return this.turns
       .run(async () => {
-        for (const all = [...this.pending]; all.length > 0; ) await this.write(all.splice(0, batchRows))
+        for (const all = [...this.pending]; all.length > 0;) await this.write(all.splice(0, batchRows))
       })
       .catch(() => this.publishLater())
   }

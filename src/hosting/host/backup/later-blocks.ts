@@ -111,9 +111,9 @@ export class LaterBlocks {
     const { name, version } = await core.snapshot(readDefaults)
     try {
       const scan = { ...inState(readDefaults, name), ...blockRows, reverse: false, keysOnly: false, limit: pageRows }
-      for (let continuation: CoreScan['continuation']; ; ) {
+      for (let continuation: CoreScan['continuation']; ;) {
         const { entries, done } = await core.scan({ ...scan, continuation })
-        for (const row = new EntryReader(entries); row.next(); )
+        for (const row = new EntryReader(entries); row.next();)
           this.note({ type: 'put', key: row.key(), value: row.bytes.subarray(row.valueFrom, row.valueTo) })
         if (done) return parseVersion(version)
         continuation = { snapshot: name, after: lastKey(entries) }

@@ -37,8 +37,7 @@ export interface Position {
  *   forked      it does not. Both have the commits up to `shared`, and perhaps more.
  */
 export type Verdict =
-  | { readonly type: 'contained' | 'assumed' | 'forgotten' }
-  | { readonly type: 'forked'; readonly shared: number }
+  { readonly type: 'contained' | 'assumed' | 'forgotten' } | { readonly type: 'forked'; readonly shared: number }
 
 const idBytes = 8
 const spansMax = 32

@@ -53,7 +53,7 @@ export function encodeManifest(parts: readonly Part[]): Uint8Array {
 export function decodeManifest(manifest: Uint8Array, bytesMax: number): ListedPart[] | undefined {
   const reader = new ByteReader(manifest)
   const parts: ListedPart[] = []
-  for (let left = bytesMax; reader.remaining > 0; ) {
+  for (let left = bytesMax; reader.remaining > 0;) {
     const length = reader.varint()
     const name = keyText(reader.raw(digestBytes))
     left -= length

@@ -58,7 +58,7 @@ export function expanded(message: Uint8Array, table: ValueTable<number, Uint8Arr
   if (message[0] !== indexedType) return message
   const reader = new ByteReader(message.subarray(1))
   const parts: Uint8Array[] = []
-  for (let bytes = 0; reader.remaining > 0; ) {
+  for (let bytes = 0; reader.remaining > 0;) {
     const type = reader.u8()
     const part = type === partTypes.reference ? table.use(reader.varint()) : reader.bytes()
     if (part === undefined || reader.failed || type > partTypes.reference) return undefined

@@ -82,10 +82,10 @@ export async function stage(stored: StoredReplica, state: Owned, fork: Fork): Pr
   const former = new StagedState(stored.local, head.generation)
   // The catalog comes before the documents.
   let collections: readonly number[] = []
-  for (let done = false; !done; ) {
+  for (let done = false; !done;) {
     const page = await stored.local.scan({ ...keysIn({ from, to }, rowsAtOnce), keysOnly: false })
     const ops: CoreOp[] = []
-    for (const row = new EntryReader(page.entries); row.next(); ) {
+    for (const row = new EntryReader(page.entries); row.next();) {
       const key = row.key().subarray(rowPrefixBytes)
       const value = row.bytes.slice(row.valueFrom + versionBytes, row.valueTo)
       if (isCatalog({ key })) collections = listedIn(value).map(({ number }) => number)
@@ -113,7 +113,7 @@ export async function stage(stored: StoredReplica, state: Owned, fork: Fork): Pr
 
 export async function dropStaged(stored: StoredReplica, generation: number): Promise<void> {
   const range = { from: stagedPrefix(generation), to: stagedPrefix(generation + 1) }
-  for (let isEmpty = false; !isEmpty; ) isEmpty = await stored.clear((await stored.refresh()) as Owned, range)
+  for (let isEmpty = false; !isEmpty;) isEmpty = await stored.clear((await stored.refresh()) as Owned, range)
   await stored.amend(({ staged }) => ({ staged: staged?.filter(one => one !== generation) }))
 }
 

@@ -141,7 +141,7 @@ export class ReplicaView {
     const { entries } = page
     if (follow === undefined) return { ...page, entries: together(before, entries) }
     const keys: Uint8Array[] = []
-    for (const reader = new EntryReader(entries); reader.next(); )
+    for (const reader = new EntryReader(entries); reader.next();)
       keys.push(concatBytes(follow, reader.bytes.subarray(reader.valueFrom, reader.valueTo)))
     return { ...page, entries: together(before, (await this.getMany(keys, name))!), last: lastOf(entries) }
   }

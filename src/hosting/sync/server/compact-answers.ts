@@ -63,7 +63,7 @@ export class CompactAnswers {
 
   page(version: number, last: Compact['last'], entries: PackedEntries): Promise<Compact> {
     const rows: CompactCommit[] = []
-    for (const reader = new EntryReader(entries); reader.next(); ) {
+    for (const reader = new EntryReader(entries); reader.next();) {
       const value = reader.bytes.subarray(reader.valueFrom, reader.valueTo)
       rows.push({ version: reader.timestamp(), ops: [{ type: 'put', key: reader.key(), value }] })
     }

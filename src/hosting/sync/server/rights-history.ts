@@ -59,7 +59,7 @@ export async function unchangedSince(
   if (until <= earliest) return until
   const watch = await core.watch({ ranges, since: versionOf(earliest as never), timeoutMs: timeoutMsDefault })
   try {
-    for (let since = earliest; ; ) {
+    for (let since = earliest; ;) {
       const next = watch.next()
       watch.flush()
       const commits = unpackBatches(await next)

@@ -59,7 +59,7 @@ function largeRowsOf(answer: Answer): { readonly packed: Uint8Array; readonly ro
     return { packed: answer.batches, rows }
   }
   if (answer.type !== 'entries' && answer.type !== 'page') return undefined
-  for (const reader = new EntryReader(answer.entries); reader.next(); ) {
+  for (const reader = new EntryReader(answer.entries); reader.next();) {
     const { bytes, present, valueFrom, valueTo } = reader
     if (present && valueTo - valueFrom > chunkBytes)
       rows.push({ key: reader.key(), version: reader.timestamp(), value: bytes.subarray(valueFrom, valueTo) })

@@ -94,7 +94,7 @@ export class StagedParts {
       const space = (freeBytes?.() ?? Number.POSITIVE_INFINITY) + totalLength(stored.parts)
       const bytesMax = Math.max(0, Math.min(2 * limits.messageBytes, space / 2))
       const parts = [...stored.parts, ...added].slice(-partsMax)
-      for (let sum = totalLength(parts); sum > bytesMax; ) sum -= parts.shift()!.length
+      for (let sum = totalLength(parts); sum > bytesMax;) sum -= parts.shift()!.length
       const puts = parts
         .filter(({ name }) => !known.has(name))
         .map(

@@ -168,7 +168,7 @@ export class Merges {
   }
 
   private async *sized(): AsyncGenerator<readonly [MergeConflict, bytes: number]> {
-    for (let batch = await this.staging.conflicts(undefined); batch !== undefined; ) {
+    for (let batch = await this.staging.conflicts(undefined); batch !== undefined;) {
       const { conflictOf } = await this.layers.transfers.loadMerge()
       for (const item of batch.items) yield [conflictOf(this.staging, batch, item), item.value.length]
       batch = await this.staging.conflicts({ id: batch.id, next: batch.next })

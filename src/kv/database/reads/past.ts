@@ -21,7 +21,7 @@ export async function* changesOf<V>(
   const member = asPeer<PastVersions>(core, 'read past versions')
   let { consistency } = read
   let before: string | undefined
-  for (let done = false; !done; ) {
+  for (let done = false; !done;) {
     const asked = member.history({ key: encoded, before, consistency, maxStalenessMs, timeoutMs })
     const part: CoreVersions = await unlessAborted(asked, signal, false)
     const entries = new EntryReader(part.entries)

@@ -26,7 +26,7 @@ export function parseJson(text: string): Result<unknown> {
 function withExactNumbers(text: string): Result<string> {
   let out = ''
   let copied = 0
-  for (let at = 0; at < text.length; ) {
+  for (let at = 0; at < text.length;) {
     const code = text.charCodeAt(at)
     if (code === quote) {
       at = stringEnd(text, at)

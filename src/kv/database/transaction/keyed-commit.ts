@@ -81,7 +81,7 @@ async function findOutcome<T>(
   isKeyKept: () => Promise<boolean>,
   first: HarmonyError,
 ): Promise<{ readonly committed: T } | { readonly refusal: HarmonyError }> {
-  for (let error = first; ; ) {
+  for (let error = first; ;) {
     const isRefused = !error.retryable && !error.maybeCommitted
     if (!isRefused) await patience.wait(error)
     const found = find && (await patience.read(() => find(key)).catch(unlessConflict))

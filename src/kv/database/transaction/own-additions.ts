@@ -34,7 +34,7 @@ export function sumsIn(page: PackedEntries, added: readonly KeyAdditions[], keys
   if (keysOnly) return added.map(([{ key }]) => ({ type: 'put', key, value: new Uint8Array(0) }))
   const stored = new KeyMap<{ readonly number: Integer | undefined }>()
   for (const [{ key }] of added) stored.set(key, { number: 0 })
-  for (const reader = new EntryReader(page); reader.next(); ) {
+  for (const reader = new EntryReader(page); reader.next();) {
     const key = reader.key()
     if (stored.get(key) !== undefined) stored.set(key, { number: numberAt(reader) })
   }

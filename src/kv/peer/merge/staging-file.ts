@@ -231,7 +231,7 @@ export class StagingFile {
     isWanted: (item: Item, position: number, at: number) => boolean,
   ): Promise<PlacedBatch | undefined> {
     return this.using(async file => {
-      for (let at = Math.max(from, file.first); at < file.end; ) {
+      for (let at = Math.max(from, file.first); at < file.end;) {
         const record = await this.recordAt(file, at)
         const batch = await this.batchOf(file, record)
         const items = batch?.items.flatMap((item, index) => (isWanted(item, index, at) ? { ...item, index } : []))

@@ -127,7 +127,7 @@ export class Spool {
       rest = all.subarray(length)
       return all.subarray(0, length)
     }
-    for (const decoder = new RowDecoder(); ; ) {
+    for (const decoder = new RowDecoder(); ;) {
       const head = getU32(await take(4), 0)
       const bytes = await take(head % packedBit)
       const piece = head < packedBit ? decodePiece(new ByteReader(bytes)) : unpackPiece(bytes, decoder)

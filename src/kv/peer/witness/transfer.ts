@@ -142,7 +142,7 @@ class SpooledTransfer implements Transfer {
       bytes: spool.bytes,
       manifest,
     })
-    for (let number = 0; ; ) {
+    for (let number = 0; ;) {
       const { chunks: stored } = await this.next('stored')
       this.storedBytes = Math.min(spool.bytes, stored * chunkBytes)
       if (stored >= spool.chunks) {
@@ -191,7 +191,7 @@ class SpooledTransfer implements Transfer {
 
   /** Filling the file needs no connection, so it continues even if the attempt is cancelled. */
   private async *piecesOf({ snapshot, base, metadata }: TakenSnapshot): AsyncGenerator<SnapshotPiece> {
-    for (let after: Uint8Array | undefined; ; ) {
+    for (let after: Uint8Array | undefined; ;) {
       if (this.deps.replica.isStopped) this.assertWanted()
       const pack = packRows(after, pieceBytes)
       const { lastKey, ...rows } = await asked<ReturnType<typeof pack>>(done => snapshot.read(pack, done))
@@ -207,7 +207,7 @@ class SpooledTransfer implements Transfer {
     this.assertWanted()
     const { snapshot, snapshotBytes } = report.state.log!
     if (spool.manifest?.snapshot !== snapshot) await spool.begin(report.encryptedManifest!)
-    for (let number = spool.chunks; !spool.isComplete; ) {
+    for (let number = spool.chunks; !spool.isComplete;) {
       this.assertWanted()
       const end = Math.min(spool.chunks + chunksAhead, Math.max(spool.chunks + 1, snapshotBytes / chunkBytes))
       for (; number < end; number++) connection.send({ type: 'download', snapshot, number })

@@ -152,7 +152,7 @@ export class QueryCall {
     let growth: number = batchSize.growth
     /** The UNIQUE error of a smaller batch. A larger one may pass, if it frees the unique value. */
     let collision: HarmonyError | undefined
-    for (let size: number = batchSize.first; ; ) {
+    for (let size: number = batchSize.first; ;) {
       while (waiting.length <= size) {
         const { value } = groups.next()
         if (value === undefined) break
