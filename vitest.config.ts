@@ -5,12 +5,13 @@ import { IsolatedLast } from './test/runner/isolation.mjs'
 // (test/browser). Tests run in processes (`forks`), because node-datachannel does not work in
 // worker threads.
 
-/** The sources under test, which Node itself loads: `typescript-loader.mjs` says why. */
+/**
+ * The sources under test, which Node itself loads. In the modules that Vitest loads, each use of an
+ * import is a call of a getter: simulations take a fifth more time in them.
+ */
 const sources = new RegExp(
   `^${import.meta.dirname.replace(/\W/g, '\\$&')}/(?:src|platform|tools|integrations)/.*\\.ts(?:\\?|$)`,
 )
-
-const loader = ['--import', new URL('test/runner/typescript-loader.mjs', import.meta.url).href]
 
 /**
  * Tests run much code, and most of it for a short time. V8 takes longer to optimise functions with
@@ -26,7 +27,7 @@ const lessInlining = '--max-inlined-bytecode-size-cumulative=100'
 const shared = {
   isolate: false,
   setupFiles: ['test/runner/hang-watch.ts'],
-  execArgv: [lessInlining, ...loader],
+  execArgv: [lessInlining],
   server: { deps: { external: [sources] } },
 }
 
@@ -91,7 +92,7 @@ export default defineConfig({
           globalSetup: 'test/node/bundles.ts',
           ...shared,
           // These tests wait for other processes more than they compute.
-          execArgv: loader,
+          execArgv: [],
         },
       },
       {

@@ -6,13 +6,13 @@
 # For a private registry, add --secret id=npmrc,src=.npmrc. That file does not get into the image.
 
 # The full image has git, which npm needs for a dependency with a git URL.
-FROM node:22-bookworm AS install
+FROM node:26-bookworm AS install
 WORKDIR /app
 COPY . .
 RUN node deploy/check-context.mjs
 RUN --mount=type=secret,id=npmrc,target=/app/.npmrc npm ci --omit=dev
 
-FROM node:22-bookworm-slim
+FROM node:26-bookworm-slim
 WORKDIR /app
 COPY --from=install /app .
 RUN install -d -o node -g node /data

@@ -7,30 +7,28 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 
 const repository = fileURLToPath(new URL('..', import.meta.url))
-const nodeMin = [20, 19]
+const nodeMin = 26
 
 /**
  * Ends the process if the installation fails. npm has printed the reason.
  * @param root The folder of a package, with a final slash.
  */
-export function installPackages(root = repository, env = process.env) {
-  const [major = 0, minor = 0] = process.versions.node.split('.').map(Number)
-  if (major < nodeMin[0] || (major === nodeMin[0] && minor < nodeMin[1])) {
-    console.error(`HarmonyDB needs Node ${nodeMin.join('.')} or newer; this is ${process.version}`)
+export function installPackages(root = repository) {
+  if (Number.parseInt(process.versions.node, 10) < nodeMin) {
+    console.error(`HarmonyDB needs Node ${nodeMin} or newer; this is ${process.version}`)
     process.exit(1)
   }
   if (isCurrent(root)) return
   const unlock = lock(`${root}.installing`)
-  const isInstalled = isCurrent(root) || runNpm(root, env)
+  const isInstalled = isCurrent(root) || runNpm(root)
   unlock()
   if (!isInstalled) process.exit(1)
 }
 
-function runNpm(root, env) {
+function runNpm(root) {
   console.log('installing packages (npm ci)')
   const { status, error } = spawnSync('npm', ['ci', '--include=dev', '--no-audit', '--no-fund', '--loglevel=error'], {
     cwd: root,
-    env,
     stdio: 'inherit',
     shell: process.platform === 'win32',
   })

@@ -17,7 +17,7 @@ jobs:
     runs-on: ubuntu-latest
     # As root on Debian, the script installs all three browsers.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       # Tests kill processes, which an init must reap. Browsers need more shared memory.
       options: --init --shm-size=2g
     timeout-minutes: 80

@@ -13,20 +13,15 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        include:
-          - { node: 20, options: --part mutations }
-          - { node: 20, options: --part lifetime validators }
-          - { node: 20, options: --part deep --shard 1/3 --percent 10 }
-          - { node: 20, options: --part deep --shard 2/3 --percent 10 }
-          - { node: 20, options: --part deep --shard 3/3 --percent 10 }
-          - { node: 22, options: --part node22 }
-          - { node: 24, options: --part node24 }
-          # The image of Node 20 cannot install these two, and skips their cases.
-          - { node: 22, options: --part deep --file node/package/runtimes }
-          - { node: 24, options: --part deep --file node/package/runtimes }
+        options:
+          - --part mutations
+          - --part lifetime validators
+          - --part deep --shard 1/3 --percent 10
+          - --part deep --shard 2/3 --percent 10
+          - --part deep --shard 3/3 --percent 10
     runs-on: ubuntu-latest
     container:
-      image: node:${{ matrix.node }}-bookworm
+      image: node:26-bookworm
       # As in ci.yml. The tests of routers also make network namespaces, which takes privileges.
       options: --init --shm-size=2g --privileged
     steps:

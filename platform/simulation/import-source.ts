@@ -1,6 +1,6 @@
 /**
- * Lets a simulated database import a Blob. In Node 24, a Blob's own stream waits for the event
- * loop, which stands still while virtual time passes. `arrayBuffer` does not wait for it.
+ * Lets a simulated database import a Blob. In Node, a Blob's own stream waits for the event loop,
+ * which stands still while virtual time passes. `arrayBuffer` does not wait for it.
  */
 
 interface Blob {

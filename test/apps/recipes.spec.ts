@@ -5,7 +5,6 @@ import { pathToFileURL } from 'node:url'
 import { type BrowserContext, test as base, expect, type Page } from '@playwright/test'
 import { installPackages } from '../../scripts/install-packages.mjs'
 import { examplesIn, pathOf, root } from '../manual/markdown.ts'
-import { npmEnvironment } from '../support/npm.ts'
 import { type Line, packInto, qualityOf } from './app.ts'
 import { packages, Recipe } from './recipes/recipe.ts'
 import { startSupabase } from './recipes/supabase-mock.ts'
@@ -27,7 +26,7 @@ const test = base.extend<ForTest, { readonly tarball: string }>({
   tarball: [
     // biome-ignore lint/correctness/noEmptyPattern: Playwright demands a pattern
     ({}, use, { project }) => {
-      installPackages(packages, npmEnvironment())
+      installPackages(packages)
       return use(packInto(join(project.outputDir, 'package')))
     },
     { scope: 'worker', timeout: 0 },

@@ -28,7 +28,7 @@ export async function reportQueries(options: SuiteOptions, sizes: readonly numbe
       const runs = await Promise.all(opened.map(({ size, db }) => prepare(db.collections.notes, size)))
       const times = runs.map((): number[] => [])
       let isRight = true
-      for (const untilMs = performance.now() + 1000 * options.seconds * options.rounds; performance.now() < untilMs; ) {
+      for (const untilMs = performance.now() + 1000 * options.seconds * options.rounds; performance.now() < untilMs;) {
         for (const [i, run] of runs.entries()) {
           const startMs = performance.now()
           const found = await run()

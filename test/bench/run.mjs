@@ -1,6 +1,5 @@
 /**
  * `npm run bench`: installs and builds what is missing, then bundles the benchmarks and runs them.
- * It is plain JavaScript because Node 20 does not run TypeScript.
  */
 import { spawnSync } from 'node:child_process'
 import { existsSync, mkdirSync, rmSync } from 'node:fs'
@@ -47,7 +46,7 @@ try {
     packages: 'external',
     platform: 'node',
     format: 'esm',
-    target: 'node20.19',
+    target: 'node26',
     logLevel: 'warning',
   })
   const { main } = await import(pathToFileURL(join(scratchDir, 'main.mjs')).href)

@@ -115,7 +115,7 @@ async function measure(stage: Stage, name: string, seconds: number, threads: rea
   const durations: number[] = []
   let sum = 0
   // Warms up first, so that each thread has compiled its code before the clock starts.
-  for (let warm = -seconds / 2; sum < seconds * 1000; ) {
+  for (let warm = -seconds / 2; sum < seconds * 1000;) {
     const ms = await step(stage, records.count, records.count + size)
     const removals = puts ? changesOf(records, records.count, records.count + size) : []
     tree.batch(removals.map(({ key }) => ({ key, value: undefined }))).run()

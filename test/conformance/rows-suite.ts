@@ -2,7 +2,7 @@
  * The rules of `Rows`, the port through which a witness stores its rooms. They run over a database
  * (`rows.test.ts`), and inside a Durable Object (`test/node/cloudflare/rows.test.ts`).
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { Key, KeyPart, Op, Range } from '../../src/api/types.ts'
 import type { Rows } from '../../src/hosting/witness/store.ts'
 import { check, checkEqual, type Rule, type Waiting } from './rule.ts'
@@ -155,7 +155,7 @@ export const rowsRules: readonly Rule<RowsHarness>[] = [
     title: 'random batches and scans agree with an array',
     async run({ rows, seed }) {
       const model: (Uint8Array | undefined)[] = ordered.map(() => undefined)
-      for (const [number, { writes, start, end, limit }] of fc.sample(step, { seed, numRuns: 150 }).entries()) {
+      for (const [number, { writes, start, end, limit }] of (await fc.sample(step, { seed, numRuns: 150 })).entries()) {
         for (const [at, value] of writes) model[at] = value ?? undefined
         await rows.batch(
           writes.map(([at, value]) => (value ? put(ordered[at]!, value) : { type: 'delete', key: ordered[at]! })),

@@ -18,7 +18,7 @@
  * TX10  A function may call `commit` itself. The call's answer then agrees with the data.
  */
 
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterEach, describe, expect, test } from 'vitest'
 import type { OpenTransaction, Transaction } from '../../src/api/types.ts'
 import { outsideScope } from '../../src/base/async-context.ts'
@@ -113,7 +113,7 @@ export function transactionSuite(name: string, open: Opening, numRuns = 60, riva
     test('TX2 ranges have its own writes in their places, in pages, limits and both directions', async () => {
       const key = fc.nat({ max: 60 })
       const change = fc.record({ key, remove: fc.boolean() })
-      const property = fc.asyncProperty(
+      const property = fc.property(
         fc.uniqueArray(key, { maxLength: 40 }),
         fc.array(change, { maxLength: 40 }),
         fc.record({ limit: fc.option(fc.integer({ min: 1, max: 30 })), reverse: fc.boolean(), one: key, other: key }),

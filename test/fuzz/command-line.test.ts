@@ -3,7 +3,7 @@
  * shape, frames of any bytes.
  */
 import assert from 'node:assert'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { decodeServeFile } from '../../platform/node/control/address-file.ts'
 import { decodeFrame, encodeFrame } from '../../platform/node/control/port.ts'
@@ -79,13 +79,13 @@ const value = fc.letrec<{ any: unknown }>(tie => ({
 })).any
 
 describe('keys and values as text', () => {
-  it('pitfall 42: any text is a key, a value and a record, or an error that says so; never a throw', () => {
+  it('pitfall 42: any text is a key, a value and a record, or an error that says so; never a throw', async () => {
     const texts = fc.oneof(
       fc.string(),
       json.map(one => JSON.stringify(one)),
       fc.string().map(text => `[${text}`),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(texts, text => {
         for (const parse of [parseKey, parseValue, parseRecord]) {
           const result = parse(text)
@@ -96,8 +96,8 @@ describe('keys and values as text', () => {
     )
   })
 
-  it('any JSON is decoded or refused, and pollutes no prototype', () => {
-    fc.assert(
+  it('any JSON is decoded or refused, and pollutes no prototype', async () => {
+    await fc.assert(
       fc.property(json, given => {
         keyFromJson(given)
         valueFromJson(given)
@@ -122,8 +122,8 @@ describe('keys and values as text', () => {
     }
   })
 
-  it('a value comes back from its text as it was', () => {
-    fc.assert(
+  it('a value comes back from its text as it was', async () => {
+    await fc.assert(
       fc.property(value, given => {
         const result = parseValue(valueToText(given))
         // Not `toStrictEqual`: it looks at a property named constructor.
@@ -138,8 +138,8 @@ describe('keys and values as text', () => {
     expect(result.ok && result.value).toEqual(new Date(Number.NaN))
   })
 
-  it('a key comes back from its text as it was', () => {
-    fc.assert(
+  it('a key comes back from its text as it was', async () => {
+    await fc.assert(
       fc.property(fc.array(keyPart, { minLength: 1, maxLength: 4 }), key => {
         expect(parseKey(keyToText(key))).toStrictEqual({ ok: true, value: key })
       }),
@@ -160,7 +160,7 @@ describe('lines of an import', () => {
 
   it('are the same however the stream is cut', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(fc.string({ maxLength: 12 }).map(line => line.replace(/[\r\n]/g, '.'))),
         fc.constantFrom('\n', '\r\n'),
         fc.integer({ min: 1, max: 9 }),
@@ -200,8 +200,8 @@ describe('the control endpoint', () => {
   )
   const calls = fc.record({ harmonydb: fc.constant('calls'), calls: fc.array(call, { maxLength: 3 }) })
 
-  it('pitfall 43: a frame that is cut, damaged or made up is a message or nothing; never a throw', () => {
-    fc.assert(
+  it('pitfall 43: a frame that is cut, damaged or made up is a message or nothing; never a throw', async () => {
+    await fc.assert(
       fc.property(calls, fc.nat(), fc.nat(7), fc.uint8Array(), (message, at, bit, madeUp) => {
         const frame = encodeFrame(message)
         expect(decodeFrame(frame)).toMatchObject({ calls: { length: message.calls.length } })
@@ -217,13 +217,13 @@ describe('the control endpoint', () => {
     expect(decodeFrame(encodeFrame({ calls: [[1, undefined, method, []]] }))).toBeUndefined()
   })
 
-  it('serve.json is an address of this machine with a token, or nothing', () => {
+  it('serve.json is an address of this machine with a token, or nothing', async () => {
     const good = { pid: 1, url: 'ws://127.0.0.1:80/control', token: 'a'.repeat(64) }
     expect(decodeServeFile(JSON.stringify(good))).toEqual(good)
     for (const bad of [{ pid: 'x' }, { url: 'http://x/control' }, { token: 'a\r\nx: y' }, { token: undefined }]) {
       expect(decodeServeFile(JSON.stringify({ ...good, ...bad }))).toBeUndefined()
     }
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.oneof(
           fc.string(),

@@ -1,5 +1,5 @@
 /** The reader of CSV records gives the same result however its bytes arrive, and loses no line. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { type CsvRecord, type Dialect, RecordReader } from '../../tools/cli/csv/records.ts'
 
@@ -19,7 +19,7 @@ const textOf = (maxLength: number) =>
   fc.string({ unit: fc.constantFrom('a', 'é', ',', '"', ' ', '\n', '\r', '\r\n'), maxLength, size: 'max' })
 const chunkBytes = fc.integer({ min: 1, max: 20 })
 
-test('a table that was written with quotes is read back, with the line of each row', () => {
+test('a table that was written with quotes is read back, with the line of each row', async () => {
   const table = fc.array(fc.array(textOf(6), { minLength: 2, maxLength: 3 }), { maxLength: 6 })
   const property = fc.property(
     table,
@@ -32,10 +32,10 @@ test('a table that was written with quotes is read back, with the line of each r
       expect(shown(read(lines.join(''), bytes))).toEqual(expected)
     },
   )
-  fc.assert(property)
+  await fc.assert(property)
 })
 
-test('in any text, each line with content is in a record or is refused, however it arrives', () => {
+test('in any text, each line with content is in a record or is refused, however it arrives', async () => {
   const property = fc.property(textOf(40), chunkBytes, fc.boolean(), (text, bytes, isSpaced) => {
     const records = read(text, bytes, { isSpaced })
     expect(shown(records)).toEqual(shown(read(text, 1000, { isSpaced })))
@@ -46,7 +46,7 @@ test('in any text, each line with content is in a record or is refused, however 
     const filled = text.split(/\r\n|\r|\n/).flatMap((line, at) => (line.trim() === '' ? [] : [at + 1]))
     expect(covered.filter(line => filled.includes(line))).toEqual(filled)
   })
-  fc.assert(property)
+  await fc.assert(property)
 })
 
 test('a line or a quoted cell above the limit is refused, and the lines after it are read', () => {

@@ -1,6 +1,6 @@
 /** The decoder of drafts, on the arguments of the releases and on damaged copies of them. */
 
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { draftedEdit } from '../../src/app/collections/drafted/edit.ts'
 import { isRecord, type Path, withValueAt } from '../../src/app/collections/format/values.ts'
@@ -68,13 +68,13 @@ const textSamples = [
   encodeDraft({ ...edits, kind: 'upsert', orInsert: {} }),
 ].map(argument => ({ title: 'editText', write: 'update' as const, bytes: encodeArgument(argument) }))
 
-test('a splice gives its `from` back, also with halves of surrogate pairs', () => {
+test('a splice gives its `from` back, also with halves of surrogate pairs', async () => {
   const text = fc.string({ unit: fc.constantFrom('a', 'b', '\ud83d', '\ude42', '\ude43') })
   const property = fc.property(text, text, (from, to) => {
     const bytes = encodeArgument(encodeDraft({ ...textDraft({ title: editText(from, to) }), kind: 'update' }))
     expect(textsOf(decodeDraft('update', decodeArgument(bytes)))).toEqual([{ place: ['title'], from, to }])
   })
-  fc.assert(property, { numRuns: 1000 })
+  await fc.assert(property, { numRuns: 1000 })
 })
 
 const sample = fc.oneof(
@@ -96,7 +96,7 @@ test.each(Object.entries(upgrades))('a damaged argument runs or is refused, with
     [undefined, 'union' as const].map(form => [form, definitionsOf(collectionsOf(form, upgrade) as never)[0]!]),
   )
   const outcomes = new Set<string>()
-  const property = fc.asyncProperty(damaged, async ({ write, form, argument }) => {
+  const property = fc.property(damaged, async ({ write, form, argument }) => {
     passedArgument(argument)
     const draft = decodeDraft(write, argument)
     const { title, ...others } = storedOf(form)

@@ -2,7 +2,7 @@
  * Random and changed input from the wire: decoders never throw, links continue or close with a
  * reason, and memory stays bounded.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { clusterId, peerId } from '../../src/base/ids.ts'
 import {
@@ -84,7 +84,7 @@ const mutated = fc
   .map(([seed, mutations, repair]) => mutate(seed, mutations, repair))
 
 describe('frames from the wire', () => {
-  it('decodes random bytes and changed messages without throwing', () => {
+  it('decodes random bytes and changed messages without throwing', async () => {
     let accepted = 0
     const decode = (bytes: Uint8Array): void => {
       const decoded = decodeFrames(bytes)
@@ -100,21 +100,21 @@ describe('frames from the wire', () => {
       }
       expect(held).toBeLessThanOrEqual(bytes.length)
     }
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), bytes => decode(bytes)),
       { numRuns: 2000 },
     )
-    fc.assert(
+    await fc.assert(
       fc.property(mutated, bytes => decode(bytes)),
       { numRuns: 20_000 },
     )
     expect(accepted).toBeGreaterThan(1000)
   })
 
-  it('keeps memory bounded when frames are changed, and closes the link at most once, with a reason', () => {
+  it('keeps memory bounded when frames are changed, and closes the link at most once, with a reason', async () => {
     let closed = 0
     const input = fc.array(fc.tuple(fc.constantFrom('consensus' as const, 'bulk' as const), mutated), { maxLength: 20 })
-    fc.assert(
+    await fc.assert(
       fc.property(input, messages => {
         const { world, a } = bench()
         expect(a.linked).toBe(1)

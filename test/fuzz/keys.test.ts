@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { KeyPart } from '../../src/api/types.ts'
 import { compareBytes, isInRange } from '../../src/base/bytes.ts'
@@ -69,8 +69,8 @@ const isBytePrefix = (bytes: Uint8Array, prefix: Uint8Array) =>
   bytes.length >= prefix.length && compareBytes(bytes.subarray(0, prefix.length), prefix) === 0
 
 describe('keys as bytes', () => {
-  test('sort as their tuples do', () => {
-    fc.assert(
+  test('sort as their tuples do', async () => {
+    await fc.assert(
       fc.property(anyTuple, anyTuple, (a, b) => {
         expect(Math.sign(compareBytes(encodeKey(a), encodeKey(b)))).toBe(Math.sign(compareTuples(a, b)))
       }),
@@ -78,8 +78,8 @@ describe('keys as bytes', () => {
     )
   })
 
-  test('sort as their tuples do if the tuples share a prefix', () => {
-    fc.assert(
+  test('sort as their tuples do if the tuples share a prefix', async () => {
+    await fc.assert(
       fc.property(anyTuple, anyTuple, anyTuple, (head, a, b) => {
         const left = [...head, ...a]
         const right = [...head, ...b]
@@ -88,8 +88,8 @@ describe('keys as bytes', () => {
     )
   })
 
-  test('a key is a byte prefix of another exactly if its tuple is a prefix', () => {
-    fc.assert(
+  test('a key is a byte prefix of another exactly if its tuple is a prefix', async () => {
+    await fc.assert(
       fc.property(anyTuple, anyTuple, (a, b) => {
         expect(isBytePrefix(encodeKey(b), encodeKey(a))).toBe(startsWith(b, a))
         expect(isBytePrefix(encodeKey([...a, ...b]), encodeKey(a))).toBe(true)
@@ -98,8 +98,8 @@ describe('keys as bytes', () => {
     )
   })
 
-  test('a prefix range contains exactly the tuples that start with the prefix', () => {
-    fc.assert(
+  test('a prefix range contains exactly the tuples that start with the prefix', async () => {
+    await fc.assert(
       fc.property(anyTuple, anyTuple, (prefix, other) => {
         const range = encodeRange({ prefix })
         expect(isInRange(encodeKey(other), range)).toBe(startsWith(other, prefix))
@@ -110,8 +110,8 @@ describe('keys as bytes', () => {
     )
   })
 
-  test('survive the round trip, with -0 as 0', () => {
-    fc.assert(
+  test('survive the round trip, with -0 as 0', async () => {
+    await fc.assert(
       fc.property(anyTuple, tuple => {
         const result = decodeKey(encodeKey(tuple))
         const expected = tuple.map(part => (part === 0 ? 0 : part instanceof Uint8Array ? Uint8Array.from(part) : part))
@@ -130,11 +130,11 @@ describe('the key decoder accepts or refuses any bytes', () => {
     else expect(encodeKey(result.value)).toEqual(bytes)
   }
 
-  test('for arbitrary bytes', () => {
-    fc.assert(fc.property(fc.uint8Array({ maxLength: 40 }), check), { numRuns: 3000 })
+  test('for arbitrary bytes', async () => {
+    await fc.assert(fc.property(fc.uint8Array({ maxLength: 40 }), check), { numRuns: 3000 })
   })
 
-  test('for bytes that look like tags, escapes and lengths', () => {
+  test('for bytes that look like tags, escapes and lengths', async () => {
     const telling = fc.constantFrom(
       0,
       1,
@@ -155,7 +155,7 @@ describe('the key decoder accepts or refuses any bytes', () => {
       0xed,
       0xa0,
     )
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(telling, { maxLength: 16 }).map(bytes => Uint8Array.from(bytes)),
         check,
@@ -164,8 +164,8 @@ describe('the key decoder accepts or refuses any bytes', () => {
     )
   })
 
-  test('for encodings that are flipped, truncated or joined', () => {
-    fc.assert(
+  test('for encodings that are flipped, truncated or joined', async () => {
+    await fc.assert(
       fc.property(anyTuple, fc.nat(), fc.nat(), (tuple, bit, cut) => {
         const bytes = encodeKey(tuple)
         const flipped = bytes.slice()

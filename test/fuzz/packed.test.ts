@@ -1,6 +1,6 @@
 /** Packed entries, messages and snapshot pieces: damaged, too large, or over a wrong base. */
 
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { ByteWriter } from '../../src/base/byte-codec.ts'
 import { compress, expand } from '../../src/base/compression/deflate.ts'
@@ -47,8 +47,8 @@ function receiver(value: Uint8Array) {
   return { link, ...seen }
 }
 
-it('a link delivers the message that was packed, or says why not', () => {
-  fc.assert(
+it('a link delivers the message that was packed, or says why not', async () => {
+  await fc.assert(
     fc.property(fc.oneof(changed(packed), fc.uint8Array()), data => {
       const { link, delivered, sent, errors } = receiver(base.value)
       link.receive({ type: 'packed', group, data })
@@ -86,8 +86,8 @@ it.each([packed, packed.subarray(0, -1)])('an entry without its base, or a damag
   expect([result, given]).toMatchObject([{ code: 'CORRUPT' }, []])
 })
 
-it('pieces and the keys of parts decode without an exception', () => {
-  fc.assert(
+it('pieces and the keys of parts decode without an exception', async () => {
+  await fc.assert(
     fc.property(changed(samples.packedPiece[0]!), fc.uint8Array({ minLength: 1 }), (piece, key) => {
       expect(unpackPiece(piece, new RowDecoder())?.rows.length ?? 0).toBeLessThan(1000)
       expect(partRowOf(key).length).toBeGreaterThanOrEqual(0)

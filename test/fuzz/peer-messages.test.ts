@@ -1,5 +1,5 @@
 /** Messages between peers: encoding round-trips, and decoding accepts any input. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { crc32c } from '../../src/base/checksum.ts'
 import { hexEncode } from '../../src/base/hex.ts'
@@ -106,8 +106,8 @@ const message: fc.Arbitrary<PeerMessage> = fc.oneof(
 const cluster = clusterId('c'.repeat(32))
 
 describe('messages between peers', () => {
-  test('round-trip', () => {
-    fc.assert(
+  test('round-trip', async () => {
+    await fc.assert(
       fc.property(message, sent => {
         expect(decodePeerMessage(encodePeerMessage(cluster, sent))).toEqual({
           ok: true,
@@ -127,9 +127,9 @@ describe('messages between peers', () => {
     expect(hexEncode(encodePeerMessage(cluster, { ...unlock, group: groupId(3) }))).toBe(`0e${cluster}0503`)
   })
 
-  test('decodes random bytes and changed messages without throwing', () => {
+  test('decodes random bytes and changed messages without throwing', async () => {
     const changed = damaged(message, sent => encodePeerMessage(cluster, sent))
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(changed, fc.uint8Array({ maxLength: 200 })), given => {
         const decoded = decodePeerMessage(given)
         if (!decoded.ok) expect(decoded.error.code).toBe('CORRUPT')
@@ -140,9 +140,9 @@ describe('messages between peers', () => {
 })
 
 describe('rows of a snapshot', () => {
-  test('arrive once and in order, in pieces of any size', () => {
+  test('arrive once and in order, in pieces of any size', async () => {
     const row = fc.tuple(fc.uint8Array({ minLength: 1, maxLength: 8 }), bytes)
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(row, { maxLength: 40 }), fc.integer({ min: 1, max: 200 }), (rows, bytesMax) => {
         const engine = new MemoryEngine()
         const changes = rows.map(([key, value]) => ({ key: Uint8Array.of(1, ...key), value }))
@@ -153,7 +153,7 @@ describe('rows of a snapshot', () => {
         )
         const copy = new MemoryEngine()
         let after: Uint8Array | undefined
-        for (let last = false; !last; ) {
+        for (let last = false; !last;) {
           let piece: Uint8Array = new Uint8Array(0)
           engine.read(packRows(after, bytesMax), packed => {
             if (!packed.ok) throw packed.error
@@ -183,8 +183,8 @@ describe('rows of a snapshot', () => {
     )
   })
 
-  test("are refused if they are malformed, or write to keys that are not the user's", () => {
-    fc.assert(
+  test("are refused if they are malformed, or write to keys that are not the user's", async () => {
+    await fc.assert(
       fc.property(bytes, given => {
         const rows = unpackRows(given)
         for (const { key } of rows ?? []) expect(key[0]).toBeGreaterThan(0)

@@ -1,5 +1,5 @@
 /** The rows of a staged import, and the gaps of a watermark. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { decodeHead, decodePart, encodeHead, encodePart } from '../../src/kv/replacement/rows.ts'
 import {
@@ -38,7 +38,7 @@ const damaged = (bytes: Uint8Array) =>
 test.each([
   ['head', head, encodeHead(head), decodeHead],
   ['part', part, encodePart(part), decodePart],
-])('a damaged %s is decoded or refused', (_, value, bytes, decode) => {
+])('a damaged %s is decoded or refused', async (_, value, bytes, decode) => {
   expect(decode(bytes)).toEqual(value)
   const check = (given: Uint8Array): void => {
     try {
@@ -47,19 +47,21 @@ test.each([
       expect(error).toMatchObject({ code: expect.stringMatching(/^(CORRUPT|VERSION_MISMATCH)$/) })
     }
   }
-  fc.assert(fc.property(damaged(bytes), check), { numRuns: 2000 })
+  await fc.assert(fc.property(damaged(bytes), check), { numRuns: 2000 })
 })
 
-test('damaged gaps are in order, and take a commit', () => {
+test('damaged gaps are in order, and take a commit', async () => {
   const check = (gaps: Uint8Array): void => {
     const bounds = decodeGaps(gaps).flat()
     expect(bounds).toEqual(bounds.toSorted((a, b) => a - b))
     expect(hasPassed(afterDrafts({ serial: 1e14, gaps }, 500), 500)).toBe(true)
   }
-  fc.assert(fc.property(damaged(afterDrafts(afterDrafts({ serial: 0 }, 900), 1e14).gaps), check), { numRuns: 2000 })
+  await fc.assert(fc.property(damaged(afterDrafts(afterDrafts({ serial: 0 }, 900), 1e14).gaps), check), {
+    numRuns: 2000,
+  })
 })
 
-test('D26 no committed serial is in a gap, also after a merge', () => {
+test('D26 no committed serial is in a gap, also after a merge', async () => {
   const serials = fc.array(fc.integer({ min: 1, max: 20_000 }), { maxLength: 80, size: 'max' })
   const after = (all: number[]) => all.reduce<Watermark>((mark, one) => afterDrafts(mark, one), { serial: 0 })
   const check = (ours: number[], theirs: number[]): void => {
@@ -69,5 +71,5 @@ test('D26 no committed serial is in a gap, also after a merge', () => {
     for (const both of [merged, mergedWatermark(own, after(theirs))])
       expect([...ours, ...theirs].filter(one => !hasPassed(both, one))).toEqual([])
   }
-  fc.assert(fc.property(serials, serials, check))
+  await fc.assert(fc.property(serials, serials, check))
 })

@@ -1,7 +1,7 @@
 /**
  * Decoders of everything that the storage reads from disk: any bytes give a value or a typed error.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { ByteWriter } from '../../src/base/byte-codec.ts'
 import { HarmonyError } from '../../src/base/errors.ts'
@@ -55,8 +55,8 @@ function mutate(bytes: Uint8Array, random: SeededRandom): Uint8Array {
 }
 
 describe('fuzz: storage decoders', () => {
-  it('log records: decoded records encode to the same bytes, and no other bytes decode', () => {
-    fc.assert(
+  it('log records: decoded records encode to the same bytes, and no other bytes decode', async () => {
+    await fc.assert(
       fc.property(fc.nat(), fc.maxSafeNat(), (seed, at) => {
         const random = seededRandom(seed)
         const record = randomRecord(random)
@@ -76,8 +76,8 @@ describe('fuzz: storage decoders', () => {
     )
   })
 
-  it('log records and heads from random bytes', () => {
-    fc.assert(
+  it('log records and heads from random bytes', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), fc.nat(300), fc.nat(300), (bytes, at, length) => {
         expect(readRecord(bytes, lsn(at))).toBeUndefined()
         decodeRecord(bytes, at, length)
@@ -87,7 +87,7 @@ describe('fuzz: storage decoders', () => {
     )
   })
 
-  it('whole logs: a damaged one replays a true prefix or is refused', () => {
+  it('whole logs: a damaged one replays a true prefix or is refused', async () => {
     let refused = 0
     let cut = 0
     const run = (seed: number): void => {
@@ -113,12 +113,12 @@ describe('fuzz: storage decoders', () => {
       expect(show(outcome.records)).toEqual(show(truth.slice(0, outcome.records.length)))
       if (outcome.records.length < truth.length) cut++
     }
-    fc.assert(fc.property(fc.nat(), run), { numRuns: 600 })
+    await fc.assert(fc.property(fc.nat(), run), { numRuns: 600 })
     expect(Math.min(refused, cut)).toBeGreaterThan(30)
   })
 
-  it('superblocks: a valid one encodes to the same bytes', () => {
-    fc.assert(
+  it('superblocks: a valid one encodes to the same bytes', async () => {
+    await fc.assert(
       fc.property(fc.nat(), seed => {
         const random = seededRandom(seed)
         const identitySeed = new Uint8Array(32)

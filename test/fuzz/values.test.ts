@@ -1,5 +1,5 @@
 import { inspect } from 'node:util'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { isHarmonyError } from '../../src/base/errors.ts'
 import { decodeFields, decodeValue, fieldNames } from '../../src/kv/encoding/value-decode.ts'
@@ -114,8 +114,8 @@ const expectSame = (actual: unknown, expected: unknown) => {
 }
 
 describe('values as bytes', () => {
-  test('survive the round trip', () => {
-    fc.assert(
+  test('survive the round trip', async () => {
+    await fc.assert(
       fc.property(anyValue, value => {
         const wrapped = [value]
         expectSame(decodeValue(encodeValue(wrapped)), { ok: true, value: wrapped })
@@ -144,8 +144,8 @@ describe('some fields of an object', () => {
     expect(found).toEqual(encodeValue([isPlain ? fromPairs(pairs) : undefined]))
   }
 
-  test('equal those of the whole object', () => {
-    fc.assert(
+  test('equal those of the whole object', async () => {
+    await fc.assert(
       fc.property(fields, fc.array(names, { maxLength: 1 }), ({ bytes, wanted }, more) =>
         check(bytes, [...wanted, ...more]),
       ),
@@ -153,8 +153,8 @@ describe('some fields of an object', () => {
     )
   })
 
-  test('are read from damaged bytes without an exception, and within their range', () => {
-    fc.assert(
+  test('are read from damaged bytes without an exception, and within their range', async () => {
+    await fc.assert(
       fc.property(fields, fc.nat(), fc.nat({ max: 255 }), ({ bytes, wanted }, at, byte) => {
         check(bytes.with(at % bytes.length, byte), wanted)
         check(bytes.slice(0, at % bytes.length), wanted)
@@ -176,23 +176,23 @@ describe('the value decoder accepts or refuses any bytes', () => {
     }
   }
 
-  test('for arbitrary bytes after the version', () => {
-    fc.assert(
+  test('for arbitrary bytes after the version', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), bytes => check(Uint8Array.of(1, ...bytes))),
       { numRuns: 3000 },
     )
-    fc.assert(fc.property(fc.uint8Array({ maxLength: 12 }), check))
+    await fc.assert(fc.property(fc.uint8Array({ maxLength: 12 }), check))
   })
 
-  test('for bytes that look like tags and small counts', () => {
-    fc.assert(
+  test('for bytes that look like tags and small counts', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.nat({ max: 0x16 }), { maxLength: 24 }), bytes => check(Uint8Array.of(1, ...bytes))),
       { numRuns: 5000 },
     )
   })
 
-  test('for encodings that are flipped, overwritten or truncated', () => {
-    fc.assert(
+  test('for encodings that are flipped, overwritten or truncated', async () => {
+    await fc.assert(
       fc.property(anyValue, fc.nat(), fc.nat({ max: 255 }), fc.nat(), (value, at, byte, cut) => {
         const bytes = encodeValue([value])
         const flipped = bytes.slice()
@@ -208,8 +208,8 @@ describe('the value decoder accepts or refuses any bytes', () => {
     )
   })
 
-  test('pitfall 42: no decoded value changes a prototype', () => {
-    fc.assert(
+  test('pitfall 42: no decoded value changes a prototype', async () => {
+    await fc.assert(
       fc.property(anyValue, value => {
         const before = Object.getOwnPropertyNames(Object.prototype).length
         decodeValue(encodeValue({ a: value }))

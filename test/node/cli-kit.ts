@@ -53,7 +53,7 @@ export async function bundleWith(plugins: Plugin[]): Promise<Bundle> {
     splitting: true,
     platform: 'node',
     format: 'esm',
-    target: 'node20.19',
+    target: 'node26',
     packages: 'external',
     plugins,
     outdir,

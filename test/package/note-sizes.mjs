@@ -1,6 +1,5 @@
 /** Prints what a browser loads of the present build, and writes `sizes.json`. */
 import { writeFileSync } from 'node:fs'
-import '../runner/typescript-loader.mjs'
 
 const { notes, parts } = await import('./size-budgets.ts')
 

@@ -48,7 +48,6 @@ import { pathToFileURL } from 'node:url'
 import { build, transform } from 'esbuild'
 import { chromium } from 'playwright-core'
 import { findChromium } from '../browser/find-chromium.mjs'
-import '../runner/typescript-loader.mjs'
 
 const here = import.meta.dirname
 const [packageFolder, target, killedFolder] = process.argv.slice(2)

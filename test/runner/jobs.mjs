@@ -124,16 +124,6 @@ async function runJob(job, isAlone) {
 /** What `hang-watch-thread.mjs` printed. */
 const hangNotice = output => /\nA test has computed for .*(\n {4}at .*)*/.exec(output)?.[0] ?? ''
 
-/**
- * Node 20 parses all root certificates at each start if extra ones are named, which takes four
- * times as long as the rest of its start. The tests start hundreds of processes, and only npm needs
- * the certificates (`npm.ts`).
- */
-function inherited() {
-  const { NODE_EXTRA_CA_CERTS: certificates, ...others } = process.env
-  return { ...others, HARMONYDB_TEST_CA_CERTS: certificates }
-}
-
 const running = new Set()
 
 /** Every job prints a sign for each test, so one that is silent for longer hangs. */
@@ -143,14 +133,14 @@ const silentMsMax = env => (env.DEEP === '1' ? 120 : 10) * 60_000
  * Runs a command, and ends it if it hangs. Its output is printed when it ends, or at once if no
  * other job runs.
  */
-function run({ name, command: [program, ...args], env, node = process.execPath, cwd = root }, isAlone) {
+function run({ name, command: [program, ...args], env, cwd = root }, isAlone) {
   // The user at the terminal sees colours, and whether it hangs.
   const isWatched = isAlone && process.stdout.isTTY === true
   return new Promise(resolve => {
-    const child = spawn(node, [join(cwd, 'node_modules', program), ...args], {
+    const child = spawn(process.execPath, [join(cwd, 'node_modules', program), ...args], {
       cwd,
       stdio: ['ignore', isWatched ? 'inherit' : 'pipe', isWatched ? 'inherit' : 'pipe'],
-      env: { ...inherited(), ...env },
+      env: { ...process.env, ...env },
     })
     running.add(child)
     const output = []

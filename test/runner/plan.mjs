@@ -23,7 +23,6 @@ import { filesOf, tiers } from './selection.mjs'
  * @typedef {object} Run
  * @property {string} name
  * @property {TestFile[]} files
- * @property {string} [node] Another Node than this one.
  * @property {string} [cwd] Another checkout than this one.
  */
 

@@ -3,7 +3,7 @@
  * `seeds.ts`, and adds the command that replays its seed to the error of a failed test.
  */
 import { relative } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterEach, beforeEach } from 'vitest'
 import { firstSeed, forgetSeedInUse, seedInUse } from '../support/seeds.ts'
 

@@ -59,7 +59,7 @@ async function runPart(part: PartName, jobs: readonly Job[]): Promise<void> {
   const prepared: Job[] = jobs.map(job => ({
     ...job,
     ...setup,
-    env: { ...job.env, ...setup?.env, HARMONYDB_TEST_COUNTS: journal.begin(job) },
+    env: { ...job.env, HARMONYDB_TEST_COUNTS: journal.begin(job) },
   }))
   await runJobs(prepared, (job, result) => journal.end(jobs[prepared.indexOf(job)]!, { ...result, commit }))
 }

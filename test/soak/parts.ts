@@ -3,8 +3,8 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { batchesOf } from '../runner/durations.mjs'
 import { type Job, planOf, type TestFile } from '../runner/plan.mjs'
-import { isGated, root } from '../runner/selection.mjs'
-import { inNode, type Setup, withNewestValidators } from './setups.ts'
+import { root } from '../runner/selection.mjs'
+import { type Setup, withNewestValidators } from './setups.ts'
 
 export interface Extent {
   readonly seed: number
@@ -54,13 +54,7 @@ function lifetimeJobs({ seed, lifetimes }: Extent): Job[] {
   })
 }
 
-const otherNode = (runtime: string): Part => ({
-  about: `the gate's tests of Vitest in ${runtime}`,
-  jobs: () => batches(only('unit', 'conformance', 'simulation', 'node', 'package'), isGated),
-  setUp: () => inNode(runtime),
-})
-
-export type PartName = 'mutations' | 'lifetime' | 'deep' | 'node22' | 'node24' | 'validators'
+export type PartName = 'mutations' | 'lifetime' | 'deep' | 'validators'
 
 export const parts: Readonly<Record<PartName, Part>> = {
   mutations: { about: 'the files that put bugs into the sources, with all their bugs', jobs: deepJobs(hasMutations) },
@@ -69,8 +63,6 @@ export const parts: Readonly<Record<PartName, Part>> = {
     about: 'all other files, with new seeds, large sizes, and in every browser',
     jobs: deepJobs(file => !hasMutations(file) && !isLifetime(file)),
   },
-  node22: otherNode('Node 22'),
-  node24: otherNode('Node 24'),
   validators: {
     about: 'types, and the tests of schemas, with the newest zod, valibot and ArkType',
     jobs: () => [

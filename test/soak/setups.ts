@@ -1,22 +1,12 @@
-/** Provides another Node, or newer validators, for the jobs of a soak. */
+/** Provides newer validators for the jobs of a soak. */
 import { cpSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { basename, delimiter, dirname, isAbsolute, join } from 'node:path'
-import { findRuntime, runtimes } from '../node/package/find-runtime.ts'
+import { basename, join } from 'node:path'
 import type { Job } from '../runner/plan.mjs'
 import { root } from '../runner/selection.mjs'
 import { npm } from '../support/npm.ts'
 
-export type Setup = Pick<Job, 'node' | 'cwd' | 'env'>
-
-/** @throws If that Node is missing: a soak that skips it would prove nothing about it. */
-export function inNode(runtime: string): Setup {
-  const found = findRuntime(runtimes[runtime]!)
-  if ('missing' in found) throw new Error(`${runtime} is missing: ${found.missing}`)
-  const node = found.path
-  // Tests start `node` and `npm` by their names, too.
-  return isAbsolute(node) ? { node, env: { PATH: `${dirname(node)}${delimiter}${process.env.PATH}` } } : { node }
-}
+export type Setup = Pick<Job, 'cwd'>
 
 const validators = ['zod', 'valibot', 'arktype']
 const notCopied = ['.git', '.cache', '.demo', '.tsbuild', 'test-results']

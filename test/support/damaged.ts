@@ -2,7 +2,7 @@
  * Generates damaged encodings, for tests of decoders: valid bytes with one byte changed and the end
  * cut off.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 
 export function damaged<T>(valid: fc.Arbitrary<T>, encode: (value: T) => Uint8Array): fc.Arbitrary<Uint8Array> {
   return fc.tuple(valid, fc.nat(), fc.nat(255), fc.nat()).map(([value, at, byte, cut]) => {

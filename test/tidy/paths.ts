@@ -55,7 +55,7 @@ function missingIn(node: ts.Node, paths: readonly string[]): string[] {
 function alternativesOf(source: string): string[] {
   const all: string[] = []
   let starts = ['']
-  for (let at = 0; at < source.length; ) {
+  for (let at = 0; at < source.length;) {
     const end = endOfTerm(source, at)
     const term = source.slice(at, end)
     at = end

@@ -92,7 +92,7 @@ async function measure(
   const times: number[] = []
   const start = performance.now()
   const caller = async (): Promise<void> => {
-    for (let before = performance.now(); ; ) {
+    for (let before = performance.now(); ;) {
       await call(db)
       const now = performance.now()
       times.push(now - before)

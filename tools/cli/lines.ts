@@ -4,8 +4,7 @@
  */
 
 export type Line =
-  | { readonly number: number; readonly text: string }
-  | { readonly number: number; readonly problem: string }
+  { readonly number: number; readonly text: string } | { readonly number: number; readonly problem: string }
 
 const newline = 0x0a
 const carriageReturn = 0x0d

@@ -78,5 +78,5 @@ const unwritten = (cause: unknown): Error => systemFailure('standard output cann
 
 /** A disk that fills up takes a part of the bytes first, which Node's stream does not notice. */
 function writeWhole(bytes: Uint8Array): void {
-  for (let at = 0; at < bytes.length; ) at += writeSync(1, bytes, at)
+  for (let at = 0; at < bytes.length;) at += writeSync(1, bytes, at)
 }

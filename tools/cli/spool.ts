@@ -25,7 +25,7 @@ export class Spool {
 
   async *read(): AsyncGenerator<Uint8Array> {
     yield* this.head
-    for (let position = 0; this.file !== undefined; ) {
+    for (let position = 0; this.file !== undefined;) {
       const { buffer, bytesRead } = await this.file.read(Buffer.alloc(chunkBytes), 0, chunkBytes, position)
       if (bytesRead === 0) return
       position += bytesRead

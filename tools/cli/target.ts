@@ -186,7 +186,7 @@ export async function keyFor(
 }
 
 const keyOf = (secret: Buffer): Promise<webcrypto.CryptoKey> =>
-  webcrypto.subtle.importKey('raw', secret, 'HKDF', false, ['deriveBits'])
+  webcrypto.subtle.importKey('raw', Uint8Array.from(secret), 'HKDF', false, ['deriveBits'])
 
 function secretIn(file: string): Buffer {
   const secret = readNamedFile(file)

@@ -38,7 +38,6 @@ function decoderFor({ file, advice = 'save it as UTF-8' }: TextSource, encoding 
   function decode(bytes?: Uint8Array, lineEnd = '\n'): string {
     let text: string
     try {
-      // Without `stream`, Node 20 turns the euro sign of windows-1252 into U+0080.
       text = decoder.decode(bytes, { stream: bytes !== undefined })
     } catch {
       throw usage(`${nameOf(file)} is not valid ${name} in line ${line}; ${advice}`)

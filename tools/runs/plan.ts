@@ -364,7 +364,7 @@ function drawLines(seed: number, { peers, faultMs, kinds }: Shape & Pick<Plan, '
   const random = seededRandom(`${seed}/lines`)
   const lines: Fault[] = []
   for (const kind of chosen) {
-    for (let atMs = random.between(200, 3000); atMs < faultMs; ) {
+    for (let atMs = random.between(200, 3000); atMs < faultMs;) {
       const forMs = random.between(3000, 15_000)
       const amount = random.pick(kind === 'far' ? [50, 150, 350, 1000] : [5, 20, 100])
       const struck = Array.from({ length: peers }, (_, n) => n).filter(() => random.chance(0.7))

@@ -1,4 +1,4 @@
-/** The WebSocket Rendezvous in Node, over `ws`: Node 20 has no WebSocket client. */
+/** The WebSocket Rendezvous in Node, over `ws`: Node's own client has no size limit or `terminate`. */
 import { WebSocket } from 'ws'
 import type { Clock, Random, Rendezvous } from '../../../src/platform.ts'
 import { relayedBytesMax } from '../../network/signal-wire.ts'

@@ -17,7 +17,7 @@ export async function openFileSpool() {
   let end = 0
   return {
     async add(chunk: Uint8Array): Promise<void> {
-      for (let at = 0; at < chunk.length; ) {
+      for (let at = 0; at < chunk.length;) {
         const { bytesWritten } = await file.write(chunk, at, chunk.length - at, end).catch(failed)
         at += bytesWritten
         end += bytesWritten

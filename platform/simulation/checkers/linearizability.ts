@@ -311,8 +311,7 @@ export type RegisterInput =
   | { readonly type: 'add'; readonly by: number }
 
 export type RegisterOutput =
-  | { readonly type: 'value'; readonly value: string | undefined }
-  | { readonly type: 'done'; readonly applied: boolean }
+  { readonly type: 'value'; readonly value: string | undefined } | { readonly type: 'done'; readonly applied: boolean }
 
 /** The model of a single value, for `checkLinearizable`. */
 export const registerModel: Model<string | undefined, RegisterInput, RegisterOutput> = {

@@ -63,14 +63,7 @@ export interface Transaction {
 }
 
 type Kind =
-  | 'G1a'
-  | 'G1b'
-  | 'garbage'
-  | 'duplicate'
-  | 'internal'
-  | 'incompatible-order'
-  | CycleKind
-  | `${CycleKind}-realtime`
+  'G1a' | 'G1b' | 'garbage' | 'duplicate' | 'internal' | 'incompatible-order' | CycleKind | `${CycleKind}-realtime`
 
 const kindsOfSnapshot: readonly Kind[] = ['lost-update', 'G-single', 'G-nonadjacent']
 

@@ -4,7 +4,7 @@
  * `DEMO_SEEDS=1-20 DEMO_STEPS=15` runs more. A seed fixes the steps, but not the browser's timing.
  */
 import { type BrowserContext, expect, test } from '@playwright/test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { type DemoSite, DemoTab, startSite } from './demo-kit.ts'
 
 /** By default: open three tabs, close one, kill one, and cut off the last. */
@@ -113,7 +113,7 @@ for (let seed = firstSeed; seed <= lastSeed; seed++)
     test.setTimeout(stepCount * often.timeout)
     const visits: Visit[] = []
     const taken: string[] = []
-    for (const draw of fc.sample(fc.noBias(fc.nat()), { seed, numRuns: stepCount })) {
+    for (const draw of await fc.sample(fc.noBias(fc.nat()), { seed, numRuns: stepCount })) {
       const steps = possibleSteps(context, visits)
       const [name, take] = steps[draw % steps.length]!
       taken.push(name)

@@ -5,7 +5,6 @@
  *   node test/golden/drafts/record.mjs
  */
 import { appendFileSync, rmSync } from 'node:fs'
-import '../../runner/typescript-loader.mjs'
 
 const { decodeArgument } = await import('../../../src/app/drafts/format/arguments.ts')
 const { bundlesOf } = await import('../../node/bundles.ts')

@@ -48,7 +48,7 @@ export class RaftScript implements Script {
   takeTrace(): string {
     const lines: string[] = []
     for (let i = 0, same = 1; i < this.trace.length; i += same) {
-      for (same = 1; this.trace[i + same] === this.trace[i]; ) same++
+      for (same = 1; this.trace[i + same] === this.trace[i];) same++
       lines.push(same === 1 ? this.trace[i]! : `${this.trace[i]} (${same} times)`)
     }
     this.trace = []
@@ -251,7 +251,7 @@ export class RaftScript implements Script {
   }
 
   private stabilize(numbers: readonly number[]): void {
-    for (let calm = false; !calm; ) {
+    for (let calm = false; !calm;) {
       calm = !this.process(numbers)
       for (const n of numbers) {
         while (this.node(n).pending.length > 0) {

@@ -7,7 +7,7 @@ import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import http from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { isDeepStrictEqual } from 'node:util'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { decodeServeFile } from '../../../platform/node/control/address-file.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
@@ -47,16 +47,16 @@ const { value } = fc.letrec<{ value: unknown }>(tie => ({
 }))
 
 describe('keys and values as text', () => {
-  test('every key survives a round trip through text', () => {
-    fc.assert(
+  test('every key survives a round trip through text', async () => {
+    await fc.assert(
       fc.property(fc.array(keyPart, { minLength: 1, maxLength: 5 }), key => {
         expect(parseKey(keyToText(key))).toEqual({ ok: true, value: key })
       }),
     )
   })
 
-  test('every value survives a round trip through text', () => {
-    fc.assert(
+  test('every value survives a round trip through text', async () => {
+    await fc.assert(
       fc.property(value, original => {
         // vitest's equality reads the property `constructor`, which may be anything here.
         expect(isDeepStrictEqual(parseValue(valueToText(original)), { ok: true, value: original })).toBe(true)
@@ -154,7 +154,7 @@ describe('keys and values as text', () => {
     }
   })
 
-  test('pitfall 42: any text is a key or INVALID_KEY, a value or INVALID_VALUE, a record or an error', () => {
+  test('pitfall 42: any text is a key or INVALID_KEY, a value or INVALID_VALUE, a record or an error', async () => {
     const tags = fc.constantFrom('$bigint', '$bytes', '$date', '$map', '$set', '$typed', '$object', '$hole', '$number')
     const json = fc.letrec(tie => ({
       node: fc.oneof(
@@ -164,7 +164,7 @@ describe('keys and values as text', () => {
         fc.dictionary(fc.oneof(tags, fc.string()), tie('node'), { maxKeys: 2 }),
       ),
     })).node
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.oneof(
           fc.string(),
@@ -200,7 +200,7 @@ describe('lines', () => {
   test('lines do not depend on the boundaries of chunks', async () => {
     const line = fc.string({ unit: 'binary' }).map(text => text.replace(/[\r\n]/g, '').toWellFormed())
     await fc.assert(
-      fc.asyncProperty(fc.array(line), fc.array(fc.nat(8)), fc.constantFrom('\n', '\r\n'), async (texts, cuts, end) => {
+      fc.property(fc.array(line), fc.array(fc.nat(8)), fc.constantFrom('\n', '\r\n'), async (texts, cuts, end) => {
         let rest: Uint8Array = Buffer.from(texts.map(text => text + end).join(''))
         const chunks: Uint8Array[] = []
         for (const cut of cuts) {

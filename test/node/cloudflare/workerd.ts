@@ -23,7 +23,6 @@ import { build } from 'esbuild'
 import { beforeAll, describe, expect, onTestFailed, onTestFinished } from 'vitest'
 import { openDatabase } from '../../../platform/node/entry.ts'
 import type { Database } from '../../../src/index.ts'
-import { npmEnvironment } from '../../support/npm.ts'
 
 const repository = join(import.meta.dirname, '../../..')
 const packages = join(import.meta.dirname, 'packages/')
@@ -55,8 +54,7 @@ let isInstalled = false
 export function installed(): string {
   // In a process of its own, because the script ends its process if npm fails.
   const program = `import('./scripts/install-packages.mjs').then(it => it.installPackages(process.argv[1]))`
-  if (!isInstalled)
-    execFileSync(process.execPath, ['-e', program, packages], { cwd: repository, env: npmEnvironment(), stdio: 'pipe' })
+  if (!isInstalled) execFileSync(process.execPath, ['-e', program, packages], { cwd: repository, stdio: 'pipe' })
   isInstalled = true
   return packages
 }

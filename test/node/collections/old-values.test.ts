@@ -216,7 +216,7 @@ class Prober {
     return async () => {
       if (started.type === 'error') return started.code
       const { watch } = started
-      for (const commits = []; ; ) {
+      for (const commits = []; ;) {
         const next = this.ask<'commits'>({ type: 'next', watch })
         this.raw.send(encodeRequest({ type: 'requestProgress', watch }))
         const more = unpackBatches((await next).batches)
@@ -236,7 +236,7 @@ function found(answer: Answer): number | string {
   if (answer.type === 'error') return answer.code
   if (!('entries' in answer)) return answer.type
   let count = 0
-  for (const row = new EntryReader(answer.entries); row.next(); ) if (row.present) count++
+  for (const row = new EntryReader(answer.entries); row.next();) if (row.present) count++
   return count
 }
 

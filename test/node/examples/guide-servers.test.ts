@@ -57,7 +57,7 @@ test.skipIf(process.platform === 'win32')('every step keeps the data and the vot
     followed.push(commands)
     shell.stdin.write(`{\n${commands.replaceAll('880', String(ports))}\n} < /dev/null; echo step done\n`)
     let line = ''
-    while (!line.startsWith('step ')) line = (await lines.next()).value
+    while (!line.startsWith('step ')) line = (await lines.next()).value!
     expect(line, heading).toBe('step done')
   }
   const on = (server: number, ...args: string[]) => runHere([...args, '--dir', project.in(`data-${server}`)])

@@ -334,7 +334,7 @@ it('guests see no restored documents under the numbers of former collections', a
   const secret = concatBytes(prefixOf(16), encodeKey(1))
   await expect(core.getMany([secret], readDefaults)).rejects.toMatchObject({ code: 'TIMEOUT' })
   const told: CoreBatch[] = []
-  for (let isMore = true; isMore; ) {
+  for (let isMore = true; isMore;) {
     const next = watch.next()
     watch.flush()
     const found = unpackBatches(await next)

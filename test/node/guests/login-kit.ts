@@ -16,7 +16,7 @@ export interface Signer {
 const algorithms = { ed25519: 'EdDSA', ec: 'ES256', rsa: 'RS256' }
 
 export function newSigner(kid: string | undefined, type: keyof typeof algorithms = 'ed25519'): Signer {
-  // As text, because Node 20 can deadlock when it exports a freshly generated key object as a JWK.
+  // As text, because Node can deadlock when it exports a freshly generated key object as a JWK.
   const pair = generateKeyPairSync(type as 'rsa', {
     ...{ modulusLength: 2048, namedCurve: 'P-256' },
     publicKeyEncoding: { type: 'spki', format: 'pem' },

@@ -10,9 +10,8 @@ import { patiently } from '../../support/patiently.ts'
 import { post } from './hosted-kit.ts'
 
 it('names each limit that it refuses by, and lives', async () => {
-  const loader = new URL('../../runner/typescript-loader.mjs', import.meta.url).href
   const script = fileURLToPath(new URL('hosted-heap-child.ts', import.meta.url))
-  const child = spawn(process.execPath, ['--max-old-space-size=256', '--import', loader, script], {
+  const child = spawn(process.execPath, ['--max-old-space-size=256', script], {
     stdio: ['pipe', 'pipe', 'inherit'],
   })
   onTestFinished(() => void child.kill('SIGKILL'))

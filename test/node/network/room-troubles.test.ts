@@ -186,6 +186,6 @@ it('a peer writes on alone after its join has timed out beside a member with dat
   await expect(joining).rejects.toMatchObject({ code: 'TIMEOUT' })
   // The peer leaves in the background. If that ended late, it would fail the put under way.
   let count = 0
-  for (const endMs = performance.now() + 2 * lingerMs; performance.now() < endMs; ) await db.put('own', ++count)
+  for (const endMs = performance.now() + 2 * lingerMs; performance.now() < endMs;) await db.put('own', ++count)
   expect(await db.get('own')).toBe(count)
 })

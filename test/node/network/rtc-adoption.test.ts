@@ -1,7 +1,7 @@
 /**
  * How the two ends of an adopted connection find each other, over streams that the test controls.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { type Adoption, adoptionSlots, createAdoption } from '../../../platform/network/own-connection.ts'
 import type { Clock } from '../../../src/platform.ts'
@@ -96,12 +96,12 @@ class World {
   }
 }
 
-it('both ends meet in one slot, whichever starts first, and the data after the marks arrives unchanged', () => {
+it('both ends meet in one slot, whichever starts first, and the data after the marks arrives unchanged', async () => {
   const step = fc.record({
     name: fc.constantFrom('begin 0', 'begin 1', 'tick', 'open 0', 'open 1', 'deliver'),
     at: fc.nat(20),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 25 }), steps => {
       const world = new World()
       const begun = [false, false]

@@ -69,7 +69,7 @@ async function wireTo(port: number, change: (bytes: Buffer) => readonly Buffer[]
     }
     for (const socket of [client, onward]) socket.on('error', end).on('close', end)
     onward.on('data', bytes => client.write(bytes))
-    client.on('data', bytes => {
+    client.on('data', (bytes: Buffer) => {
       const changed = change(bytes)
       for (const one of changed) onward.write(one)
       if (changed.length === 0) end()

@@ -2,7 +2,7 @@
  * Node's zlib beside the JavaScript codec, which browsers and all earlier releases use: each reads
  * what the other writes, and both give the same answer to damaged input.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it, vi } from 'vitest'
 import { nodeZlib } from '../../../platform/node/zlib.ts'
 import { ByteWriter } from '../../../src/base/byte-codec.ts'
@@ -21,8 +21,8 @@ const isSame = (a: Uint8Array | undefined, b: Uint8Array | undefined): boolean =
   a === undefined || b === undefined ? a === b : Buffer.compare(a, b) === 0
 const framed = (length: number, block: Uint8Array): Uint8Array => new ByteWriter().varint(length).bytes(block).finish()
 
-it('each codec reads what the other has written', () => {
-  fc.assert(
+it('each codec reads what the other has written', async () => {
+  await fc.assert(
     fc.property(contentOf(120_000), bytes => {
       expect(isSame(expand(compress(bytes, nodeZlib), bytes.length), bytes)).toBe(true)
       expect(isSame(expand(compress(bytes), bytes.length, nodeZlib), bytes)).toBe(true)
@@ -39,10 +39,10 @@ it('zlib does the work where it is given', () => {
   expect(zlib.inflate).toHaveReturnedWith(Buffer.from(bytes))
 })
 
-it('both accept and refuse the same blocks', () => {
+it('both accept and refuse the same blocks', async () => {
   const changes = fc.array(fc.tuple(fc.nat(), fc.nat(7)), { maxLength: 2 })
   const offset = fc.constantFrom(0, 0, 0, -1, 1, 5000)
-  fc.assert(
+  await fc.assert(
     fc.property(contentOf(5000), fc.nat(9), changes, offset, offset, (bytes, level, flips, longer, stated) => {
       const whole = nodeZlib.deflate(bytes, level)
       const block = new Uint8Array(whole.length + longer)

@@ -27,22 +27,7 @@ const fromNpm = (name: string): Source => ({
   bin: 'node_modules/.bin',
 })
 
-/** Node's makers publish no package on npm. */
-const node = (major: number): Runtime => ({
-  variable: `NODE${major}`,
-  program: 'node',
-  version: new RegExp(`^v${major}\\.`),
-  source: {
-    installer: 'micromamba',
-    args: ['create', '-y', '-q', `nodejs=${major}`, '--override-channels', '-c', 'conda-forge', '-p'],
-    bin: 'bin',
-  },
-  args: [],
-})
-
 export const runtimes: Readonly<Record<string, Runtime>> = {
-  'Node 22': node(22),
-  'Node 24': node(24),
   Bun: { variable: 'BUN', program: 'bun', version: /^\d/, source: fromNpm('bun'), args: ['--no-install'] },
   Deno: {
     variable: 'DENO',

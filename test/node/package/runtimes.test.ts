@@ -1,5 +1,5 @@
 /**
- * With `--deep`: the package in Node 22, Node 24, Bun and Deno. Each shares its files, its lock and
+ * With `--deep`: the package in Bun and Deno. Each shares its files, its lock and
  * a room with the Node that runs the tests.
  */
 

@@ -1,7 +1,7 @@
 /** Rules that count, many rights, and the daily quota. */
 
 import { randomBytes } from 'node:crypto'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
 import { collection, testRules } from '../../../platform/node/entry.ts'
@@ -284,7 +284,7 @@ test('a tree whose nodes need their parents can be deleted from its leaves, and 
     expect((await testRules(rules, { who: 'ada', state, write })).allowed).toBe(isFromLeaves)
   }
   const orders = fc.shuffledSubarray(upTo(4), { minLength: 4 })
-  return fc.assert(fc.asyncProperty(orders, deletes), { seed: 1, numRuns: 20, examples: [[[3, 2, 1, 0]]] })
+  return fc.assert(fc.property(orders, deletes), { seed: 1, numRuns: 20, examples: [[[3, 2, 1, 0]]] })
 })
 
 test('a guest with thousands of rights has each of them, and no other', async () => {

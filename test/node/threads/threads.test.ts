@@ -71,7 +71,7 @@ async function run(script: string, shape: Shape, ms: number, seed: number, least
       messages.push(message)
       wake()
     })
-    worker.on('error', error => {
+    worker.on('error', (error: Error) => {
       failed = error
       wake()
     })

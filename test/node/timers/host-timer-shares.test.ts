@@ -31,7 +31,7 @@ it.each(['job', 'action'])('FAIR1: a user with many rooms gets every other turn 
   const ran: string[] = []
   const action = (user: string): void => {
     ran.push(user)
-    if (ran.filter(one => one === 'app:ada').length < 4) for (const end = Date.now() + 8; Date.now() < end; );
+    if (ran.filter(one => one === 'app:ada').length < 4) for (const end = Date.now() + 8; Date.now() < end;);
   }
   const job = (_: Transaction, user: string) => action(user)
   const { ask, resume } = await hostWith({ jobs: { job }, actions: { action } })

@@ -68,7 +68,7 @@ export class ProcessGroup {
       () => true,
     )
     let owedMs = 0
-    for (let fromMs = performance.now(); !(await Promise.race([ended, pause(sliceMs, false)])); ) {
+    for (let fromMs = performance.now(); !(await Promise.race([ended, pause(sliceMs, false)]));) {
       this.signal('SIGSTOP')
       const stoppedMs = performance.now()
       owedMs += (factor - 1) * (stoppedMs - fromMs)

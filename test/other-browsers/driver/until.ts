@@ -10,7 +10,7 @@ const lookEveryMs = 50
  */
 export async function until<T>(what: string, look: () => Promise<T | undefined | false>): Promise<T> {
   let cause: unknown
-  for (const endMs = performance.now() + waitMsMax; performance.now() < endMs; ) {
+  for (const endMs = performance.now() + waitMsMax; performance.now() < endMs;) {
     try {
       const found = await look()
       if (found !== undefined && found !== false) return found

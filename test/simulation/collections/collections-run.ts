@@ -208,7 +208,7 @@ async function counted(core: SpaceCore, watch: Cursor): Promise<string[]> {
     idempotencyKey: undefined,
     timeoutMs: 10_000,
   })
-  for (let isOver = false; !isOver; ) {
+  for (let isOver = false; !isOver;) {
     for (const { version, ops } of unpackBatches(await watch.next())) {
       isOver ||= version >= Number.parseInt(last.version, 16)
       for (const { type, key } of ops) {

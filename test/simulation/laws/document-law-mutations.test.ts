@@ -1,5 +1,5 @@
 /** Shows that the laws Effect, Selection and Cause can fail: see docs/internals/laws.md. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { bundle, expectToApply, type Mutation, removeBundles } from '../../support/mutated-bundle.ts'
 import { type Build, thisBuild } from '../releases/mixed-builds.ts'
@@ -48,7 +48,7 @@ describe.each(faults)('if $name', fault => {
   test(`${fault.law} fails`, async () => {
     const mutated: Build = await import(await bundle('test/simulation/releases/build-parts.ts', fault))
     await preload(mutated)
-    for (const drawn of fc.sample(cases, { seed: 1, numRuns: 300 })) {
+    for (const drawn of await fc.sample(cases, { seed: 1, numRuns: 300 })) {
       // A host runs this build, and not the bundle.
       const alone = { ...drawn, role: 'alone' } as const
       const { violation } = await play(alone, [mutated, mutated])

@@ -1,9 +1,10 @@
 /** The laws of writes and queries, on drawn schemas: see docs/internals/laws.md. */
 
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { seedsOf } from '../../support/seeds.ts'
 import { type Build, thisBuild } from '../releases/mixed-builds.ts'
+import { assertLaw } from './assert-law.ts'
 import { cases, casesOverRenames, casesOverValues, casesWithUpserts } from './draw/cases.ts'
 import { checkLaws } from './laws.ts'
 import { loadReleased } from './released.ts'
@@ -22,30 +23,25 @@ beforeAll(async () => {
 afterAll(() => void process.stdout.write(`${tally.text()}\n`))
 
 test.each(seedsOf(1, 5000))('the laws hold for the cases of seed %i', async seed => {
-  const property = fc.asyncProperty(cases, async drawn => tally.add(drawn, await checkLaws(drawn, released)))
-  const { failed, errorInstance } = await fc.check(property, { seed, numRuns: casesPerSeed })
-  // The transcript of the shrunk case says more than its seeds.
-  if (failed) throw errorInstance
+  const property = fc.property(cases, async drawn => tally.add(drawn, await checkLaws(drawn, released)))
+  await assertLaw(property, { seed, numRuns: casesPerSeed })
   // A generator whose calls are mostly refused would test little.
   expect(tally.refusedShare).toBeLessThan(0.25)
 })
 
 test.each(seedsOf(1, 5000))('the laws hold over the conditional renames of seed %i', async seed => {
-  const property = fc.asyncProperty(casesOverRenames, async drawn => void (await checkLaws(drawn, released)))
-  const { failed, errorInstance } = await fc.check(property, { seed, numRuns: casesPerSeed })
-  if (failed) throw errorInstance
+  const property = fc.property(casesOverRenames, async drawn => void (await checkLaws(drawn, released)))
+  await assertLaw(property, { seed, numRuns: casesPerSeed })
 })
 
 test.each(seedsOf(1, 5000))('the laws hold over the newer enum values of seed %i', async seed => {
-  const property = fc.asyncProperty(casesOverValues, async drawn => void (await checkLaws(drawn, released)))
-  const { failed, errorInstance } = await fc.check(property, { seed, numRuns: casesPerSeed })
-  if (failed) throw errorInstance
+  const property = fc.property(casesOverValues, async drawn => void (await checkLaws(drawn, released)))
+  await assertLaw(property, { seed, numRuns: casesPerSeed })
 })
 
 test.each(seedsOf(1, 5000))('the laws hold for the upserts of seed %i', async seed => {
-  const property = fc.asyncProperty(casesWithUpserts, async drawn => void (await checkLaws(drawn, released)))
-  const { failed, errorInstance } = await fc.check(property, { seed, numRuns: casesPerSeed })
-  if (failed) throw errorInstance
+  const property = fc.property(casesWithUpserts, async drawn => void (await checkLaws(drawn, released)))
+  await assertLaw(property, { seed, numRuns: casesPerSeed })
 })
 
 /** Each of these has found a fault: a seed, and the position of the case in it. */
@@ -105,7 +101,7 @@ const kept = [
 ]
 
 test.each(kept)('the laws hold for a kept case: seed %i, case %i', async (seed, at) => {
-  expect(await checkLaws(fc.sample(cases, { seed, numRuns: casesPerSeed })[at]!, released)).not.toEqual([])
+  expect(await checkLaws((await fc.sample(cases, { seed, numRuns: casesPerSeed }))[at]!, released)).not.toEqual([])
 })
 
 test.each([
@@ -113,5 +109,7 @@ test.each([
   [80100001, 6],
   [80100085, 74],
 ])('the laws hold for a kept case over renames: seed %i, case %i', async (seed, at) => {
-  expect(await checkLaws(fc.sample(casesOverRenames, { seed, numRuns: casesPerSeed })[at]!, released)).not.toEqual([])
+  expect(
+    await checkLaws((await fc.sample(casesOverRenames, { seed, numRuns: casesPerSeed }))[at]!, released),
+  ).not.toEqual([])
 })

@@ -39,7 +39,7 @@ test('with whole, all watched parts of a transaction arrive together', async () 
       // Without `b`: its parts are not awaited.
       const ranges = [{}, { space: db.space('a') }, { space: db.space('c') }]
       let since: readonly string[] | undefined = ranges.map(() => '0'.repeat(14))
-      for (let last = 0; last < 3; ) {
+      for (let last = 0; last < 3;) {
         // A new watch now and then.
         let left = 7
         for await (const batches of db.watchAll<number>(ranges, { whole: true, since })) {
@@ -150,7 +150,7 @@ test.each(seedsOf(3, 100))('seed %i: with whole, nothing is missing or cut while
   const seen = new Set<string>()
   const watch = async (): Promise<void> => {
     let since: readonly string[] = ['0', '0', '0'].map(zero => zero.repeat(14))
-    for (let isOver = false; !isOver; ) {
+    for (let isOver = false; !isOver;) {
       await fallible
         .use(2, async db => {
           const ranges = [{}, { space: db.space('a') }, { space: db.space('c') }]

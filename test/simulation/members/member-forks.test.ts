@@ -137,7 +137,7 @@ it('REPL7 a merge returns the lost timers once, and a member can neither read no
     const sealed: Uint8Array[] = []
     for (const side of [0, 1].map(sideOf)) {
       const { entries } = await coreOf(phone).scan({ ...scanOf(side.range(sealedTimers), 9), keysOnly: false })
-      for (const row = new EntryReader(entries); row.next(); )
+      for (const row = new EntryReader(entries); row.next();)
         sealed.push(row.bytes.slice(row.valueFrom + versionBytes, row.valueTo))
     }
     await restart('older')

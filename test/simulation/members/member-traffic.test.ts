@@ -76,7 +76,7 @@ async function scene() {
     return total() - before
   }
   async function spell(): Promise<void> {
-    for (const end = total() + spellBytes; total() < end; ) await pause(clock, 50)
+    for (const end = total() + spellBytes; total() < end;) await pause(clock, 50)
   }
   async function restartHost(): Promise<void> {
     world.leave(host)

@@ -5,7 +5,6 @@
  *   yet node test/simulation/raft/search-mutations.mjs minority   those with this text in their
  *   names
  */
-import '../../runner/typescript-loader.mjs'
 
 const { removeBundles } = await import('../../support/mutated-bundle.ts')
 const { inClusters, inConsensus } = await import('./mutation-searches.ts')

@@ -39,7 +39,7 @@ test.each(seedsOf(1, 200))('LEVEL2: an upgrade and a rollback are strictly seria
     })
 
   for (const build of [thisBuild, released]) {
-    for (const left = [...room.devices]; left.length > 0; ) {
+    for (const left = [...room.devices]; left.length > 0;) {
       const [device] = left.splice(random.below(left.length), 1) as [Device]
       const { id } = device
       if (random.chance(0.5)) device.crash()

@@ -38,7 +38,7 @@ test('a peer whose database the application has closed opens again', async () =>
   await peer.close()
 })
 
-test('a Blob is imported although its stream waits for the event loop, as in Node 24', async () => {
+test('a Blob is imported although its stream waits for the event loop', async () => {
   const cluster = simulate(1)
   const db = await cluster.peer('ada').open()
   const file = new Blob(['{"key":["seat"],"value":12}\n'])

@@ -240,7 +240,7 @@ export const scenes: Scenes = {
     const file = await cluster.run(fileOf(host.db.export()))
     void codeOf(leader.db.import(file, { replace: true }))
     // Its reads wait while the data are being replaced.
-    for (let hasAnswered = true; hasAnswered; ) {
+    for (let hasAnswered = true; hasAnswered;) {
       const read = follow(db.get('budget', { consistency: 'local' }))
       await cluster.advance(10)
       hasAnswered = read.end !== undefined

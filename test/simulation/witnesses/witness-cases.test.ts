@@ -240,7 +240,7 @@ test('case 7: a device that pulls a higher level is told to update', async () =>
   const { voters, learners } = replicaOf(w.laptop).status().configuration
   replicaOf(w.laptop).proposeConfiguration({ voters, learners, level: buildLevel + 1 })
   const { service } = w.witness.running!
-  for (const { bytes } = service.stats(); service.stats().bytes === bytes; ) await w.cluster.advance(0.1)
+  for (const { bytes } = service.stats(); service.stats().bytes === bytes;) await w.cluster.advance(0.1)
   w.laptop.crash()
   await phone.open()
   await w.until(phone, { witness: 'refused' })

@@ -31,7 +31,7 @@ export async function witnessWorld(seed: string, { limits, witness: isWanted = t
 
   async function until(peer: SimulatedPeer, wanted: { [K in keyof ClusterStatus]?: unknown }, limitMs = 30_000) {
     const seen = () => Object.keys(wanted).map(name => peer.db.cluster.status()[name as keyof ClusterStatus])
-    for (const endMs = cluster.nowMs + limitMs; `${seen()}` !== `${Object.values(wanted)}` && cluster.nowMs < endMs; )
+    for (const endMs = cluster.nowMs + limitMs; `${seen()}` !== `${Object.values(wanted)}` && cluster.nowMs < endMs;)
       await cluster.advance(10)
     expect(seen(), `${peer.name} ${JSON.stringify(errors)} ${witness.errors}`).toEqual(Object.values(wanted))
   }

@@ -1,15 +1,15 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { Deadlines, type Expiring } from '../../../src/kv/database/transaction/deadlines.ts'
 import { HandClock } from '../hand-clock.ts'
 
-it('each expires once, when its time has come and not before, unless it was taken out', () => {
+it('each expires once, when its time has come and not before, unless it was taken out', async () => {
   const step = fc.oneof(
     fc.record({ addForMs: fc.nat(100) }),
     fc.record({ remove: fc.nat(10) }),
     fc.record({ waitMs: fc.nat(40) }),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), steps => {
       const clock = new HandClock()
       const deadlines = new Deadlines(clock)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { equalBytes } from '../../../src/base/bytes.ts'
 import { timestamp } from '../../../src/base/ids.ts'
@@ -28,9 +28,9 @@ const longOf = (value: Uint8Array): LongValue => ({
 })
 
 describe('packed entries', () => {
-  it('come back as they were packed, again and again from one packer', () => {
+  it('come back as they were packed, again and again from one packer', async () => {
     const packer = new EntryPacker()
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(entry, { maxLength: 20 }), entries => {
         for (const one of entries) {
           if (one === undefined) packer.absent()
@@ -128,8 +128,8 @@ describe('packed entries', () => {
     }
   })
 
-  it('pitfall 43: of any bytes it is told whether a reader can go through them, and then it can', () => {
-    fc.assert(
+  it('pitfall 43: of any bytes it is told whether a reader can go through them, and then it can', async () => {
+    await fc.assert(
       fc.property(fc.nat({ max: 8 }), fc.uint8Array({ maxLength: 60 }), (count, bytes) => {
         const packed = { count, bytes }
         if (!isPacked(packed, true)) return

@@ -1,6 +1,6 @@
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import type { DatabaseEvent, Signaling } from '../../../src/api/types.ts'
 import { createDatabase } from '../../../src/app/assembly/create-database.ts'
@@ -254,7 +254,7 @@ describe('messages', () => {
     expect(posting.mock.calls.length).toBeGreaterThan(10)
   })
 
-  test('have every field of a scan', () => {
+  test('have every field of a scan', async () => {
     const [key, flag, name] = [fc.uint8Array(), fc.boolean(), fc.string({ minLength: 1 })]
     const maybe = <T>(one: fc.Arbitrary<T>) => fc.option(one, { nil: undefined })
     const ms = fc.double({ min: 0, noNaN: true })
@@ -280,7 +280,7 @@ describe('messages', () => {
       with: maybe(fc.array(key)),
       continuation: maybe(fc.record({ snapshot: name, after: key })),
     })
-    fc.assert(fc.property(scan, request => void expect(unpackScan(packScan(request))).toEqual(request)))
+    await fc.assert(fc.property(scan, request => void expect(unpackScan(packScan(request))).toEqual(request)))
   })
 
   test('for the next page of a scan leave at once', async () => {

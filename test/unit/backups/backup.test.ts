@@ -2,7 +2,7 @@
 import { readdirSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { Readable } from 'node:stream'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterEach, describe, expect, test } from 'vitest'
 import { z } from 'zod'
 import { collection, openDatabase as openNode } from '../../../platform/node/entry.ts'
@@ -113,7 +113,7 @@ test('what is restored equals what was saved, in both formats, plain and compres
   const to = await database()
   const spaces = fc.dictionary(fc.string({ minLength: 1, maxLength: 5 }), contents, { maxKeys: 2 })
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       contents,
       spaces,
       fc.array(fc.integer({ min: 1, max: 300 }), { minLength: 1 }),

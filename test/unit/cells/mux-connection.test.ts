@@ -1,5 +1,5 @@
 /** Multiplexed connections between hosts: strangers, changed and malformed bytes, and limits. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { World } from '../../../platform/simulation/world.ts'
 import { ByteWriter } from '../../../src/base/byte-codec.ts'
@@ -209,10 +209,10 @@ describe('the frames of a multiplexed connection', () => {
     expect(decodeBatch(Uint8Array.of(11, 1, 1))).toMatchObject([{ type: 'disk', isOutdated: true }])
   })
 
-  it('are decoded from any bytes without an exception', () => {
+  it('are decoded from any bytes without an exception', async () => {
     const whole = encode(...frames)
     expect(decodeBatch(whole.subarray(0, -1))).toBeUndefined()
     const place = fc.nat(whole.length - 1)
-    fc.assert(fc.property(place, fc.nat(255), (at, byte) => void decodeBatch(whole.with(at, byte))))
+    await fc.assert(fc.property(place, fc.nat(255), (at, byte) => void decodeBatch(whole.with(at, byte))))
   })
 })

@@ -1,5 +1,5 @@
 /** The autopilot as a table: what the leader sees, and which peers should vote. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { peerId } from '../../../src/base/ids.ts'
 import {
@@ -250,7 +250,7 @@ describe('autopilot', () => {
     })
   }
 
-  it('follows its rules in every view, and reaches a stable configuration', () => {
+  it('follows its rules in every view, and reaches a stable configuration', async () => {
     const flags = fc.record({
       role: fc.constantFrom('voter', 'learner', 'asking'),
       kind: fc.constantFrom('tab' as const, 'node' as const, 'unknown' as const),
@@ -262,7 +262,7 @@ describe('autopilot', () => {
       requestedRole: fc.constantFrom('auto' as const, 'voter' as const, 'learner' as const),
       departing: fc.constantFrom('no' as const, 'no' as const, 'demote' as const, 'remove' as const),
     })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(flags, { minLength: 1, maxLength: 9 }), fc.boolean(), (list, everyone) => {
         const named = list.map((one, at) => ({ ...one, id: id(String.fromCharCode(97 + at)) }))
         const leader = { ...named[0]!, role: 'voter', server: named[0]!.server === true, silentMs: 0, caughtUp: true }

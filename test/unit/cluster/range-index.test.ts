@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { compareBytes } from '../../../src/base/bytes.ts'
 import { RangeIndex } from '../../../src/engine/cluster/clients/range-index.ts'
@@ -6,13 +6,13 @@ import { RangeIndex } from '../../../src/engine/cluster/clients/range-index.ts'
 const key = fc.uint8Array({ minLength: 1, maxLength: 2 }).map(bytes => bytes.map(byte => byte % 8))
 const bound = fc.option(key, { nil: undefined })
 
-it('finds the ranges that contain a key after any additions and removals', () => {
+it('finds the ranges that contain a key after any additions and removals', async () => {
   const step = fc.oneof(
     { weight: 5, arbitrary: fc.record({ type: fc.constant('add' as const), from: bound, to: bound }) },
     { weight: 2, arbitrary: fc.record({ type: fc.constant('remove' as const), which: fc.nat() }) },
     { weight: 1, arbitrary: fc.record({ type: fc.constant('look' as const), key }) },
   )
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(step, { maxLength: 400, size: 'max' }),
       fc.array(key, { minLength: 5, maxLength: 5 }),

@@ -1,7 +1,7 @@
 /** K30: `updateMany` and `deleteMany`. */
 
 import { type } from 'arktype'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import * as v from 'valibot'
 import { expect, it, onTestFinished } from 'vitest'
 import { z } from 'zod'
@@ -231,7 +231,7 @@ it('retains a bounded part of its selection, and reads the rest again', async ()
 it('deletes documents that refer to each other, unless one that stays refers to them', async () => {
   const { items } = await filled(0)
   const graph = fc.array(fc.array(fc.nat(39), { maxLength: 2 }), { minLength: 40, maxLength: 40 })
-  const property = fc.asyncProperty(graph, fc.nat(3), fc.boolean(), async (links, lte, atomic) => {
+  const property = fc.property(graph, fc.nat(3), fc.boolean(), async (links, lte, atomic) => {
     await items.insertMany(upTo(40).map(id => ({ id, rank: 0 })))
     await items.updateMany({}, one => ({ ...one, links: links[one.id] }))
     const isReferred = links.slice(lte + 1).some(some => some.some(id => id <= lte))
@@ -284,7 +284,7 @@ const ranked = { ...declared, indexes: { rank: { on: ['rank'], unique: true } } 
 
 it.each(['ready', 'new', 'migrating'])('judges a %s unique index on the result of the whole call', async state => {
   const ranks = fc.oneof(fc.shuffledSubarray(upTo(6), { minLength: 1 }), fc.array(fc.nat(5), { minLength: 1 }))
-  const property = fc.asyncProperty(ranks, async given => {
+  const property = fc.property(ranks, async given => {
     const { open } = await filled(state === 'ready' ? 0 : 4)
     const { items } = open({
       items: collection({ ...ranked, migrations: state === 'migrating' ? { 2: [] } : {} }),

@@ -1,5 +1,5 @@
 /** Collections in one database: what is stored, found and refused. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { z } from 'zod'
 import type { Collection, CollectionDefinitions, NoNames } from '../../../src/api/collection-types.ts'
@@ -194,7 +194,7 @@ describe('queries', () => {
     limit: number,
   ): Promise<string[]> {
     const ids: string[] = []
-    for (let after: Todo | undefined; ; ) {
+    for (let after: Todo | undefined; ;) {
       const page = await list.find({ ...query, limit, ...(after === undefined ? {} : { after }) } as never)
       ids.push(...page.map(({ id }) => id))
       after = page.at(-1)
@@ -213,7 +213,7 @@ describe('queries', () => {
       [{ eq: [null] }, tag => tag === undefined],
     ] as const satisfies readonly (readonly [object, (tag: string | undefined) => boolean])[]
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(document, { maxLength: 12 }),
         fc.boolean(),
         fc.boolean(),

@@ -1,5 +1,5 @@
 /** All builds have to compute the same index entries. These are compared with their definition. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { assertEntriesFit, encodePart, entryKeys, isMissing } from '../../../src/app/collections/format/layout.ts'
 import { concatBytes } from '../../../src/base/bytes.ts'
@@ -36,8 +36,8 @@ const scalar = fc.oneof(
 )
 const column = fc.oneof(scalar, scalar, fc.sparseArray(scalar, { maxLength: 3 }))
 
-it('entries are the prefix, the columns and the id, or have all columns missing', () => {
-  fc.assert(
+it('entries are the prefix, the columns and the id, or have all columns missing', async () => {
+  await fc.assert(
     fc.property(fc.array(column, { minLength: 1, maxLength: 3 }), fc.boolean(), (values, unique) => {
       const index = { number, unique, on: values.map((_, i) => `${i}`) }
       const document = Object.fromEntries(values.entries())

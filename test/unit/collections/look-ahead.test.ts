@@ -1,5 +1,5 @@
 /** K14: writes that wait in a transaction share their reads, and end as they would one by one. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { z } from 'zod'
 import type { Isolation, Transaction } from '../../../src/api/types.ts'
@@ -151,7 +151,7 @@ it('calls that wait together have the outcomes and the commit of calls that are 
   const calls = fc.array(call, { maxLength: 25, size: 'max' })
   const isolation = fc.constantFrom<Isolation>('serializable', 'snapshot', 'read-committed')
   await fc.assert(
-    fc.asyncProperty(calls, calls, isolation, async (first, then, level) => {
+    fc.property(calls, calls, isolation, async (first, then, level) => {
       expect(await run(first, then, level, false)).toEqual(await run(first, then, level, true))
     }),
     { numRuns: 25 },

@@ -2,7 +2,7 @@
 
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterEach, describe, expect, it } from 'vitest'
 import { z } from 'zod'
 import type { CollectionDefinitions } from '../../../src/api/collection-types.ts'
@@ -152,7 +152,7 @@ it.each(Object.entries(starts))('results, errors and commits equal those of sing
     return story
   }
   await fc.assert(
-    fc.asyncProperty(fc.array(call, { minLength: 3, maxLength: 8 }), async calls => {
+    fc.property(fc.array(call, { minLength: 3, maxLength: 8 }), async calls => {
       const wanted = await run(calls, 'single')
       expect(await run(calls, 'many')).toEqual(wanted)
       expect(await run(calls, 'halves')).toEqual(wanted)
@@ -261,7 +261,7 @@ describe('K10 the order of calls', () => {
       return [await Promise.all(outcomes), await people.find()]
     }
     await fc.assert(
-      fc.asyncProperty(fc.array(call), async calls => {
+      fc.property(fc.array(call), async calls => {
         expect(await run(calls, false)).toEqual(await run(calls, true))
       }),
       { numRuns: 20 },

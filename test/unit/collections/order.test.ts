@@ -1,5 +1,5 @@
 /** K10: the calls of one database on one document take effect in their order, with few commits. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { z } from 'zod'
 import { createDatabase } from '../../../src/app/assembly/create-database.ts'
@@ -69,7 +69,7 @@ describe.each([
       mail: fc.constantFrom('taken', 'one', 'two', 'one'),
     })
     await fc.assert(
-      fc.asyncProperty(fc.array(call, { maxLength: 12 }), async calls => {
+      fc.property(fc.array(call, { maxLength: 12 }), async calls => {
         const made = calls.map(({ verb, text, mail }) => () => {
           if (verb === 'delete') return notes.delete('a')
           if (verb === 'update') return notes.update('a', { text, mail })

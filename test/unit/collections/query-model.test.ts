@@ -130,7 +130,7 @@ it.each(seedsOf(2, 40))('find, pages, count and live results equal the model, SE
     const one = caseOf(random)
     const wanted = expected(one, all, names)
     const paged: unknown[] = []
-    for (let more = true; more; ) {
+    for (let more = true; more;) {
       const page = await list.find(queryOf(one, { limit: 2, after: paged.at(-1) }))
       paged.push(...page)
       more = page.length > 0 && paged.length <= wanted.length

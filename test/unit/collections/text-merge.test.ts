@@ -1,5 +1,5 @@
 /** The merge behind `editText`: its table in the reference, its five laws, and its budget. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { mergeText } from '../../../src/base/text-merge.ts'
 
@@ -81,12 +81,12 @@ describe('the laws', () => {
       expect(wordsOf(mergeText(from, to, stored)).filter(word => !written.has(word))).toEqual([])
     }))
 
-  it('two texts that were typed on the empty last line stay whole', () => {
+  it('two texts that were typed on the empty last line stay whole', async () => {
     const lines = fc.array(fc.constantFrom('', '', 'tea', 'one cake', '- [ ]'), { maxLength: 5 })
     const base = fc.constantFrom('', 'Orders\n', 'Orders\n\n', 'tea\n\ntea\n', 'a long text\n'.repeat(800))
-    fc.assert(
-      fc.property(base, lines, lines, (from, ...typed) => {
-        const [mine, theirs] = typed.map((own, who) => [`name ${who}`, ...own].join('\n')) as [string, string]
+    await fc.assert(
+      fc.property(base, lines, lines, (from, one, other) => {
+        const [mine, theirs] = [one, other].map((own, who) => [`name ${who}`, ...own].join('\n')) as [string, string]
         const result = mergeText(from, from + mine, from + theirs)
         for (const text of [mine, theirs]) expect(result).toContain(text.trimEnd())
       }),

@@ -33,11 +33,11 @@ describe('the city file', () => {
     })
   })
 
-  test('pitfall 44: a truncated or altered file gives a typed error or another list, never a hang or another exception', () => {
+  test('pitfall 44: a truncated or altered file gives a typed error or another list, never a hang or another exception', async () => {
     const head = bytes.subarray(0, 4_000)
     const whole = readCityFile(head.subarray(0, recordEnd(head, 40))).count
     expect(whole).toBe(40)
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(head.length - 1), fc.nat(255), fc.boolean(), (at, byte, cut) => {
         const damaged = cut ? head.slice(0, at) : head.with(at, byte)
         try {

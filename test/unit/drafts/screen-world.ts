@@ -326,7 +326,7 @@ export class ScreenWorld {
   private commitsFor(watch: ScreenWorld['watch']): Answer<ModelFrame> | undefined {
     const { history } = this
     const commits: CoreBatch[] = []
-    for (const most = 1 + this.random.below(4); commits.length < most && watch.at + 1 < history.length; ) {
+    for (const most = 1 + this.random.below(4); commits.length < most && watch.at + 1 < history.length;) {
       const version = ++watch.at
       const ops = history[version]!.flatMap((value, cell) =>
         value !== history[version - 1]![cell] && watch.ranges.has(keyOf(cell)) ? opOf(cell, value) : [],

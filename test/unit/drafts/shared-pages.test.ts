@@ -33,7 +33,7 @@ function tested(entries: PackedEntries, name: string): Fields[] {
   const definition = { isOfGuest: true, key: 'id', version: 1 } as Definition
   const skimmed = [{ name, paths: [name], text: '', test: (fields: Fields) => seen.push(fields) < 0 }]
   const skim = new Skim({ definition, skimmed } as Partial<QueryPlan> as QueryPlan, undefined)
-  for (const rows = new EntryReader(entries); rows.next(); ) skim.rulesOut(rows, definition)
+  for (const rows = new EntryReader(entries); rows.next();) skim.rulesOut(rows, definition)
   return seen
 }
 

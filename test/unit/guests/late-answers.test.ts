@@ -195,7 +195,7 @@ describe('the health of a guest', () => {
     const heard: string[] = []
     core.events(event => void (event.type === 'health' && heard.push(event.health)))
     async function pass(seconds: number): Promise<void> {
-      for (const endMs = nowMs + seconds * 1000; nowMs < endMs; ) {
+      for (const endMs = nowMs + seconds * 1000; nowMs < endMs;) {
         nowMs += 250
         for (const timer of [...timers]) if (timer.atMs <= nowMs && timers.delete(timer)) timer.run()
         await new Promise<void>(nextTurn)

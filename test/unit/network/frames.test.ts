@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { ByteWriter } from '../../../src/base/byte-codec.ts'
 import { crc32c } from '../../../src/base/checksum.ts'
@@ -254,7 +254,7 @@ describe('signals', () => {
     }
   })
 
-  it('drops everything else', () => {
+  it('drops everything else', async () => {
     const good = encodeSignal(intro) as Record<string, unknown>
     const bad: unknown[] = [
       undefined,
@@ -282,8 +282,8 @@ describe('signals', () => {
       },
     ]
     for (const message of bad) expect(decodeSignal(message)).toBeUndefined()
-    fc.assert(fc.property(fc.anything(), message => decodeSignal(message) === undefined))
-    fc.assert(fc.property(fc.uint8Array({ maxLength: 300 }), bytes => signalFromBytes(bytes) === undefined))
+    await fc.assert(fc.property(fc.anything(), message => decodeSignal(message) === undefined))
+    await fc.assert(fc.property(fc.uint8Array({ maxLength: 300 }), bytes => signalFromBytes(bytes) === undefined))
     const long: Signal = { ...intro, payload: { sdp: 'x'.repeat(20_000) } }
     expect(signalToBytes(long)).toBeUndefined()
   })

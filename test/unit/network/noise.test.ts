@@ -1,5 +1,5 @@
 /** The Noise handshake of pipes, and the messages of paths. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { ByteWriter } from '../../../src/base/byte-codec.ts'
 import { crc32c } from '../../../src/base/checksum.ts'
@@ -91,8 +91,8 @@ describe('the messages of a path', () => {
     }
   })
 
-  it('are decoded without an exception, whatever they hold', () => {
-    fc.assert(
+  it('are decoded without an exception, whatever they hold', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 0, max: 255 }), fc.uint8Array({ maxLength: 20 }), (kind, body) => {
         const writer = new ByteWriter().u8(marker).u8(kind).raw(body)
         const decoded = decodePathMessage(writer.u32(crc32c(writer.peek())).finish())

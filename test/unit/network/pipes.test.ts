@@ -1,5 +1,5 @@
 /** The frames of pipes, and their windows on lines in virtual time. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
   decodePipeFrame,
@@ -49,8 +49,8 @@ describe('frames', () => {
     expect(decodePipeFrame(told.subarray(0, -2))).toEqual({ type: 'offer', ...offer, level: 4 })
   })
 
-  it('of any bytes are decoded or skipped', () => {
-    fc.assert(
+  it('of any bytes are decoded or skipped', async () => {
+    await fc.assert(
       fc.property(fc.nat(17), fc.uint8Array({ maxLength: 50, size: 'max' }), (type, rest) => {
         const frame = decodePipeFrame(Uint8Array.of(type, ...rest))
         if (frame !== undefined) expect(decodePipeFrame(encodePipeFrame(frame))).toEqual(frame)

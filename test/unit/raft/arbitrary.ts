@@ -2,7 +2,7 @@
  * Generators for anything that a decoder can return. They prefer small numbers and the ends of each
  * range.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { index, type PeerId, term } from '../../../src/base/ids.ts'
 import { encodeConfiguration } from '../../../src/engine/raft/configuration.ts'
 import type { Entry, Message } from '../../../src/engine/raft/types.ts'

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { equalBytes } from '../../../src/base/bytes.ts'
 import { index, type PeerId, peerId, term } from '../../../src/base/ids.ts'
@@ -19,8 +19,8 @@ function decoded(bytes: Uint8Array): Message {
 }
 
 describe('encoding of messages', () => {
-  test('decodes every message that it encodes', () => {
-    fc.assert(
+  test('decodes every message that it encodes', async () => {
+    await fc.assert(
       fc.property(message, original => {
         expect(decoded(encodeMessage(original))).toEqual(original)
       }),
@@ -28,8 +28,8 @@ describe('encoding of messages', () => {
     )
   })
 
-  test('refuses truncated messages, and messages with trailing bytes', () => {
-    fc.assert(
+  test('refuses truncated messages, and messages with trailing bytes', async () => {
+    await fc.assert(
       fc.property(message, original => {
         const bytes = encodeMessage(original)
         for (let length = 0; length < bytes.length; length++) {
@@ -41,13 +41,13 @@ describe('encoding of messages', () => {
     )
   })
 
-  test('returns a message or CORRUPT for any bytes, and each message has only one encoding', () => {
+  test('returns a message or CORRUPT for any bytes, and each message has only one encoding', async () => {
     const flipped = fc.tuple(message, fc.nat(), fc.integer({ min: 1, max: 255 })).map(([original, at, mask]) => {
       const bytes = encodeMessage(original)
       bytes[at % bytes.length]! ^= mask
       return bytes
     })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(fc.uint8Array({ maxLength: 120 }), flipped), bytes => {
         const result = decodeMessage(bytes)
         if (!result.ok) expect(result.error.code).toBe('CORRUPT')
@@ -97,22 +97,22 @@ describe('encoding of configurations', () => {
       ...(everyone ? { everyone } : {}),
     }))
 
-  test('decodes every configuration that it encodes, also one without members', () => {
+  test('decodes every configuration that it encodes, also one without members', async () => {
     const nobody = { voters: [], outgoing: [], learners: [], learnersNext: [] }
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(configuration, fc.constant(nobody)), original => {
         expect(decodeConfiguration(encodeConfiguration(original))).toEqual({ ok: true, value: original })
       }),
     )
   })
 
-  test('returns a configuration or an error for any bytes, and each configuration has only one encoding', () => {
+  test('returns a configuration or an error for any bytes, and each configuration has only one encoding', async () => {
     const flipped = fc.tuple(configuration, fc.nat(), fc.integer({ min: 1, max: 255 })).map(([original, at, mask]) => {
       const bytes = encodeConfiguration(original)
       bytes[at % bytes.length]! ^= mask
       return bytes
     })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(fc.uint8Array({ maxLength: 100 }), flipped), bytes => {
         const result = decodeConfiguration(bytes)
         if (result.ok) expect(equalBytes(encodeConfiguration(result.value), bytes)).toBe(true)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { index } from '../../../src/base/ids.ts'
 import {
@@ -35,10 +35,10 @@ describe('from a change to a configuration', () => {
     expect(final).toEqual(configurationOf(nextVoters, nextLearners))
   })
 
-  test('reaches the requested configuration through well-formed ones, in any order of names', () => {
+  test('reaches the requested configuration through well-formed ones, in any order of names', async () => {
     const roles = fc.array(fc.constantFrom('voter', 'learner', 'out'), { minLength: 8, maxLength: 8 })
     const draw = (given: string[], role: string): number[] => given.flatMap((r, i) => (r === role ? [i + 1] : []))
-    fc.assert(
+    await fc.assert(
       fc.property(roles, roles, fc.boolean(), (before, after, reverse) => {
         fc.pre(before.includes('voter') && after.includes('voter') && before.join() !== after.join())
         const old = configurationOf(draw(before, 'voter'), draw(before, 'learner'))
@@ -108,8 +108,8 @@ describe('history', () => {
 })
 
 describe('majorities', () => {
-  test('what a majority has reached, compared with the definition', () => {
-    fc.assert(
+  test('what a majority has reached, compared with the definition', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.nat({ max: 9 }), { minLength: 1, maxLength: 9 }), values => {
         const reached = majorityReached([...values])
         const needed = Math.floor(values.length / 2) + 1
@@ -120,9 +120,9 @@ describe('majorities', () => {
     expect(majorityReached([])).toBe(Number.POSITIVE_INFINITY)
   })
 
-  test('votes won, lost or pending, compared with the definition', () => {
+  test('votes won, lost or pending, compared with the definition', async () => {
     const votes = fc.array(fc.constantFrom(true, false, undefined), { minLength: 1, maxLength: 7 })
-    fc.assert(
+    await fc.assert(
       fc.property(votes, given => {
         const half = given.map((_, i) => i)
         const map = new Map(given.flatMap((vote, i) => (vote === undefined ? [] : [[i, vote] as const])))

@@ -2,7 +2,7 @@
  * For all messages that a decoder accepts, the core must not throw, and must not take back what it
  * has committed.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { index, term } from '../../../src/base/ids.ts'
 import { decodeMessage } from '../../../src/engine/raft/message-codec.ts'
@@ -41,7 +41,7 @@ function assent(message: Message): Message | undefined {
 
 const ticks = Array.from({ length: 40 }, () => ({ do: 'tick' }) as const)
 
-test('arbitrary messages never crash the core, and never replace an applied entry', () => {
+test('arbitrary messages never crash the core, and never replace an applied entry', async () => {
   const roles = new Set<string>()
   const birth = fc.constantFrom(
     configurationOf([1, 2, 3]),
@@ -49,7 +49,7 @@ test('arbitrary messages never crash the core, and never replace an applied entr
     configurationOf([2], [1]),
     configurationOf([]),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(birth, fc.boolean(), fc.array(input, { maxLength: 80 }), (from, helpful, inputs) => {
       const answers: Message[] = []
       const applied = new Map<number, Entry>()

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { index, term } from '../../../src/base/ids.ts'
 import { Appends } from '../../../src/engine/raft/appends.ts'
@@ -30,8 +30,8 @@ const step: fc.Arbitrary<Step> = fc.oneof(
 )
 
 describe('the log in memory', () => {
-  test('answers like a plain list of all entries', () => {
-    fc.assert(
+  test('answers like a plain list of all entries', async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 40 }), steps => {
         let all: Entry[] = []
         let file: Entry[] = []
@@ -184,11 +184,11 @@ describe('pending appends', () => {
 })
 
 describe('the window of a follower', () => {
-  test('is full at its limit of messages or bytes, and opens with each acknowledgement', () => {
+  test('is full at its limit of messages or bytes, and opens with each acknowledgement', async () => {
     const operations = fc.array(
       fc.oneof(fc.record({ bytes: fc.integer({ min: 1, max: 50 }) }), fc.record({ free: fc.nat({ max: 5 }) })),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(
         operations,
         fc.integer({ min: 1, max: 5 }),

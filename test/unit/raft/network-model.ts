@@ -303,7 +303,7 @@ export class NetworkModel {
         this.check(node)
       }
       let rounds = 0
-      for (let calm = false; !calm; ) {
+      for (let calm = false; !calm;) {
         calm = true
         if (++rounds > 2000) fail(`no rest: ${this.nodes.map(nameOf).join('; ')}`)
         for (const node of this.nodes) {

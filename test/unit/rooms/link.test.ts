@@ -1,5 +1,5 @@
 /** The text of a link. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { base64UrlEncode } from '../../../src/base/base64.ts'
 import { ByteWriter } from '../../../src/base/byte-codec.ts'
@@ -32,9 +32,9 @@ test('links that people have kept stay valid', () => {
   expect(decodeLink(link)).toEqual(room)
 })
 
-test('any room makes a link that needs no escaping, and is read from a URL or its fragment', () => {
+test('any room makes a link that needs no escaping, and is read from a URL or its fragment', async () => {
   const text = fc.string({ unit: 'grapheme', maxLength: 12 })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.record({ room: text, secret: text, signaling: fc.array(text, { maxLength: 3 }) }), given => {
       const made = encodeLink(given)
       expect(encodeURIComponent(made)).toBe(made)
@@ -69,8 +69,8 @@ test('a link with a character changed, missing or added is refused, by an error 
   }
 })
 
-test('any bytes with a right checksum are a room, or are refused', () => {
-  fc.assert(
+test('any bytes with a right checksum are a room, or are refused', async () => {
+  await fc.assert(
     fc.property(
       fc.uint8Array({ maxLength: 12, max: 8 }),
       bytes => void refusalOf(checked(new ByteWriter().raw(bytes))),

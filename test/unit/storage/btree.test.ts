@@ -2,7 +2,7 @@
  * Compares the tree with a sorted map: tiny pages, tiny pools, long keys, huge values, misses that
  * complete later, snapshots, reopening.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { concatBytes, keySuccessor } from '../../../src/base/bytes.ts'
 import { fnv1a } from '../../../src/base/fnv1a.ts'
@@ -134,7 +134,7 @@ function counts(
   const to = makeKey(random, style)
   const left = entries.filter(([key]) => key >= hex(start) && key < hex(to))
   const least = random.between(1, 8)
-  for (let from: Uint8Array | undefined = start; from !== undefined; ) {
+  for (let from: Uint8Array | undefined = start; from !== undefined;) {
     const { count, last, seen } = drive(tree, pool, source, (): Counted & { seen: string[] } => {
       const seen: string[] = []
       const add = (view: DataView, at: number, end: number) =>
@@ -284,8 +284,8 @@ function simulate({ seed, style, frames, eager, huge, pageBytes }: Shape, steps:
 }
 
 describe('tree', () => {
-  it('equals a sorted map through misses, snapshots, checkpoints and reopening, and leaks no page', () => {
-    fc.assert(
+  it('equals a sorted map through misses, snapshots, checkpoints and reopening, and leaks no page', async () => {
+    await fc.assert(
       fc.property(shapes, shape => simulate(shape, 150)),
       { numRuns: casesOf(20, 1500) },
     )

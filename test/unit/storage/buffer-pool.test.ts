@@ -3,7 +3,7 @@
  * and the number of frames.
  */
 // @vitest-environment-options { "isolated": "storage/buffer-pool" }
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it, vi } from 'vitest'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { type SeededRandom, seededRandom } from '../../../src/base/random.ts'
@@ -69,8 +69,8 @@ const fill = (bytes: Uint8Array, value: number): void => {
 const stampOf = (bytes: Uint8Array): number => new DataView(bytes.buffer, bytes.byteOffset, bytes.length).getUint32(8)
 
 describe('buffer pool', () => {
-  it('pages hold the last content, and a closing epoch that of its start, within the given frames', () => {
-    fc.assert(
+  it('pages hold the last content, and a closing epoch that of its start, within the given frames', async () => {
+    await fc.assert(
       fc.property(fc.nat(), fc.boolean(), (seed, eager) => {
         const random = seededRandom(seed)
         const source = new FakeSource()
@@ -229,32 +229,35 @@ describe('buffer pool', () => {
     for (const page of pages) expect(frameOf(pool, source, page)).toBeGreaterThanOrEqual(0)
   })
 
-  it.each(['growing', 'shared'])('a %s page table equals a map for any order of insertions and deletions', kind => {
-    fc.assert(
-      fc.property(fc.nat(), seed => {
-        const random = seededRandom(seed)
-        const most = 1 + random.below(150)
-        const memory = kind === 'shared' ? new SharedArrayBuffer(PageTable.bytesFor(most)) : undefined
-        const table = new PageTable(most, memory)
-        // Another thread maps a shared table once, and must find every later entry.
-        const mapped = memory === undefined ? table : new PageTable(most, memory)
-        const model = new Map<PageId, number>()
-        for (let step = 0; step < 500; step++) {
-          const page = (1 + random.below(200)) as PageId
-          const known = model.get(page)
-          expect(table.find(page)).toBe(known ?? -1)
-          if (known !== undefined) {
-            table.delete(page)
-            model.delete(page)
-          } else if (model.size < most) {
-            table.insert(page, step)
-            model.set(page, step)
+  it.each(['growing', 'shared'])(
+    'a %s page table equals a map for any order of insertions and deletions',
+    async kind => {
+      await fc.assert(
+        fc.property(fc.nat(), seed => {
+          const random = seededRandom(seed)
+          const most = 1 + random.below(150)
+          const memory = kind === 'shared' ? new SharedArrayBuffer(PageTable.bytesFor(most)) : undefined
+          const table = new PageTable(most, memory)
+          // Another thread maps a shared table once, and must find every later entry.
+          const mapped = memory === undefined ? table : new PageTable(most, memory)
+          const model = new Map<PageId, number>()
+          for (let step = 0; step < 500; step++) {
+            const page = (1 + random.below(200)) as PageId
+            const known = model.get(page)
+            expect(table.find(page)).toBe(known ?? -1)
+            if (known !== undefined) {
+              table.delete(page)
+              model.delete(page)
+            } else if (model.size < most) {
+              table.insert(page, step)
+              model.set(page, step)
+            }
           }
-        }
-        for (const [page, frame] of model) expect(mapped.find(page)).toBe(frame)
-      }),
-    )
-  })
+          for (const [page, frame] of model) expect(mapped.find(page)).toBe(frame)
+        }),
+      )
+    },
+  )
 })
 
 describe('replacement', () => {

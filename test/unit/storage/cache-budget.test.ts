@@ -1,5 +1,5 @@
 /** Buffer pools that share one budget. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { seededRandom } from '../../../src/base/random.ts'
 import { BTree } from '../../../src/engine/storage/btree.ts'
@@ -48,8 +48,8 @@ it('pinned frames are neither taken away nor refused', () => {
   expect(first.pool.capacity).toBeLessThanOrEqual(32)
 })
 
-it('trees keep their content while their pools grow and shrink', () => {
-  fc.assert(
+it('trees keep their content while their pools grow and shrink', async () => {
+  await fc.assert(
     fc.property(fc.nat(), fc.boolean(), (seed, eager) => {
       const random = seededRandom(seed)
       const budget = new CacheBudget(160 * pageBytes)

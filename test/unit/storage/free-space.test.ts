@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { seededRandom } from '../../../src/base/random.ts'
 import { FreeSpace } from '../../../src/engine/storage/page-file/free-space.ts'
@@ -11,8 +11,8 @@ function lowestRun(taken: ReadonlySet<number>, first: number, count: number): nu
 }
 
 describe('free space', () => {
-  it('finds the lowest run that is long enough, after any takes and releases', () => {
-    fc.assert(
+  it('finds the lowest run that is long enough, after any takes and releases', async () => {
+    await fc.assert(
       fc.property(fc.nat(), fc.constantFrom(1, 20, 2048), (seed, longest) => {
         const random = seededRandom(seed)
         const first = random.below(70)

@@ -2,7 +2,7 @@
  * Compares past versions with a model that keeps every state: tiny pages, a tiny cache, slow reads,
  * merges and deletions of runs in the background, checkpoints, resets and crashes.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { keySuccessor } from '../../../src/base/bytes.ts'
 import { isHarmonyError } from '../../../src/base/errors.ts'
@@ -157,7 +157,7 @@ class World {
     const [reverse, limit] = [random.chance(0.5), random.chance(0.5) ? 1 + random.below(10) : 1000]
     const seen: string[] = []
     let [begin, end] = [low, high]
-    for (let goesOn = true; goesOn; ) {
+    for (let goesOn = true; goesOn;) {
       const part = this.read(view => {
         const rows: string[] = []
         const past = new ViewAt(view, moment)
@@ -191,7 +191,7 @@ class World {
     }
     const seen: string[] = []
     let last: number | undefined
-    for (let more = true; more; ) {
+    for (let more = true; more;) {
       const limit = seen.length + 1 + this.random.below(4)
       more = false
       const part = this.read(view => {
@@ -282,9 +282,9 @@ const config = fc.record<Config>({
 })
 
 describe('history', () => {
-  it('equals a model that keeps every state, through merges, deletions, checkpoints and crashes', () => {
+  it('equals a model that keeps every state, through merges, deletions, checkpoints and crashes', async () => {
     let deleted = 0
-    fc.assert(
+    await fc.assert(
       fc.property(config, given => {
         const world = new World(given)
         const steps = 100 + world.random.below(200)

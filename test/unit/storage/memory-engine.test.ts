@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { index } from '../../../src/base/ids.ts'
 import { seededRandom } from '../../../src/base/random.ts'
@@ -18,8 +18,8 @@ import {
 } from './engine-kit.ts'
 
 describe('memory engine', () => {
-  it('equals a sorted map under random changes, and each snapshot equals the map at its time', () => {
-    fc.assert(
+  it('equals a sorted map under random changes, and each snapshot equals the map at its time', async () => {
+    await fc.assert(
       fc.property(fc.nat(), seed => {
         const random = seededRandom(seed)
         const engine = new MemoryEngine()

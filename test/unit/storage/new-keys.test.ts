@@ -1,5 +1,5 @@
 /** Batches with runs of new keys, beside the same changes made one at a time. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { type SeededRandom, seededRandom } from '../../../src/base/random.ts'
 import { BTree, type BTreeSnapshot } from '../../../src/engine/storage/btree.ts'
@@ -50,8 +50,8 @@ function outcomeOf(batches: readonly Change[][], isSingly: boolean, frames: numb
   return { sum, values, pages: report.pages.size, history: hex(rows.buffer.subarray(0, rows.rowBytes)) }
 }
 
-it('leaves the same tree, snapshots and history as single changes', () => {
-  fc.assert(
+it('leaves the same tree, snapshots and history as single changes', async () => {
+  await fc.assert(
     fc.property(fc.nat(), fc.constantFrom(32, 1024), fc.boolean(), (seed, frames, eager) => {
       const random = seededRandom(seed)
       const batches = Array.from({ length: 10 }, (_, i) => [...runOf(random, i + 1), ...runOf(random, i + 1)])

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { SnappyDecompressor } from 'snappyjs/snappy_decompressor.js'
 import { describe, expect, it } from 'vitest'
 import { nodeWebAssembly } from '../../../platform/node/host.ts'
@@ -19,7 +19,7 @@ function contentOf(random: SeededRandom, length: number): Uint8Array {
   const bytes = new Uint8Array(length)
   const noise = 1 + random.below(256)
   const nearest = 1 + random.below(40)
-  for (let at = 0; at < length; ) {
+  for (let at = 0; at < length;) {
     const to = Math.min(length, at + 1 + random.below(random.chance(0.1) ? 3000 : 90))
     const distance = random.chance(0.5) ? nearest : 1 + random.below(Math.max(1, at))
     const repeats = at >= distance && random.chance(0.7)
@@ -63,8 +63,8 @@ describe('page codec', () => {
     expect(compressed(codec, content)).toEqual(compressed(script, content))
   })
 
-  it('each codec, and earlier versions, read what the other one writes', () => {
-    fc.assert(
+  it('each codec, and earlier versions, read what the other one writes', async () => {
+    await fc.assert(
       fc.property(fc.nat(), lengths, (seed, length) => {
         const content = contentOf(seededRandom(seed), length)
         for (const writer of [script, wasm]) {
@@ -119,9 +119,9 @@ describe('page codec', () => {
     }
   })
 
-  it('changed bytes: both refuse them, or both read the same', () => {
+  it('changed bytes: both refuse them, or both read the same', async () => {
     let accepted = 0
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(), fc.nat(3000), fc.boolean(), (seed, length, byScript) => {
         const random = seededRandom(seed)
         const stored = compressed(byScript ? script : wasm, contentOf(random, length))
@@ -137,8 +137,8 @@ describe('page codec', () => {
     expect(accepted).toBeGreaterThan(100)
   })
 
-  it.each(Object.entries(codecs))('%s: any bytes give exactly the requested length, or false', (_, codec) => {
-    fc.assert(fc.property(fc.uint8Array({ maxLength: 400 }), bytes => void decompressed(codec, bytes, 300)))
+  it.each(Object.entries(codecs))('%s: any bytes give exactly the requested length, or false', async (_, codec) => {
+    await fc.assert(fc.property(fc.uint8Array({ maxLength: 400 }), bytes => void decompressed(codec, bytes, 300)))
     for (const tag of [62 << 2, 63 << 2]) {
       // A literal whose length looks negative.
       expect(decompressed(codec, new Uint8Array([64, tag, 0xfa, 0xff, 0xff, 0xff, 0, 0, 0, 0]), 64)).toBeUndefined()

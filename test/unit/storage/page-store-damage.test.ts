@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { nodeWebAssembly } from '../../../platform/node/host.ts'
 import { equalBytes } from '../../../src/base/bytes.ts'
@@ -198,10 +198,10 @@ describe.each(withAndWithoutKey)('page store, damage%s', (_, key) => {
 })
 
 describe('page store, decoders are total', () => {
-  it('extents with a valid checksum and arbitrary content decode to a value or a problem', () => {
+  it('extents with a valid checksum and arbitrary content decode to a value or a problem', async () => {
     const codec = createPageCodec(nodeWebAssembly)
     const encoder = new ExtentEncoder({ sectorBytes: 512 }, codec, true)
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(), seed => {
         const random = seededRandom(seed)
         const { bytes } = encoder.encode(kinds.page, 5, 2, content(1 + random.below(99), 2048))
@@ -222,8 +222,8 @@ describe('page store, decoders are total', () => {
     )
   })
 
-  it('roots and pieces of tables', () => {
-    fc.assert(
+  it('roots and pieces of tables', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), bytes => {
         decodeRoot(bytes, 512)
         const padded = new Uint8Array(512)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it, vi } from 'vitest'
 import { equalBytes } from '../../../src/base/bytes.ts'
 import { crc32c } from '../../../src/base/checksum.ts'
@@ -255,8 +255,8 @@ describe('page store', () => {
     expect(store.stats).toMatchObject({ pages: 0, checkpoint: 2 })
   })
 
-  it('random changes and checkpoints agree with a model, and nothing leaks', () => {
-    fc.assert(
+  it('random changes and checkpoints agree with a model, and nothing leaks', async () => {
+    await fc.assert(
       fc.property(fc.nat(), fc.constantFrom(...shapes), fc.boolean(), (seed, shape, compress) => {
         const random = seededRandom(seed)
         let pages = new TestPages(shape)
@@ -318,8 +318,8 @@ describe('page store', () => {
     },
   )
 
-  it('a copy keeps its content through changes, checkpoints and moves, and leaves nothing behind', () => {
-    fc.assert(
+  it('a copy keeps its content through changes, checkpoints and moves, and leaves nothing behind', async () => {
+    await fc.assert(
       fc.property(fc.nat(), seed => {
         const random = seededRandom(seed)
         const pages = new TestPages({ later: random.chance(0.5) })

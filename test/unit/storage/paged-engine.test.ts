@@ -2,7 +2,7 @@
  * Compares the paged engine with a sorted map: tiny pages, a tiny cache, slow reads, concurrent
  * operations, snapshots, checkpoints over many turns, resets, and crashes at any point.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it, vi } from 'vitest'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { hexDecode, hexEncode } from '../../../src/base/hex.ts'
@@ -240,9 +240,9 @@ const configs = fc.record({
 })
 
 describe('paged engine', () => {
-  it('equals a sorted map through concurrent updates, snapshots, checkpoints, resets and crashes', () => {
+  it('equals a sorted map through concurrent updates, snapshots, checkpoints, resets and crashes', async () => {
     const numRuns = casesOf(25, 2000)
-    fc.assert(
+    await fc.assert(
       fc.property(configs, config => {
         const world = new World(config)
         let snapshots: { snapshot: EngineSnapshot; entries: string[] }[] = []
@@ -493,8 +493,8 @@ describe('paged engine', () => {
     world.check()
   })
 
-  it('decodes any metadata to a value or a typed error', () => {
-    fc.assert(
+  it('decodes any metadata to a value or a typed error', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), bytes => {
         const result = decodeMeta(bytes)
         expect(result.ok || ['CORRUPT', 'VERSION_MISMATCH'].includes(result.error.code)).toBe(true)

@@ -3,7 +3,7 @@
  * caches, slow reads, updates of all groups at once, states that are replaced, removed groups,
  * checkpoints and crashes.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { hexEncode } from '../../../src/base/hex.ts'
 import { groupId, index, lsn } from '../../../src/base/ids.ts'
@@ -314,8 +314,8 @@ const configs = fc.record({
   keySpace: fc.constantFrom(5, 60, 200),
 })
 
-it('each group has its own state through updates, replacements, removals, checkpoints and crashes', () => {
-  fc.assert(
+it('each group has its own state through updates, replacements, removals, checkpoints and crashes', async () => {
+  await fc.assert(
     fc.property(configs, config => {
       const world = new World(config)
       const { random } = world

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { crc32c } from '../../../src/base/checksum.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
@@ -134,8 +134,8 @@ describe('superblock', () => {
     expect(pages.durable.length).toBe(2 * 16384)
   })
 
-  it('a crash at any moment of a write leaves the old block or the new one', () => {
-    fc.assert(
+  it('a crash at any moment of a write leaves the old block or the new one', async () => {
+    await fc.assert(
       fc.property(fc.nat(), seed => {
         const random = seededRandom(seed)
         let pages = new FakePages()
@@ -275,8 +275,8 @@ describe('superblock', () => {
     expect(code(open(new FakePages(bytes)))).toBe('VERSION_MISMATCH')
   })
 
-  it('decoding is total, and the inverse of encoding', () => {
-    fc.assert(
+  it('decoding is total, and the inverse of encoding', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 600 }), bytes => {
         expect(['empty', 'foreign', 'damaged', 'newer', 'valid']).toContain(decodeSuperblock(bytes).state)
       }),

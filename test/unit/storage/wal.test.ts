@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { isHarmonyError } from '../../../src/base/errors.ts'
 import { groupId, index, lsn, term } from '../../../src/base/ids.ts'
@@ -298,7 +298,7 @@ describe('write-ahead log', () => {
     expect(reopened.readBytesMost).toBeLessThan(601_000)
   })
 
-  it('WAL4, pitfall 10, 16: after any crash, replay yields a prefix with everything acknowledged', () => {
+  it('WAL4, pitfall 10, 16: after any crash, replay yields a prefix with everything acknowledged', async () => {
     const run = (seed: number): void => {
       const random = seededRandom(seed)
       let log = new FakeLog()
@@ -348,7 +348,7 @@ describe('write-ahead log', () => {
         log = log.crash(random)
       }
     }
-    fc.assert(fc.property(fc.nat(), run), { numRuns: casesOf(120) })
+    await fc.assert(fc.property(fc.nat(), run), { numRuns: casesOf(120) })
   })
 
   it('the fake log loses and tears writes: most crashes leave a torn tail, or none of the unsynced bytes', () => {

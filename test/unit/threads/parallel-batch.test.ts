@@ -2,7 +2,7 @@
  * Compares batches that several writers apply with a model. The helpers run in this thread;
  * `test/node/threads/pool-writers.test.ts` uses real threads.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { isHarmonyError } from '../../../src/base/errors.ts'
 import { type SeededRandom, seededRandom } from '../../../src/base/random.ts'
@@ -45,7 +45,7 @@ function someChanges(random: SeededRandom, count: number, range: number): Change
 }
 
 describe('a batch that several threads apply', () => {
-  it('has the same result as on one thread, however the work is divided', () => {
+  it('has the same result as on one thread, however the work is divided', async () => {
     let helped = 0
     const property = fc.property(fc.integer(), fc.constantFrom(60, 300, 2000), (seed, frames) => {
       const random = seededRandom(seed)
@@ -78,7 +78,7 @@ describe('a batch that several threads apply', () => {
       }
       helped += together.status.changes
     })
-    fc.assert(property, { numRuns: casesOf(25, 2000) })
+    await fc.assert(property, { numRuns: casesOf(25, 2000) })
     expect(helped).toBeGreaterThan(1000)
   })
 

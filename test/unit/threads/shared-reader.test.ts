@@ -2,7 +2,7 @@
  * Reads a shared pool as another thread would, but in one thread: results, changes in between, and
  * random bytes. `test/node/threads/threads.test.ts` uses real threads.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { isHarmonyError } from '../../../src/base/errors.ts'
 import { type SeededRandom, seededRandom } from '../../../src/base/random.ts'
@@ -52,8 +52,8 @@ const entries = (view: Pick<View, 'scan'>, from?: Uint8Array, to?: Uint8Array, r
 }
 
 describe('a reader over shared memory', () => {
-  it('reads what the tree reads', () => {
-    fc.assert(
+  it('reads what the tree reads', async () => {
+    await fc.assert(
       fc.property(fc.integer(), seed => {
         const random = seededRandom(seed)
         const here = bed(4096)
@@ -146,8 +146,8 @@ describe('a reader over shared memory', () => {
     expect(reader.read(view => view.get(key(1)))).toEqual({ state: 'closed' })
   })
 
-  it('always ends on random bytes: with an answer, or CORRUPT', () => {
-    fc.assert(
+  it('always ends on random bytes: with an answer, or CORRUPT', async () => {
+    await fc.assert(
       fc.property(fc.integer(), seed => {
         const random = seededRandom(seed)
         const here = bed(512)

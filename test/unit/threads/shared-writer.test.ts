@@ -3,7 +3,7 @@
  * `test/node/threads/writers.test.ts` uses real threads.
  */
 import { isDeepStrictEqual } from 'node:util'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { isHarmonyError } from '../../../src/base/errors.ts'
 import { type SeededRandom, seededRandom } from '../../../src/base/random.ts'
@@ -65,8 +65,8 @@ const put = (model: Map<string, string>, { key, value }: Change): void => {
 
 describe('writers of a section', () => {
   for (const shown of [false, true]) {
-    it(`do what the owner does${shown ? ', and each change shows at once' : ''}`, () => {
-      fc.assert(
+    it(`do what the owner does${shown ? ', and each change shows at once' : ''}`, async () => {
+      await fc.assert(
         fc.property(fc.integer(), seed => {
           const random = seededRandom(seed)
           const here = bed(2048, random.pick([512, 512, 1024]))
@@ -123,8 +123,8 @@ describe('writers of a section', () => {
     })
   }
 
-  it('leave missing pages to the owner, and their changes survive eviction', () => {
-    fc.assert(
+  it('leave missing pages to the owner, and their changes survive eviction', async () => {
+    await fc.assert(
       fc.property(fc.integer(), seed => {
         const random = seededRandom(seed)
         const here = bed(96)

@@ -11,8 +11,7 @@ export interface Limits {
 }
 
 export type Ending<T> =
-  | { readonly value: T; readonly error?: never }
-  | { readonly value?: never; readonly error: unknown }
+  { readonly value: T; readonly error?: never } | { readonly value?: never; readonly error: unknown }
 
 /** From 1 ms to 3 seconds. The steps of a call get longer as it goes on, and each is to be met. */
 export const anyMomentMs = (random: SeededRandom): number => Math.round(3000 ** Math.sqrt(random.unit()))

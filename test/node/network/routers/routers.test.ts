@@ -41,7 +41,7 @@ async function member(
   const { child, lines } = machine.node(['--input-type=module', '-e', program])
   const run = async (expression: string): Promise<unknown> => {
     child.stdin.write(`${expression}\n`)
-    const { value, message } = JSON.parse((await lines.next()).value)
+    const { value, message } = JSON.parse((await lines.next()).value!)
     if (message !== undefined) throw new Error(message)
     return value
   }

@@ -2,7 +2,7 @@
  * The part of a case that fast-check draws and shrinks. What depends on the schema or on the stored
  * documents is only a seed here. Each list of choices begins with the simplest one.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { Release } from '../model/app.ts'
 import type { Call } from '../model/collection.ts'
 import type { Field, Library, ObjectShape, Shape } from '../model/schema.ts'

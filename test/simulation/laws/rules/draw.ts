@@ -1,5 +1,5 @@
 /** Draws rules, indexes, documents, and writes of several documents. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { Clause, Name, Policy, Row } from './model.ts'
 
 export type Where = Partial<Pick<Row, 'user' | 'isLead'>>

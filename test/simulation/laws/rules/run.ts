@@ -1,6 +1,7 @@
 /** The cases of one seed. Tests also bundle this file with a planted flaw. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { thisBuild } from '../../releases/mixed-builds.ts'
+import { assertLaw } from '../assert-law.ts'
 import { preload } from '../site.ts'
 import { ruleCases } from './draw.ts'
 import { checkRuleLaws } from './laws.ts'
@@ -12,16 +13,9 @@ const casesPerSeed = 15
 export async function checkSeed(seed: number, options: { endOnFailure?: boolean } = {}): Promise<Verdict[]> {
   await preload(thisBuild)
   const verdicts: Verdict[] = []
-  const property = fc.asyncProperty(ruleCases, async drawn => {
+  const property = fc.property(ruleCases, async drawn => {
     verdicts.push(...(await checkRuleLaws(drawn)))
   })
-  const { failed, errorInstance } = await fc.check(property, {
-    ...options,
-    seed,
-    numRuns: casesPerSeed,
-    unbiased: true,
-  })
-  // The transcript of the shrunk case says more than its seeds.
-  if (failed) throw errorInstance
+  await assertLaw(property, { ...options, seed, numRuns: casesPerSeed, plugins: [fc.unbiased()] })
   return verdicts
 }

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { ByteReader, ByteWriter } from '../../../../src/base/byte-codec.ts'
 import { concatBytes, equalBytes } from '../../../../src/base/bytes.ts'
@@ -47,8 +47,8 @@ function write(writer: ByteWriter, [kind, value]: Field): void {
 const read = (reader: ByteReader, [kind]: Field): unknown => reader[kind]()
 
 describe('byte writer and reader', () => {
-  it('read what was written; a truncated input fails at the first missing value', () => {
-    fc.assert(
+  it('read what was written; a truncated input fails at the first missing value', async () => {
+    await fc.assert(
       fc.property(fc.array(field, { maxLength: 20 }), fc.nat(20), fc.nat(), (fields, capacity, cut) => {
         const writer = new ByteWriter(capacity)
         for (const each of fields) write(writer, each)
@@ -67,7 +67,7 @@ describe('byte writer and reader', () => {
     )
   })
 
-  it('the reader is total: it never throws on random bytes, and returns empty values after a failure', () => {
+  it('the reader is total: it never throws on random bytes, and returns empty values after a failure', async () => {
     const verbs = [
       'u8',
       'u16',
@@ -83,7 +83,7 @@ describe('byte writer and reader', () => {
       'raw',
       'count',
     ] as const
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.uint8Array({ maxLength: 60 }),
         fc.array(fc.constantFrom(...verbs)),
@@ -167,10 +167,10 @@ describe('byte writer and reader', () => {
     expect(whole[0]).toBe(1)
   })
 
-  it('pieces of one writer never change, whatever is written or reset afterwards', () => {
+  it('pieces of one writer never change, whatever is written or reset afterwards', async () => {
     const size = fc.oneof({ weight: 8, arbitrary: fc.nat(200) }, fc.constantFrom(2047, 2048, 2049, 9000, 70_000))
     const step = fc.record({ size, end: fc.constantFrom('piece', 'piece', 'piece', 'finish', 'reset') })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), fc.constantFrom(1, 64, 1024), (steps, capacity) => {
         const writer = new ByteWriter(capacity)
         const made: { bytes: Uint8Array; wanted: Uint8Array }[] = []
@@ -219,12 +219,13 @@ describe('byte writer and reader', () => {
   })
 })
 
-it('a text of any length has the bytes of encodeText, wherever its first wide character is', () => {
+it('a text of any length has the bytes of encodeText, wherever its first wide character is', async () => {
   const ascii = fc.nat(300).map(length => 'a'.repeat(length))
   const wide = fc.constantFrom('', '\u0080', '€', '😀', '\ud800')
   const writer = new ByteWriter(8)
-  fc.assert(
-    fc.property(ascii, wide, fc.oneof(fc.constant(''), ascii), (...parts) => {
+  await fc.assert(
+    fc.property(ascii, wide, fc.oneof(fc.constant(''), ascii), (first, second, third) => {
+      const parts = [first, second, third] as const
       const whole = parts.join('')
       const wanted = new ByteWriter().u8(1).bytes(encodeText(whole)).u8(2).finish()
       expect(writer.u8(1).text(whole).u8(2).finishPiece()).toEqual(wanted)

@@ -1,13 +1,13 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { base64Decode, base64Encode, base64UrlDecode, base64UrlEncode } from '../../../../src/base/base64.ts'
 import { compareBytes, concatBytes, copyBytes, equalBytes, firstNonZero } from '../../../../src/base/bytes.ts'
 import { hexDecode, hexEncode, id128Text } from '../../../../src/base/hex.ts'
 
 describe('bytes', () => {
-  it('compare and equal agree with Buffer', () => {
+  it('compare and equal agree with Buffer', async () => {
     const short = fc.uint8Array({ maxLength: 4, max: 3 })
-    fc.assert(
+    await fc.assert(
       fc.property(short, short, (a, b) => {
         expect(Math.sign(compareBytes(a, b))).toBe(Buffer.compare(a, b))
         expect(equalBytes(a, b)).toBe(Buffer.compare(a, b) === 0)
@@ -34,8 +34,8 @@ describe('bytes', () => {
     }
   })
 
-  it('hex and base64 agree with Buffer, round trip, and refuse every other text', () => {
-    fc.assert(
+  it('hex and base64 agree with Buffer, round trip, and refuse every other text', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array(), bytes => {
         expect(hexEncode(bytes)).toBe(Buffer.from(bytes).toString('hex'))
         expect(base64UrlEncode(bytes)).toBe(Buffer.from(bytes).toString('base64url'))
@@ -49,7 +49,7 @@ describe('bytes', () => {
       fc.string({ maxLength: 9 }),
       fc.string({ unit: fc.constantFrom(...'AQgwZ_-09af=+/é'), maxLength: 9 }),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(anyText, given => {
         const fromHex = hexDecode(given)
         if (fromHex !== undefined) expect(hexEncode(fromHex)).toBe(given)
@@ -66,8 +66,8 @@ describe('bytes', () => {
 })
 
 describe('firstNonZero', () => {
-  it('finds the same byte as a loop, at any alignment', () => {
-    fc.assert(
+  it('finds the same byte as a loop, at any alignment', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.constantFrom(0, 0, 0, 0, 0, 0, 0, 9), { maxLength: 60 }),
         fc.nat(7),

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { crc32c } from '../../../../src/base/checksum.ts'
 
@@ -23,8 +23,8 @@ describe('CRC-32C', () => {
     expect(crc32c(new Uint8Array(0))).toBe(0)
   })
 
-  it('equals the definition for every length and range, and continues from any position', () => {
-    fc.assert(
+  it('equals the definition for every length and range, and continues from any position', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 80 }), fc.nat(80), fc.nat(80), (bytes, a, b) => {
         const [from, to] = [Math.min(a, b, bytes.length), Math.min(Math.max(a, b), bytes.length)]
         expect(crc32c(bytes)).toBe(slow(bytes))

@@ -1,5 +1,5 @@
 /** The codecs of the network: round trips, sizes, and input that is damaged or too large. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { deflateSync } from 'fflate'
 import { describe, expect, it } from 'vitest'
 import { ByteWriter } from '../../../../src/base/byte-codec.ts'
@@ -25,8 +25,8 @@ function damaged(bytes: Uint8Array, [changes, end]: [[number, number][], number 
 }
 
 describe('compression', () => {
-  it('returns the same bytes, and never more than its limit', () => {
-    fc.assert(
+  it('returns the same bytes, and never more than its limit', async () => {
+    await fc.assert(
       fc.property(content, damage, (bytes, how) => {
         const compressed = compress(bytes)
         expect(expand(compressed, bytes.length)).toEqual(bytes)
@@ -49,8 +49,8 @@ describe('compression', () => {
 })
 
 describe('a delta', () => {
-  it('gives its target or nothing, whatever the base and the damage', () => {
-    fc.assert(
+  it('gives its target or nothing, whatever the base and the damage', async () => {
+    await fc.assert(
       fc.property(content, content, content, damage, (base, target, other, how) => {
         const delta = encodeDelta(base, target)
         expect(applyDelta(base, delta, target.length)).toEqual(target)
@@ -87,8 +87,8 @@ describe('the row codec', () => {
   const short = fc.uint8Array({ max: 2, maxLength: 5 })
   const rows = fc.array(fc.record({ key: short, value: fc.oneof(fc.constant(undefined), short, content) }))
 
-  it('returns the same rows over several pages, and keeps its limits', () => {
-    fc.assert(
+  it('returns the same rows over several pages, and keeps its limits', async () => {
+    await fc.assert(
       fc.property(fc.array(rows, { maxLength: 4 }), damage, (pages, how) => {
         const [encoder, decoder] = [new RowEncoder(), new RowDecoder()]
         for (const page of pages) {

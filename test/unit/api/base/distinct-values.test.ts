@@ -1,11 +1,11 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { viewOf } from '../../../../src/base/bytes.ts'
 import { DistinctValues } from '../../../../src/base/distinct-values.ts'
 
-test('counts as a set does, whatever is skipped or lies beside the strings', () => {
+test('counts as a set does, whatever is skipped or lies beside the strings', async () => {
   const strings = fc.array(fc.array(fc.constantFrom(0, 0, 0, 255), { maxLength: 13 }), { maxLength: 200, size: 'max' })
-  fc.assert(
+  await fc.assert(
     fc.property(strings, fc.nat(3), (all, skipped) => {
       const values = new DistinctValues(skipped)
       for (const [i, bytes] of all.entries()) values.add(viewOf(Uint8Array.of(i, ...bytes, i)), 1, 1 + bytes.length)

@@ -1,13 +1,13 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { compareBytes } from '../../../../src/base/bytes.ts'
 import { KeyMap, keyText } from '../../../../src/base/key-map.ts'
 
 const key = fc.uint8Array({ maxLength: 3, max: 4 })
 
-it('maps keys by content, in the order of their first set, for few and many keys', () => {
+it('maps keys by content, in the order of their first set, for few and many keys', async () => {
   let many = 0
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(key, fc.nat()), { maxLength: 60, size: 'max' }), fc.array(key), (sets, asked) => {
       const map = new KeyMap<number>()
       const model = new Map<string, number>()
@@ -25,9 +25,9 @@ it('maps keys by content, in the order of their first set, for few and many keys
   expect(many).toBeGreaterThan(10)
 })
 
-it('key texts compare as the bytes do', () => {
+it('key texts compare as the bytes do', async () => {
   const any = fc.oneof(key, fc.uint8Array({ maxLength: 10_000, size: 'max' }))
-  fc.assert(
+  await fc.assert(
     fc.property(any, any, (a, b) => {
       const [x, y] = [keyText(a), keyText(b)]
       expect(Math.sign(compareBytes(a, b))).toBe(x < y ? -1 : x > y ? 1 : 0)

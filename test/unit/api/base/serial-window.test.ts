@@ -1,14 +1,14 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { SerialWindow } from '../../../../src/base/serial-window.ts'
 
-it('behaves like a map sorted by number', () => {
+it('behaves like a map sorted by number', async () => {
   const step = fc.oneof(
     { weight: 5, arbitrary: fc.record({ add: fc.oneof(fc.constant(1), fc.integer({ min: 1, max: 3000 })) }) },
     { weight: 5, arbitrary: fc.record({ remove: fc.oneof(fc.constant(0), fc.nat(50)) }) },
     { weight: 1, arbitrary: fc.record({ runs: fc.integer({ min: 1, max: 3000 }) }) },
   )
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), steps => {
       const window = new SerialWindow<{ n: number }>()
       const model = new Map<number, { n: number }>()

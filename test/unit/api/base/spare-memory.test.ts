@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { ByteWriter } from '../../../../src/base/byte-codec.ts'
 import { giveBackCopy, giveBackMemory, lendCopy, takeMemory } from '../../../../src/base/spare-memory.ts'
@@ -36,14 +36,14 @@ describe('large buffers that are used again', () => {
     expect(kept.some(({ buffer }) => buffer === part.buffer)).toBe(false)
   })
 
-  it('results of writers stay as they are while other writers use the memory', () => {
+  it('results of writers stay as they are while other writers use the memory', async () => {
     const length = fc.constantFrom<number>(10, 1000, 3000, 70_000, 200_000, 600_000)
     const step = fc.record({
       writer: fc.nat(2),
       parts: fc.array(length, { minLength: 1, maxLength: 3 }),
       piece: fc.boolean(),
     })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 12 }), steps => {
         const writers = [new ByteWriter(), new ByteWriter(), new ByteWriter()]
         const results = steps.map(({ writer: number, parts, piece }, i) => {
@@ -62,7 +62,7 @@ describe('large buffers that are used again', () => {
 })
 
 describe('copies in memory that is used again', () => {
-  it('keep their content until they are given back, in any order', () => {
+  it('keep their content until they are given back, in any order', async () => {
     const step = fc.record({
       length: fc.nat({ max: 400_000 }),
       gives: fc.boolean(),
@@ -72,7 +72,7 @@ describe('copies in memory that is used again', () => {
     const lent: { readonly copy: Uint8Array; readonly mark: number }[] = []
     const isWhole = ({ copy, mark }: (typeof lent)[number]): boolean => copy.every(byte => byte === mark)
     let mark = 0
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 40 }), steps => {
         for (const { length, gives, which, drops } of steps) {
           mark = (mark + 1) % 256

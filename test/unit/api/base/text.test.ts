@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { compareBytes } from '../../../../src/base/bytes.ts'
 import {
@@ -19,8 +19,8 @@ const codePoints = (text: string): number[] => Array.from(text, each => each.cod
 const wellFormed = (text: string): boolean => !/\p{Surrogate}/u.test(text)
 
 describe('text', () => {
-  it('pitfall 42: every string survives the round trip, even lone surrogates', () => {
-    fc.assert(
+  it('pitfall 42: every string survives the round trip, even lone surrogates', async () => {
+    await fc.assert(
       fc.property(units, text => {
         const bytes = encodeText(text)
         expect(bytes.length).toBe(textBytes(text))
@@ -31,10 +31,10 @@ describe('text', () => {
     )
   })
 
-  it('decodes names that repeat as any other text', () => {
+  it('decodes names that repeat as any other text', async () => {
     // Few letters, so that different names share a place.
     const few = fc.uint8Array({ maxLength: 40 }).map(bytes => bytes.map(byte => [0x61, 0x62, 0xc3, 0xa4][byte & 3]!))
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(few, { minLength: 1, maxLength: 20 }), names => {
         for (const bytes of [...names, ...names]) expect(decodeName(bytes, 0, bytes.length)).toBe(decodeText(bytes))
       }),
@@ -66,13 +66,13 @@ describe('text', () => {
     }
   })
 
-  it('bytes sort as code points do', () => {
+  it('bytes sort as code points do', async () => {
     const compareCodes = (a: number[], b: number[]): number => {
       const at = a.findIndex((code, i) => code !== b[i])
       if (at < 0) return a.length - b.length
       return at < b.length ? a[at]! - b[at]! : 1
     }
-    fc.assert(
+    await fc.assert(
       fc.property(units, units, (a, b) => {
         const order = compareCodes(codePoints(a), codePoints(b))
         expect(Math.sign(compareBytes(encodeText(a), encodeText(b)))).toBe(Math.sign(order))
@@ -80,7 +80,7 @@ describe('text', () => {
     )
   })
 
-  it('agrees with the strict UTF-8 decoder except for lone surrogates, and accepts one encoding per string', () => {
+  it('agrees with the strict UTF-8 decoder except for lone surrogates, and accepts one encoding per string', async () => {
     const strict = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
     const near = fc.array(
       fc.constantFrom(
@@ -108,7 +108,7 @@ describe('text', () => {
       ),
       { maxLength: 8 },
     )
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(near, fc.array(fc.nat(255), { maxLength: 12 })), fc.constantFrom(0, 40), (list, padding) => {
         // Long texts go to the platform's decoder first.
         const bytes = Uint8Array.of(...new Uint8Array(padding), ...list)

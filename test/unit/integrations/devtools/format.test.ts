@@ -23,9 +23,9 @@ describe('keys as people type them', () => {
     expect(!key.ok && key.message.length).toBeGreaterThan(10)
   })
 
-  test('keys that the table offers for editing are read back unchanged', () => {
+  test('keys that the table offers for editing are read back unchanged', async () => {
     const part = fc.oneof(fc.string(), fc.constant('a\nb'), fc.integer(), fc.boolean(), fc.bigInt(), fc.uint8Array())
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(part, { minLength: 1, maxLength: 4 }), key => {
         expect(parseKey(editableKey(key))).toEqual({ ok: true, value: key })
       }),
@@ -44,14 +44,14 @@ describe('keys as people type them', () => {
 })
 
 describe('values as people read them', () => {
-  test('values that the table offers for editing are read back unchanged', () => {
+  test('values that the table offers for editing are read back unchanged', async () => {
     const value = fc.oneof(
       fc.jsonValue({ maxDepth: 4 }),
       fc.string(),
       fc.array(fc.integer(), { minLength: 90, maxLength: 150 }),
       fc.anything({ withBigInt: true, withDate: true, withMap: true, withTypedArray: true, withSparseArray: true }),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(value, given => {
         const { text, kept } = editableOf(given)
         expect(parseEdited(text, kept)).toStrictEqual(given)

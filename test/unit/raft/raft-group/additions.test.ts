@@ -1,6 +1,6 @@
 /** The arithmetic and the encoding of additions. */
 
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { HarmonyError, unwrap } from '../../../../src/base/errors.ts'
 import { timestamp } from '../../../../src/base/ids.ts'
@@ -20,12 +20,12 @@ import { encodeValue } from '../../../../src/kv/encoding/value-encode.ts'
 const key = Uint8Array.of(0x30, 1)
 const write = { serial: 1, idempotencyKey: undefined, checks: [], ranges: [], ops: [] }
 
-test('ADD1: an integer has the bytes of any other value, and nothing else is one', () => {
+test('ADD1: an integer has the bytes of any other value, and nothing else is one', async () => {
   const same = (value: number | bigint): void => {
     expect(encodeInteger(value)).toEqual(encodeValue(value))
     expect(decodeInteger(encodeValue(value))).toBe(value)
   }
-  fc.assert(fc.property(fc.oneof(fc.maxSafeInteger(), fc.bigInt()), same))
+  await fc.assert(fc.property(fc.oneof(fc.maxSafeInteger(), fc.bigInt()), same))
   for (const value of [0, -1, 0n, -1n, 255n, -257n, Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER]) same(value)
   expect(decodeInteger(encodeValue(-0))).toBe(0)
   for (const other of [0.5, 2 ** 53, Number.NaN, '1', null, [1], new Date(1)])

@@ -2,7 +2,7 @@
  * The part of a checkpoint that belongs to the state machine: encoding, decoding that never throws,
  * and a restart from it that continues as if nothing had happened.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { type ClusterId, clusterId, groupId, index, term, timestamp } from '../../../../src/base/ids.ts'
 import { type Applied, ApplyMachine } from '../../../../src/engine/raft-group/state-machine/apply.ts'
@@ -125,16 +125,16 @@ const anyMetadata: fc.Arbitrary<ApplyMetadata> = fc.record({
 const earlier = anyMetadata.filter(value => encodeMetadata(value)[0] === 5)
 
 describe('the metadata of a checkpoint', () => {
-  it('is decoded as it was encoded', () => {
-    fc.assert(
+  it('is decoded as it was encoded', async () => {
+    await fc.assert(
       fc.property(anyMetadata, value => {
         expect(decodeMetadata(encodeMetadata(value))).toEqual({ ok: true, value })
       }),
     )
   })
 
-  it('from an earlier release knows nothing of the entries before it', () => {
-    fc.assert(
+  it('from an earlier release knows nothing of the entries before it', async () => {
+    await fc.assert(
       fc.property(earlier, value => {
         const nothing = { kept: [], decided: [] }
         const bytes = encodeMetadata({ ...value, idle: { behind: index(0), writes: [] }, prepared: nothing })
@@ -152,9 +152,9 @@ describe('the metadata of a checkpoint', () => {
     )
   })
 
-  it('has no more prepared transactions than a state machine keeps', () => {
-    const withKept = (from: Kept['write'][]) => {
-      const base = fc.sample(anyMetadata, { numRuns: 1, seed: 1 })[0] as ApplyMetadata
+  it('has no more prepared transactions than a state machine keeps', async () => {
+    const withKept = async (from: Kept['write'][]) => {
+      const base = (await fc.sample(anyMetadata, { numRuns: 1, seed: 1 }))[0] as ApplyMetadata
       const value = { ...base, prepared: { kept: from.map(write => ({ sinceMs: 1, write })), decided: [] } }
       return decodeMetadata(encodeMetadata(value)).ok
     }
@@ -171,17 +171,17 @@ describe('the metadata of a checkpoint', () => {
       ops: [],
       phase: { type: 'prepare', id: `id ${n}`, holdMs: 1 },
     })
-    expect(withKept([one(1, 1000, 0), one(2, 24, 0)])).toBe(true)
-    expect(withKept([one(1, 1000, 0), one(2, 25, 0)])).toBe(false)
-    expect(withKept([one(1, 0, 40_000), one(2, 0, 25_536)])).toBe(true)
-    expect(withKept([one(1, 0, 40_000), one(2, 0, 25_537)])).toBe(false)
+    expect(await withKept([one(1, 1000, 0), one(2, 24, 0)])).toBe(true)
+    expect(await withKept([one(1, 1000, 0), one(2, 25, 0)])).toBe(false)
+    expect(await withKept([one(1, 0, 40_000), one(2, 0, 25_536)])).toBe(true)
+    expect(await withKept([one(1, 0, 40_000), one(2, 0, 25_537)])).toBe(false)
     const many = Array.from({ length: 1024 }, (_, n) => one(n, 0, 0))
-    expect([withKept(many), withKept([...many, one(1024, 0, 0)])]).toEqual([true, false])
+    expect([await withKept(many), await withKept([...many, one(1024, 0, 0)])]).toEqual([true, false])
   })
 
-  it('decodes any bytes to a value, CORRUPT or VERSION_MISMATCH', () => {
+  it('decodes any bytes to a value, CORRUPT or VERSION_MISMATCH', async () => {
     const changed = damaged(anyMetadata, encodeMetadata)
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(changed, fc.uint8Array({ maxLength: 300 })), bytes => {
         const result = decodeMetadata(bytes)
         if (!result.ok) expect(['CORRUPT', 'VERSION_MISMATCH']).toContain(result.error.code)

@@ -1,5 +1,5 @@
 /** The state machine: exactly-once execution, checks, timestamps, determinism. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { ByteWriter } from '../../../../src/base/byte-codec.ts'
 import { clusterId, index, term, timestamp } from '../../../../src/base/ids.ts'
@@ -210,7 +210,7 @@ describe('the state machine of a group', () => {
     expect(a.apply.fingerprint).not.toBe(c.apply.fingerprint)
   })
 
-  it('APPLY1: batched entries have the same effects and answers as single ones', () => {
+  it('APPLY1: batched entries have the same effects and answers as single ones', async () => {
     const sessions = [session, other, 'd'.repeat(32)]
     const one = fc.oneof(
       {
@@ -242,7 +242,7 @@ describe('the state machine of a group', () => {
       },
     )
     let [several, held] = [0, 0]
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(one, { maxLength: 40 }), fc.nat(3), (generated, noops) => {
         const commands: Command[] = [{ type: 'openSession', session }, ...generated]
         const entries = commands.map((command, i): Entry => {
@@ -272,7 +272,7 @@ describe('the state machine of a group', () => {
     expect(held).toBeGreaterThan(20)
   })
 
-  it('writes in one entry have the same effects and answers as in entries of their own', () => {
+  it('writes in one entry have the same effects and answers as in entries of their own', async () => {
     const sessions = [session, other, 'd'.repeat(32)]
     const single = fc
       .record({
@@ -310,7 +310,7 @@ describe('the state machine of a group', () => {
       },
     )
     let held = 0
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(group, { maxLength: 20 }), commands => {
         const [apart, grouped] = [machine(), machine()]
         for (const command of commands) {
@@ -455,8 +455,8 @@ describe('the command codec', () => {
     fc.record({ type: fc.constant('dissolve' as const), into: id.map(clusterId) }),
   )
 
-  it('decodes every command that it encodes', () => {
-    fc.assert(
+  it('decodes every command that it encodes', async () => {
+    await fc.assert(
       fc.property(command, serial, serial, (one, at, wallMs) => {
         const header = { at: timestamp(at), wallMs }
         expect(decodeCommand(stampBody(header, encodeBody(one)))).toEqual({ ok: true, value: { header, command: one } })
@@ -498,8 +498,8 @@ describe('the command codec', () => {
     expect(decodeCommand(found.finish())).toEqual({ ok: true, value: { header: { at: 5, wallMs: 9 }, command } })
   })
 
-  it('decodes truncated, damaged and random bytes to a value or a typed error', () => {
-    fc.assert(
+  it('decodes truncated, damaged and random bytes to a value or a typed error', async () => {
+    await fc.assert(
       fc.property(command, fc.nat(), fc.integer({ min: 0, max: 255 }), blob, (one, place, value, noise) => {
         const body = encodeBody(one)
         const flipped = body.slice()

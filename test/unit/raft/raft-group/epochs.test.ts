@@ -1,5 +1,5 @@
 /** The table of epochs, its place in the metadata, and what two positions prove. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { index, term, timestamp } from '../../../../src/base/ids.ts'
 import { contradicts, type LeaderPosition } from '../../../../src/engine/raft-group/position.ts'
@@ -30,8 +30,8 @@ function after(kinds: readonly Kind[], forkAt = Number.POSITIVE_INFINITY): Leade
 const entries = fc.array(fc.constantFrom<Kind>('noop', 'command', 'configuration'))
 const forgetting = (count: number, of: LeaderPosition): LeaderPosition => ({ ...of, epochs: of.epochs.slice(count) })
 
-it('FORK1: two positions of one history never contradict, whatever epochs they lack', () => {
-  fc.assert(
+it('FORK1: two positions of one history never contradict, whatever epochs they lack', async () => {
+  await fc.assert(
     fc.property(entries, entries, fc.nat(3), fc.nat(3), (common, later, a, b) => {
       const [behind, ahead] = [forgetting(a, after(common)), forgetting(b, after([...common, ...later]))]
       expect(contradicts(behind, ahead)).toBe(false)
@@ -42,8 +42,8 @@ it('FORK1: two positions of one history never contradict, whatever epochs they l
   )
 })
 
-it('EPOCH1: a command that a restarted copy lacks is always a contradiction', () => {
-  fc.assert(
+it('EPOCH1: a command that a restarted copy lacks is always a contradiction', async () => {
+  await fc.assert(
     fc.property(entries, entries, entries, entries, (common, before, behind, anew) => {
       const own = after([...common, ...before, 'command', ...behind])
       expect(contradicts(own, after([...common, 'noop', ...anew], common.length + 2))).toBe(true)

@@ -2,7 +2,7 @@
  * Positions of a group's entries, how much of the log may be dropped, and the log metadata of a
  * checkpoint.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { clusterId, type Index, index, lsn, term, timestamp } from '../../../../src/base/ids.ts'
 import type { Configuration, FollowerStatus, RaftStatus } from '../../../../src/engine/raft/types.ts'
@@ -20,7 +20,7 @@ import { anyConfiguration } from '../arbitrary.ts'
 import { configurationOf, idOf } from '../model-node.ts'
 
 describe('positions', () => {
-  it('match a map through replacements and compactions', () => {
+  it('match a map through replacements and compactions', async () => {
     const action = fc.oneof(
       {
         weight: 8,
@@ -28,7 +28,7 @@ describe('positions', () => {
       },
       { weight: 1, arbitrary: fc.record({ type: fc.constant('compact' as const), part: fc.nat(100) }) },
     )
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(50), fc.array(action, { maxLength: 30 }), (base, actions) => {
         const positions = new EntryOffsets(index(base))
         const model = new Map<number, number>()
@@ -88,8 +88,8 @@ describe('the log metadata of a checkpoint', () => {
       vote: voted ? idOf(3) : undefined,
     }))
 
-  it('is decoded as it was encoded', () => {
-    fc.assert(
+  it('is decoded as it was encoded', async () => {
+    await fc.assert(
       fc.property(begin, log => {
         const decoded = decodeCheckpointMetadata(encodeCheckpointMetadata(log, machine))
         expect(decoded).toMatchObject({ ok: true, value: { log, machine: { applied: 9, fingerprint: 7 } } })
@@ -104,9 +104,9 @@ describe('the log metadata of a checkpoint', () => {
     })
   })
 
-  it('decodes any bytes to a value, CORRUPT or VERSION_MISMATCH', () => {
+  it('decodes any bytes to a value, CORRUPT or VERSION_MISMATCH', async () => {
     const changed = damaged(begin, log => encodeCheckpointMetadata(log, machine))
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(changed, fc.uint8Array({ maxLength: 300 })), bytes => {
         const result = decodeCheckpointMetadata(bytes)
         if (!result.ok) expect(['CORRUPT', 'VERSION_MISMATCH']).toContain(result.error.code)

@@ -2,7 +2,7 @@
  * Prepared transactions in the state machine, compared with a small model: a map of the keys, a
  * list of prepared transactions, and the decisions.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { clusterId, groupId, index, type Timestamp, term, timestamp } from '../../../../src/base/ids.ts'
 import type { Entry } from '../../../../src/engine/raft/types.ts'
@@ -307,9 +307,9 @@ function historyOf({ apply, entries }: ReturnType<typeof machine>): readonly Com
 }
 
 describe('prepared transactions in the state machine', () => {
-  it('behave like the model: one by one, in batches, from a checkpoint, and when read again from the log', () => {
+  it('behave like the model: one by one, in batches, from a checkpoint, and when read again from the log', async () => {
     const seen: Record<string, number> = {}
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { minLength: 10, maxLength: 40 }), fc.nat(40), (steps, cut) => {
         const one = machine()
         const model = new Model()

@@ -2,7 +2,7 @@
  * Recorded histories as text: the decoder, the key-value model compared with brute force, and the
  * checkers for single rules.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { type CheckOptions, checkHistory, historyModels } from '../../../../platform/simulation/checkers/check.ts'
 import { casesOf } from '../../../support/seeds.ts'
@@ -87,7 +87,7 @@ describe('key-value', () => {
     expect(verdict([...lines, ...read])).toBe('violated')
   })
 
-  it('agrees with brute force over all orders, on two keys', () => {
+  it('agrees with brute force over all orders, on two keys', async () => {
     const call = fc.record({
       key: fc.constantFrom('x', 'y'),
       op: fc.constantFrom('get', 'put', 'delete', 'cas'),
@@ -125,7 +125,7 @@ describe('key-value', () => {
     }
     let holds = 0
     const numRuns = 3000
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(call, { maxLength: 6 }), calls => {
         const events = calls.flatMap(({ key, op, value, answer, applied, end, at, length }, client) => [
           {
@@ -247,7 +247,7 @@ describe('the decoder', () => {
     )
   })
 
-  it('returns a report or a problem for any lines, with every model', () => {
+  it('returns a report or a problem for any lines, with every model', async () => {
     const steps = fc.array(
       fc.oneof(
         fc.jsonValue(),
@@ -275,7 +275,7 @@ describe('the decoder', () => {
       fc.oneof({ weight: 9, arbitrary: line.map(one => JSON.stringify(one)) }, { weight: 1, arbitrary: fc.string() }),
       { maxLength: 6 },
     )
-    fc.assert(
+    await fc.assert(
       fc.property(texts, fc.constantFrom(...historyModels), (lines, model) => {
         const report = checkHistory(lines.join('\n'), { model })
         if (!report.ok) expect(report.problem).toMatch(/^line \d+: ./)

@@ -1,5 +1,5 @@
 /** The checker itself, on histories with a known verdict. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
   checkLinearizable,
@@ -79,7 +79,7 @@ describe('the linearizability checker', () => {
     if (!verdict.ok) expect([verdict.explained.length, verdict.stuckAt.client]).toEqual([1, 2])
   })
 
-  it('agrees with brute force over all orders on small random histories', () => {
+  it('agrees with brute force over all orders on small random histories', async () => {
     const operation = fc.record({
       client: fc.nat(2),
       called: fc.nat(8),
@@ -89,7 +89,7 @@ describe('the linearizability checker', () => {
       value: fc.constantFrom('a', 'b', undefined),
       applied: fc.boolean(),
     })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(operation, { maxLength: 5 }), raw => {
         const history = raw.map(({ client, called, length, known, kind, value, applied }): Op => {
           const returned = known ? called + length : undefined

@@ -2,7 +2,7 @@
  * The list-append checker, on histories with a known verdict: each anomaly by hand, small ones
  * compared with a brute force over all orders, and long serial ones, also with errors added.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { checkHistory } from '../../../../platform/simulation/checkers/check.ts'
 import { type CheckedLevel, isolationLevels } from '../../../../platform/simulation/checkers/list-append.ts'
@@ -247,10 +247,10 @@ function runOf(
 }
 
 describe('compared with brute force', () => {
-  it.each([false, true])('agrees on small histories (with real time: %s)', isStrict => {
+  it.each([false, true])('agrees on small histories (with real time: %s)', async isStrict => {
     let accepted = 0
     let refused = 0
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(shape, { maxLength: 5 }), shapes => {
         const txns = runOf(shapes)
         const found = kindsOf(linesOf(txns), isStrict ? 'strict-serializable' : 'serializable')
