@@ -5,15 +5,13 @@
  */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { API } from 'typescript-native/unstable/sync'
+import { createFileSystemLayer } from 'typescript-native/fs'
+import { API } from 'typescript-native/sync'
 import { afterAll, describe, expect, it } from 'vitest'
 import { root } from './tree.ts'
 
-/** Files that only the compiler sees. */
-const added = new Map<string, string>()
-
 /** The native compiler loads all areas in a fraction of the time of the one in JavaScript. */
-const compiler = new API({ cwd: root, fs: { readFile: path => added.get(join(path)) } })
+const compiler = new API({ cwd: root })
 
 afterAll(() => compiler.close())
 
@@ -22,10 +20,13 @@ function probe(area: string, text: string): string[] {
   const path = join(root, area, 'probe.ts')
   const config = join(root, area, 'tsconfig.probe.json')
   const own = JSON.parse(readFileSync(join(root, area, 'tsconfig.json'), 'utf8'))
-  added.set(path, text)
-  // Without references, the compiler reads the sources of other areas and needs no build of them.
-  added.set(config, JSON.stringify({ ...own, files: [...(own.files ?? []), path], references: [] }))
-  const { program } = compiler.updateSnapshot({ openProjects: [config] }).getProject(config)!
+  // Only the compiler sees these files.
+  const fileSystem = createFileSystemLayer([
+    [path, text],
+    // Without references, the compiler reads the sources of other areas and needs no build of them.
+    [config, JSON.stringify({ ...own, files: [...(own.files ?? []), path], references: [] })],
+  ])
+  const { program } = compiler.createSnapshot({ openProjects: [config], fileSystem }).getConfiguredProject(config)!
   return program.getSemanticDiagnostics(path).map(diagnostic => diagnostic.text)
 }
 
