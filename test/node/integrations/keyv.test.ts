@@ -5,7 +5,7 @@
 // @vitest-environment-options { "isolated": "integrations/keyv" }
 import { writeFileSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
-import Keyv, { type KeyvStoreAdapter } from 'keyv'
+import Keyv, { type KeyvStorageAdapter } from 'keyv'
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it, vi } from 'vitest'
 import { type Database, openDatabase } from '../../../platform/node/entry.ts'
 import { asJavaScript, readExamples } from '../../manual/markdown.ts'
@@ -13,13 +13,14 @@ import { temporaryFolder } from '../cli-kit.ts'
 
 const folder = temporaryFolder()
 let db: Database
-let HarmonyStore: new (db: Database) => KeyvStoreAdapter
+let HarmonyStore: new (db: Database) => KeyvStorageAdapter
 
 beforeAll(async () => {
   const example = readExamples('ts').find(({ text }) => text.includes('class HarmonyStore'))
   const [, definition = ''] = /^(class HarmonyStore [\s\S]*?\n\}\n)/m.exec(example?.text ?? '') ?? []
   const path = folder.in('store.mjs')
-  writeFileSync(path, asJavaScript(`import { EventEmitter } from 'node:events'\nexport ${definition}`))
+  const keyv = JSON.stringify(import.meta.resolve('keyv'))
+  writeFileSync(path, asJavaScript(`import { KeyvBridgeAdapter } from ${keyv}\nexport ${definition}`))
   HarmonyStore = (await import(pathToFileURL(path).href)).HarmonyStore
 })
 afterAll(() => folder.remove())
@@ -32,7 +33,7 @@ afterEach(async () => {
   await db.close()
 })
 
-const cacheOf = (namespace = 'app') => new Keyv({ store: new HarmonyStore(db), namespace, throwOnErrors: true })
+const cacheOf = (namespace = 'app') => new Keyv({ store: new HarmonyStore(db), namespace })
 
 it.each([
   ['false', false],
@@ -54,8 +55,10 @@ it.each([
 it('stores what a serializer of the app returns', async () => {
   const cache = new Keyv({
     store: new HarmonyStore(db),
-    serialize: ({ value }) => String(value),
-    deserialize: text => ({ value: BigInt(text) as never }),
+    serialization: {
+      stringify: (entry: unknown) => String((entry as { value: bigint }).value),
+      parse: (text: string) => ({ value: BigInt(text) }) as never,
+    },
   })
   await cache.set('a', 2n ** 70n)
   expect(await cache.get('a')).toBe(2n ** 70n)
@@ -78,8 +81,8 @@ it('reads and deletes several keys', async () => {
   const cache = cacheOf()
   for (const key of 'abc') await cache.set(key, key)
   expect(await cache.get(['c', 'x', 'a'])).toEqual(['c', undefined, 'a'])
-  expect(await cache.delete(['a', 'b'])).toBe(true)
-  expect(await cache.delete(['a', 'b'])).toBe(false)
+  expect(await cache.delete(['a', 'b'])).toEqual([true, true])
+  expect(await cache.delete(['a', 'b'])).toEqual([false, false])
   expect(await cache.get(['a', 'b'])).toEqual([undefined, undefined])
   expect(await cache.get('c')).toBe('c')
 })
@@ -116,6 +119,26 @@ it('keeps namespaces apart, also if one name begins with the other', async () =>
 it('without a namespace, clears all entries of Keyv and no other key', async () => {
   await cacheOf().set('a', 1)
   await db.put('own', 1)
-  await new HarmonyStore(db).clear()
+  const store = new HarmonyStore(db)
+  store.namespace = undefined
+  await store.clear()
   expect([await cacheOf().get('a'), await db.get('own')]).toEqual([undefined, 1])
+})
+
+it('lists the entries of its namespace', async () => {
+  for (const key of 'ab') await cacheOf().set(key, key.toUpperCase())
+  await cacheOf('app2').set('c', 'C')
+  const entries = []
+  for await (const entry of cacheOf().iterator()) entries.push(entry)
+  expect(entries).toEqual([
+    ['a', 'A'],
+    ['b', 'B'],
+  ])
+})
+
+it('reads the entries that Keyv 5 has written, with and without a namespace', async () => {
+  await db.put(['keyv', 'keyv:a'], '{"value":":base64:AP8="}')
+  await db.put(['keyv', 'app:a'], '{"value":"::text"}')
+  expect(await new Keyv({ store: new HarmonyStore(db) }).get('a')).toEqual(Buffer.from([0, 255]))
+  expect(await cacheOf().get('a')).toBe(':text')
 })
