@@ -22,7 +22,7 @@ jobs:
       options: --init --shm-size=2g
     timeout-minutes: 80
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - name: The gate

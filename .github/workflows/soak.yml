@@ -25,7 +25,7 @@ jobs:
       # As in ci.yml. The tests of routers also make network namespaces, which takes privileges.
       options: --init --shm-size=2g --privileged
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - name: npm run soak -- ${{ matrix.options }}
@@ -35,7 +35,7 @@ jobs:
           chown -R root:root .
           .ci/install sqlite3 iproute2 nftables nginx-light
           npm run soak -- ${{ matrix.options }}
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: failure()
         with:
           name: results-${{ strategy.job-index }}

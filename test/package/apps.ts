@@ -29,7 +29,7 @@ run()
 }
 
 export const webpack: App = {
-  packages: ['webpack@5.113.0'],
+  packages: ['webpack@5.114.6'],
   files: {
     ...plain,
     'build.mjs': `
@@ -46,13 +46,12 @@ webpack({ mode: 'production', context: import.meta.dirname, entry: './page.js', 
 }
 
 export const svelteKit: App = {
-  packages: ['@sveltejs/kit@2.70.4', '@sveltejs/vite-plugin-svelte@6.2.3', 'svelte@5.61.1', 'vite@7.3.8'],
+  packages: ['@sveltejs/kit@3.7.1', '@sveltejs/vite-plugin-svelte@7.5.0', 'svelte@5.66.0', 'vite@8.4.6'],
   files: {
     'vite.config.js': `
 import { sveltekit } from '@sveltejs/kit/vite'
 export default { plugins: [sveltekit()] }
 `,
-    'svelte.config.js': 'export default {}\n',
     'src/app.html': `<!doctype html><html lang="en"><head>%sveltekit.head%</head><body>%sveltekit.body%</body></html>`,
     'src/routes/+page.js': 'export const prerender = true\n',
     'src/routes/+page.svelte': `
@@ -72,7 +71,7 @@ export default { plugins: [sveltekit()] }
 }
 
 export const next: App = {
-  packages: ['next@16.5.2', 'react@19.3.1', 'react-dom@19.3.1'],
+  packages: ['next@16.5.3', 'react@19.3.1', 'react-dom@19.3.1'],
   files: {
     // By default, a build asks the public registry for advisories.
     'next.config.mjs': 'export default { experimental: { agentUpgrade: false } }\n',

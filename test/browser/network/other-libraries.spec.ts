@@ -7,10 +7,10 @@ import { expect, test } from '@playwright/test'
 import { bundleWith, react18 } from '../../support/installed-packages.ts'
 import { startPageServer } from '../page-server.ts'
 
-const packages = [...react18, 'svelte@5.61.1', 'solid-js@1.9.21']
+const packages = [...react18, 'svelte@5.66.0', 'solid-js@2.0.7']
 const program = `
 import { derived, get } from 'svelte/store'
-import { createRoot, from } from 'solid-js'
+import { createMemo, createRoot, flush, from } from 'solid-js'
 import { version } from 'react'
 import { db, inReact, listenersOf, sumOf } from './test/browser/integrations/bindings-page.ts'
 
@@ -19,9 +19,12 @@ async function inStores() {
   await sum.ready
   const seen = []
   const stop = derived(sum, value => value * 2).subscribe(value => seen.push(value))
-  const signal = createRoot(dispose => ({ value: from(sum), dispose }))
+  const signal = createRoot(dispose => ({ value: createMemo(() => from(sum.subscribe)), dispose }))
   const during = listenersOf(sum)
   await db.put(['stores', 1], 4)
+  // Solid gets each value through a promise, and applies changes in batches.
+  await new Promise(resolve => setTimeout(resolve))
+  flush()
   const shown = [get(sum), signal.value()]
   stop()
   signal.dispose()
