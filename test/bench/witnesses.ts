@@ -7,6 +7,7 @@ import { dirname, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type * as harmonydb from '../../platform/node/entry.ts'
 import { freePorts } from '../support/free-ports.ts'
+import { miniflareOptions } from '../support/miniflare.ts'
 import { type Measured, measure, median } from './measure.ts'
 import { aligned } from './report.ts'
 import { type Report, rotated, type SuiteOptions } from './suite-options.ts'
@@ -32,15 +33,8 @@ async function startNode({ modulePath }: SuiteOptions, dir: string): Promise<Ser
 
 async function startWorkerd({ root, modulePath }: SuiteOptions, dir: string, limits: object): Promise<Server> {
   const { Miniflare } = createRequire(join(root, 'test/node/cloudflare/packages/'))('miniflare')
-  const miniflare = new Miniflare({
-    ...{ host: '127.0.0.1', port: 0, cf: false, telemetry: { enabled: false } },
-    modules: true,
-    script: readFileSync(join(dirname(modulePath), '../cloudflare/index.js'), 'utf8'),
-    compatibilityDate: '2026-04-01',
-    durableObjects: { HARMONYDB: { className: 'Room', useSQLite: true } },
-    durableObjectsPersist: dir,
-    bindings: { HARMONYDB_LIMITS: limits },
-  })
+  const script = readFileSync(join(dirname(modulePath), '../cloudflare/index.js'), 'utf8')
+  const miniflare = new Miniflare(miniflareOptions({ script, dir, variables: { HARMONYDB_LIMITS: limits } }))
   return { via: `ws://127.0.0.1:${(await miniflare.ready).port}/signal`, close: () => miniflare.dispose() }
 }
 

@@ -5,6 +5,7 @@
 import { existsSync, readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
+import { miniflareOptions } from '../../support/miniflare.ts'
 import { type StartServer, valueBytes, valuesInRoom } from './room-server.ts'
 
 const folder = 'test/node/cloudflare/packages'
@@ -79,16 +80,7 @@ export const workerdIn =
       readonly Miniflare: new (options: object) => Miniflare
     }
     const begunMs = performance.now()
-    const miniflare = new Miniflare({
-      // Otherwise miniflare asks Cloudflare about this machine.
-      cf: false,
-      host: '127.0.0.1',
-      modules: true,
-      script,
-      compatibilityDate: '2026-04-01',
-      durableObjects: { rooms: { className: 'Room', useSQLite: true, unsafePreventEviction: !sleeps } },
-      durableObjectsPersist: dir,
-    })
+    const miniflare = new Miniflare(miniflareOptions({ script, dir, binding: 'rooms', staysAwake: !sleeps }))
     const address = await miniflare.ready
     const startMs = performance.now() - begunMs
     const pid = childNamed('workerd')

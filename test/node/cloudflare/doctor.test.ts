@@ -29,11 +29,7 @@ describeOnWorkerd('doctor', () => {
   })
 
   test.each<[string, CloudOptions, RegExp]>([
-    [
-      'a missing binding',
-      { miniflare: { durableObjects: { ROOMS: { className: 'Room', useSQLite: true } } } },
-      /binding HARMONYDB.*\n.*wrangler\.jsonc/,
-    ],
+    ['a missing binding', { miniflare: { binding: 'ROOMS' } }, /binding HARMONYDB.*\n.*wrangler\.jsonc/],
     ['a misspelt limit', { limits: { expireAfterDay: 30 } }, /expireAfterDay\b.*\n.*wrangler\.jsonc/],
     ['an invalid limit', { limits: { roomBytesMax: '50MB' } }, /roomBytesMax.*\n.*wrangler\.jsonc/],
     [

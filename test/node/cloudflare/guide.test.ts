@@ -22,7 +22,7 @@ async function upgrade(via: string, cookie?: string): Promise<number> {
 describeOnWorkerd('the guide', () => {
   test('its login admits the cookie of a pass, and nothing else', async () => {
     const source = blocksOf('Admit only your users')[0]!
-    const cloud = await startCloud({ source, miniflare: { bindings: { PASSES: 'of-ada,of-bob,' } } })
+    const cloud = await startCloud({ source, miniflare: { variables: { PASSES: 'of-ada,of-bob,' } } })
     const signIn = async (pass: string) => {
       const response = await fetch(`${cloud.http}/api/login?pass=${pass}`, { redirect: 'manual' })
       return response.headers.get('set-cookie')?.split(';')[0]
@@ -39,7 +39,7 @@ describeOnWorkerd('the guide', () => {
 
   test('only the owner deletes a room, whose device keeps its data', async () => {
     const source = blocksOf('Delete a room')[0]!
-    const cloud = await startCloud({ source, miniflare: { bindings: { OWNER_KEY: 'key' } } })
+    const cloud = await startCloud({ source, miniflare: { variables: { OWNER_KEY: 'key' } } })
     const { db, link } = await cloud.share()
     await db.put('seats', 40)
     const remove = (key: string) =>

@@ -18,11 +18,11 @@ import { cpSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { Readable } from 'node:stream'
 import { build } from 'esbuild'
 import { beforeAll, describe, expect, onTestFailed, onTestFinished } from 'vitest'
 import { openDatabase } from '../../../platform/node/entry.ts'
 import type { Database } from '../../../src/index.ts'
+import { miniflareOptions, type WorkerOptions } from '../../support/miniflare.ts'
 
 const repository = join(import.meta.dirname, '../../..')
 const packages = join(import.meta.dirname, 'packages/')
@@ -73,8 +73,8 @@ export interface CloudOptions {
   readonly source?: string
   /** The variable `HARMONYDB_LIMITS`. */
   readonly limits?: unknown
-  /** Further options of miniflare, such as `compatibilityFlags`. */
-  readonly miniflare?: Readonly<Record<string, unknown>>
+  /** Further settings of the worker. Its `variables` replace `limits`. */
+  readonly miniflare?: Pick<WorkerOptions, 'binding' | 'compatibilityDate' | 'variables'>
 }
 
 async function bundle(contents: string): Promise<string> {
@@ -116,26 +116,15 @@ export class Cloud {
     this.options = { ...this.options, ...changes }
     const { source = `export { default, Room } from 'harmonydb/cloudflare'`, limits, miniflare } = this.options
     const library = createRequire(installed())('miniflare') as { Miniflare: new (options: object) => Miniflare }
-    this.running = new library.Miniflare({
-      modules: true,
+    const options = miniflareOptions({
       script: await bundle(source),
-      compatibilityDate: '2026-04-01',
-      durableObjects: { HARMONYDB: { className: 'Room', useSQLite: true } },
-      durableObjectsPersist: join(this.folder, 'objects'),
-      bindings: limits === undefined ? {} : { HARMONYDB_LIMITS: limits },
-      ...miniflare,
-      host: '127.0.0.1',
+      dir: join(this.folder, 'objects'),
       port: this.port,
-      // Otherwise miniflare asks Cloudflare for a sample of `request.cf`.
-      cf: false,
-      telemetry: { enabled: false },
-      outboundService: () => {
-        throw new Error('the worker must not fetch')
-      },
-      handleRuntimeStdio: (...streams: Readable[]) => {
-        for (const stream of streams) stream.on('data', text => (this.log += text))
-      },
+      variables: limits === undefined ? {} : { HARMONYDB_LIMITS: limits },
+      onLog: message => (this.log += `${message}\n`),
+      ...miniflare,
     })
+    this.running = new library.Miniflare(options)
     this.port = Number((await this.running.ready).port)
   }
 
