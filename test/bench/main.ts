@@ -288,7 +288,7 @@ All but threads and guests measure the build in dist/ through its public interfa
 storage
   Engines: ${engineNames.join(', ')}
     Engines that are not installed are skipped.
-    better-sqlite3: npm ci --prefix test/bench/peers (downloads a binary, or compiles one)
+    better-sqlite3: npm ci --prefix test/bench/peers
     better-sqlite3-transaction: the puts of 64 callers, combined into transactions
     raw: write and fdatasync in an existing file, the limit of the disk
   Cases: ${caseNames.join(', ')}

@@ -7,8 +7,8 @@
  *   classic-level    `sync: true`; `getSync`
  *   raw              no engine: writes 128 bytes and calls fdatasync, in a file that is already full
  *
- * npm has no binary of better-sqlite3: installing it downloads one from another host, or compiles
- * it. It is therefore a dependency of `test/bench/peers` instead of the checkout, and optional.
+ * Installing better-sqlite3 runs node-gyp, although the package brings its binaries. It is
+ * therefore a dependency of `test/bench/peers` instead of the checkout, and optional.
  */
 import { closeSync, existsSync, fdatasyncSync, fsyncSync, openSync, writeSync } from 'node:fs'
 import { createRequire } from 'node:module'
