@@ -1,4 +1,4 @@
-/** The WebSocket Rendezvous in Node, over `ws`: Node's own client has no size limit or `terminate`. */
+/** The WebSocket Rendezvous in Node, over `ws`: Node's own client cannot terminate a socket. */
 import { WebSocket } from 'ws'
 import type { Clock, Random, Rendezvous } from '../../../src/platform.ts'
 import { relayedBytesMax } from '../../network/signal-wire.ts'
