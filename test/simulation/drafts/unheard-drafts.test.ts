@@ -52,7 +52,7 @@ test.each([
   ['a new', 'withdrawn'],
 ])('D24 %s tab refuses an edit whose creator was %s without it', async (sender, fate) => {
   const { cluster, db, outbox, allow, openOther } = await scene()
-  await cluster.run(db.collections.notes.insert({ id: 1, text: 'theirs' }))
+  await cluster.run(db.transaction(tx => tx.collections.notes.insert({ id: 1, text: 'theirs' })))
   const [creator] = await cluster.run(outbox.drafts())
   await cluster.run(
     fate === 'refused' ? outbox.refuse(creator!, 'taken', 'EXISTS') : outbox.remove(creator!, undefined),
