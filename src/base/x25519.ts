@@ -4,7 +4,6 @@
  */
 import { pow } from '@noble/curves/abstract/modular.js'
 import { montgomery } from '@noble/curves/abstract/montgomery.js'
-import { base64UrlEncode } from './base64.ts'
 
 export const x25519Bytes = 32
 const basePoint = Uint8Array.from({ length: x25519Bytes }, (_, i) => (i === 0 ? 9 : 0))
@@ -59,17 +58,12 @@ export function x25519InScript(secret: Uint8Array, point: Uint8Array): Uint8Arra
   }
 }
 
-/**
- * Undefined if the platform refuses. Node makes a private key from `d` alone; others check `x`,
- * too.
- */
+/** Undefined if the platform refuses the point, or has no raw keys. */
 function byOpenSsl(runtime: OpenSsl, secret: Uint8Array, point: Uint8Array): Uint8Array | undefined {
-  const key = { kty: 'OKP', crv: 'X25519', x: base64UrlEncode(point) }
   try {
-    const privateKey = runtime.createPrivateKey({ key: { ...key, d: base64UrlEncode(secret) }, format: 'jwk' })
-    return new Uint8Array(
-      runtime.diffieHellman({ privateKey, publicKey: runtime.createPublicKey({ key, format: 'jwk' }) }),
-    )
+    const privateKey = runtime.createPrivateKey({ key: secret, format: 'raw-private', asymmetricKeyType: 'x25519' })
+    const publicKey = runtime.createPublicKey({ key: point, format: 'raw-public', asymmetricKeyType: 'x25519' })
+    return new Uint8Array(runtime.diffieHellman({ privateKey, publicKey }))
   } catch {
     return undefined
   }

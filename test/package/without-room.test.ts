@@ -64,15 +64,17 @@ it('the worker sets up compression and key exchange at their first use', () => {
   const steps = coverageOf(
     'dist/browser/worker.js',
     `globalThis.self = new EventTarget()
+    // A browser has no OpenSSL.
+    delete process.getBuiltinModule
     const text = fs.readFileSync(script, 'utf8')
-    const exposed = text.slice(0, text.lastIndexOf('})()')) + ';return { lazyDeflate, LazyInflate, x25519InScript } })()'
+    const exposed = text.slice(0, text.lastIndexOf('})()')) + ';return { lazyDeflate, LazyInflate, x25519 } })()'
     const inner = (await import('node:vm')).runInThisContext(exposed)
     await note()
     const bytes = new Uint8Array(5000).fill(7)
     const parts = []
     new inner.LazyInflate(part => parts.push(part)).push(inner.lazyDeflate(bytes), true)
     assert.deepStrictEqual(parts, [bytes])
-    assert(inner.x25519InScript(bytes.slice(0, 32), bytes.slice(0, 32)))
+    assert(inner.x25519(bytes.slice(0, 32), bytes.slice(0, 32)))
     await note()`,
   )
   const [loaded, used] = steps.map(scripts => scripts.flatMap(calledIn).map(one => one.functionName))

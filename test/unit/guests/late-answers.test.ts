@@ -324,7 +324,7 @@ it('a call whose function is always too slow is refused in the end, but not by a
   }
   let end = (): void => {}
   const slow = () => new Promise<void>(resolve => (end = resolve))
-  const runWhole = (_: unknown, code: () => unknown) => code()
+  const runWhole = (code: () => unknown) => code()
   const tx = { defaults: {}, parts: [], runWhole, rollback: async () => end() } as unknown as CoreTransaction
   const rules = { ...strict, version: 1, calls: { slow: { args: null, run: slow } } }
   const calls = new GuestCalls({ rules, limits: defaultLimits, clock, report: () => {} })

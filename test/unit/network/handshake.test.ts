@@ -121,9 +121,13 @@ describe('handshake', () => {
     expect(isRefused(run(optionsOf(alice, bob.id), optionsOf(mallory, alice.id)).a)).toBe(true)
     const impostor = { ...mallory, id: bob.id }
     expect(isRefused(run(optionsOf(alice, bob.id), optionsOf(impostor, alice.id)).a)).toBe(true)
-    // The right public key without its seed gives an invalid signature.
-    const thief = { ...bob, seed: mallory.seed }
-    expect(isRefused(run(optionsOf(alice, bob.id), optionsOf(thief, alice.id)).a)).toBe(true)
+    // Its hello has Bob's public key, but it can sign only with its own.
+    const thief = { ...bob }
+    const afterHello: Tamper = (_what, _from, payload) => {
+      Object.assign(thief, { seed: mallory.seed, publicKey: mallory.publicKey })
+      return payload
+    }
+    expect(isRefused(run(optionsOf(alice, bob.id), optionsOf(thief, alice.id), afterHello).a)).toBe(true)
     expect(isRefused(run(optionsOf(alice, bob.id), optionsOf(alice, bob.id)).a)).toBe(true)
     expect(new Handshake(optionsOf(alice, alice.id)).obstacle()?.code).toBe('UNAUTHORIZED')
   })

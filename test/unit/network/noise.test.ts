@@ -1,6 +1,6 @@
 /** The Noise handshake of pipes, and the messages of paths. */
 import * as fc from 'fast-check'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { ByteWriter } from '../../../src/base/byte-codec.ts'
 import { crc32c } from '../../../src/base/checksum.ts'
 import { hexEncode } from '../../../src/base/hex.ts'
@@ -58,6 +58,13 @@ it('X25519 is the same without OpenSSL, as in browsers, and refuses a point of l
   expect(shared).toHaveLength(32)
   expect(x25519InScript(other, x25519PublicKey(one))).toEqual(shared)
   for (const multiply of [x25519, x25519InScript]) expect(multiply(one, new Uint8Array(32))).toBeUndefined()
+})
+
+it('in Node, OpenSSL computes X25519', () => {
+  const computing = vi.spyOn(process.getBuiltinModule('node:crypto'), 'diffieHellman')
+  onTestFinished(() => computing.mockRestore())
+  x25519PublicKey(patterned(32, 4))
+  expect(computing).toHaveReturnedTimes(1)
 })
 
 describe('the messages of a path', () => {
