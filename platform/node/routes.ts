@@ -24,7 +24,9 @@ export interface Route {
 }
 
 /** What `node:http`, `node:https` and `node:http2` have in common. */
-export type Server = NodeJS.EventEmitter
+export interface Server extends NodeJS.EventEmitter {
+  shouldUpgradeCallback?: (request: http.IncomingMessage) => boolean
+}
 
 /** A mount is `''`, or a path without a slash at its end. Undefined: any. */
 type Mount = string | undefined
@@ -63,27 +65,26 @@ export class Routes {
    * answers each request that it gets, and may add its listener later. Returns what undoes it.
    */
   attach(server: Server, mount: string): () => void {
-    const { emit } = server
+    const { emit, shouldUpgradeCallback } = server
     let isAttached = true
-    // Without any listener, Node takes upgrades for ordinary requests. Fastify forwards upgrades to
-    // the `emit` that it has found at its start.
-    const onUpgrade = (request: http.IncomingMessage, socket: Duplex, head: Buffer): void =>
-      void takesUpgrade(request, socket, head)
-    const takesUpgrade = (request: http.IncomingMessage, socket: Duplex, head: Buffer): boolean => {
-      if (this.upgrade(request, socket, head, mount)) return true
-      const isUnwanted = server.listenerCount('upgrade') === 1 || this.find(request, mount) !== undefined
-      if (isUnwanted) withoutUpgrade(server, request, socket, head)
-      return isUnwanted
+    // Fastify forwards upgrades to the `emit` that it has found at its start.
+    const takesUpgrade = (request: http.IncomingMessage, socket: Duplex, head: Buffer): boolean =>
+      this.upgrade(request, socket, head, mount)
+    // Clients such as that of Java offer HTTP/2 with each request, and expect an ordinary answer.
+    server.shouldUpgradeCallback = request => {
+      if (isAttached && this.find(request, mount) !== undefined) return isWebSocket(request)
+      const hasOtherListener = !isAttached || server.listenerCount('upgrade') > 1
+      return hasOtherListener && shouldUpgradeCallback?.call(server, request) === true
     }
     const first: Server['emit'] = (event, ...args) =>
       (isAttached && event === 'request' && this.request(args[0], args[1], mount)) ||
       (isAttached && event === 'upgrade' && takesUpgrade(args[0], args[1], args[2])) ||
       emit.call(server, event, ...args)
     server.emit = first
-    server.on('upgrade', onUpgrade)
+    server.on('upgrade', takesUpgrade)
     return () => {
       isAttached = false
-      server.off('upgrade', onUpgrade)
+      server.off('upgrade', takesUpgrade)
       if (server.emit === first) server.emit = emit
     }
   }
@@ -114,17 +115,4 @@ function decoded(segment: string): string {
   } catch {
     return segment
   }
-}
-
-/**
- * Gives a connection back to its server, with the request as an ordinary one. Clients such as that
- * of Java offer HTTP/2 with each request, and Node parses no body behind such an offer.
- */
-export function withoutUpgrade(server: Server, request: http.IncomingMessage, socket: Duplex, head: Buffer): void {
-  const { method, url, httpVersion, rawHeaders } = request
-  const lines = [`${method} ${url} HTTP/${httpVersion}`]
-  for (let i = 0; i < rawHeaders.length; i += 2)
-    if (!/^(proxy-)?connection$/i.test(rawHeaders[i]!)) lines.push(`${rawHeaders[i]}: ${rawHeaders[i + 1]}`)
-  socket.unshift(Buffer.concat([Buffer.from(`${lines.join('\r\n')}\r\nConnection: close\r\n\r\n`, 'latin1'), head]))
-  server.emit('encrypted' in socket ? 'secureConnection' : 'connection', socket)
 }

@@ -100,9 +100,11 @@ export const readExamples = (...wanted: readonly string[]): Example[] => example
 export const pathOf = ({ text }: Example): string => /^(?:\/\/|<!--) (\S+)/.exec(text)![1]!
 
 export const asJavaScript = (text: string): string =>
-  ts.transpileModule(text, {
-    compilerOptions: { target: ts.ScriptTarget.ES2022, module: ts.ModuleKind.ESNext },
-  }).outputText
+  ts
+    .transpileModule(text, {
+      compilerOptions: { target: ts.ScriptTarget.ES2022, module: ts.ModuleKind.ESNext },
+    })
+    .outputText.replace(/^"use strict";\n/, '')
 
 /** What its comments say that it prints, in order. */
 export const promised = (text: string): string[] =>

@@ -5,7 +5,7 @@
 import http from 'node:http'
 import { answerStatus, type Listener, listen, pathOf } from '../../platform/node/listener.ts'
 import type { MetricsOptions } from '../../platform/node/metrics/endpoint.ts'
-import { isWebSocket, withoutUpgrade } from '../../platform/node/routes.ts'
+import { isWebSocket } from '../../platform/node/routes.ts'
 import { refuseUpgrade } from '../../platform/node/signaling/server.ts'
 import { surviveAppErrors, textOfReport } from './app-errors.ts'
 import { type Tell, teller } from './events.ts'
@@ -70,11 +70,12 @@ export class Daemon {
       if (this.route === undefined) answerStatus(response, pathOf(request) === healthPath ? 200 : 503)
       else if (!this.route(request, response)) answerStatus(response, 404)
     })
-    server.on('upgrade', (request, socket, head) => {
+    // Clients such as that of Java offer HTTP/2 with each request, and expect an ordinary answer.
+    Object.assign(server, { shouldUpgradeCallback: isWebSocket })
+    server.on('upgrade', (request, socket) => {
       if (isTaken(request)) return
       socket.on('error', () => {})
-      if (!isWebSocket(request)) withoutUpgrade(server, request, socket, head)
-      else refuseUpgrade(socket, this.route === undefined ? '503 Service Unavailable' : '404 Not Found')
+      refuseUpgrade(socket, this.route === undefined ? '503 Service Unavailable' : '404 Not Found')
     })
     const listener = await listen(server, options.host, options.port, '--port')
     this.atEnd(listener.close)
