@@ -24,7 +24,10 @@ export interface Route {
 }
 
 /** What `node:http`, `node:https` and `node:http2` have in common. */
-export interface Server extends NodeJS.EventEmitter {
+export type Server = NodeJS.EventEmitter
+
+/** Their types lack this member. */
+interface UpgradingServer extends Server {
   shouldUpgradeCallback?: (request: http.IncomingMessage) => boolean
 }
 
@@ -64,7 +67,7 @@ export class Routes {
    * Takes the requests for these routes before any listener of the server sees them: a framework
    * answers each request that it gets, and may add its listener later. Returns what undoes it.
    */
-  attach(server: Server, mount: string): () => void {
+  attach(server: UpgradingServer, mount: string): () => void {
     const { emit, shouldUpgradeCallback } = server
     let isAttached = true
     // Fastify forwards upgrades to the `emit` that it has found at its start.
