@@ -2,7 +2,9 @@
  * Follows docs/tutorials/game.md, and checks each "you should see". Then its players come and go in
  * ways that the page does not mention.
  */
+
 import { expect, type Page } from '@playwright/test'
+import { findChromium } from '../browser/find-chromium.mjs'
 import { expireRoomIn } from '../manual/expire-rooms.ts'
 import { type Terminal, textOf } from './tutorial.ts'
 import { test as base, screenshot } from './tutorial-fixtures.ts'
@@ -261,12 +263,15 @@ test('a page that returns from the back/forward cache shows the right game, and 
   playwright,
   launchOptions,
 }) => {
+  const executablePath = findChromium({ isWhole: true })
+  test.skip(executablePath === undefined, 'the headless shell has no such cache: install the whole Chromium')
   test.slow()
   const ada = await game.newPlayer('Ada')
   const invitation = await create(ada, game)
   // Playwright turns that cache off, and cannot use a page's locators after it has been there.
   const browser = await playwright.chromium.launch({
     ...launchOptions,
+    executablePath: executablePath!,
     ignoreDefaultArgs: ['--disable-back-forward-cache'],
   })
   try {

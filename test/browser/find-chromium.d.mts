@@ -4,6 +4,6 @@
  */
 export const chromiumAdvice: string
 /** The path of an installed Chromium, or undefined. */
-export function findChromium(): string | undefined
+export function findChromium(options?: { readonly isWhole?: boolean }): string | undefined
 /** Installs Chromium if the system offers it. Returns its path, or undefined. */
 export function installChromium(): string | undefined

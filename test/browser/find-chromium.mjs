@@ -24,17 +24,20 @@ export const chromiumAdvice = `Chromium was not found. Do one of these:
   - run this as root on a system with apt-get: then it is installed.`
 
 /**
+ * @param {{ isWhole?: boolean }} [options] `isWhole`: not the headless shell, which lacks some
+ *   features, such as the back/forward cache.
  * @returns {string | undefined} The path of an executable.
  * @throws {Error} If CHROMIUM_PATH is not an executable: another browser must not be tested
  *   silently.
  */
-export function findChromium() {
+export function findChromium({ isWhole = false } = {}) {
   const asked = process.env.CHROMIUM_PATH
   if (asked !== undefined && asked !== '') {
     if (isExecutable(asked)) return asked
     throw new Error(`CHROMIUM_PATH is ${asked}, which is no executable file`)
   }
-  const places = names.flatMap(name => folders.filter(folder => folder !== '').map(folder => join(folder, name)))
+  const wanted = isWhole ? names.filter(name => name !== shell) : names
+  const places = wanted.flatMap(name => folders.filter(folder => folder !== '').map(folder => join(folder, name)))
   return [...places, ...elsewhere].find(isExecutable)
 }
 
