@@ -114,3 +114,11 @@ export class LostConflicts {
     return new HarmonyError('CONFLICT', message, { retryable: true, cause })
   }
 }
+
+/** QUEUE3 */
+export const overtaken = (): HarmonyError =>
+  new HarmonyError(
+    'CONFLICT',
+    'this write had to be repeated, but a later one has committed meanwhile, which it could overwrite; nothing was written. Write again if it is still needed',
+    { retryable: true },
+  )

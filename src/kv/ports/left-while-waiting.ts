@@ -1,6 +1,4 @@
-/**
- * The end of a call without a time limit whose room is gone. The page and the peer both check that.
- */
+/** The end of a call without a time limit whose room is gone. */
 import { HarmonyError } from '../../base/errors.ts'
 
 export const leftWhileWaiting = (maybeCommitted = false): HarmonyError =>

@@ -5,7 +5,7 @@
 
 import * as advice from '../../base/advice.ts'
 import { HarmonyError } from '../../base/errors.ts'
-import type { WriteOutcome } from '../../engine/cluster/clients/writes.ts'
+import type { WriteOutcome } from '../../engine/cluster/clients/write-request.ts'
 import type { WriteCheck } from '../../engine/raft-group/state-machine/command.ts'
 import {
   decidedMax,
@@ -19,7 +19,7 @@ import { versionOf } from '../../engine/raft-group/versioned.ts'
 import { decodeKey } from '../encoding/key.ts'
 import { shownKey } from '../options/options.ts'
 import { AdditionError } from './addition-error.ts'
-import { conflict } from './conflicts.ts'
+import { conflict, overtaken } from './conflicts.ts'
 
 type Checks = readonly Pick<WriteCheck, 'key'>[]
 
@@ -51,6 +51,8 @@ export function refusalOf(outcome: WriteOutcome, checks: Checks, id = ''): Harmo
         'another transaction across spaces is being committed, and has locked what this one reads or writes; try again'
       return new HarmonyError('CONFLICT', message, { retryable: true })
     }
+    case 'overtaken':
+      return overtaken()
     case 'late':
       return new HarmonyError(
         'CONFLICT',

@@ -15,12 +15,15 @@
  *       repeated write never opens it again.
  * RPC10  A local read sees the tab's own writes, also if the new holder has not applied them yet.
  * RPC15  A write that a holder has refused is not sent again after a later one, which it would
- *       overwrite.
+ *       overwrite. So it waits for the answers to the later ones that have left, as in the queue
+ *       of a peer (QUEUE3).
  */
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { SerialWindow } from '../../base/serial-window.ts'
+import { outcomesLeftMax } from '../../engine/cluster/clients/write-request.ts'
 import { hasFound } from '../../engine/raft-group/versioned.ts'
 import { timeoutMsDefault } from '../options/options.ts'
+import { overtaken } from '../ports/conflicts.ts'
 import type { CorePrepare, CoreReadOptions, CoreWrite, NamedAnswer } from '../ports/ports.ts'
 import type { Connection, SpaceName } from './client.ts'
 import { insertInOrder, type TabCall, unanswered } from './tab-call.ts'
@@ -34,6 +37,10 @@ interface Session {
   readonly id: string
   readonly cluster: string
   nextSerial: number
+  /** The floor of the latest write. */
+  sentFloor: number
+  /** The highest serial that a holder has handed back. */
+  refusedAt: number
   /** The lowest serial here is the floor. */
   readonly unanswered: SerialWindow<NamedWrite>
 }
@@ -45,7 +52,7 @@ export interface NamedWrite {
   name: { readonly session: Session; readonly serial: number } | undefined
 }
 
-/** A write that waits for a session, or for room in its window. */
+/** A write that waits for a session, for room in its window, or for later writes (RPC15). */
 interface Waiting {
   readonly call: TabCall
   readonly connection: Connection
@@ -62,6 +69,10 @@ export class TabSpace {
   private openingOn: Connection | undefined
   /** The order of the latest write that was committed. */
   private lastCommitted = 0
+  /** The same among the ordered writes, with those whose outcome is unknown. */
+  private lastOrdered = 0
+  /** The order of the latest write that has left. */
+  private lastSent = 0
   /** The newest version that this tab has written, and the newest that it knows of otherwise. */
   private marks = { cluster: '', written: '', seen: '' }
   /** Changes that no holder is known to have applied, and whose versions the tab was not told. */
@@ -78,19 +89,24 @@ export class TabSpace {
 
   /** Sends the write until it has an outcome, or the connection fails. */
   async write(write: NamedWrite, connection: Connection): Promise<NamedAnswer> {
-    if (write.call.refusal !== undefined && this.mayBeOvertaken(write.call)) throw write.call.refusal
-    for (;;) {
-      const isReady = write.name !== undefined || (this.waiting.length === 0 && this.hasRoom())
+    const { call } = write
+    if (call.refusal !== undefined && this.mayBeOvertaken(call)) throw call.refusal
+    const isNext = this.waiting.length === 0 && call.order > this.lastSent && this.hasRoom()
+    for (let isReady = write.name !== undefined || isNext; ; isReady = false) {
       const answer = await (isReady ? this.send(write, connection) : this.sendLater(write, connection))
       if (!('unexecuted' in answer)) {
-        this.lastCommitted = Math.max(this.lastCommitted, write.call.order)
+        this.lastCommitted = Math.max(this.lastCommitted, call.order)
+        this.mayHaveCommitted(call)
         return answer
       }
       if (answer.unexecuted === 'noSession' && write.name?.session === this.session) this.session = undefined
-      this.ended(write)
-      write.call.isUnderWay = false
-      write.call.maybeCommitted = false
-      if (write.call.isOver || (answer.unexecuted === 'busy' && write.call.leftMs === 1)) throw stillBusy()
+      call.isUnderWay = false
+      call.maybeCommitted = false
+      if (write.name !== undefined && isOrdered(call))
+        write.name.session.refusedAt = Math.max(write.name.session.refusedAt, write.name.serial)
+      // Only `sendLater` lets the waiting writes go on, so that none of them passes this one.
+      unname(write)
+      if (call.isOver || (answer.unexecuted === 'busy' && call.leftMs === 1)) throw stillBusy()
     }
   }
 
@@ -110,9 +126,37 @@ export class TabSpace {
 
   /** Releases the write's serial number: the tab no longer waits for an answer under it. */
   ended(write: NamedWrite): void {
-    write.name?.session.unanswered.delete(write.name.serial)
-    write.name = undefined
+    if (write.call.maybeCommitted) this.mayHaveCommitted(write.call)
+    unname(write)
     this.admit()
+  }
+
+  private mayHaveCommitted(call: TabCall): void {
+    if (isOrdered(call)) this.lastOrdered = Math.max(this.lastOrdered, call.order)
+  }
+
+  /**
+   * Whether an ordered write has to wait for the answers to later ones. It also waits until the
+   * floor has passed the refused writes, because until then the holder hands it back (QUEUE4).
+   */
+  private mustWait(call: TabCall): boolean {
+    const { unanswered, refusedAt } = this.session as Session
+    if (call.order > this.lastSent || !isOrdered(call)) return false
+    if ((unanswered.firstSerial ?? Infinity) <= refusedAt) return true
+    for (const { call: later } of unanswered) if (later.order > call.order && isOrdered(later)) return true
+    return false
+  }
+
+  /** Lets the state machine forget the last outcomes, if all writes are answered (WRITE11). */
+  releaseOutcomes(connection: Connection): void {
+    const { session } = this
+    if (session === undefined || session.unanswered.size > 0 || session.cluster !== this.cluster()) return
+    const floor = session.nextSerial
+    if (floor - session.sentFloor <= outcomesLeftMax) return
+    session.sentFloor = floor
+    const name = { session: session.id, serial: floor - 1, floor, isRepeated: false }
+    const write = { ops: [], checks: [], idempotencyKey: undefined, timeoutMs: timeoutMsDefault }
+    connection.ask(this.name, 'writeNamed', write, name).catch(() => {})
   }
 
   /** The holder has ended, so the writes that wait here have to wait for the next one. */
@@ -139,7 +183,9 @@ export class TabSpace {
     const [request, as] = call.argsNow() as [CoreWrite, CorePrepare?]
     const { checks, ranges = [], lineage: timeline } = request
     const bound = timeline === undefined && hasFound({ checks, ranges }) ? { ...request, lineage: cluster } : request
-    const name = { session: session.id, serial, floor: session.unanswered.firstSerial, isRepeated }
+    session.sentFloor = session.unanswered.firstSerial ?? serial
+    this.lastSent = Math.max(this.lastSent, call.order)
+    const name = { session: session.id, serial, floor: session.sentFloor, isRepeated }
     return call.send(connection, 'writeNamed', [bound, name, as]) as Promise<NamedAnswer>
   }
 
@@ -160,6 +206,8 @@ export class TabSpace {
     for (; taken < this.waiting.length && this.hasRoom(); taken++) {
       const { call, go, reject } = this.waiting[taken] as Waiting
       if (call.isOver) reject(undefined)
+      else if (call.order < this.lastOrdered && isOrdered(call)) reject(overtaken())
+      else if (this.mustWait(call)) break
       else go()
     }
     if (taken > 0) this.waiting.splice(0, taken)
@@ -176,7 +224,14 @@ export class TabSpace {
       if (first === undefined) break
       try {
         const id = await connection.ask(this.name, 'openSession', first.call.leftMs)
-        this.session = { id, cluster: this.cluster(), nextSerial: 1, unanswered: new SerialWindow() }
+        this.session = {
+          id,
+          cluster: this.cluster(),
+          nextSerial: 1,
+          sentFloor: 1,
+          refusedAt: 0,
+          unanswered: new SerialWindow(),
+        }
         this.admit()
       } catch (error) {
         if (connection.hasEnded) break
@@ -256,6 +311,14 @@ export class TabSpace {
     this.caughtUpOn = connection
     return isCurrent
   }
+}
+
+const isOrdered = ({ method, args }: TabCall): boolean =>
+  method === 'write' && (args[0] as CoreWrite).isOrdered === true
+
+function unname(write: NamedWrite): void {
+  write.name?.session.unanswered.delete(write.name.serial)
+  write.name = undefined
 }
 
 const stillBusy = (): HarmonyError =>

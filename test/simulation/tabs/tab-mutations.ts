@@ -5,12 +5,12 @@ export const tabMutations: readonly NamedMutation[] = [
   {
     name: 'a repeated write gets a new serial',
     file: 'src/kv/rpc/tab-space.ts',
-    edits: [['    for (;;) {\n', '    this.ended(write)\n    for (;;) {\n']],
+    edits: [['    const isNext =', '    this.ended(write)\n    const isNext =']],
   },
   {
     name: 'the floor passes writes without an answer',
     file: 'src/kv/rpc/tab-space.ts',
-    edits: [['floor: session.unanswered.firstSerial', 'floor: serial']],
+    edits: [['session.unanswered.firstSerial ?? serial', 'serial']],
   },
   {
     name: "the holder uses its own floor in a tab's session",

@@ -157,8 +157,9 @@ describe('WRITE9 plain writes behind a prepared transaction', () => {
     cluster.heal()
     await cluster.advance(5000)
     calls.push(db.put('note', 'later', forever), db.add('pot', 100, forever))
-    // A new holder sends all four, so the write of the other key may go first.
-    const inOrder = holder === 'ends' ? calls.toSpliced(2, 1) : calls
+    // A new holder has to send all four, to learn what became of them. So the write of the other
+    // key commits, and the two before it fail instead of following it (QUEUE3).
+    const inOrder = holder === 'ends' ? calls.slice(3) : calls
     const ended: typeof calls = []
     for (const call of calls) void codeOf(call).then(() => ended.push(call))
     await cluster.advance(20_000)
@@ -167,7 +168,10 @@ describe('WRITE9 plain writes behind a prepared transaction', () => {
     expect(ended.filter(call => inOrder.includes(call))).toEqual([])
     await run(leader.prepared.commit(id))
     const versions = (await run(Promise.all(inOrder))).map(({ version }) => version)
-    expect([await run(server.getMany(['pot', 'note'])), versions]).toEqual([[111, 'later'], versions.toSorted()])
+    expect(versions).toEqual(versions.toSorted())
+    expect(await run(server.getMany(['pot', 'note']))).toEqual([holder === 'ends' ? 100 : 111, 'later'])
+    for (const call of holder === 'ends' ? calls.slice(0, 2) : [])
+      await expect(call).rejects.toMatchObject({ code: 'CONFLICT', retryable: true, maybeCommitted: false })
   })
 })
 

@@ -50,7 +50,9 @@ export const scenes: Readonly<Record<string, () => Promise<void>>> = {
         expect(await Promise.all(others)).toEqual(['CONFLICT', 'CONFLICT', 'BOUND', 'done', 'done', 'done', 'done'])
       }
     }
-    expect(await writesOf(() => Promise.all(times(12, i => caller(peers[i % 3]!.db, i))))).toBe(12 * 3 * 8)
+    const writes = await writesOf(() => Promise.all(times(12, i => caller(peers[i % 3]!.db, i))))
+    // Each peer then releases its outcomes, with one empty write (WRITE11).
+    expect(writes).toBe(12 * 3 * 8 + peers.length)
     expect(new Set(sums)).toEqual(new Set(times(36, i => i + 1)))
     expect(leader.db.peek('once')?.value).toBe(37)
   },

@@ -16,10 +16,10 @@ const mutation = (name: string, file: string, from: string, to: string, scene: s
 
 testScenes('test/simulation/transactions/waiting-scenes.ts', scenes, [
   mutation(
-    'a parked write goes to any room',
-    'src/kv/peer/local-space.ts',
-    'if (room !== undefined && room !== ',
-    'if (false && room !== ',
+    'a leave spares the writes that wait for an obstacle',
+    `${clients}/writes.ts`,
+    'this.all.filter(write => write.deadlineMs <= dueMs && !isSpared(write))',
+    "this.all.filter(write => write.deadlineMs <= dueMs && !isSpared(write) && write.obstacle !== 'import')",
     'for an import',
   ),
   mutation(
@@ -29,7 +29,7 @@ testScenes('test/simulation/transactions/waiting-scenes.ts', scenes, [
     'void sinceMs',
     'late buyer',
   ),
-  mutation('a read fails in an outage', patience, 'await this.wait(error)', 'throw error', 'sees no outage'),
+  mutation('a read fails in an outage', patience, 'waiting = this.wait(error)', 'throw error', 'sees no outage'),
   mutation(
     'a write leaves without a quorum',
     patience,
@@ -74,14 +74,14 @@ testScenes('test/simulation/transactions/waiting-scenes.ts', scenes, [
   ),
   mutation(
     'a write meets a known lock',
-    `${clients}/held-up-writes.ts`,
-    '? this.deps.holderOf(write.request)',
+    `${clients}/write-queue.ts`,
+    '? this.deps.owners.holderOf(write)',
     '? undefined',
     'in silence',
   ),
   mutation(
     'a refused write comes back last',
-    `${clients}/held-up-writes.ts`,
+    `${clients}/write-queue.ts`,
     'order < write.order',
     'true',
     'their place',

@@ -7,7 +7,8 @@ import { HarmonyError } from '../../../src/base/errors.ts'
 import { groupId, timestamp } from '../../../src/base/ids.ts'
 import { decideOf } from '../../../src/engine/cluster/clients/commit-requests.ts'
 import { decisionOf } from '../../../src/engine/cluster/clients/prepared-deadlines.ts'
-import { type WriteResult, Writes } from '../../../src/engine/cluster/clients/writes.ts'
+import type { WriteResult } from '../../../src/engine/cluster/clients/write-request.ts'
+import { Writes } from '../../../src/engine/cluster/clients/writes.ts'
 import type { Command } from '../../../src/engine/raft-group/state-machine/command.ts'
 import type { Clock } from '../../../src/platform.ts'
 
@@ -30,6 +31,11 @@ function client(): { writes: Writes; posted: Command[]; session(): string } {
     resendAfterMs: () => 2000,
     whenDecided: () => {},
     obstacleTo: () => undefined,
+    awaitsUpload: () => false,
+    onWithdrawn: () => {},
+    holderOf: () => undefined,
+    refusal: () => undefined,
+    onHeld: () => {},
   })
   return { writes, posted, session: () => session }
 }

@@ -3,7 +3,7 @@
 import { expect, it, vi } from 'vitest'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { clusterId, groupId, timestamp } from '../../../src/base/ids.ts'
-import type { WriteResult } from '../../../src/engine/cluster/clients/writes.ts'
+import type { WriteResult } from '../../../src/engine/cluster/clients/write-request.ts'
 import type { Spaces } from '../../../src/engine/cluster/spaces/spaces.ts'
 import { versionOf } from '../../../src/engine/raft-group/versioned.ts'
 import { decideAcrossIn, type HeldSpacesDeps, prepareAcrossIn } from '../../../src/kv/peer/writes/held-spaces.ts'

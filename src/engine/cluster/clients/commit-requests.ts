@@ -12,7 +12,7 @@ import type { Addition } from '../../raft-group/additions/addition.ts'
 import type { RangeCheck, WriteCheck, WriteOp } from '../../raft-group/state-machine/command.ts'
 import type { HeldPart, HomeCommit, Phase } from '../../raft-group/state-machine/phase.ts'
 import type { AbortReply, DecideReply, ParticipantReply, PrepareReply } from '../../two-phase-commit/coordinator.ts'
-import type { WriteRequest, WriteResult } from './writes.ts'
+import type { WriteRequest, WriteResult } from './write-request.ts'
 
 /** What a transaction reads and writes in one space. */
 export interface Part {

@@ -16,7 +16,7 @@ import type { Clock } from '../../../platform.ts'
 import type { Replica } from '../../raft-group/replica.ts'
 import type { Decision, HeldParts, Whole } from '../../raft-group/state-machine/phase.ts'
 import type { FoundHeld } from '../../raft-group/state-machine/prepared.ts'
-import type { WriteRequest, WriteResult } from './writes.ts'
+import type { WriteRequest, WriteResult } from './write-request.ts'
 
 const askTimeoutMs = 5000
 const askEveryMs = 1000

@@ -9,7 +9,7 @@ import type { Clock } from '../../../platform.ts'
 import type { Replica } from '../../raft-group/replica.ts'
 import { Resolver, type ResolverCommand } from '../../two-phase-commit/resolver.ts'
 import { abortOf, abortReply, commitOrAbortOf, forgetOf, participantReply } from './commit-requests.ts'
-import type { WriteRequest, WriteResult } from './writes.ts'
+import type { WriteRequest, WriteResult } from './write-request.ts'
 
 const askTimeoutMs = 5000
 

@@ -4,7 +4,9 @@
  * outlive the process, such as another tab, brings its own (WRITE5).
  */
 import type { SessionId } from '../../raft-group/state-machine/command.ts'
-import { type WriteName, Writes, type WritesDeps } from './writes.ts'
+import type { Obstacle } from './write-queue.ts'
+import type { WriteName } from './write-request.ts'
+import { Writes, type WritesDeps } from './writes.ts'
 
 /** About this many commits make up `WriteSessions.share`. */
 const recentCommits = 12
@@ -49,9 +51,15 @@ export class WriteSessions {
     for (const writes of this.all) writes.kick(again)
   }
 
+  /** See `WriteQueue.resume`. */
+  resume(obstacle: Obstacle): void {
+    this.own.queue.resume(obstacle)
+    for (const writes of this.ofClients.values()) writes.queue.resume(obstacle)
+  }
+
   tick(): void {
     for (const writes of this.all) writes.tick()
     // The client has the state of its session, so an idle one needs none here.
-    for (const [session, { count }] of this.ofClients) if (count === 0) this.ofClients.delete(session)
+    for (const [session, { isUnused }] of this.ofClients) if (isUnused) this.ofClients.delete(session)
   }
 }

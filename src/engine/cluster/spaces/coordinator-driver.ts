@@ -22,7 +22,7 @@ import {
   prepareOf,
   prepareReply,
 } from '../clients/commit-requests.ts'
-import type { WriteRequest, WriteResult } from '../clients/writes.ts'
+import type { WriteRequest, WriteResult } from '../clients/write-request.ts'
 
 /**
  * The timeout of the writes that the caller does not wait for. After it, the groups' leaders finish

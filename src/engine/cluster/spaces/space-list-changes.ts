@@ -23,7 +23,7 @@ import {
 import { hasBase } from '../../raft-group/version-base.ts'
 import { noMembers } from '../../recovery/group-replay.ts'
 import type { Clients } from '../clients/clients.ts'
-import type { WriteRequest } from '../clients/writes.ts'
+import type { WriteRequest } from '../clients/write-request.ts'
 
 export interface DirectoryChangesDeps {
   readonly clock: Pick<Clock, 'now'>

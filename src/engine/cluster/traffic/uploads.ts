@@ -6,13 +6,14 @@
  * parts that have arrived, even after a restart or under another leader. Other devices get them as
  * small entries.
  *
- *   waiting --> planning --> sending --> committing
+ *   planning --> sending --> committing
  *
- *   waiting     An earlier upload runs.
  *   planning    The write is compared with the stored values and parts. If it is small once packed,
- *               or exceeds `freeBytes`, it leaves here, and is submitted like any other.
+ *               or exceeds `freeBytes`, the upload ends, and the write leaves like any other.
  *   sending     The missing parts are committed, a window at a time.
- *   committing  The write itself has been submitted.
+ *   committing  The write itself has left its queue.
+ *
+ * The write waits in its session's queue, for the obstacle `upload` (`clients/write-queue.ts`).
  *
  * PACK2  Parts only save traffic. The write is whole in the log, and needs none of them.
  * PACK3  One upload runs at a time, and later writes of its session wait behind it.
@@ -24,16 +25,11 @@ import type { Clock, Done } from '../../../platform.ts'
 import { listParts, type Progress } from '../../raft-group/part-rows.ts'
 import type { WriteOp } from '../../raft-group/state-machine/command.ts'
 import type { GroupEngine } from '../../storage/engine.ts'
-import {
-  backlogError,
-  bytesOf,
-  hiddenMs,
-  queuedBytesMax,
-  strictTimeoutMsMax,
-  timeoutError,
-  type WriteRequest,
-  type WriteResult,
-} from '../clients/writes.ts'
+import { timeoutError } from '../clients/write-errors.ts'
+import type { QueuedWrite } from '../clients/write-queue.ts'
+import type { WriteRequest, WriteResult } from '../clients/write-request.ts'
+import type { WriteSessions } from '../clients/write-sessions.ts'
+import { hiddenMs } from '../clients/writes.ts'
 import { longPuts, readValues } from './bases.ts'
 import { abandonedParts, newParts, planUpload, type UploadPlan } from './upload-plan.ts'
 
@@ -59,11 +55,11 @@ export interface UploadPolicy {
 }
 
 export interface UploadsDeps extends UploadPolicy {
-  readonly clock: Pick<Clock, 'now' | 'wall'>
+  readonly clock: Pick<Clock, 'now' | 'wall' | 'soon'>
   readonly engine: Pick<GroupEngine, 'read'>
   /** Waits until this replica has applied all earlier commits, as a linearizable read does. */
   barrier(timeoutMs: number, done: Done): void
-  submit(request: WriteRequest, timeoutMs: number, done: (result: WriteResult) => void): void
+  readonly sessions: WriteSessions
 }
 
 interface Sending {
@@ -74,13 +70,9 @@ interface Sending {
   window: number
 }
 
-interface Held {
-  readonly request: WriteRequest
-  readonly bytes: number
-  timeoutMs: number
-  readonly done: (result: WriteResult) => void
-  deadlineMs: number
-  stage: 'waiting' | 'planning' | Sending | 'committing'
+interface Upload {
+  readonly write: QueuedWrite
+  stage: 'planning' | Sending | 'committing'
 }
 
 const plain = (ops: readonly WriteOp[]): WriteRequest => ({
@@ -89,15 +81,13 @@ const plain = (ops: readonly WriteOp[]): WriteRequest => ({
   ranges: [],
   idempotencyKey: undefined,
   isBound: true,
+  isWhole: true,
 })
 const deletes = (keys: readonly Uint8Array[]): WriteOp[] => keys.map(key => ({ type: 'delete', key }))
-const mayBeCommitted = ({ request }: Held): boolean => request.name?.isRepeated === true
 
 export class Uploads {
   private readonly deps: UploadsDeps
-  /** The held writes, in order. Only the first one is past `waiting`. */
-  private readonly held = new Set<Held>()
-  private heldBytes = 0
+  private upload: Upload | undefined
   private sweepMs = 0
 
   constructor(deps: UploadsDeps) {
@@ -105,29 +95,31 @@ export class Uploads {
   }
 
   get isIdle(): boolean {
-    return this.held.size === 0
+    return this.upload === undefined
   }
 
   get progress(): Progress | undefined {
-    const [first] = this.held
-    return typeof first?.stage === 'object' ? { done: first.stage.done, total: first.stage.plan.total } : undefined
+    const stage = this.upload?.stage
+    return typeof stage === 'object' ? { done: stage.done, total: stage.plan.total } : undefined
   }
 
-  write(request: WriteRequest, timeoutMs: number, done: (result: WriteResult) => void): void {
-    const bytes = bytesOf(request)
-    // A step of two-phase commit is never held: other spaces wait for it with their keys locked.
-    if (request.phase !== undefined || !(this.isLarge(bytes) || this.holds(request)))
-      return this.deps.submit(request, timeoutMs, done)
-    if (this.heldBytes + bytes > queuedBytesMax && timeoutMs !== Infinity)
-      return done({ error: backlogError(this.held.size, this.heldBytes) })
-    this.held.add({ request, bytes, timeoutMs, done, deadlineMs: this.deps.clock.now() + timeoutMs, stage: 'waiting' })
-    this.heldBytes += bytes
-    this.advance()
+  /** Whether the write has to wait (PACK3). Starts its upload if it needs one, and none runs. */
+  holds(write: QueuedWrite): boolean {
+    const running = this.upload?.write
+    if (running !== undefined && running.name?.session === write.name?.session && running.order <= write.order)
+      return true
+    if (!this.isLarge(write)) return false
+    if (running === undefined) this.start(write)
+    return true
+  }
+
+  /** Ends the write's upload, if it has one. */
+  drop(write: QueuedWrite): void {
+    if (this.upload?.write === write) this.end()
   }
 
   tick(): void {
     const nowMs = this.deps.clock.now()
-    if (!this.isIdle) this.failAll(timeoutError, held => held.deadlineMs <= nowMs)
     if (nowMs < this.sweepMs || !this.isIdle || !this.deps.sweeps()) return
     this.sweepMs = nowMs + sweepEveryMs
     this.deps.engine.read(listParts, stored => {
@@ -136,153 +128,145 @@ export class Uploads {
     })
   }
 
-  failAll(why: (maybeCommitted: boolean) => HarmonyError, isChosen = (_: Held) => true): void {
-    const failed = [...this.held].filter(held => held.stage !== 'committing' && isChosen(held))
-    for (const held of failed) this.remove(held)
-    for (const held of failed) held.done({ error: why(mayBeCommitted(held)) })
-    this.advance()
-  }
-
-  /** See `Writes.limitWaits`. */
-  limitWaits(untilMs: number): void {
-    for (const held of this.held)
-      if (held.timeoutMs === Infinity) Object.assign(held, { timeoutMs: strictTimeoutMsMax, deadlineMs: untilMs })
-  }
-
-  /** Fails the held writes of this key with a timeout, unless they are already committing. */
+  /** Fails the writes of this key that wait for an upload, with a timeout. */
   stop(key: Uint8Array, discardsParts: boolean): void {
-    const chosen = [...this.held].filter(({ request }) => request.ops.some(op => equalBytes(op.key, key)))
-    for (const { stage } of chosen) if (discardsParts && typeof stage === 'object') this.discard(stage.plan.keys)
-    this.failAll(timeoutError, held => chosen.includes(held))
-  }
-
-  /**
-   * Called when the peer drops its log and data, for example to join another cluster. Passes the
-   * held writes to `Writes`, which decides which ones go on.
-   */
-  releaseAll(): void {
-    for (const held of this.held) if (held.stage !== 'committing') this.release(held)
-  }
-
-  private isLarge(bytes: number): boolean {
-    return bytes > stagedBytesMin && this.deps.isUseful()
-  }
-
-  private holds({ name }: WriteRequest): boolean {
-    if (!this.isIdle) for (const { request } of this.held) if (request.name?.session === name?.session) return true
-    return false
-  }
-
-  private advance(): void {
-    for (const held of this.held) {
-      if (held.stage !== 'waiting') return
-      if (this.isLarge(held.bytes)) return this.compare(held)
-      this.release(held)
+    const hasKey = ({ ops }: QueuedWrite): boolean => ops.some(op => equalBytes(op.key, key))
+    const { write, stage } = this.upload ?? {}
+    if (discardsParts && typeof stage === 'object' && hasKey(write!)) this.discard(stage.plan.keys)
+    for (const writes of this.deps.sessions.all) {
+      const chosen = writes.queue.all.filter(one => writes.queue.obstacleOf(one) === 'upload' && hasKey(one))
+      writes.failEach(chosen, ({ everSent }) => timeoutError(everSent))
     }
   }
 
-  private compare(held: Held): void {
-    held.stage = 'planning'
-    const keys = longPuts([held.request]).map(({ key }) => key)
+  /** The peer has dropped its log and data, and the parts with them. */
+  restart(): void {
+    if (this.upload !== undefined && this.upload.stage !== 'committing') this.goWhole(this.upload)
+  }
+
+  private isLarge({ bytes }: QueuedWrite): boolean {
+    return bytes > stagedBytesMin && this.deps.isUseful()
+  }
+
+  /** Later, because the queue is still deciding about the write. */
+  private start(write: QueuedWrite): void {
+    const upload: Upload = { write, stage: 'planning' }
+    this.upload = upload
+    this.deps.clock.soon(() => this.compare(upload))
+  }
+
+  /** The oldest large write of any session is next. */
+  private end(): void {
+    const { clock, sessions, onProgress } = this.deps
+    const wasSending = typeof this.upload?.stage === 'object'
+    this.upload = undefined
+    if (wasSending) onProgress()
+    clock.soon(() => {
+      const oldestOf = ({ queue }: (typeof sessions.all)[number]): number =>
+        queue.all.find(({ obstacle }) => obstacle === 'upload')?.order ?? Number.MAX_SAFE_INTEGER
+      for (const { queue } of sessions.all.toSorted((a, b) => oldestOf(a) - oldestOf(b))) queue.resume('upload')
+    })
+  }
+
+  private compare(upload: Upload): void {
+    const { write } = upload
+    const keys = longPuts([write]).map(({ key }) => key)
     readValues(this.deps.engine, keys, former => {
-      if (!this.held.has(held)) return
+      if (this.upload !== upload) return
       const parts = newParts(
-        held.request.ops,
+        write.ops,
         former.filter(value => value !== undefined),
       )
-      if (parts.length === 0) return this.goWhole(held)
+      if (parts.length === 0) return this.goWhole(upload)
       // Parts of an earlier attempt may be in the log, and not applied yet.
-      this.deps.barrier(partTimeoutMs, error => (error === undefined ? this.plan(held, parts) : this.fail(held, error)))
+      this.deps.barrier(partTimeoutMs, error =>
+        error === undefined ? this.plan(upload, parts) : this.fail(upload, error),
+      )
     })
   }
 
-  private plan(held: Held, parts: readonly Part[]): void {
+  private plan(upload: Upload, parts: readonly Part[]): void {
     const { engine, clock, freeBytes } = this.deps
     engine.read(listParts, stored => {
-      if (!stored.ok) return this.fail(held, stored.error)
-      if (!this.held.has(held)) return
+      if (!stored.ok) return this.fail(upload, stored.error)
+      if (this.upload !== upload) return
       const plan = planUpload(parts, stored.value, clock.wall())
       // The leader refuses a whole write at once, instead of after most of its parts.
-      if (held.bytes - plan.storedBytes > (freeBytes() ?? Number.POSITIVE_INFINITY)) return this.goWhole(held)
-      held.stage = { plan, next: 0, done: plan.storedBytes, inflight: 0, window: 2 * windowBytes.min }
-      this.send(held, held.stage)
+      if (upload.write.bytes - plan.storedBytes > (freeBytes() ?? Number.POSITIVE_INFINITY)) return this.goWhole(upload)
+      upload.stage = { plan, next: 0, done: plan.storedBytes, inflight: 0, window: 2 * windowBytes.min }
+      this.send(upload, upload.stage)
     })
   }
 
-  private send(held: Held, sending: Sending): void {
+  private send(upload: Upload, sending: Sending): void {
     const { deps } = this
     const { missing, total } = sending.plan
     const sentMs = deps.clock.now()
-    for (const each of this.held)
-      if (each.timeoutMs > strictTimeoutMsMax) each.deadlineMs = sentMs + each.timeoutMs + hiddenMs(total)
+    this.prolong(hiddenMs(total))
     deps.onProgress()
     // A progress listener may have stopped the upload.
-    if (!this.held.has(held)) return
-    if (sending.done === total) return this.commit(held, sending.plan)
+    if (this.upload !== upload) return
+    if (sending.done === total) return this.commit(upload, sending.plan)
     while (sending.inflight < sending.window && sending.next < missing.length) {
       const part = missing[sending.next++]!
       const { length } = part.value
       sending.inflight += length
-      deps.submit(plain([{ type: 'put', ...part }]), partTimeoutMs, result => {
-        if (!this.held.has(held)) return
-        if ('error' in result) return this.fail(held, result.error)
+      this.submit([{ type: 'put', ...part }], partTimeoutMs, result => {
+        if (this.upload !== upload) return
+        if ('error' in result) return this.fail(upload, result.error)
         const window = sending.window + (deps.clock.now() - sentMs < delayMsMax ? length : -length / 2)
         sending.window = Math.max(windowBytes.min, Math.min(windowBytes.max, window))
         sending.inflight -= length
         sending.done += length
-        this.send(held, sending)
+        this.send(upload, sending)
       })
     }
   }
 
   /** The next upload waits for the answer, because it may be a delta of this write. */
-  private commit(held: Held, { keys }: UploadPlan): void {
-    const { request } = held
-    held.stage = 'committing'
-    this.deps.submit({ ...request, ops: [...request.ops, ...deletes(keys)] }, this.leftMs(held), result => {
-      this.remove(held)
-      held.done(result)
-      this.advance()
-    })
+  private commit(upload: Upload, { keys }: UploadPlan): void {
+    const { write } = upload
+    upload.stage = 'committing'
+    write.ops = [...write.ops, ...deletes(keys)]
+    write.isWhole = true
+    this.deps.sessions.resume('upload')
+    // An earlier write has come back meanwhile, and may wait for long.
+    if (write.obstacle === 'upload') this.drop(write)
   }
 
-  private fail(held: Held, cause: HarmonyError): void {
+  private fail(upload: Upload, cause: HarmonyError): void {
+    if (this.upload !== upload) return
+    const { write, stage } = upload
     const { code, message, retryable } = cause
-    // WRITE8. Only `Writes` can keep a write through an outage, and parts are not needed (PACK2).
+    // WRITE8. The write outlasts an outage without its parts, which are not needed (PACK2).
     const isOutage = code === 'NO_QUORUM' || code === 'TIMEOUT' || code === 'COMMIT_UNKNOWN'
-    if (isOutage && held.timeoutMs === Infinity && this.held.has(held)) return this.goWhole(held)
+    if (isOutage && write.deadlineMs === Infinity) return this.goWhole(upload)
     // Half an upload would keep the room full.
-    if (code === 'QUOTA' && typeof held.stage === 'object') this.discard(held.stage.plan.keys)
-    // Only the outcome of a part is unknown. The write itself has not been submitted.
-    const why = (maybeCommitted: boolean): HarmonyError =>
+    if (code === 'QUOTA' && typeof stage === 'object') this.discard(stage.plan.keys)
+    // Only the outcome of a part is unknown. The write itself has not left.
+    const error =
       code === 'COMMIT_UNKNOWN' || code === 'TIMEOUT'
-        ? timeoutError(maybeCommitted)
-        : new HarmonyError(code, message, { maybeCommitted, retryable })
-    this.failAll(why, each => each === held)
+        ? timeoutError(write.everSent)
+        : new HarmonyError(code, message, { maybeCommitted: write.everSent, retryable })
+    this.deps.sessions.for(write.name).failEach([write], () => error)
   }
 
   private discard(keys: readonly Uint8Array[]): void {
     // The next sweep tries again.
-    if (keys.length > 0) this.deps.submit(plain(deletes(keys)), sweepEveryMs, () => {})
+    if (keys.length > 0) this.submit(deletes(keys), sweepEveryMs, () => {})
   }
 
-  private goWhole(held: Held): void {
-    this.release(held)
-    this.advance()
+  private submit(ops: readonly WriteOp[], timeoutMs: number, done: (result: WriteResult) => void): void {
+    this.deps.sessions.own.submit(plain(ops), timeoutMs, done)
   }
 
-  private release(held: Held): void {
-    this.remove(held)
-    this.deps.submit(held.request, this.leftMs(held), held.done)
+  private prolong(extraMs: number): void {
+    for (const writes of this.deps.sessions.all) writes.prolong(extraMs)
   }
 
-  private leftMs({ timeoutMs, deadlineMs }: Held): number {
-    return timeoutMs > strictTimeoutMsMax ? timeoutMs : Math.max(1, deadlineMs - this.deps.clock.now())
-  }
-
-  private remove(held: Held): void {
-    this.held.delete(held)
-    this.heldBytes -= held.bytes
-    if (typeof held.stage === 'object') this.deps.onProgress()
+  private goWhole({ write }: Upload): void {
+    write.isWhole = true
+    this.prolong(0)
+    this.end()
   }
 }

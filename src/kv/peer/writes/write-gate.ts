@@ -1,14 +1,16 @@
 /**
- * Holds back the writes of all spaces while a peer stages its data for a merge. A write that
- * was acknowledged after the copy had begun would be lost with the data.
+ * Says when the writes of all spaces have to wait, because the peer stages its data for a merge. A
+ * write that was acknowledged after the copy had begun would be lost with the data.
+ *
+ * A write of one space waits in its session's queue (`write-guard.ts`). Calls that make several
+ * writes, such as a commit across spaces, wait here.
  */
 import { databaseClosed, HarmonyError } from '../../../base/errors.ts'
-import type { Clients } from '../../../engine/cluster/clients/clients.ts'
 import type { Clock } from '../../../platform.ts'
 
 export class WriteGate {
   private readonly clock: Pick<Clock, 'after'>
-  /** The writes that wait, in their order. Undefined while the gate is open. */
+  /** What goes on when the gate opens, in order. Undefined while the gate is open. */
   private held: Set<() => void> | undefined
   private underWay = 0
   private onDrained: (() => void) | undefined
@@ -36,44 +38,45 @@ export class WriteGate {
     for (const write of held) write()
   }
 
+  /** Call it while the gate is shut. */
+  whenOpen(run: () => void): void {
+    this.held?.add(run)
+  }
+
   /** Makes the call again when the gate opens. */
   later<T>(timeoutMs: number, call: () => Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       const expire = (): void => {
         this.held?.delete(write)
-        const message = 'this peer is putting its data aside to merge them with those of a room; try again'
-        reject(new HarmonyError('TIMEOUT', message, { retryable: true }))
+        reject(stagingError())
       }
       const cancel = this.clock.after(timeoutMs, expire, () => reject(databaseClosed()))
       const write = (): void => {
         cancel()
         new Promise<T>(done => done(call())).then(resolve, reject)
       }
-      this.held?.add(write)
+      this.whenOpen(write)
     })
   }
 
-  /** Counts a write until it has its answer. */
-  through(clients: Pick<Clients, 'write'>): Pick<Clients, 'write'> {
-    return {
-      write: (request, timeoutMs, done) => {
-        this.underWay++
-        return clients.write(request, timeoutMs, result => {
-          this.answered()
-          done(result)
-        })
-      },
-    }
+  /** A write passes the gate. Call `leave` when it has its answer, or waits again. */
+  enter(): void {
+    this.underWay++
   }
 
   /** The same for a call that makes several writes. */
   during<T>(work: Promise<T>): Promise<T> {
-    this.underWay++
-    work.then(this.answered, this.answered)
+    this.enter()
+    work.then(this.leave, this.leave)
     return work
   }
 
-  private readonly answered = (): void => {
+  readonly leave = (): void => {
     if (--this.underWay === 0) this.onDrained?.()
   }
 }
+
+export const stagingError = (): HarmonyError =>
+  new HarmonyError('TIMEOUT', 'this peer is putting its data aside to merge them with those of a room; try again', {
+    retryable: true,
+  })

@@ -11,7 +11,7 @@ import { HarmonyError, isHarmonyError, withoutStack } from '../../../base/errors
 import type { Timestamp } from '../../../base/ids.ts'
 import type { Clients } from '../../../engine/cluster/clients/clients.ts'
 import { decisionOf } from '../../../engine/cluster/clients/prepared-deadlines.ts'
-import type { WriteOutcome, WriteRequest } from '../../../engine/cluster/clients/writes.ts'
+import type { WriteRequest } from '../../../engine/cluster/clients/write-request.ts'
 import type { Integer } from '../../../engine/raft-group/additions/addition.ts'
 import { noRanges } from '../../../engine/raft-group/state-machine/command.ts'
 import type { Prepare } from '../../../engine/raft-group/state-machine/phase.ts'
@@ -26,22 +26,19 @@ type Way = Pick<Clients, 'write' | 'prepared'>
 /**
  * Sends a write. Resolves with its version, or rejects with the reason why it had no effect.
  * @param id Id of the transaction that is prepared or decided.
- * @param again Takes over if the first condition has failed, which guards against an import.
  */
 export function settled(
   clients: Pick<Clients, 'write'>,
   request: WriteRequest,
   timeoutMs: number,
   id?: string,
-  again?: () => Promise<CoreWritten>,
 ): Promise<CoreWritten> {
   return new Promise((resolve, reject) => {
     clients.write(request, timeoutMs, result => {
       if ('error' in result) return reject(result.error)
       const { outcome } = result
       if (outcome.type === 'committed') resolve(written(request, outcome.at, result.sum))
-      else if (again !== undefined && failsAtFirst(outcome)) resolve(again())
-      else reject(withoutStack(() => refusalOf(outcome, request.checks, id)))
+      else reject(withoutStack(() => refusalOf(outcome, (request.guard ?? request).checks, id)))
     })
   })
 }
@@ -52,7 +49,6 @@ export function settledNamed(
   request: WriteRequest,
   timeoutMs: number,
   id?: string,
-  again?: () => Promise<NamedAnswer>,
 ): Promise<NamedAnswer> {
   return new Promise((resolve, reject) => {
     clients.write(request, timeoutMs, result => {
@@ -61,15 +57,12 @@ export function settledNamed(
       const { outcome } = result
       const { type } = outcome
       if (type === 'committed') resolve(id === undefined ? written(request, outcome.at, result.sum) : { id })
-      else if (again !== undefined && failsAtFirst(outcome)) resolve(again())
       else if (type === 'outdated') resolve({ unexecuted: 'busy' })
       else if (type === 'noSession' || (type === 'busy' && id === undefined)) resolve({ unexecuted: type })
-      else reject(withoutStack(() => refusalOf(outcome, request.checks, id)))
+      else reject(withoutStack(() => refusalOf(outcome, (request.guard ?? request).checks, id)))
     })
   })
 }
-
-const failsAtFirst = (outcome: WriteOutcome): boolean => outcome.type === 'conflict' && outcome.check === 0
 
 function written({ additions }: WriteRequest, at: Timestamp, value: Integer | undefined): CoreWritten {
   const version = versionOf(at)

@@ -4,7 +4,7 @@
  */
 import type { GroupId } from '../../../../src/base/ids.ts'
 import type { Part } from '../../../../src/engine/cluster/clients/commit-requests.ts'
-import type { WriteResult } from '../../../../src/engine/cluster/clients/writes.ts'
+import type { WriteResult } from '../../../../src/engine/cluster/clients/write-request.ts'
 import { CoordinatorDriver } from '../../../../src/engine/cluster/spaces/coordinator-driver.ts'
 import { noRanges, type RangeCheck, type WriteCheck } from '../../../../src/engine/raft-group/state-machine/command.ts'
 import { type Found, keyOf, keysOfGroup, type ModelGroup, putList } from './model-group.ts'

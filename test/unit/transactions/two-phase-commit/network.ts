@@ -5,7 +5,7 @@
 import { HarmonyError } from '../../../../src/base/errors.ts'
 import type { GroupId } from '../../../../src/base/ids.ts'
 import type { SeededRandom } from '../../../../src/base/random.ts'
-import type { WriteRequest, WriteResult } from '../../../../src/engine/cluster/clients/writes.ts'
+import type { WriteRequest, WriteResult } from '../../../../src/engine/cluster/clients/write-request.ts'
 import type { Write } from '../../../../src/engine/raft-group/state-machine/command.ts'
 import type { Outcome } from '../../../../src/engine/raft-group/state-machine/sessions.ts'
 
