@@ -79,6 +79,17 @@ it('sends again in a new history only what does not depend on the old one', () =
   expect(posted.at(-1)).toMatchObject({ writes: [{ serial: 1 }, { serial: 2 }] })
 })
 
+it('sends the rest of a returned command again, although an earlier copy has answered its first write', () => {
+  const { writes, posted, session } = client()
+  const write = { checks: [], ranges: [], ops: [], idempotencyKey: undefined, isOrdered: true }
+  for (let i = 0; i < 3; i++) writes.submit(write, Infinity, () => {})
+  writes.sessionOpened(session())
+  writes.applied(session(), [{ serial: 1, outcome: { type: 'committed', at: timestamp(1) } }])
+  writes.returned(session(), 1, 'pending')
+  writes.kick(false)
+  expect(posted.at(-1)).toMatchObject({ writes: [{ serial: 2 }, { serial: 3 }] })
+})
+
 it('fails thousands of writes in one pass over the queue', () => {
   const { writes } = client()
   const write = { checks: [], ranges: [], ops: [], idempotencyKey: undefined }
