@@ -17,6 +17,9 @@ export interface WorkerOptions {
   readonly onLog?: (message: string) => void
 }
 
+/** The ids of objects derive from this, and the recorded ledgers of releases have such ids. */
+const unsafeUniqueKey = '-Room'
+
 /** Describes one worker with Durable Objects on SQLite, which talks to nothing but loopback. */
 export function miniflareOptions(options: WorkerOptions): object {
   const { script, dir, port = 0, compatibilityDate = '2026-04-01', binding = 'HARMONYDB' } = options
@@ -28,7 +31,9 @@ export function miniflareOptions(options: WorkerOptions): object {
     compatibilityDate,
     manifest: { mainModule: 'worker.mjs', modules: { 'worker.mjs': { type: 'esm', contents: script } } },
     env: { ...Object.fromEntries(values), [binding]: { type: 'durable-object', worker: name, exportName: 'Room' } },
-    exports: { Room: { type: 'durable-object', storage: 'sqlite', unsafePreventEviction: staysAwake } },
+    exports: {
+      Room: { type: 'durable-object', storage: 'sqlite', unsafePreventEviction: staysAwake, unsafeUniqueKey },
+    },
   }
   const refuse = (): never => {
     throw new Error('the worker must not fetch')

@@ -15,7 +15,7 @@ const calls = {
   sql: (storage, query) => storage.sql.exec(query).toArray(),
   oversized: storage => new SqlRows(storage).batch([
     { type: 'put', key: 'a', value: 'new' },
-    { type: 'put', key: 'b', value: new Uint8Array(5_000_000) },
+    { type: 'put', key: 'b', value: new Uint8Array(15_000_000) },
   ]),
   /** The pause of each batch, on a clock that only the pauses advance. */
   async pauses(storage, rate, sizes) {
