@@ -24,5 +24,6 @@ afterAll(removeBundles)
 it.each(Object.entries(mutations))('a law needs %s', async (_, mutation) => {
   const mutated: { burst: typeof burst } = await import(await bundle('test/simulation/cluster/order-run.ts', mutation))
   const { what } = await firstBroken(40, seed => mutated.burst(seed), mutation.seed)
-  expect(what).toMatch(/^law 1/)
+  // A write that has lost its place takes effect too late, or fails for that reason (QUEUE3).
+  expect(what).toMatch(/^law 1|^law 3.*had to be repeated/)
 })

@@ -213,8 +213,8 @@ export const scenes: Scenes = {
     await cluster.advance(100)
     await hold('seat')
     await cluster.advance(5000)
-    await cluster.run(leader.db.prepared.rollback('seat'))
-    expect(isAscending(await cluster.run(Promise.all(writes)))).toBe(true)
+    const [written] = await cluster.run(Promise.all([Promise.all(writes), leader.db.prepared.rollback('seat')]))
+    expect(isAscending(written)).toBe(true)
   },
 
   async 'WRITE9 a put that gives up behind a waiting addition of its key holds up no transaction'() {

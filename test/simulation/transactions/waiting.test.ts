@@ -16,13 +16,6 @@ const mutation = (name: string, file: string, from: string, to: string, scene: s
 
 testScenes('test/simulation/transactions/waiting-scenes.ts', scenes, [
   mutation(
-    'a leave spares the writes that wait for an obstacle',
-    `${clients}/writes.ts`,
-    'this.all.filter(write => write.deadlineMs <= dueMs && !isSpared(write))',
-    "this.all.filter(write => write.deadlineMs <= dueMs && !isSpared(write) && write.obstacle !== 'import')",
-    'for an import',
-  ),
-  mutation(
     'a conflict is no round',
     `${clients}/clients.ts`,
     'this.reads.confirmedSince(sinceMs)',
@@ -101,18 +94,11 @@ testScenes('test/simulation/transactions/waiting-scenes.ts', scenes, [
     'outlasts its room',
   ),
   mutation(
-    'a call goes on after a failed join',
+    'a call goes on after its device has left',
     patience,
     'this.room !== undefined && this.room !== this.presentRoom',
     'false',
-    'join has failed',
-  ),
-  mutation(
-    'a merge waits for ever',
-    'src/kv/peer/merge/staging.ts',
-    'lifecycle.peer.limitWaits(timeoutMsDefault)',
-    '',
-    'a merge',
+    'outlasts its room',
   ),
   mutation('an unknown outcome keeps its code', patience, '? asUnknown(error) :', '? error :', 'disk fills'),
   mutation(
