@@ -12,6 +12,8 @@ export const lookEveryMs = 250
 /** This often, a read is tried all the same, so that the calls meet any other error of the peer. */
 const readEveryLooks = 20
 
+export const lacksQuorum = (core: Data): boolean => core.statusSnapshot().cluster.health === 'no-quorum'
+
 interface Waiter {
   readonly sinceMs: number
   readonly room: string | undefined

@@ -10,6 +10,7 @@ import type { Status } from '../../api/status-types.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { timeoutMsDefault } from '../options/options.ts'
 import type { CoreContext, Data } from '../ports/ports.ts'
+import { lacksQuorum } from './outage-wait.ts'
 
 const callsMax = 10_000
 const bytesMax = 64 * 1024 * 1024
@@ -82,6 +83,6 @@ export class WaitingCalls {
     const { database } = this
     const [oldest] = this.calls.values()
     const isLate = oldest !== undefined && database.clock.now() - oldest.sinceMs > timeoutMsDefault
-    if (isLate || database.statusSnapshot().cluster.health === 'no-quorum') throw new BacklogError(count, this.bytes)
+    if (isLate || lacksQuorum(database)) throw new BacklogError(count, this.bytes)
   }
 }
