@@ -35,6 +35,8 @@ export function passingIn(error: unknown): HarmonyError | undefined {
     // `tx.abort(reason)` is a way to refuse, too.
     if (isHarmonyError(cause) && cause.code !== 'ABORTED' && (cause.retryable || !refusing.has(cause.code)))
       return cause
+    // A large write has given up, although its cause may be a conflict or a timeout.
+    if (isHarmonyError(cause, 'TOO_LARGE')) return undefined
     cause = (cause as { readonly cause?: unknown }).cause
   }
   return undefined

@@ -65,7 +65,6 @@ export async function explainWrite({ rules, who: user, write, state, clock, repo
   const host = { rules: checked, limits: limitsOf(checked.guests?.limits), clock, report, documents: undefined }
   const dryRun: Write['dryRun'] = async work => {
     const tx = (await state.begin()) as unknown as CoreTransaction
-    tx.writes.limitTo('large')
     await work(tx).finally(() => tx.rollback())
   }
   try {

@@ -99,7 +99,7 @@ async function resolve({ documents, limits }: IntentDeps, run: Run, request: Wri
   const place = await placeOf(tx, documents, collection)
   if (terms !== termsOf(place.definition, query) || steps.length > guestResultsMax) throw declined()
   // A batch of `atomic: false`. Its page cannot tell how many index entries it has.
-  if (intent.ids !== undefined && intent.ids.length > 1) tx.writes.limitTo('small')
+  if (intent.ids !== undefined && intent.ids.length > 1) tx.writes.limitToBatch()
   const drafts = steps.map(([write, argument]) => {
     if (!['put', 'update', 'delete', 'editText'].includes(write)) throw declined()
     return decodeDraft(write === 'editText' ? 'update' : write, argument)

@@ -71,7 +71,7 @@ export class WorkTime {
 
   /**
    * As `pause`, but refuses a write past `batchOpsMax` keys once `ruleMs` is over. It might time
-   * out otherwise, and apps fall back to batches only on TOO_LARGE.
+   * out otherwise, and only TOO_LARGE tells an app to write in batches.
    */
   pauseOfWrite({ writes }: CoreTransaction): () => Promise<void> {
     const { clock, limits } = this.deps
