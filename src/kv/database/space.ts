@@ -16,8 +16,8 @@ import { CoreKeySpace } from './key-space.ts'
 import type { LayersAbove } from './layers/layers-above.ts'
 import type { LiveQueryRegistry } from './live/live-query-registry.ts'
 import { rememberSpaceRef } from './space-ref.ts'
+import type { TransactionNumbers } from './transaction/call.ts'
 import { refuseInnerWrite } from './transaction/inner-writes.ts'
-import type { TransactionNumbers } from './transaction/transactions.ts'
 import { inOrder } from './writes/blob-writes.ts'
 
 /** @throws INVALID_KEY, TOO_LARGE */

@@ -113,8 +113,8 @@ export const transactionMutations: readonly TransactionMutation[] = [
     file: 'src/kv/database/transaction/transaction.ts',
     edits: [
       [
-        'if (!this.committing) this.finish(over())',
-        'if (!this.committing && this.end === undefined) await this.commit().catch(() => this.finish(over()))',
+        "if (this.state.type === 'open') this.cancel()",
+        "if (this.state.type === 'open') await this.commitAsOwner().catch(() => this.cancel())",
       ],
     ],
     workload: 'list-append',

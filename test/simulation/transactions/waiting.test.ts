@@ -3,7 +3,7 @@ import { type SceneMutation, testScenes } from '../scenes.ts'
 import { scenes } from './waiting-scenes.ts'
 
 const patience = 'src/kv/database/patience.ts'
-const transactions = 'src/kv/database/transaction/transactions.ts'
+const policy = 'src/kv/database/transaction/policy.ts'
 const presumption = 'src/kv/database/transaction/presumption.ts'
 const clients = 'src/engine/cluster/clients'
 
@@ -79,13 +79,7 @@ testScenes('test/simulation/transactions/waiting-scenes.ts', scenes, [
     'true',
     'their place',
   ),
-  mutation(
-    'retries are limited',
-    transactions,
-    'options.retries ?? Infinity',
-    'run.retries',
-    'retried without a limit',
-  ),
+  mutation('retries are limited', policy, 'options!.retries ?? Infinity', 'policy.retries', 'retried without a limit'),
   mutation(
     'a write leaves for any room',
     patience,
@@ -103,16 +97,16 @@ testScenes('test/simulation/transactions/waiting-scenes.ts', scenes, [
   mutation('an unknown outcome keeps its code', patience, '? asUnknown(error) :', '? error :', 'disk fills'),
   mutation(
     'a call with a time limit presumes anywhere',
-    transactions,
-    'run.patience !== undefined && run.retries >= ',
-    'run.retries >= ',
+    policy,
+    "mayPresume ? 'atLeader'",
+    "mayPresume ? (stepMs || retries < retriesDefault ? 'atLeader' : 'anywhere')",
     'saves the read round',
   ),
   mutation(
     'a call with few retries presumes anywhere',
-    transactions,
-    ' && run.retries >= retriesDefault && ',
-    ' && ',
+    policy,
+    ' && retries >= retriesDefault ',
+    ' ',
     'saves the read round',
   ),
   mutation(
@@ -137,5 +131,11 @@ testScenes('test/simulation/transactions/waiting-scenes.ts', scenes, [
     'this.isAnywhere',
     'last holder',
   ),
-  mutation('a call presumes again after a stale state', transactions, ' && !wasStale', '', 'waits before it reads'),
+  mutation(
+    'a call presumes again after a stale state',
+    'src/kv/database/transaction/next-step.ts',
+    ' && !wasStale',
+    '',
+    'waits before it reads',
+  ),
 ])
