@@ -30,6 +30,8 @@ export type LockMessage =
       readonly isAcross: boolean
       readonly startOrder: number
       readonly spans: readonly Span[]
+      /** As in `LockParameters`. It follows the group, where a leader of 0.10 ignores it. */
+      readonly session?: string | undefined
     }
   /**
    * Unless `outcome` is `granted`, the transaction has lost all its locks. `why` is text for

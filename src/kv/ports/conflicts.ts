@@ -8,6 +8,7 @@
  */
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { timestamp } from '../../base/ids.ts'
+import { firstReference } from '../../engine/cluster/clients/chained-checks.ts'
 import type { WriteCheck } from '../../engine/raft-group/state-machine/command.ts'
 import { parseVersion } from '../../engine/raft-group/versioned.ts'
 import { invalid, type Name, nameText, shown } from '../options/options.ts'
@@ -24,8 +25,9 @@ export function checkOf(key: Uint8Array, version: unknown, name: Name): WriteChe
       `${nameText(name)} must be a version that a read returned, or null for "absent", not ${shown(version)}: pass entry?.version ?? null, or remove it to write without a condition`,
     )
   const at = parseVersion(version)
-  // 0 is the version of a transaction's own writes. In a check it would mean "absent".
-  if (at === undefined || at === 0)
+  // 0 is the version of a transaction's own writes. In a check it would mean "absent", and the
+  // highest numbers would refer to other writes (CHAIN1).
+  if (at === undefined || at === 0 || at >= firstReference)
     throw conflict(`no key has ever had the version "${version}"; pass a version that a read returned`)
   return { key, at }
 }

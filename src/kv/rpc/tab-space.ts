@@ -87,6 +87,11 @@ export class TabSpace {
     this.caughtUpOn = connection
   }
 
+  /** Undefined until the tab has written in this cluster. */
+  get sessionId(): string | undefined {
+    return this.session?.cluster === this.cluster() ? this.session.id : undefined
+  }
+
   /** Sends the write until it has an outcome, or the connection fails. */
   async write(write: NamedWrite, connection: Connection): Promise<NamedAnswer> {
     const { call } = write

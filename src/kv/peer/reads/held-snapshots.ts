@@ -54,6 +54,7 @@ export interface HeldState {
   isChecked: boolean
   /** As in `CoreSnapshot`. */
   isDetached: boolean
+  takesChains: boolean
 }
 
 export class HeldSnapshots {
@@ -110,6 +111,7 @@ export class HeldSnapshots {
       usedMs: 0,
       isChecked: false,
       isDetached: false,
+      takesChains: false,
     }
     state[by]++
     this.newest = state

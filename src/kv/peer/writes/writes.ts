@@ -11,8 +11,7 @@ import { HarmonyError, isHarmonyError, withoutStack } from '../../../base/errors
 import type { Timestamp } from '../../../base/ids.ts'
 import type { Clients } from '../../../engine/cluster/clients/clients.ts'
 import { decisionOf } from '../../../engine/cluster/clients/prepared-deadlines.ts'
-import type { WriteRequest } from '../../../engine/cluster/clients/write-request.ts'
-import type { Integer } from '../../../engine/raft-group/additions/addition.ts'
+import type { WriteRequest, WriteResult } from '../../../engine/cluster/clients/write-request.ts'
 import { noRanges } from '../../../engine/raft-group/state-machine/command.ts'
 import type { Prepare } from '../../../engine/raft-group/state-machine/phase.ts'
 import { fitsAlone } from '../../../engine/raft-group/state-machine/prepared.ts'
@@ -21,6 +20,7 @@ import { idOf } from '../../options/options.ts'
 import type { CoreDecide, CorePrepared, CoreWrite, CoreWritten, NamedAnswer } from '../../ports/ports.ts'
 import { refusalOf, tooLargeToPrepare } from '../../ports/refusals.ts'
 
+type Answered = Exclude<WriteResult, { error: unknown }>
 type Way = Pick<Clients, 'write' | 'prepared'>
 
 /**
@@ -37,7 +37,7 @@ export function settled(
     clients.write(request, timeoutMs, result => {
       if ('error' in result) return reject(result.error)
       const { outcome } = result
-      if (outcome.type === 'committed') resolve(written(request, outcome.at, result.sum))
+      if (outcome.type === 'committed') resolve(written(request, outcome.at, result))
       else reject(withoutStack(() => refusalOf(outcome, (request.guard ?? request).checks, id)))
     })
   })
@@ -56,7 +56,7 @@ export function settledNamed(
       if ('error' in result) return reject(request.name?.isRepeated ? asUnknown(result.error) : result.error)
       const { outcome } = result
       const { type } = outcome
-      if (type === 'committed') resolve(id === undefined ? written(request, outcome.at, result.sum) : { id })
+      if (type === 'committed') resolve(id === undefined ? written(request, outcome.at, result) : { id })
       else if (type === 'outdated') resolve({ unexecuted: 'busy' })
       else if (type === 'noSession' || (type === 'busy' && id === undefined)) resolve({ unexecuted: type })
       else reject(withoutStack(() => refusalOf(outcome, (request.guard ?? request).checks, id)))
@@ -64,8 +64,9 @@ export function settledNamed(
   })
 }
 
-function written({ additions }: WriteRequest, at: Timestamp, value: Integer | undefined): CoreWritten {
+function written({ additions, tag }: WriteRequest, at: Timestamp, { sum: value, isRepeated }: Answered): CoreWritten {
   const version = versionOf(at)
+  if (isRepeated && tag !== undefined) return { version, isRepeated }
   return value === undefined || additions?.length !== 1 ? { version } : { value, version }
 }
 
