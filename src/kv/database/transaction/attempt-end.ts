@@ -8,7 +8,9 @@ import type { Committed } from '../../../api/types.ts'
 import { HarmonyError, isHarmonyError, messageOf } from '../../../base/errors.ts'
 import { unlessAborted } from '../abort.ts'
 import { assertOneMoment, readIn } from './across-spaces.ts'
-import { isConflict, mayRetry } from './next-step.ts'
+import { isConflict } from './attempt.ts'
+import { unconfirmed } from './chained-run.ts'
+import { mayRetry } from './next-step.ts'
 import type { Policy } from './policy.ts'
 import type { CoreTransaction } from './transaction.ts'
 
@@ -49,15 +51,23 @@ export async function afterCheckOfReads(policy: Policy, tx: CoreTransaction, err
   }
 }
 
+/** Whether the error may reveal what the attempt has read, because the database did not cause it. */
+export function needsConfirmation(tx: CoreTransaction, error: unknown): boolean {
+  if (isConflict(tx.outcome)) return false
+  if (error === tx.end) return !isHarmonyError(error, 'TIMEOUT') && !isHarmonyError(error, 'NO_QUORUM')
+  if (tx.hasBegunCommit && isHarmonyError(error) && error.maybeCommitted) return false
+  // A refusal of the commit reveals nothing either. A bound is judged only after the checks (ADD5).
+  return tx.reads.chained === undefined || error !== tx.refusal
+}
+
 /**
- * The function has failed on a snapshot that may have been stale (PRESUME1). Returns `error` if a
- * read round confirms the snapshot, and otherwise the failure of that round.
+ * The function has failed on a state that was only presumed (PRESUME1, CHAIN4). Returns `error` if
+ * that state is confirmed, and otherwise the failure of the confirmation.
  */
-export async function afterReadRound({ signal }: Policy, tx: CoreTransaction, error: unknown): Promise<unknown> {
-  // These errors come from the database, not from the function, so they reveal no stale read.
-  const isLate = error === tx.end && (isHarmonyError(error, 'TIMEOUT') || isHarmonyError(error, 'NO_QUORUM'))
-  const isUnknown = tx.hasBegunCommit && isHarmonyError(error) && error.maybeCommitted
-  if (isLate || isUnknown || isConflict(tx.outcome!)) return error
+export async function afterConfirmation({ signal }: Policy, tx: CoreTransaction, error: unknown): Promise<unknown> {
+  // A function may have caught the conflict of its own `commit`, and thrown what it has read.
+  if (tx.reads.chained !== undefined && isConflict(tx.outcome) && !isHarmonyError(error, 'CONFLICT')) return unconfirmed()
+  if (!needsConfirmation(tx, error)) return error
   try {
     await unlessAborted(tx.reads.presumption!.confirm(), signal, false)
     return error

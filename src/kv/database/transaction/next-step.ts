@@ -13,6 +13,8 @@
  *   a first conflict, and few others    starts at once
  *   further conflicts                   pauses for a random time, with exponential backoff
  *   over 1 in 8 of all attempts fail    queues for its keys (`contended-keys.ts`)
+ *   a pending commit outdates a read    queues, and then reads that commit (`chain.ts`)
+ *   other clients win twice             queues at the leader (`right-of-way.ts`)
  *   reads in several spaces disagree    reads snapshots of one moment (`across-spaces.ts`)
  *
  * A large write that fails by its size gets no further attempt (`large-writes.ts`).
@@ -26,7 +28,7 @@ import { type HarmonyError, isHarmonyError } from '../../../base/errors.ts'
 import { type LostConflicts, retriesDefault, retryableConflict } from '../../ports/conflicts.ts'
 import { isOutage } from '../patience.ts'
 import { BacklogError } from '../waiting-calls.ts'
-import type { Outcome, Reads } from './attempt.ts'
+import { isConflict, type Outcome, type Reads } from './attempt.ts'
 import { type FailedAttempt, failedBySize, failsBySize } from './large-writes.ts'
 import type { Policy } from './policy.ts'
 
@@ -40,6 +42,8 @@ const longPauseMsMax = 1000
 const momentAfter = 3
 /** A transaction that was too slow for its turn waits for a new one once in this many retries. */
 const slowTurnEvery = 4
+/** A call asks for the right of way after this many losses, and then bears as many more. */
+const lossesMax = 2
 
 /** What a call has learnt from its attempts so far. */
 export interface Attempts {
@@ -60,6 +64,16 @@ export interface Attempts {
   readonly hasWaited: boolean
   /** The function has outlasted a turn, so a new turn may delay other transactions again. */
   readonly isSlow: boolean
+  /** The next attempt may read pending writes. */
+  readonly mayChain: boolean
+  /** CHAIN6 */
+  readonly wasVoid: boolean
+  /** Its idempotency key is known to be used, so its commit competes with no other. */
+  readonly isRepeated: boolean
+  /** The commits that have lost since the call began, or last asked for the right of way. */
+  readonly losses: number
+  /** It holds the lock of WAY1. Otherwise `call.ts` releases it. */
+  readonly hasWay: boolean
 }
 
 export const noAttempts: Attempts = {
@@ -72,6 +86,11 @@ export const noAttempts: Attempts = {
   hadTurn: false,
   hasWaited: false,
   isSlow: false,
+  mayChain: false,
+  wasVoid: false,
+  isRepeated: false,
+  losses: 0,
+  hasWay: false,
 }
 
 /** How an attempt has failed. `attempt-end.ts` finds that out. */
@@ -85,6 +104,12 @@ export interface AttemptEnd {
   readonly isAcross: boolean
   readonly hasLocks: boolean
   readonly isLarge: boolean
+  /** The leader takes chains, and the attempt has done nothing that CHAIN6 rules out. */
+  readonly isChainable: boolean
+  /** The leader knows WAY3, and the attempt has written keys that its call could lock. */
+  readonly mayLock: boolean
+  /** Its commit has found a newer version, and not the lock of a prepared transaction. */
+  readonly isOutraced: boolean
   /** Many of this process's attempts fail at present. */
   readonly isContended: boolean
   /** The call's conflicts, including this one. Undefined before the first. */
@@ -94,7 +119,20 @@ export interface AttemptEnd {
   readonly leftMs: number
 }
 
-export type Event = AttemptEnd | { readonly type: 'turn'; readonly isGranted: boolean }
+interface WayEnd {
+  readonly type: 'way'
+  readonly isGranted: boolean
+  /** This process has a pending commit of one of the call's keys. */
+  readonly isPending: boolean
+}
+
+interface TurnEnd extends Omit<WayEnd, 'type'> {
+  readonly type: 'turn'
+  /** Another call of this process has the right of way for one of the keys. */
+  readonly hasHolder: boolean
+}
+
+export type Event = AttemptEnd | TurnEnd | WayEnd
 
 /** How an attempt begins. */
 export interface Start {
@@ -110,9 +148,7 @@ export type Step =
   | ({ readonly type: 'outage'; readonly error: HarmonyError } & Start)
   | ({ readonly type: 'retry'; readonly pauseMs: number } & Start)
   | { readonly type: 'turn'; readonly pauseMs: number }
-
-/** Whether a conflict with another write has ended the attempt. */
-export const isConflict = (outcome: Outcome): boolean => outcome === 'lost' || outcome === 'gaveWay'
+  | { readonly type: 'way' }
 
 /** The last attempt cannot run again, so it must not lose by an old state (PRESUME2). */
 export function readsOf(policy: Policy, { retries, isAcross, wasStale }: Attempts): Reads {
@@ -126,7 +162,9 @@ export function nextStep(policy: Policy, past: Attempts, event: Event): [Step, A
     case 'attempt':
       return afterAttempt(policy, past, event)
     case 'turn':
-      return afterTurn(policy, past, event.isGranted)
+      return afterTurn(policy, past, event)
+    case 'way':
+      return afterWay(policy, past, event)
     default:
       return unreachable(event)
   }
@@ -142,30 +180,73 @@ function afterAttempt(policy: Policy, before: Attempts, end: AttemptEnd): [Step,
   }
   // STAY1: only the commit can have met an outage.
   if (policy.callMs === Infinity && outcome === 'failed' && isOutage(error))
-    return [{ type: 'outage', error, ...startOf(policy, seen, end.wasStale) }, seen]
+    return [
+      { type: 'outage', error, ...startOf(policy, seen, end.wasStale) },
+      { ...seen, hasWay: false },
+    ]
   const refusal = refusalOf(policy, seen, end)
   if (refusal !== undefined) return [{ type: 'reject', ...refusal }, seen]
-  const past: Attempts = {
-    ...seen,
-    retries: seen.retries + 1,
-    doubts: seen.doubts + (isDoubt(end) ? 1 : 0),
-    mayBeCommitted: seen.mayBeCommitted || isHarmonyError(error, 'COMMIT_UNKNOWN'),
-  }
+  const past = counted(policy, seen, end)
+  // WAY1. A holder must not wait for a turn, whose owner may be waiting for the lock.
+  if (past.hasWay || outcome === 'repeated') return [retryAtOnce(policy, past, past.mayChain), past]
   const maxMs = end.leftMs === Infinity && seen.retries > retriesDefault ? longPauseMsMax : pauseMsMax
   const pauseMs = backoffMs({ minMs: 1, maxMs }, seen.retries)
-  const mayQueue = !end.isAcross && (!past.isSlow || seen.retries % slowTurnEvery === 0)
+  const isDue = past.losses >= lossesMax
+  const isHot = end.isContended || isDue || outcome === 'outdated' || outcome === 'void'
+  const mayQueue = !end.isAcross && !past.isRepeated && (!past.isSlow || seen.retries % slowTurnEvery === 0)
   // An attempt that lost during its turn lost to another peer, or to a call without a turn.
-  if (isConflict(outcome) && end.isContended && mayQueue)
-    return [{ type: 'turn', pauseMs: past.hadTurn ? pauseMs : 0 }, past]
+  if (isConflict(outcome) && isHot && mayQueue)
+    return [{ type: 'turn', pauseMs: past.hadTurn && outcome !== 'void' ? pauseMs : 0 }, past]
+  if (isDue && end.isOutraced) return [{ type: 'way' }, past]
   const { reads, reusesRound } = startOf(policy, past, isConflict(outcome) || end.wasStale)
   const needsMoment = end.isAcross && policy.isolation !== 'read-committed' && past.inconsistentReads >= momentAfter
   const pauses = seen.retries > 0 || end.isContended
   return [{ type: 'retry', pauseMs: pauses ? pauseMs : 0, reads: needsMoment ? 'moment' : reads, reusesRound }, past]
 }
 
-function afterTurn(policy: Policy, before: Attempts, isGranted: boolean): [Step, Attempts] {
+/** Adds an attempt that is followed by another. */
+function counted(policy: Policy, seen: Attempts, end: AttemptEnd): Attempts {
+  const { outcome } = end
+  const retries = seen.retries + 1
+  const isRepeated = seen.isRepeated || outcome === 'repeated'
+  const wasVoid = seen.wasVoid || outcome === 'void'
+  // A run that turns out void needs one more retry.
+  const mayChain = policy.chains && end.isChainable && !wasVoid && !isRepeated && retries < policy.retries
+  // A holder that its own process has outdated would only spin, unless it can read those writes.
+  const keepsWay = seen.hasWay && (end.isOutraced || (outcome === 'outdated' && mayChain))
+  const losses = end.mayLock ? seen.losses + (end.isOutraced || keepsWay ? 1 : 0) : 0
+  return {
+    ...seen,
+    retries,
+    doubts: seen.doubts + (isDoubt(end) ? 1 : 0),
+    mayBeCommitted: seen.mayBeCommitted || isHarmonyError(end.error, 'COMMIT_UNKNOWN'),
+    isRepeated,
+    wasVoid,
+    mayChain,
+    losses,
+    hasWay: keepsWay && end.mayLock && losses <= lossesMax,
+  }
+}
+
+function afterTurn(policy: Policy, before: Attempts, { isGranted, isPending, hasHolder }: TurnEnd): [Step, Attempts] {
   const past = { ...before, hadTurn: isGranted, hasWaited: before.hasWaited || !isGranted }
-  return [{ type: 'retry', pauseMs: 0, ...startOf(policy, past, true, isGranted) }, past]
+  const chains = isGranted && isPending && past.mayChain
+  // It asks even if it could chain, or old losers would chain behind new ones for ever. One that
+  // has given up its turn would only lengthen the leader's queue for this process.
+  if (isGranted && past.losses >= lossesMax && !(chains && hasHolder)) return [{ type: 'way' }, past]
+  return [retryAtOnce(policy, past, chains, isGranted), past]
+}
+
+/** The last holder has released the keys after its commit, which has reached this peer by now. */
+function afterWay(policy: Policy, before: Attempts, { isGranted, isPending }: WayEnd): [Step, Attempts] {
+  const past = { ...before, losses: 0, hasWay: isGranted }
+  const chains = past.mayChain && (isGranted || isPending)
+  return [{ type: 'retry', pauseMs: 0, reads: chains ? 'chain' : readsOf(policy, past), reusesRound: false }, past]
+}
+
+function retryAtOnce(policy: Policy, past: Attempts, chains: boolean, hasTurn = false): Step {
+  if (chains) return { type: 'retry', pauseMs: 0, reads: 'chain', reusesRound: false }
+  return { type: 'retry', pauseMs: 0, ...startOf(policy, past, true, hasTurn) }
 }
 
 /** @param hasCaughtUp A lost commit or a read round has just brought this peer up to date. */

@@ -35,6 +35,8 @@ export interface Policy extends AttemptOptions {
    * nowhere with `readOnly`, which has no commit.
    */
   readonly presumes: 'nowhere' | 'atLeader' | 'anywhere'
+  /** Whether its commit checks all its reads, so that it can take part in a chain (`chain.ts`). */
+  readonly chains: boolean
 }
 
 const once = <T>(step: () => T): T => step()
@@ -45,7 +47,8 @@ function checked(options: TransactionOptions, stepMs?: number): Policy {
   const { isolation = 'serializable', locking = 'optimistic', deadlocks = 'detect', retries = retriesDefault } = given
   if (!Number.isInteger(retries) || retries < 0)
     throw invalid(`retries must be an integer from 0, not ${shown(retries)}`)
-  const mayPresume = isolation === 'serializable' && !given.readOnly && given.idempotencyKey === undefined
+  const chains = isolation === 'serializable' && !given.readOnly
+  const mayPresume = chains && given.idempotencyKey === undefined
   const timeoutMs = stepMs ?? timeoutOf(given)
   return {
     isolation: oneOf(isolation, isolations, 'isolation'),
@@ -63,6 +66,7 @@ function checked(options: TransactionOptions, stepMs?: number): Policy {
     callMs: timeoutMs,
     doubtsMax: Infinity,
     presumes: mayPresume ? 'atLeader' : 'nowhere',
+    chains,
   }
 }
 
