@@ -2,7 +2,8 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { expect } from 'vitest'
+import { expect, vi } from 'vitest'
+import { HarmonyError } from '../../../src/base/errors.ts'
 import type { Site } from '../../released/board-site.ts'
 import {
   app,
@@ -19,6 +20,8 @@ import { bundle, run } from '../cli-kit.ts'
 import { test } from '../site-kit.ts'
 
 const tooLarge = { code: 'TOO_LARGE' }
+const refused = { code: 'REFUSED', retryable: false, cause: tooLarge }
+const tooLargeBy = (code: string) => ({ ...tooLarge, retryable: false, maybeCommitted: false, cause: { code } })
 const upTo = (length: number) => Array.from({ length }, (_, at) => at)
 
 async function filledHost(site: Site, rules = rulesWith()) {
@@ -34,17 +37,10 @@ type FilledHost = Awaited<ReturnType<typeof filledHost>>
 
 const hosted = async (site: Site, rules = rulesWith()) => (await filledHost(site, rules)).guest()
 
-/** Deletes the book, or else marks it. @param afterwards Runs after a deletion that has fitted. */
+/** Deletes the book. @param afterwards Runs after the deletion, within the transaction. */
 const archiveWith = (afterwards?: () => Promise<unknown>) => async (tx: NotebookTransaction) => {
-  try {
-    await deleteBook(tx)
-    await afterwards?.()
-    return 'deleted'
-  } catch (error) {
-    if ((error as { code?: string }).code !== 'TOO_LARGE') throw error
-    await tx.collections.books.put({ id: 'to purge' })
-    return 'marked'
-  }
+  await deleteBook(tx)
+  await afterwards?.()
 }
 
 /** An edit from there is no inner write of the transaction that waits for it. */
@@ -89,17 +85,9 @@ test('a large call that is too slow is refused, so the app can fall back', async
     await new Promise(() => {})
   }
   const db = await hosted(site, rulesWith({ slow }, 1000))
-  await expect(db.call['slow']!()).rejects.toMatchObject({ code: 'REFUSED', retryable: false, cause: tooLarge })
+  await expect(db.call['slow']!()).rejects.toMatchObject(refused)
   expect(await db.collections.notes.deleteMany({}, { atomic: false })).toEqual({ count: 12 })
   expect(largeRuns).toBeLessThanOrEqual(1)
-  expect(site.errors).toEqual([])
-})
-
-test('a large call that is too slow falls back in its own catch', async ({ site }) => {
-  const archive = archiveWith(() => new Promise(() => {}))
-  const db = await hosted(site, rulesWith({ archive }, 3000))
-  expect(await db.call['archive']!()).toBe('marked')
-  expect([await db.collections.books.count(), await db.collections.notes.count()]).toEqual([2, 12])
   expect(site.errors).toEqual([])
 })
 
@@ -126,40 +114,58 @@ test("a guest's own large write is refused on a slow host, before it can time ou
   expect(site.errors).toEqual([])
 })
 
-test("a peer's large write that keeps losing conflicts falls back", async ({ site }) => {
-  const archive = archiveWith(() => elsewhere(editNote, db))
+test("a peer's large write that keeps losing conflicts is too large", async ({ site }) => {
+  const archive = vi.fn(archiveWith(() => elsewhere(editNote, db)))
   const next = ({ collections }: NotebookTransaction) => collections.books.put({ id: 'next' })
   const db: Notebooks = await site.peer<Notebooks>(current, 'laptop', { ...app, mutators: { archive, next } })
   await fill(db, 12_000, 1000)
-  expect(await db.transaction(archive, { retries: 3 })).toBe('marked')
-  await db.collections.books.delete('to purge')
-  await Promise.all(['archive', 'next'].map(mutator => committed(db, mutator)))
-  expect([await db.collections.books.count(), await db.collections.notes.count()]).toEqual([3, 12])
+  await expect(db.transaction(archive, { retries: 3 })).rejects.toMatchObject(tooLargeBy('CONFLICT'))
+  expect(archive).toHaveBeenCalledTimes(2)
+  const outcomes = await Promise.allSettled(['archive', 'next'].map(mutator => committed(db, mutator)))
+  expect(outcomes).toMatchObject([{ reason: { cause: tooLarge } }, { status: 'fulfilled' }])
+  expect([await db.collections.books.count(), await db.collections.notes.count()]).toEqual([2, 12])
 })
 
-test('a contended large write that cannot be retried falls back', async ({ site }) => {
+test('a write with a single attempt may be large, too', async ({ site }) => {
+  const db = await site.peer<Notebooks>(current, 'laptop', app)
+  async function begun(body: (tx: NotebookTransaction) => Promise<void>): Promise<void> {
+    const tx = await db.begin()
+    await body(tx)
+    await tx.commit()
+  }
+  const once = (body: (tx: NotebookTransaction) => Promise<void>) => db.transaction(body, { retries: 0 })
+  for (const [attempt, error] of [[begun, { code: 'CONFLICT' }] as const, [once, tooLargeBy('CONFLICT')] as const]) {
+    await fill(db, 12_000, 1000)
+    await expect(attempt(archiveWith(() => elsewhere(editNote, db)))).rejects.toMatchObject(error)
+    await attempt(archiveWith())
+    expect(await db.collections.notes.count()).toBe(0)
+  }
+})
+
+test("a peer's large write that is too slow is too large, after one run", async ({ site }) => {
   const db = await site.peer<Notebooks>(current, 'laptop', app)
   await fill(db, 12_000, 1000)
-  const archive = archiveWith(() => elsewhere(editNote, db))
-  expect(await db.transaction(archive, { retries: 0 })).toBe('marked')
-  const tx = await db.begin()
-  expect(await archive(tx)).toBe('marked')
-  await tx.commit()
+  const archive = vi.fn(archiveWith(() => new Promise(() => {})))
+  await expect(db.transaction(archive, { timeoutMs: 5000 })).rejects.toMatchObject(tooLargeBy('TIMEOUT'))
+  expect(archive).toHaveBeenCalledOnce()
 })
 
-test("a peer's large write that is too slow falls back", async ({ site }) => {
+test('a large write that may have committed is not too large', async ({ site }) => {
   const db = await site.peer<Notebooks>(current, 'laptop', app)
   await fill(db, 12_000, 1000)
-  const archive = archiveWith(() => new Promise(() => {}))
-  expect(await db.transaction(archive, { timeoutMs: 5000 })).toBe('marked')
+  let runs = 0
+  async function archive(tx: NotebookTransaction): Promise<void> {
+    await deleteBook(tx)
+    throw new HarmonyError(runs++ === 0 ? 'COMMIT_UNKNOWN' : 'TIMEOUT', 'no answer')
+  }
+  const archiving = db.transaction(archive, { idempotencyKey: 'archive' })
+  await expect(archiving).rejects.toMatchObject({ code: 'TIMEOUT', maybeCommitted: true })
+  expect(runs).toBe(2)
 })
 
-test("a large write that exceeds its room's quota falls back", async ({ site }) => {
-  async function importAll({ collections }: NotebookTransaction): Promise<string> {
-    const error = await collections.notes.putMany(notesWith(12_000, 1000)).catch(error => error)
-    if (error?.code !== 'TOO_LARGE') return 'imported'
-    await collections.books.put({ id: 'to import' })
-    return 'marked'
+test("a large write that exceeds its room's quota is too large", async ({ site }) => {
+  async function importAll({ collections }: NotebookTransaction): Promise<void> {
+    await collections.notes.putMany(notesWith(12_000, 1000))
   }
   const listener = await site.listen()
   const host = await site.host(current, 'host', { rules: rulesWith({ importAll }) }, listener)
@@ -167,9 +173,10 @@ test("a large write that exceeds its room's quota falls back", async ({ site }) 
   const use = <T>(work: (db: Notebooks) => Promise<T>) => host.use('home', db => work(db as unknown as Notebooks))
   await use(db => db.collections.books.put({ id: 'diary' }))
   const guest = await site.user<Notebooks>(current, 'guest', listener, app)
-  expect(await guest.call['importAll']!()).toBe('marked')
-  expect(await use(db => db.transaction(importAll))).toBe('marked')
-  expect(await guest.transaction(importAll)).toBe('marked')
+  const message = expect.stringContaining('exceeds the quota bytes')
+  await expect(guest.call['importAll']!()).rejects.toMatchObject({ ...refused, message })
+  await expect(use(db => db.transaction(importAll))).rejects.toMatchObject({ ...tooLargeBy('QUOTA'), message })
+  await expect(guest.transaction(importAll)).rejects.toMatchObject({ ...tooLarge, message })
 })
 
 test('putMany beside a busy writer is stored, or can fall back', async ({ site }) => {
@@ -201,34 +208,34 @@ test('a single document with many words commits after many conflicts', async ({ 
   expect([runs, (await db.collections.notes.get(0))!.body]).toEqual([18, after])
 })
 
-test("a guest's large call that keeps losing conflicts falls back", async ({ site }) => {
+test("a guest's large call that keeps losing conflicts is refused", async ({ site }) => {
   const archive = archiveWith(() => elsewhere(host.use, editNote))
   const host: FilledHost = await filledHost(site, rulesWith({ archive }))
   const db = await host.guest()
-  expect(await db.call['archive']!()).toBe('marked')
-  expect([await db.collections.books.count(), await db.collections.notes.count()]).toEqual([2, 12])
+  await expect(db.call['archive']!()).rejects.toMatchObject(refused)
+  expect([await db.collections.books.count(), await db.collections.notes.count()]).toEqual([1, 12])
   expect(site.errors).toEqual([])
 })
 
-test("a large call falls back if its conflicts use up its guest's time", async ({ site }) => {
+test("a large call is refused if its conflicts use up its guest's time", async ({ site }) => {
   const archive = archiveWith(() => {
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 300)
     return elsewhere(host.use, editNote)
   })
   const limits = { ruleMs: 60_000, busyMsPerSecond: 1, busyMsBurst: 200 }
   const host: FilledHost = await filledHost(site, { ...rulesWith({ archive }), guests: { limits } })
-  expect(await (await host.guest()).call['archive']!()).toBe('marked')
+  await expect((await host.guest()).call['archive']!()).rejects.toMatchObject(refused)
 })
 
-test("a guest's transaction falls back in its own catch if the host has no room for it", async ({ site }) => {
+test("a guest's transaction is too large if the host has no room for it", async ({ site }) => {
   const rules = rulesWith()
   const db = await hosted(site, { ...rules, guests: { limits: { ...rules.guests!.limits, bytesPerDay: 50_000 } } })
-  expect(await db.transaction(archiveWith())).toBe('marked')
-  expect([await db.collections.books.count(), await db.collections.notes.count()]).toEqual([2, 12])
+  await expect(db.transaction(archiveWith())).rejects.toMatchObject(tooLarge)
+  expect([await db.collections.books.count(), await db.collections.notes.count()]).toEqual([1, 12])
 })
 
 for (const [which, bytesPerDay] of Object.entries({ 'a small': 50_000, 'the rest of a': 300_000 }))
-  test(`a large draft that exceeds ${which} daily quota falls back`, async ({ site }) => {
+  test(`a large draft that exceeds ${which} daily quota is refused`, async ({ site }) => {
     const archive = archiveWith()
     const rules = rulesWith({ archive })
     const host = await filledHost(site, {
@@ -237,8 +244,8 @@ for (const [which, bytesPerDay] of Object.entries({ 'a small': 50_000, 'the rest
     })
     const db = await host.guest({ ...app, mutators: { archive } })
     await db.collections.notes.put({ id: -1, book: 'diary', body: ' '.repeat(bytesPerDay - 40_000) })
-    await committed(db, 'archive')
-    expect([await db.collections.books.count(), await db.collections.notes.count()]).toEqual([2, 13])
+    await expect(committed(db, 'archive')).rejects.toMatchObject({ cause: tooLarge })
+    expect([await db.collections.books.count(), await db.collections.notes.count()]).toEqual([1, 13])
     expect(site.errors).toEqual([])
   })
 

@@ -1,6 +1,5 @@
 /** Functions that write over 10,000 keys, and also reach the limit of 10,000 reads. */
 import { expect } from 'vitest'
-import { z } from 'zod'
 import type { Site } from '../../released/board-site.ts'
 import { app, deleteBook, fill, type Notebooks, type NotebookTransaction, rulesWith } from '../../released/notebooks.ts'
 import { current } from '../any-build.ts'
@@ -12,33 +11,9 @@ function ignoreTooLarge(error: { code?: string }): void {
   if (error.code !== 'TOO_LARGE') throw error
 }
 
-test('a purge deletes as many documents as fit, and finds the rest', async ({ site }) => {
-  const schema = z.object({ id: z.number(), book: z.string(), body: z.string() })
-  const notes = { schema, key: 'id', indexes: { book: ['book'], body: ['body'] } }
-  const db = await site.peer<Notebooks>(current, 'laptop', { collections: { notes } })
-  const all = upTo(10_500).map(id => ({ id, book: 'diary', body: 'text' }))
-  while (all.length > 0) await db.collections.notes.putMany(all.splice(0, 3000))
-  async function deleteAll({ collections }: NotebookTransaction): Promise<void> {
-    for (const id of upTo(10_500)) await collections.notes.delete(id)
-  }
-  async function purge(tx: NotebookTransaction): Promise<number | undefined> {
-    await deleteAll(tx).catch(ignoreTooLarge)
-    return (await tx.collections.notes.find({ limit: 1 }))[0]?.id
-  }
-  // A note has three keys.
-  expect(await db.transaction(purge, { timeoutMs: 120_000 })).toBe(3333)
-  expect(await db.collections.notes.count()).toBe(10_500 - 3333)
-})
-
-/** The lower limit of writes stops it before it has read much. */
 async function deleteAndAudit(tx: NotebookTransaction): Promise<void> {
   await deleteBook(tx)
   for (const page of upTo(10)) await tx.collections.books.getMany(upTo(1000).map(at => `${page} ${at}`))
-}
-
-async function archive(tx: NotebookTransaction): Promise<void> {
-  await deleteAndAudit(tx).catch(ignoreTooLarge)
-  await tx.collections.books.insert({ id: 'to purge' }).catch(() => Promise.reject(new Error('cannot mark the book')))
 }
 
 async function openAs(role: string, site: Site, mutators: Parameters<typeof rulesWith>[0]): Promise<Notebooks> {
@@ -49,20 +24,19 @@ async function openAs(role: string, site: Site, mutators: Parameters<typeof rule
   return site.user<Notebooks>(current, role, listener, options)
 }
 
-const transact = (db: Notebooks) => db.transaction(archive, { timeoutMs: 120_000 })
-const call = (db: Notebooks) => db.call['archive']!()
+const transact = (db: Notebooks) => db.transaction(deleteAndAudit, { timeoutMs: 120_000 })
+const call = (db: Notebooks) => db.call['deleteAndAudit']!()
 const mutate = (db: Notebooks) =>
-  (db.mutate as Record<string, () => { committed: Promise<unknown> }>)['archive']!().committed
+  (db.mutate as Record<string, () => { committed: Promise<unknown> }>)['deleteAndAudit']!().committed
 
 for (const [role, ways] of Object.entries({ peer: [transact, mutate], guest: [transact, mutate, call] }))
-  test(`a ${role}'s function has reads left for its fallback`, async ({ site }) => {
-    const db = await openAs(role, site, { archive })
+  test(`a ${role}'s function that runs out of reads fails with TOO_LARGE`, async ({ site }) => {
+    const db = await openAs(role, site, { deleteAndAudit })
     await fill(db, 12_000, 1000)
-    for (const way of ways) {
-      await way(db)
-      expect([await db.collections.books.count(), await db.collections.notes.count()], way.name).toEqual([2, 12])
-      await db.collections.books.delete('to purge')
-    }
+    const tooLarge = { code: 'TOO_LARGE' }
+    for (const way of ways)
+      await expect(way(db), way.name).rejects.toMatchObject(way === transact ? tooLarge : { cause: tooLarge })
+    expect(await db.collections.notes.count()).toBe(12)
     expect(site.errors).toEqual([])
   })
 
@@ -73,7 +47,7 @@ test('a function that catches the limit of reads commits its large write', async
   expect(await db.collections.notes.count()).toBe(0)
 })
 
-test('a function without a fallback keeps its own error', async ({ site }) => {
+test('a function that fails at the limit of reads keeps its own error', async ({ site }) => {
   async function audited(tx: NotebookTransaction, fail = (): never => tx.abort('too much to audit')): Promise<void> {
     await deleteBook(tx)
     await tx.collections.books.getMany(upTo(10_000).map(String)).catch(fail)

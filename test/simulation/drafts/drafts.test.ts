@@ -52,20 +52,6 @@ it.for([
   expect([draft.state, draft.code]).toEqual([state, code])
 })
 
-it('a mutator that times out past 10,000 keys can catch TOO_LARGE', async () => {
-  const cluster = simulate('slow')
-  async function slow(tx: NotebookTransaction): Promise<void> {
-    await tx.collections.books.put({ id: 'diary' })
-    await tx.collections.notes.putMany(notesWith(10_500)).then(
-      () => new Promise(() => {}),
-      ({ code }) => tx.put('fallback', code),
-    )
-  }
-  const [peer] = await cluster.peers(1, { collections, mutators: { slow } })
-  await cluster.run(peer!.db.mutate.slow().committed)
-  expect(await cluster.run(peer!.db.get('fallback'))).toBe('TOO_LARGE')
-})
-
 it('a draft can be withdrawn until it is sent', async () => {
   const cluster = simulate('withdrawn')
   const [other] = (await cluster.peers(2)) as [SimulatedPeer]
