@@ -33,9 +33,11 @@ it('a mutator that never returns is refused, and holds up neither other drafts n
 })
 
 it.for([
-  [500, 'committed', undefined],
-  [10_500, 'refused', 'TOO_LARGE'],
-] as const)('a mutator that times out after %i keys ends as %s', async ([keys, state, code]) => {
+  [500, 12, 'committed', undefined],
+  // The first run reads local data, which may be stale, so its failure refuses nothing.
+  [10_500, 12, 'committed', undefined],
+  [10_500, 22, 'refused', 'TOO_LARGE'],
+] as const)('a mutator that writes %i keys and stalls for %i s ends as %s', async ([keys, seconds, state, code]) => {
   const cluster = simulate('slow')
   let resume = (): void => {}
   const delay = new Promise<void>(resolve => (resume = resolve))
@@ -46,7 +48,7 @@ it.for([
   }
   const [peer] = await cluster.peers(1, { collections, mutators: { slow } })
   const draft = peer!.db.mutate.slow()
-  await cluster.advance(12_000)
+  await cluster.advance(seconds * 1000)
   resume()
   await cluster.run(Promise.allSettled([draft.committed]))
   expect([draft.state, draft.code]).toEqual([state, code])
