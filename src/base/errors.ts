@@ -136,6 +136,77 @@ export function isHarmonyError(error: unknown, code?: ErrorCode): error is Harmo
   return code === undefined || (error as HarmonyError).code === code
 }
 
+/**
+ * What an error means to a loop that could repeat the failed step.
+ * - `outage`: others did not answer. The step had no effect, and may succeed once they are back.
+ * - `throttled`: a rate limit or a full backlog has refused it. It may succeed after a pause.
+ * - `race`: it has lost against other work. An attempt that reads again may succeed.
+ * - `unknown-outcome`: one of those, but the step may have committed. Repeat it only if it cannot
+ *   take effect twice.
+ * - `final`: the same step would fail again, or must not run again. It may be `maybeCommitted`, as
+ *   when the device has left its room during a write.
+ */
+export type Failure = 'outage' | 'throttled' | 'race' | 'unknown-outcome' | 'final'
+
+/** Anything but a `HarmonyError` is a bug or the app's own error, and so it is final. */
+export function failureOf(error: unknown): Failure {
+  if (!isHarmonyError(error)) return 'final'
+  const failure = failureByCode(error)
+  return error.maybeCommitted && failure !== 'final' ? 'unknown-outcome' : failure
+}
+
+function failureByCode(error: HarmonyError): Failure {
+  const { code, retryable, maybeCommitted } = error
+  switch (code) {
+    case 'NO_QUORUM':
+    case 'TIMEOUT':
+      // Without either flag, the app's own function does not return.
+      if (!retryable && !maybeCommitted) return 'final'
+      return detailsOf(error).limit === undefined ? 'outage' : 'throttled'
+    case 'CLOSED': // Retryable while a recovery or a merge replaces the peer.
+      return retryable ? 'outage' : 'final'
+    case 'TOO_LARGE': // Retryable if too many calls wait, or too much is prepared.
+      return retryable ? 'throttled' : 'final'
+    case 'CONFLICT': // Not retryable if a condition of the request is false, as it will stay.
+      return retryable ? 'race' : 'final'
+    case 'DEADLOCK': // The other transaction can go on now.
+    case 'SNAPSHOT_TOO_OLD': // The next attempt takes a new snapshot.
+      return 'race'
+    case 'COMMIT_UNKNOWN':
+      return 'unknown-outcome'
+    // The request itself is wrong.
+    case 'VALIDATION':
+    case 'INVALID_KEY':
+    case 'INVALID_VALUE':
+    case 'READ_ONLY':
+    // The stored data rule it out.
+    case 'UNIQUE':
+    case 'EXISTS':
+    case 'ABSENT':
+    case 'REFERENCED':
+    case 'BOUND':
+    // The app or its rules have decided against it.
+    case 'ABORTED':
+    case 'REFUSED':
+    case 'FORBIDDEN':
+    case 'UNAUTHORIZED':
+    // This peer is not in the room for which it was meant. A repetition could commit elsewhere.
+    case 'NOT_MEMBER':
+    case 'ROOM_CONFLICT':
+    // A person has to free space, restore the store, end another process, or update the app.
+    case 'QUOTA':
+    case 'STORAGE_LOST':
+    case 'CORRUPT':
+    case 'LOCKED':
+    case 'VERSION_MISMATCH':
+      return 'final'
+    default:
+      // A newer release may send a code that this one lacks.
+      code satisfies never
+      return 'final'
+  }
+}
+
 /** An error as it crosses a worker boundary: structured clone drops `code` and the brand. */
 export interface ErrorRecord {
   readonly code: ErrorCode

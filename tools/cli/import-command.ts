@@ -13,6 +13,7 @@ import { randomUUID } from 'node:crypto'
 import { createReadStream } from 'node:fs'
 import { stat } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { failureOf } from '../../src/base/errors.ts'
 import {
   type Database,
   HarmonyError,
@@ -239,8 +240,7 @@ class Import {
         ) ?? into.batch(ops, options))
         return
       } catch (error) {
-        const again = isHarmonyError(error) && (error.retryable || error.code === 'COMMIT_UNKNOWN')
-        if (!again || performance.now() > untilMs) throw error
+        if (failureOf(error) === 'final' || performance.now() > untilMs) throw error
         const why = describe(error)
         if (why !== lastReason) this.progress.note(`${why}; retrying`)
         lastReason = why

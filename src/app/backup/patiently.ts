@@ -2,7 +2,7 @@
  * Retries a step of an import, for up to a minute without progress. So the import outlasts an
  * election, or a short loss of the connection.
  */
-import { isHarmonyError } from '../../base/errors.ts'
+import { failureOf } from '../../base/errors.ts'
 import { pause } from '../../kv/clocks/pause.ts'
 import type { Data } from '../../kv/ports/ports.ts'
 
@@ -10,7 +10,7 @@ const patienceMs = 60_000
 const retryPauseMs = 250
 
 /**
- * Repeats what fails for lack of a quorum, or with an unknown outcome.
+ * Repeats every failure that is not final, also an unknown outcome.
  * @param progress The time limit restarts whenever this function's result changes.
  */
 export async function patiently<T>(clock: Data['clock'], attempt: () => Promise<T>, progress = () => 0): Promise<T> {
@@ -20,8 +20,7 @@ export async function patiently<T>(clock: Data['clock'], attempt: () => Promise<
       return await attempt()
     } catch (error) {
       if (progress() !== before) untilMs = clock.now() + patienceMs
-      const mayPass = isHarmonyError(error) && (error.retryable || error.code === 'COMMIT_UNKNOWN')
-      if (!mayPass || clock.now() > untilMs) throw error
+      if (failureOf(error) === 'final' || clock.now() > untilMs) throw error
     }
   }
 }

@@ -10,7 +10,7 @@
 
 import type { Database, Transaction, Who } from '../../api/types.ts'
 import { inEmptyContext } from '../../base/async-context.ts'
-import { type ErrorCode, HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import { failureOf, HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { receiptOf, timerKeys } from '../../kv/database/timers/receipts.ts'
 import { calledBy } from '../../kv/database/transaction/callers.ts'
 import type { CoreTransaction } from '../../kv/database/transaction/transaction.ts'
@@ -19,7 +19,7 @@ import { EntryReader } from '../../kv/ports/entries.ts'
 import type { Data } from '../../kv/ports/ports.ts'
 import { changeTimer, nextStops, rowsOf, type Stop, timerAt, timerRow } from '../../kv/rows/timer-rows.ts'
 import { isListed, type Listed } from './agenda.ts'
-import { afterFailure, failureOf, type Outcome } from './tries.ts'
+import { afterFailure, failedTry, type Outcome } from './tries.ts'
 import type { TimerTurns } from './turns.ts'
 
 /** Only the application knows the type of the arguments. */
@@ -36,9 +36,11 @@ export interface JobDeps {
 }
 
 /**
- * These errors come from the database. They count as a failure only if the job itself throws them.
+ * These errors say nothing about the job, so they count as a failure only if it throws them itself.
+ * After CLOSED, another peer or the next start runs it.
  */
-const ofDatabase: readonly ErrorCode[] = ['NO_QUORUM', 'TIMEOUT', 'COMMIT_UNKNOWN', 'CLOSED', 'CONFLICT']
+const isOfDatabase = (error: unknown): boolean =>
+  failureOf(error) !== 'final' || isHarmonyError(error, 'CONFLICT') || isHarmonyError(error, 'CLOSED')
 
 /** @throws What keeps a failure from being recorded. */
 export async function tryJob(deps: JobDeps, timer: Listed, job: AnyJob, turns?: TimerTurns): Promise<Outcome> {
@@ -83,17 +85,16 @@ export async function tryJob(deps: JobDeps, timer: Listed, job: AnyJob, turns?: 
     })
   } catch (error) {
     const { stage } = attempt
-    const isOfDatabase = isHarmonyError(error) && ofDatabase.includes(error.code)
     // PRESUME1: what the job has thrown does not count if its state could not be confirmed.
     const mayBeOurs = stage === 'committing' || (stage === 'thrown' && error !== attempt.thrown)
-    if (isStopped() || stage === 'reading' || (mayBeOurs && isOfDatabase)) return 'postponed'
+    if (isStopped() || stage === 'reading' || (mayBeOurs && isOfDatabase(error))) return 'postponed'
     const cause = stage === 'running' && isHarmonyError(error, 'TIMEOUT') ? tooSlow() : error
     // Without a quorum this fails, too. So an outage uses up no tries.
     const tries = timer.tries + 1
     const isRecorded = await changeTimer(core, timer.id, row =>
       isListed(row, timer) ? afterFailure(row, tries, cause, core.clock.wall()) : undefined,
     )
-    return isRecorded ? failureOf(timer, tries, cause) : 'changed'
+    return isRecorded ? failedTry(timer, tries, cause) : 'changed'
   }
 }
 

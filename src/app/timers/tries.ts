@@ -32,7 +32,7 @@ export function afterFailure({ claim: _, ...row }: TimerRow, tries: number, caus
     : { ...failed, atMs: nowMs + backoffMs({ minMs: firstPauseMs }, tries - 1) }
 }
 
-export function failureOf(
+export function failedTry(
   { id, name }: { readonly id: string; readonly name: string },
   tries: number,
   cause: unknown,

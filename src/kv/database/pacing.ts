@@ -5,7 +5,7 @@
  */
 import type { AbortSignalLike } from '../../api/types.ts'
 import { detailsOf } from '../../base/error-details.ts'
-import { isHarmonyError } from '../../base/errors.ts'
+import { failureOf } from '../../base/errors.ts'
 import { pause } from '../clocks/pause.ts'
 import { signalOf } from '../options/options.ts'
 import type { CoreReadOptions, Data } from '../ports/ports.ts'
@@ -57,7 +57,7 @@ export async function paced<T>(
     try {
       return await step()
     } catch (error) {
-      const limit = isHarmonyError(error, 'TIMEOUT') && !error.maybeCommitted ? detailsOf(error).limit : undefined
+      const limit = failureOf(error) === 'throttled' ? detailsOf(error).limit : undefined
       if (limit === undefined || waitedMs >= options.timeoutMs) throw error
       if (only !== undefined && (limit !== only.limit || core.clock.now() + pauseMs >= only.untilMs)) throw error
       await unlessAborted(pause(core.clock, pauseMs), signal, false)

@@ -6,7 +6,7 @@
  * it: the reads of guests do not go through their host's `db.collections`.
  */
 import { keySuccessor } from '../../../base/bytes.ts'
-import { isHarmonyError } from '../../../base/errors.ts'
+import { failureOf, isHarmonyError } from '../../../base/errors.ts'
 import { readDefaults } from '../../../kv/options/options.ts'
 import { EntryReader } from '../../../kv/ports/entries.ts'
 import type { Data } from '../../../kv/ports/ports.ts'
@@ -40,7 +40,7 @@ export function whenRepaired(
     load: check,
     apply: check,
     onError(error) {
-      if (!isHarmonyError(error) || error.code === 'CLOSED' || !(error.retryable || error.maybeCommitted)) stop()
+      if (failureOf(error) === 'final' || isHarmonyError(error, 'CLOSED')) stop()
     },
   })
   return stop

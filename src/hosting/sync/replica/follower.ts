@@ -15,7 +15,7 @@
 
 import { assert } from '../../../base/assert.ts'
 import { Backoff } from '../../../base/backoff.ts'
-import { type ErrorCode, HarmonyError, isHarmonyError } from '../../../base/errors.ts'
+import { failureOf, HarmonyError, isHarmonyError } from '../../../base/errors.ts'
 import { headBytes } from '../../../engine/raft-group/versioned.ts'
 import type { HostLink } from '../client/host-link.ts'
 import { isFollowing } from '../client/machine.ts'
@@ -30,8 +30,6 @@ import type { Owned, StoredReplica } from './stored-replica.ts'
 const courtesyMs = { commits: 100, page: 1_000 } as const
 const retryPolicy = { minMs: 50, maxMs: 2_000 }
 const trimmedAfterSteps = 256
-/** Transient errors: retry without an error event. */
-const interruptions: readonly ErrorCode[] = ['SNAPSHOT_TOO_OLD', 'TIMEOUT', 'NO_QUORUM', 'CLOSED', 'COMMIT_UNKNOWN']
 
 export interface FollowerDeps {
   readonly link: HostLink
@@ -87,9 +85,9 @@ export class Follower {
   /** The problem, unless it passes by itself. A full disk is one. */
   get fault(): HarmonyError | undefined {
     const { problem } = this
-    return problem === undefined || this.connection === undefined || interruptions.includes(problem.code)
-      ? undefined
-      : problem
+    // CLOSED comes from a host that is stopping, or from a store that another tab takes over.
+    const isFault = this.connection !== undefined && failureOf(problem) === 'final' && problem?.code !== 'CLOSED'
+    return isFault ? problem : undefined
   }
 
   private get isBehind(): boolean {

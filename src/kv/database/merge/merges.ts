@@ -16,7 +16,7 @@
 import type { Database, MergeConflict, Merged } from '../../../api/types.ts'
 import { assert } from '../../../base/assert.ts'
 import { Backoff } from '../../../base/backoff.ts'
-import { HarmonyError, isHarmonyError } from '../../../base/errors.ts'
+import { failureOf, HarmonyError, isHarmonyError } from '../../../base/errors.ts'
 import { isLevelRefusal } from '../../../base/levels.ts'
 import type { Cancel } from '../../../platform.ts'
 import { endsWithin, pause } from '../../clocks/pause.ts'
@@ -283,7 +283,8 @@ export class Merges {
   }
 }
 
-/** Whether an error is transient. An unknown outcome is, because the watermark prevents repeats. */
-const mayPass = (error: unknown): boolean =>
-  isHarmonyError(error) &&
-  (error.retryable || ['COMMIT_UNKNOWN', 'TIMEOUT', 'CONFLICT', 'SNAPSHOT_TOO_OLD'].includes(error.code))
+/**
+ * An unknown outcome may pass, because the watermark prevents repeats. So may any conflict, because
+ * the next run reads its conditions again.
+ */
+const mayPass = (error: unknown): boolean => failureOf(error) !== 'final' || isHarmonyError(error, 'CONFLICT')

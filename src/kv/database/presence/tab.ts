@@ -16,7 +16,7 @@
 import type { PresenceEntry } from '../../../api/presence-types.ts'
 import { Backoff } from '../../../base/backoff.ts'
 import { equalBytes } from '../../../base/bytes.ts'
-import { databaseClosed, HarmonyError, isHarmonyError } from '../../../base/errors.ts'
+import { databaseClosed, failureOf, HarmonyError, isHarmonyError } from '../../../base/errors.ts'
 import { encodeText } from '../../../base/text.ts'
 import {
   graceMs,
@@ -223,9 +223,8 @@ export class PresenceTab {
     const { result, core } = this.own
     this.timers.get('silence')?.()
     this.after('listen', this.backoff.nextMs(), () => this.listen())
-    const isTransient =
-      isHarmonyError(error) && (error.retryable || ['CLOSED', 'SNAPSHOT_TOO_OLD'].includes(error.code))
-    if (isTransient || !isHarmonyError(error)) return this.onSilence()
+    // After CLOSED, another tab or host may answer.
+    if (!isHarmonyError(error) || failureOf(error) !== 'final' || error.code === 'CLOSED') return this.onSilence()
     this.heard = 0
     this.refusal = error
     this.roster.clear()
