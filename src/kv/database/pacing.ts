@@ -11,7 +11,7 @@ import { signalOf } from '../options/options.ts'
 import type { CoreReadOptions, Data } from '../ports/ports.ts'
 import { unlessAborted } from './abort.ts'
 
-export interface Patience {
+export interface Pacing {
   readonly core: Data
   /** The read options of each step. */
   readonly options: CoreReadOptions
@@ -48,7 +48,7 @@ const pauseMs = 500
  * @param only Waits only for the limit of this name, and not beyond this time.
  */
 export async function paced<T>(
-  { core, options, signal }: Patience,
+  { core, options, signal }: Pacing,
   step: () => T | Promise<T>,
   only?: { readonly limit: string; readonly untilMs: number },
 ): Promise<T> {

@@ -13,7 +13,7 @@ import { endsWithin } from '../../../../kv/clocks/pause.ts'
 import { timeoutClock } from '../../../../kv/clocks/timeout-clock.ts'
 import { unlessAborted } from '../../../../kv/database/abort.ts'
 import { stalledMs } from '../../../../kv/database/layers/collection-layer.ts'
-import { type Patience, paced } from '../../../../kv/database/pacing.ts'
+import { type Pacing, paced } from '../../../../kv/database/pacing.ts'
 import { refuseInnerWrite } from '../../../../kv/database/transaction/inner-writes.ts'
 import { batchOpsMax } from '../../../../kv/options/limits.ts'
 import { documentWriteNames, optionsOf } from '../../../../kv/options/option-names.ts'
@@ -50,7 +50,7 @@ export class QueryCall {
   private readonly definition: Definition
   private readonly write: QueryWrite
   private readonly given: QueryWriteOptions
-  private readonly patience: Patience
+  private readonly pacing: Pacing
   /** Undefined if this database has to select the documents itself. */
   private readonly intent: Intent | undefined
   private count = 0
@@ -68,13 +68,13 @@ export class QueryCall {
     this.definition = definition
     this.write = write
     this.given = given
-    this.patience = { core: space.core, options: readOptions(given), signal: signalOf(given) }
+    this.pacing = { core: space.core, options: readOptions(given), signal: signalOf(given) }
     this.intent = space.intentOf(definition, write)
   }
 
   async run(): Promise<{ count: number }> {
     const { space, definition } = this
-    const { options, signal } = this.patience
+    const { options, signal } = this.pacing
     const untilMs = timeoutClock(space.core.clock).now() + options.timeoutMs
     const drafts = space.amongDrafts(definition.name)
     let admitWrites: (() => void) | undefined
@@ -107,7 +107,7 @@ export class QueryCall {
 
   /** @throws TIMEOUT, NO_QUORUM, ABORTED */
   private async awaitDrafts(drafts: Promise<unknown>, untilMs: number): Promise<void> {
-    const { core, signal } = this.patience
+    const { core, signal } = this.pacing
     const clock = timeoutClock(core.clock)
     const leftMs = (): number => Math.max(1, Math.ceil(untilMs - clock.now()))
     const waiting = unlessAborted(drafts, signal, false)
@@ -122,10 +122,10 @@ export class QueryCall {
 
   /** All ids come first, so a document that a batch moves within the index is not met again. */
   private async select(onSnapshot: () => void): Promise<Selected> {
-    const { space, patience } = this
-    const source = new PatientSource(patience, () => space.source.ended())
+    const { space, pacing } = this
+    const source = new PatientSource(pacing, () => space.source.ended())
     const selectIn = async (snapshot: Promise<string>): Promise<Selected> => {
-      const options = inState(patience.options, await snapshot)
+      const options = inState(pacing.options, await snapshot)
       const state = { source, options, lock: undefined, catalogs: space.catalogs, isOne: false }
       return selectedIn(state, this.definition, this.write).catch(error => {
         // The plan is from an earlier state. This one may have the index that the rules demand.
@@ -139,7 +139,7 @@ export class QueryCall {
     })
     return unlessAborted(
       selecting.finally(() => source.release()),
-      patience.signal,
+      pacing.signal,
       false,
     )
   }
@@ -164,7 +164,7 @@ export class QueryCall {
         beganMs = clock.now()
         return this.commit(write, batch.flat())
       }
-      const written = await paced(this.patience, commit).catch(error => {
+      const written = await paced(this.pacing, commit).catch(error => {
         if (isHarmonyError(error, 'UNIQUE') && waiting.length > size) collision = error
         else if (batch.length === 1 || !mayPassIfSmaller(error)) throw error
         else if (collision !== undefined) throw isHarmonyError(error, 'TOO_LARGE') ? collision : error
@@ -184,7 +184,7 @@ export class QueryCall {
       const tookMs = clock.now() - beganMs
       fastestMs = Math.min(fastestMs, tookMs)
       this.report(written)
-      const spare = Math.min(fastestMs + msWanted[role], this.patience.options.timeoutMs / 2) / tookMs
+      const spare = Math.min(fastestMs + msWanted[role], this.pacing.options.timeoutMs / 2) / tookMs
       // The time of a rule that counts grows with the square of the size.
       const byTime = Math.min(spare, Math.sqrt(spare))
       const factor = Math.min(growth, byTime, keysWanted / written.keys, bytesWanted[role] / written.bytes)
@@ -198,11 +198,11 @@ export class QueryCall {
     const intent = this.intent && { ...this.intent, ids }
     if (intent !== undefined) {
       const clock = timeoutClock(this.space.core.clock)
-      const untilMs = clock.now() + this.patience.options.timeoutMs
+      const untilMs = clock.now() + this.pacing.options.timeoutMs
       const leftMs = (): number => Math.max(1, Math.ceil(untilMs - clock.now()))
       // Retry only at the write rate limit, where the host has not looked for matches yet.
       const only = { limit: 'writesPerSecond', untilMs }
-      const written = await paced(this.patience, () => this.onHost(intent, leftMs), only)
+      const written = await paced(this.pacing, () => this.onHost(intent, leftMs), only)
       if (written !== undefined) return written
       if (options.timeoutMs !== undefined) options.timeoutMs = leftMs()
     }
@@ -215,7 +215,7 @@ export class QueryCall {
 
   /** Undefined if the host has declined. */
   private async onHost(intent: Intent, leftMs: () => number): Promise<QueryWritten | undefined> {
-    const { core, signal } = this.patience
+    const { core, signal } = this.pacing
     const target = this.space.writing({ idempotencyKey: idempotencyKeyOf(this.given), timeoutMs: leftMs() })
     // A read waits for the connection.
     if (core.statusSnapshot().cluster.health === 'no-quorum')

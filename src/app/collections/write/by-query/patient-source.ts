@@ -4,7 +4,7 @@
  * again.
  */
 import { isHarmonyError } from '../../../../base/errors.ts'
-import { type Patience, paced } from '../../../../kv/database/pacing.ts'
+import { type Pacing, paced } from '../../../../kv/database/pacing.ts'
 import type { ReadSource } from '../../../../kv/database/reads/reader.ts'
 import { inState } from '../../../../kv/options/options.ts'
 import type { CoreReadOptions, CoreScan } from '../../../../kv/ports/ports.ts'
@@ -15,38 +15,38 @@ const lostSnapshotsMax = 8
 export class PatientSource implements ReadSource {
   readonly ended: ReadSource['ended']
   snapshot: Promise<string>
-  private readonly patience: Patience
+  private readonly pacing: Pacing
 
-  constructor(patience: Patience, ended: ReadSource['ended']) {
-    this.patience = patience
+  constructor(pacing: Pacing, ended: ReadSource['ended']) {
+    this.pacing = pacing
     this.ended = ended
     this.snapshot = this.take()
   }
 
   entriesOf(keys: readonly Uint8Array[], options: CoreReadOptions) {
-    return this.read(snapshot => this.patience.core.getMany(keys, inState(options, snapshot)))
+    return this.read(snapshot => this.pacing.core.getMany(keys, inState(options, snapshot)))
   }
 
   pageOf({ continuation, ...request }: CoreScan) {
     return this.read(snapshot =>
-      this.patience.core.scan({ ...request, snapshot, continuation: continuation && { ...continuation, snapshot } }),
+      this.pacing.core.scan({ ...request, snapshot, continuation: continuation && { ...continuation, snapshot } }),
     )
   }
 
   release(): void {
-    this.snapshot.then(name => this.patience.core.release(name)).catch(() => {})
+    this.snapshot.then(name => this.pacing.core.release(name)).catch(() => {})
   }
 
   private async take(): Promise<string> {
-    const { core, options } = this.patience
-    return (await paced(this.patience, () => core.snapshot(options))).name
+    const { core, options } = this.pacing
+    return (await paced(this.pacing, () => core.snapshot(options))).name
   }
 
   private async read<T>(readIn: (snapshot: string) => T | Promise<T>): Promise<T> {
     for (let lost = 0; ; lost++) {
       const { snapshot } = this
       try {
-        return await paced(this.patience, async () => readIn(await snapshot))
+        return await paced(this.pacing, async () => readIn(await snapshot))
       } catch (error) {
         if (!isHarmonyError(error, 'SNAPSHOT_TOO_OLD') || lost === lostSnapshotsMax) throw error
         if (snapshot !== this.snapshot) continue
