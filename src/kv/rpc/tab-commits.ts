@@ -5,8 +5,8 @@
  */
 
 import { HarmonyError } from '../../base/errors.ts'
-import { timestamp } from '../../base/ids.ts'
-import { hasChanges, roughOps } from '../../engine/raft-group/additions/addition.ts'
+import { hasChanges } from '../../engine/raft-group/additions/addition.ts'
+import { commitLookup } from '../ports/commit-lookup.ts'
 import type { Args } from '../ports/methods.ts'
 import type { Connection, SpaceName } from './client.ts'
 import type { TabCall } from './tab-call.ts'
@@ -38,9 +38,5 @@ export async function findCommit({ method, args, space, leftMs }: TabCall, conne
     throw new HarmonyError('ABSENT', 'the transaction is not prepared')
   }
   const [{ home, others, idempotencyKey }] = args as Args<'commitAcross'>
-  // The home space answers a known idempotency key before it checks conditions. These two
-  // conditions cannot both hold, so the write returns the earlier result, or fails.
-  const [op] = [home, ...others].flatMap(roughOps)
-  const checks = [0, 1].map(at => ({ key: op!.key, at: timestamp(at) }))
-  return connection.ask(home.space, 'write', { ops: [], checks, idempotencyKey, timeoutMs: leftMs })
+  return connection.ask(home.space, 'write', commitLookup([home, ...others], idempotencyKey, leftMs))
 }
