@@ -2,8 +2,9 @@
  * The round trips of one caller's calls, in virtual time, with 100 ms between any two peers. This
  * is the method behind the round trips in the manual. `DEEP=1` prints the figures.
  */
+import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { simulate } from '../../../platform/simulation/entry.ts'
+import { type SimulatedCluster, simulate } from '../../../platform/simulation/entry.ts'
 import type { Database, TransactionOptions } from '../../../src/index.ts'
 
 const roundTripMs = 100
@@ -25,6 +26,17 @@ const reading =
   (db, key) =>
     db.transaction(tx => tx.get(key), options)
 
+/**
+ * The simulator runs only a few microtasks between two events. A call that needs more before it
+ * sends anything would wait for the next timer, so they all run first, as on a real event loop.
+ */
+async function timeOf(cluster: SimulatedCluster, calling: Promise<unknown>): Promise<number> {
+  const beganMs = cluster.nowMs
+  await setImmediate()
+  await cluster.run(calling)
+  return cluster.nowMs - beganMs
+}
+
 interface Measure {
   readonly name: string
   readonly call: Call
@@ -43,9 +55,9 @@ const measures: readonly Measure[] = [
   { name: 'transaction that writes', call: writing() },
   { name: 'the same without a time limit', call: writing(noLimit) },
   { name: 'transaction that only reads', call: reading() },
-  { name: 'the same without a time limit', call: reading(noLimit), overheadMax: 0.2 },
+  { name: 'the same without a time limit', call: reading(noLimit) },
   { name: 'transaction that writes after a pause', call: writing(), count: 5, pauseMs: 700 },
-  { name: 'the same without a time limit', call: writing(noLimit), count: 5, pauseMs: 700, overheadMax: 0.2 },
+  { name: 'the same without a time limit', call: writing(noLimit), count: 5, pauseMs: 700 },
   // One slow sync moves the mean of three short calls by several percent.
   { name: 'put after silence', call: put, count: 3, pauseMs: silenceMs, overheadMax: 0.2 },
   { name: 'transaction that writes after silence', call: writing(), count: 3, pauseMs: silenceMs },
@@ -82,9 +94,7 @@ test.each(expected)('the round trips at a $role in a room with $room', async ({ 
     let spentMs = 0
     for (let n = 0; n < count; n++) {
       if (pauseMs !== undefined) await cluster.advance(pauseMs)
-      const beganMs = cluster.nowMs
-      await cluster.run(call(db, `key-${n}`))
-      spentMs += cluster.nowMs - beganMs
+      spentMs += await timeOf(cluster, call(db, `key-${n}`))
     }
     const mean = spentMs / count / roundTripMs
     if (process.env.DEEP === '1') console.log(`${role} with ${room}, ${name}: ${mean.toFixed(2)}`)
@@ -92,4 +102,19 @@ test.each(expected)('the round trips at a $role in a room with $room', async ({ 
     expect.soft(mean, `${at}: ${name}`).toBeLessThan(trips[at]! * (1 + overheadMax))
   }
   expect(db.cluster.status().role).toBe(role)
+})
+
+test('SEND3 an idle learner skips the read round at any moment between two heartbeats', async () => {
+  const cluster = simulate(1)
+  const peers = await cluster.peers(2)
+  for (const { name } of peers) cluster.shape(name, { roundTripMs: roundTripMs / 2 })
+  await cluster.advance(30_000)
+  const { db } = peers.find(({ db }) => db.cluster.status().role === 'learner')!
+  await cluster.run(put(db, 'key'))
+  const trips: number[] = []
+  for (let pauseMs = 600; pauseMs < 1000; pauseMs += 20) {
+    await cluster.advance(pauseMs)
+    trips.push(Math.round((await timeOf(cluster, writing(noLimit)(db, 'key'))) / roundTripMs))
+  }
+  expect(trips).toEqual(trips.map(() => 1))
 })
