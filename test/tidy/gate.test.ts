@@ -30,6 +30,7 @@ describe('the gate', () => {
   it.each([
     'simulation simulation/storage/crash-points.test.ts',
     'simulation simulation/transactions/commit-kills.test.ts',
+    'simulation simulation/transactions/hot-lists.test.ts',
     'simulation simulation/transactions/transactions.test.ts',
     'simulation simulation/cluster/operator.test.ts',
     'simulation simulation/demo/engine-scenes.test.ts',
