@@ -24,6 +24,8 @@ const keptBytesMax = 64 * 1024
  */
 export class StoredValues {
   private buffer: Uint8Array = new Uint8Array(4096)
+  /** All of it is `buffer`. A view of it is made in half the time of a `subarray`. */
+  private memory = this.buffer.buffer
   private used = 0
   /** Earlier buffers, which views refer to. */
   private readonly full: Uint8Array[] = []
@@ -33,6 +35,7 @@ export class StoredValues {
     if (this.buffer.length > keptBytesMax) {
       giveBackMemory(this.buffer)
       this.buffer = this.full[0]!
+      this.memory = this.buffer.buffer
     }
     for (const buffer of this.full) if (buffer !== this.buffer) giveBackMemory(buffer)
     this.full.length = 0
@@ -46,6 +49,7 @@ export class StoredValues {
       this.full.push(this.buffer)
       const wanted = Math.max(keptBytesMax, 2 * this.buffer.length, headBytes + value.length)
       this.buffer = wanted > keptBytesMax ? takeMemory(wanted) : new Uint8Array(wanted)
+      this.memory = this.buffer.buffer
       this.used = 0
       return this.make(at, value)
     }
@@ -61,7 +65,7 @@ export class StoredValues {
       high >>>= 8
     }
     buffer.set(value, from + headBytes)
-    return buffer.subarray(from, to)
+    return new Uint8Array(this.memory, from, to - from)
   }
 }
 
