@@ -42,8 +42,9 @@
  */
 
 import type { Key, KeyPart } from '../../api/types.ts'
-import { copyBytes } from '../../base/bytes.ts'
+import { copyBytes, copyInto } from '../../base/bytes.ts'
 import { HarmonyError, unwrap } from '../../base/errors.ts'
+import { pooledBytes } from '../../base/pooled-bytes.ts'
 import { decodeText, encodeText } from '../../base/text.ts'
 import type { Result } from '../../platform.ts'
 import { keyBytesMax } from '../options/limits.ts'
@@ -66,6 +67,14 @@ const bigintShortBytesMax = 126
  */
 export function encodeKey(key: Key, name: Name = 'key'): Uint8Array {
   return copyBytes(scratch, 0, encodeToScratch(key, name))
+}
+
+/** As `encodeKey`, for the many keys of one write. The result is one of `pooledBytes`. */
+export function encodePooledKey(key: Key, name: Name): Uint8Array {
+  const length = encodeToScratch(key, name)
+  const encoded = pooledBytes(length)
+  copyInto(encoded, 0, scratch, 0, length)
+  return encoded
 }
 
 /**
