@@ -268,6 +268,13 @@ describe('K10 the order of calls', () => {
     )
   })
 
+  it('lets a write by query wait for a call with many documents that is alone', async () => {
+    const { people } = (await watched()).open(plain).collections
+    await people.insert({ id: 9 })
+    await Promise.all([people.putMany(upTo(3)), people.deleteMany({ where: { days: 1 } })])
+    expect(await people.find()).toEqual([])
+  })
+
   it('holds up neither other documents, nor those of a call that was aborted', async () => {
     const { people } = (await watched()).open(plain).collections
     await people.insert({ id: 0 })

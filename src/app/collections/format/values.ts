@@ -72,12 +72,14 @@ function copied(value: unknown, within: object[], onOperator: OnOperator | undef
   }
   if (!isPlainObject(value)) return copiedBuiltIn(value, onOperator)
   const copy: Record<string, unknown> = { ...value }
-  within.push(value)
   for (const name in copy) {
     const field = copy[name]
-    if (typeof field === 'object' && Object.hasOwn(copy, name)) copy[name] = copied(field, within, onOperator)
+    if (typeof field !== 'object' || !Object.hasOwn(copy, name)) continue
+    // Pushed only here, because the first `push` allocates, and a flat document needs none.
+    within.push(value)
+    copy[name] = copied(field, within, onOperator)
+    within.pop()
   }
-  within.pop()
   return copy
 }
 
