@@ -34,7 +34,7 @@
  * for that. `validate` serves a write with ranges. For other writes, `lookUp` fetches the versions
  * of a whole batch first, and `ChecksInOrder` adds what earlier writes of the batch have changed.
  */
-import { keySuccessor } from '../../../base/bytes.ts'
+import { equalBytes, keySuccessor } from '../../../base/bytes.ts'
 import { type Timestamp, timestamp } from '../../../base/ids.ts'
 import { KeyMap } from '../../../base/key-map.ts'
 import { repeat } from '../../../base/repeat.ts'
@@ -96,6 +96,9 @@ export function lookUp(
   done: Completion<readonly Timestamp[]>,
 ): void {
   const found: Timestamp[] = []
+  // Most transactions check that the mark of an import is absent. The hash index knows no absent
+  // key, so each of them would descend the tree for it.
+  let lastAbsent: Uint8Array | undefined
   repeat(again => {
     const from = found.length
     if (from === checks.length) return done({ ok: true, value: found })
@@ -103,7 +106,12 @@ export function lookUp(
       view => {
         const some: Timestamp[] = []
         const to = Math.min(checks.length, from + checksAtOnce)
-        for (let i = from; i < to; i++) some.push(foundAt(view, checks[i]!.key))
+        for (let i = from; i < to; i++) {
+          const { key } = checks[i]!
+          const at = lastAbsent !== undefined && equalBytes(key, lastAbsent) ? absent : foundAt(view, key)
+          if (at === absent) lastAbsent = key
+          some.push(at)
+        }
         return some
       },
       read => {
