@@ -5,13 +5,13 @@
  */
 import type { AbortSignalLike } from '../../api/types.ts'
 import { detailsOf } from '../../base/error-details.ts'
-import { isHarmonyError } from '../../base/errors.ts'
+import { failureOf } from '../../base/errors.ts'
 import { pause } from '../clocks/pause.ts'
 import { signalOf } from '../options/options.ts'
 import type { CoreReadOptions, Data } from '../ports/ports.ts'
 import { unlessAborted } from './abort.ts'
 
-export interface Patience {
+export interface Pacing {
   readonly core: Data
   /** The read options of each step. */
   readonly options: CoreReadOptions
@@ -48,7 +48,7 @@ const pauseMs = 500
  * @param only Waits only for the limit of this name, and not beyond this time.
  */
 export async function paced<T>(
-  { core, options, signal }: Patience,
+  { core, options, signal }: Pacing,
   step: () => T | Promise<T>,
   only?: { readonly limit: string; readonly untilMs: number },
 ): Promise<T> {
@@ -57,7 +57,7 @@ export async function paced<T>(
     try {
       return await step()
     } catch (error) {
-      const limit = isHarmonyError(error, 'TIMEOUT') && !error.maybeCommitted ? detailsOf(error).limit : undefined
+      const limit = failureOf(error) === 'throttled' ? detailsOf(error).limit : undefined
       if (limit === undefined || waitedMs >= options.timeoutMs) throw error
       if (only !== undefined && (limit !== only.limit || core.clock.now() + pauseMs >= only.untilMs)) throw error
       await unlessAborted(pause(core.clock, pauseMs), signal, false)

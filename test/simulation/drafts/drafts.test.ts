@@ -33,9 +33,11 @@ it('a mutator that never returns is refused, and holds up neither other drafts n
 })
 
 it.for([
-  [500, 'committed', undefined],
-  [10_500, 'refused', 'TOO_LARGE'],
-] as const)('a mutator that times out after %i keys ends as %s', async ([keys, state, code]) => {
+  [500, 12, 'committed', undefined],
+  // The first run reads local data, which may be stale, so its failure refuses nothing.
+  [10_500, 12, 'committed', undefined],
+  [10_500, 22, 'refused', 'TOO_LARGE'],
+] as const)('a mutator that writes %i keys and stalls for %i s ends as %s', async ([keys, seconds, state, code]) => {
   const cluster = simulate('slow')
   let resume = (): void => {}
   const delay = new Promise<void>(resolve => (resume = resolve))
@@ -46,24 +48,10 @@ it.for([
   }
   const [peer] = await cluster.peers(1, { collections, mutators: { slow } })
   const draft = peer!.db.mutate.slow()
-  await cluster.advance(12_000)
+  await cluster.advance(seconds * 1000)
   resume()
   await cluster.run(Promise.allSettled([draft.committed]))
   expect([draft.state, draft.code]).toEqual([state, code])
-})
-
-it('a mutator that times out past 10,000 keys can catch TOO_LARGE', async () => {
-  const cluster = simulate('slow')
-  async function slow(tx: NotebookTransaction): Promise<void> {
-    await tx.collections.books.put({ id: 'diary' })
-    await tx.collections.notes.putMany(notesWith(10_500)).then(
-      () => new Promise(() => {}),
-      ({ code }) => tx.put('fallback', code),
-    )
-  }
-  const [peer] = await cluster.peers(1, { collections, mutators: { slow } })
-  await cluster.run(peer!.db.mutate.slow().committed)
-  expect(await cluster.run(peer!.db.get('fallback'))).toBe('TOO_LARGE')
 })
 
 it('a draft can be withdrawn until it is sent', async () => {
