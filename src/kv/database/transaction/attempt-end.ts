@@ -66,7 +66,8 @@ export function needsConfirmation(tx: CoreTransaction, error: unknown): boolean 
  */
 export async function afterConfirmation({ signal }: Policy, tx: CoreTransaction, error: unknown): Promise<unknown> {
   // A function may have caught the conflict of its own `commit`, and thrown what it has read.
-  if (tx.reads.chained !== undefined && isConflict(tx.outcome) && !isHarmonyError(error, 'CONFLICT')) return unconfirmed()
+  if (tx.reads.chained !== undefined && isConflict(tx.outcome) && !isHarmonyError(error, 'CONFLICT'))
+    return unconfirmed()
   if (!needsConfirmation(tx, error)) return error
   try {
     await unlessAborted(tx.reads.presumption!.confirm(), signal, false)
