@@ -15,6 +15,18 @@ const mutations: readonly SceneMutation[] = [
     edits: [['if (found > at) newer = found', '']],
     scene: 'calm',
   },
+  {
+    name: 'a chained run does not wait for a doubtful commit',
+    file: 'src/kv/database/transaction/chained-run.ts',
+    edits: [['if (doubtful !== undefined) {', 'if (false) {']],
+    scene: 'calm',
+  },
+  {
+    name: 'the result of a chained run is not confirmed',
+    file: 'src/kv/database/transaction/chained-run.ts',
+    edits: [['checks: attempt.reads.checks,', 'checks: [],']],
+    scene: 'calm',
+  },
 ]
 
 testScenes('test/simulation/transactions/hot-lists.ts', scenes, mutations)
