@@ -104,8 +104,9 @@ test.each(expected)('the round trips at a $role in a room with $room', async ({ 
   expect(db.cluster.status().role).toBe(role)
 })
 
-test('SEND3 an idle learner skips the read round at any moment between two heartbeats', async () => {
-  const cluster = simulate(1)
+// The seed decides how long before a heartbeat the learner's own tick comes.
+test.each([2, 3, 4, 5])('SEND3 an idle learner skips the read round between heartbeats (seed %i)', async seed => {
+  const cluster = simulate(seed)
   const peers = await cluster.peers(2)
   for (const { name } of peers) cluster.shape(name, { roundTripMs: roundTripMs / 2 })
   await cluster.advance(30_000)
