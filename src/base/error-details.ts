@@ -11,6 +11,8 @@ export interface Details {
   readonly position?: number | undefined
   /** The user whom the rule `access` has refused. */
   readonly deniedUser?: string | undefined
+  /** The room of a guest link has moved, so its holder must never connect by it again. */
+  readonly hasMoved?: boolean | undefined
   /** `HarmonyError.reason`, the only detail that is public. */
   readonly reason?: string | undefined
   /** The level that a call needs, and to which its room cannot rise. */

@@ -1,11 +1,12 @@
 /**
- * What a member, or a guest with drafts, keeps in the folder `guest` of its directory:
+ * What a member, or a guest with drafts or a link, keeps in the folder `guest` of its directory:
  *
  *   visitor                32 bytes: the seed of this visitor's key
  *   copy                   empty: the store around this folder has the replica of a member
  *   outbox-<hash>.*.log    an outbox (`file-outbox.ts`) for each room and user
  *   outbox-<hash>.sent     the note of that outbox (`guest-drafts.ts`), or the rooms of an address
- *                          and a user. `deleteDatabase` of 0.3 knows no other name for a note.
+ *                          and a user, or that the room of a guest link has moved. `deleteDatabase`
+ *                          of 0.3 knows no other name for a note.
  *
  * The visitor is stored because the host remembers by visitor which drafts took effect.
  */
@@ -34,6 +35,8 @@ export interface GuestStore {
   openOutbox(room: string, user: string): Promise<{ readonly outbox: Outbox; readonly note: Note }>
   /** For `formerDraftsOf`. */
   roomsNote(address: string, user: string): Promise<Note>
+  /** Says that the room of this guest link has moved. */
+  movedNote(address: string): Promise<Note>
   noteReplica(): Promise<void>
   /** After the outbox. */
   close(): Promise<void>
@@ -73,6 +76,7 @@ export async function openGuestStore(
       close,
       noteReplica: async () => (hasReplicaNote(dir) ? undefined : replace(replicaNoteIn(dir), '')),
       roomsNote: (address, user) => noteIn(directory, join(path, `${nameOf(address, user)}.sent`)),
+      movedNote: address => noteIn(directory, join(path, `${nameOf(address, 'moved')}.sent`)),
       async openOutbox(room, user) {
         const name = nameOf(room, user)
         const note = await noteIn(directory, join(path, `${name}.sent`))

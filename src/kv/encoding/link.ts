@@ -15,6 +15,7 @@ import { base64UrlDecode, base64UrlEncode } from '../../base/base64.ts'
 import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
 import { crc32c } from '../../base/checksum.ts'
 import { HarmonyError } from '../../base/errors.ts'
+import { isGuestLink } from '../../base/guest-link-text.ts'
 
 /** A room from which the data have moved, and where its history ended for the new one. */
 export interface FormerRoom {
@@ -65,6 +66,8 @@ export function encodeLink({ room, secret, signaling, former = [] }: LinkedRoom)
  * @throws VALIDATION
  */
 export function decodeLink(given: string): LinkedRoom {
+  if (isGuestLink(given))
+    throw new HarmonyError('VALIDATION', 'this is a guest link, which only openRoom takes; a peer needs the full link')
   if (!given.includes(prefix)) {
     const message = `this is no link of a room: those begin with "${prefix}", and ${advice.linkSource}`
     throw new HarmonyError('VALIDATION', message)
@@ -99,6 +102,10 @@ function formerIn(reader: ByteReader): readonly FormerRoom[] {
     ? former.map(one => (one === former.at(-1) ? { ...one, isSplit: true } : one))
     : former
 }
+
+/** The hashes of the rooms that have moved to the room of this link, the latest first. */
+export const movedRoomsOf = (link: string | undefined): number[] =>
+  formerOf(link).flatMap(({ room, isSplit }) => (isSplit ? [] : [room]))
 
 /** @param link As `encodeLink` has made it. A damaged one has no former rooms. */
 export function formerOf(link: string | undefined): readonly FormerRoom[] {

@@ -14,7 +14,7 @@ import type { DatabaseEvent } from '../../api/types.ts'
 import { type ErrorRecord, errorFromRecord, errorToRecord, isHarmonyError } from '../../base/errors.ts'
 import type { Binding } from '../ports/holding.ts'
 import { type MethodName, methods } from '../ports/methods.ts'
-import type { CoreJoin, StatusSnapshot } from '../ports/ports.ts'
+import type { CoreJoin, Epochs, StatusSnapshot } from '../ports/ports.ts'
 
 /**
  * Both ends must come from one build. If a bundler or a cache has mixed two, opening fails instead
@@ -94,6 +94,8 @@ export interface Push {
   readonly mirror: StatusSnapshot
   readonly events: readonly PushedEvent[]
   readonly room: KnownRoom | undefined
+  /** Only if they have changed, because there may be a thousand. */
+  readonly epochs?: Epochs | undefined
 }
 
 /**
@@ -119,6 +121,8 @@ export interface OpenedPeer {
   readonly mirror: StatusSnapshot
   readonly about: unknown
   readonly room: KnownRoom | undefined
+  /** Undefined from a holder of 0.10. */
+  readonly epochs?: Epochs | undefined
 }
 
 /**

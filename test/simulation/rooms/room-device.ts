@@ -36,6 +36,8 @@ export class RoomDevice {
         open: options => this.open(options),
         find: async (room, former) => this.find(room, former),
         remove: async ({ name }) => this.disks.get(name)?.wipe(),
+        owner: () => Promise.reject(new Error('this device has no guest links')),
+        guest: () => Promise.reject(new Error('this device has no guest links')),
       },
       options,
     )

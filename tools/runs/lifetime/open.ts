@@ -79,10 +79,19 @@ export async function openPeer(opening: Opening, link: string | undefined): Prom
   return db as unknown as AppDatabase
 }
 
+const noLinks = () => Promise.reject(new Error('this device has no guest links'))
+
 /** `openRoom`, on a device that has no other database than that of this room. */
 export async function openRoom(opening: Opening, link: string): Promise<AppDatabase> {
   const open = async () => (await openPeer(opening, undefined)) as unknown as Database
-  const platform = { random: opening.random, open, find: async () => undefined, remove: async () => {} }
+  const platform = {
+    random: opening.random,
+    open,
+    find: async () => undefined,
+    remove: async () => {},
+    owner: noLinks,
+    guest: noLinks,
+  }
   return (await openRoomOn(platform, { link })) as unknown as AppDatabase
 }
 

@@ -175,7 +175,7 @@ export class PresenceSession {
     if (this.phase === 'starting') await this.started
     const { who } = this.allowed()
     const bytes = await this.deps.core.presence?.(this.id, request, who).catch(error => {
-      throw isHarmonyError(error, 'TOO_LARGE') ? new ForGuest(error) : error
+      throw isHarmonyError(error, 'TOO_LARGE') || isHarmonyError(error, 'FORBIDDEN') ? new ForGuest(error) : error
     })
     return { type: 'presence', bytes: bytes ?? noBytes }
   }

@@ -43,6 +43,13 @@ interface Upload {
  */
 const storeAfterMs = 250
 
+/** With these, an upload that was cut off starts again. */
+export const noStagedParts: ReceiverDeps['staged'] = {
+  load: async () => new Map(),
+  store: async () => {},
+  delete: async () => {},
+}
+
 export class UploadReceiver {
   private readonly deps: ReceiverDeps
   private readonly base: Held<Uint8Array>

@@ -71,6 +71,7 @@ export interface StatusSource {
   servers(shown: PeerSummary['health']): Servers | undefined
   merge(): ClusterStatus['merge']
   hasMoved(): boolean
+  movedRooms(): readonly number[]
   coreStatus(status: PeerStatus): CoreStatus
   /** Called with each new status snapshot, before its listeners. */
   onPush(): void
@@ -107,6 +108,7 @@ export class StatusFeed {
       draftRooms: this.source.draftRooms,
       holding: this.source.holding,
       draftData: this.source.draftData,
+      movedRooms: this.source.movedRooms,
     })
   }
 
@@ -180,6 +182,7 @@ export class StatusFeed {
       draftRooms: source.draftRooms,
       holding: source.holding,
       draftData: source.draftData,
+      movedRooms: source.movedRooms,
     })
   }
 
@@ -218,6 +221,9 @@ function lazily(
     },
     get draftData() {
       return make.draftData()
+    },
+    get movedRooms() {
+      return make.movedRooms()
     },
     get servers() {
       return make.servers()
