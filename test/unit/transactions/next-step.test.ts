@@ -93,12 +93,12 @@ describe('chains', () => {
 })
 
 describe('the right of way', () => {
-  test('WAY1 a due call asks even if it could chain, unless its process holds the lock', () => {
+  test('PRIO1 a due call asks even if it could chain, unless its process holds the lock', () => {
     expect(stepAfter(lost, lost, turn())).toEqual({ type: 'way' })
     expect(stepAfter(lost, lost, turn({ hasHolder: true }))).toMatchObject({ type: 'retry', reads: 'chain' })
   })
 
-  test('WAY2 a holder gives the lock up after three more losses', () => {
+  test('PRIO2 a holder gives the lock up after three more losses', () => {
     const holding = [lost, lost, turn(), way]
     expect(decided([...holding, lost, lost])).toMatchObject([{ type: 'retry', pauseMs: 0 }, { hasWay: true }])
     expect(decided([...holding, lost, lost, lost])).toMatchObject([{ type: 'turn' }, { hasWay: false }])

@@ -3,7 +3,7 @@
  * no locks. But a caller near the leader never loses a conflict, so it would never queue for a
  * lock, and could make each holder lose.
  *
- * WAY3  A transaction's commit waits while another client holds an exclusive lock on a key that it
+ * PRIO3 A transaction's commit waits while another client holds an exclusive lock on a key that it
  *       writes. It waits only for that one holder, and at most as long as SEQ5 allows. So do the
  *       commits that build on it (CHAIN1). Ordered writes, such as `put`, never wait. Nor does a
  *       step of two-phase commit, or the commit of a holder: others are waiting for those.

@@ -51,7 +51,9 @@ export async function afterCheckOfReads(policy: Policy, tx: CoreTransaction, err
   }
 }
 
-/** Whether the error may reveal what the attempt has read, because the database did not cause it. */
+/**
+ * Whether the error may reveal what the attempt has read, because the database did not cause it.
+ */
 export function needsConfirmation(tx: CoreTransaction, error: unknown): boolean {
   if (isConflict(tx.outcome)) return false
   if (error === tx.end) return !isHarmonyError(error, 'TIMEOUT') && !isHarmonyError(error, 'NO_QUORUM')

@@ -72,7 +72,7 @@ export interface Attempts {
   readonly isRepeated: boolean
   /** The commits that have lost since the call began, or last asked for the right of way. */
   readonly losses: number
-  /** It holds the lock of WAY1. Otherwise `call.ts` releases it. */
+  /** It holds the lock of PRIO1. Otherwise `call.ts` releases it. */
   readonly hasWay: boolean
 }
 
@@ -106,7 +106,7 @@ export interface AttemptEnd {
   readonly isLarge: boolean
   /** The leader takes chains, and the attempt has done nothing that CHAIN6 rules out. */
   readonly isChainable: boolean
-  /** The leader knows WAY3, and the attempt has written keys that its call could lock. */
+  /** The leader knows PRIO3, and the attempt has written keys that its call could lock. */
   readonly mayLock: boolean
   /** Its commit has found a newer version, and not the lock of a prepared transaction. */
   readonly isOutraced: boolean
@@ -187,7 +187,7 @@ function afterAttempt(policy: Policy, before: Attempts, end: AttemptEnd): [Step,
   const refusal = refusalOf(policy, seen, end)
   if (refusal !== undefined) return [{ type: 'reject', ...refusal }, seen]
   const past = counted(policy, seen, end)
-  // WAY1. A holder must not wait for a turn, whose owner may be waiting for the lock.
+  // PRIO1. A holder must not wait for a turn, whose owner may be waiting for the lock.
   if (past.hasWay || outcome === 'repeated') return [retryAtOnce(policy, past, past.mayChain), past]
   const maxMs = end.leftMs === Infinity && seen.retries > retriesDefault ? longPauseMsMax : pauseMsMax
   const pauseMs = backoffMs({ minMs: 1, maxMs }, seen.retries)
