@@ -26,7 +26,7 @@ const mutations: readonly SceneMutation[] = [
   {
     name: 'no prepare yields',
     file: `${folder}/leader-queue.ts`,
-    edits: [['if (prepares.length === 0) return false', 'return false']],
+    edits: [['if (ownMs <= nowMs) others.push(write)', 'if (true) others.push(write)']],
     scene: 'yields only',
   },
   {

@@ -118,6 +118,6 @@ describe('the right of way', () => {
         expect(type !== 'attempt' && past.hasWay).toBe(false)
       }
     })
-    fc.assert(holds, { seed: 1, numRuns: 500 })
+    return fc.assert(holds, { seed: 1, numRuns: 500 })
   })
 })
