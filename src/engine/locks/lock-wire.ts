@@ -30,7 +30,8 @@ export type LockMessage =
       readonly isAcross: boolean
       readonly startOrder: number
       readonly spans: readonly Span[]
-      /** As in `LockParameters`. It follows the group, where a leader of 0.10 ignores it. */
+      /** As in `LockParameters`. Both follow the group, where a leader of 0.10 ignores them. */
+      readonly isWay?: boolean | undefined
       readonly session?: string | undefined
     }
   /**

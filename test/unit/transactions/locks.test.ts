@@ -4,7 +4,12 @@ import { type PeerId, peerId, term } from '../../../src/base/ids.ts'
 import { Locks } from '../../../src/engine/locks/locks.ts'
 
 const time = { nowMs: 0 }
-const shared = { clock: { now: () => time.nowMs }, random: { fill: (bytes: Uint8Array) => bytes } }
+const shared = {
+  rankMs: () => 1000,
+  isLinked: () => true,
+  clock: { now: () => time.nowMs },
+  random: { fill: (bytes: Uint8Array) => bytes },
+}
 const [leading, other] = [peerId('1'.repeat(32)), peerId('2'.repeat(32))]
 
 function lock(locks: Locks, transaction: number, key: string): string {

@@ -4,9 +4,9 @@
  * lock, and could make each holder lose.
  *
  * PRIO3 A transaction's commit waits while another client holds an exclusive lock on a key that it
- *       writes. It waits only for that one holder, and at most as long as SEQ5 allows. So do the
- *       commits that build on it (CHAIN1). Ordered writes, such as `put`, never wait. Nor does a
- *       step of two-phase commit, or the commit of a holder: others are waiting for those.
+ *       writes. It waits only for that one holder, and only until that is overdue (HOLD5). So do
+ *       the commits that build on it (CHAIN1). Ordered writes, such as `put`, never wait. Nor does
+ *       a step of two-phase commit, or the commit of a holder: others are waiting for those.
  */
 import type { Holders, Writer } from '../../locks/lock-service.ts'
 import type { Write } from '../../raft-group/state-machine/command.ts'

@@ -106,7 +106,7 @@ export interface AttemptEnd {
   readonly isLarge: boolean
   /** The leader takes chains, and the attempt has done nothing that CHAIN6 rules out. */
   readonly isChainable: boolean
-  /** The leader knows PRIO3, and the attempt has written keys that its call could lock. */
+  /** The leader knows PRIO3, and the attempt has quickly written keys that its call could lock. */
   readonly mayLock: boolean
   /** Its commit has found a newer version, and not the lock of a prepared transaction. */
   readonly isOutraced: boolean
