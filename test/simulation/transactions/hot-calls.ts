@@ -149,10 +149,13 @@ async function update({ ifOdd, options }: Errand, { db, beginRun }: Caller): Pro
   await db.collections.boards.update(
     board,
     ({ id, runs, balance }) => {
-      last = beginRun()
-      last.seen.set(board, { runs: [...runs], balance })
-      if (ifOdd !== undefined && isOdd({ runs, balance })) throw new Declined(last)
-      return { id, ...appended(last, board, 0) }
+      const run = beginRun()
+      run.seen.set(board, { runs: [...runs], balance })
+      if (ifOdd !== undefined && isOdd({ runs, balance })) throw new Declined(run)
+      // An update reuses the last result while the document is the same, also after a run has
+      // thrown.
+      last = run
+      return { id, ...appended(run, board, 0) }
     },
     options,
   )
