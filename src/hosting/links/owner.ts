@@ -11,6 +11,7 @@ import { insideKey } from '../../kv/database/inside.ts'
 import { spaceRefOf } from '../../kv/database/space-ref.ts'
 import { invalid } from '../../kv/options/options.ts'
 import type { Core } from '../../kv/ports/ports.ts'
+import { RuleCrash } from '../sync/rules/rule-crash.ts'
 import { builtInRules, checkedRules, type Rules } from '../sync/rules/rules.ts'
 import { Keeper, type KeeperDeps } from './keeper.ts'
 import { LinkCalls } from './link-calls.ts'
@@ -31,6 +32,10 @@ export function assertRoomRules(given: TypeOfRules): void {
     if (rules[name] !== undefined) throw invalid(`rules.${name} is only for a host; openRoom does not take it`)
 }
 
+/** A crash names only the rule. On a console, nothing else would tell what that rule has thrown. */
+const textOf = (error: unknown): string =>
+  error instanceof RuleCrash ? `${error.message}. Its error: ${messageOf(error.cause)}` : messageOf(error)
+
 export function ownerOn(platform: OwnerPlatform, db: Database, options: OwnerOptions): Owner {
   const { database } = spaceRefOf(db)
   // In Node, waiting for guests must not keep the process running.
@@ -40,7 +45,7 @@ export function ownerOn(platform: OwnerPlatform, db: Database, options: OwnerOpt
   const tell = options.onEvent && outsideCore(core.clock, options.onEvent)
   const report = (cause: unknown): void => {
     if (inside().isClosed) return
-    const error = isHarmonyError(cause) ? cause : new HarmonyError('VALIDATION', messageOf(cause), { cause })
+    const error = isHarmonyError(cause) ? cause : new HarmonyError('VALIDATION', textOf(cause), { cause })
     if (error.code !== 'VERSION_MISMATCH') return tell ? tell({ type: 'error', error }) : print(error.message)
     // A program without rules, such as a backup job, is not meant to serve a room that has some.
     if (options.rules === undefined) return
