@@ -3,10 +3,11 @@
  */
 
 import { createWeakValues } from '../../../platform/memory/weak-values.ts'
-import { openDatabase } from '../../../platform/node/entry.ts'
+import { openDatabase, openRoom, startSignalingServer } from '../../../platform/node/entry.ts'
 import { nodeClock } from '../../../platform/node/host.ts'
 import { testHost } from '../../../platform/node/hosting/entry.ts'
 import { simulate } from '../../../platform/simulation/entry.ts'
+import type { RoomOptions } from '../../../src/api/types.ts'
 import { createDatabase } from '../../../src/app/assembly/create-database.ts'
 import { collectionLayer } from '../../../src/app/collections/layer.ts'
 import { createLivePage } from '../../../src/app/live/live-page.ts'
@@ -132,6 +133,22 @@ async function asGuestOfHost(app = tasksApp): Promise<Way> {
   return { name: 'guest of a host', db, elsewhere, ...inRealTime, holdingDrafts, close }
 }
 
+/** An owner serves it through a door of a signalling server. */
+async function asGuestByLink(app = tasksApp): Promise<Way> {
+  const { held, holdingDrafts } = heldDrafts()
+  const server = await startSignalingServer({ port: 0 })
+  const options = { storage: 'memory', cacheBytes: smallCacheBytes, rules: appRules('wide', held, app) } as const
+  const owner = await openRoom({ ...options, via: `${server.url}/signal`, witness: false, onEvent() {} })
+  const link = await owner.cluster.guestLink({ as: 'visitor' })
+  const db = (await openRoom({ ...options, link, mutators: app.mutators } as unknown as RoomOptions)) as unknown as App
+  const close = async (): Promise<void> => {
+    await db.close()
+    await owner.close()
+    await server.close()
+  }
+  return { name: 'guest by link', db, elsewhere: owner as unknown as App, ...inRealTime, holdingDrafts, close }
+}
+
 async function asGuestOfUse(app = tasksApp): Promise<Way> {
   const hosted = await startHosted(appRules('wide', undefined, app))
   await hosted.host.rooms.create('app')
@@ -171,6 +188,7 @@ export const nodeWays = {
   'hosted room': inHostedRoom,
   guest: (app = tasksApp) => asGuest('guest', 'wide', app),
   'guest of a host': asGuestOfHost,
+  'guest by link': asGuestByLink,
   'member with a login': (app = tasksApp) => asGuest('member with a login', 'member', app),
   'guest with narrow rights': (app = tasksApp) => asGuest('guest with narrow rights', 'narrow', app),
 } satisfies Partial<Record<WayName, () => Promise<Way>>>

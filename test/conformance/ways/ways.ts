@@ -60,6 +60,7 @@ export const ways = {
   },
   guest,
   'guest of a host': guest,
+  'guest by link': guest,
   'guest of host.use': guest,
   // It has no replica.
   'member of a test host': guest,
