@@ -3,7 +3,11 @@ import { once } from 'node:events'
 import { vi } from 'vitest'
 import { WebSocket } from 'ws'
 import { decodePipeFrame, encodePipeFrame, type PipeFrame } from '../../../platform/network/pipe-wire.ts'
-import type { Cloud } from './workerd.ts'
+
+interface Server {
+  readonly via: string
+  readonly headers?: Record<string, string>
+}
 
 /** `expect.poll` does not work in `beforeAll`. */
 const until = (isDone: () => boolean) => vi.waitUntil(isDone, { interval: 5, timeout: 60_000 })
@@ -18,9 +22,9 @@ export class RawClient {
   readonly socket: WebSocket
   closeCode: number | undefined
 
-  private constructor(cloud: Cloud, room: string, id: string) {
+  private constructor({ via, headers = {} }: Server, room: string, id: string) {
     this.id = id
-    this.socket = new WebSocket(`${cloud.via}?room=${room}&id=${this.id}&v=2&pipes=1`)
+    this.socket = new WebSocket(`${via}?room=${room}&id=${this.id}&v=2&pipes=1`, { headers })
     this.socket.on('error', () => {})
     this.socket.on('close', code => (this.closeCode = code))
     this.socket.on('message', (data: Buffer, isBinary) => {
@@ -31,8 +35,8 @@ export class RawClient {
     })
   }
 
-  static async connect(cloud: Cloud, room: string, id = newId()): Promise<RawClient> {
-    const client = new RawClient(cloud, room, id)
+  static async connect(server: Server, room: string, id = newId()): Promise<RawClient> {
+    const client = new RawClient(server, room, id)
     await once(client.socket, 'message')
     return client
   }

@@ -1,0 +1,171 @@
+/** The option `rules` of `openRoom`: what guests get from them, and owners whose rules differ. */
+import { expect, expectTypeOf, test, vi } from 'vitest'
+import { z } from 'zod'
+import type * as browser from '../../../platform/browser/page/entry.ts'
+import {
+  collection,
+  type Database,
+  defineRules,
+  type GuestLinkInfo,
+  type GuestLinkOptions,
+  openRoom,
+  type RoomOptions,
+  type Transaction,
+} from '../../../platform/node/entry.ts'
+import { codeOf } from '../../support/outcomes.ts'
+import { refusal } from '../../support/refusal.ts'
+import { type Device, errorsOf, game, healthOf, startRoom } from './link-kit.ts'
+
+const note = z.object({ id: z.string(), by: z.string() })
+const collections = { notes: collection({ schema: note, key: 'id', indexes: { byAuthor: ['by'] } }) }
+const add = async (tx: Transaction<typeof collections>, id: string) =>
+  void (await tx.collections.notes.insert({ id, by: tx.who.id }))
+
+const rules = defineRules({
+  version: 1,
+  strict: true,
+  visitors: true,
+  access: 'member',
+  collections,
+  calls: {
+    add: { args: z.string(), run: add },
+    count: { args: null, run: tx => tx.collections.notes.count() },
+  },
+})
+
+const withNotes = (db: Device) => db as unknown as Database<typeof collections, { add: string }>
+
+test.each(['member', 'guest'] as const)(
+  'a %s gets the collections from the rules, with documents, live queries and drafts',
+  async access => {
+    const given = access === 'member' ? rules : { ...rules, access, read: () => [{ notes: true }] }
+    const { ada, open, reopenAda } = await startRoom({ rules: given })
+    await withNotes(ada).collections.notes.insert({ id: 'a', by: 'ada' })
+    const link = await ada.cluster.guestLink({ as: 'user', name: 'rita' })
+    const rita = withNotes(await open('rita', { link, rules: given, mutators: { add } }))
+    expect(await rita.collections.notes.get('a')).toEqual({ id: 'a', by: 'ada' })
+    const own = rita.collections.notes.live({ where: { by: 'invite:rita' } })
+    own.subscribe(() => {})
+    const ids = () => expect.poll(() => own.current?.map(({ id }) => id))
+    await rita.call['add']!('b')
+    await ids().toEqual(['b'])
+
+    await ada.close()
+    const draft = rita.mutate.add('c')
+    await ids().toEqual(['b', 'c'])
+    const again = withNotes(await reopenAda())
+    await draft.committed
+    expect(await again.collections.notes.get('c')).toEqual({ id: 'c', by: 'invite:rita' })
+  },
+)
+
+test('without rules, a reader gets the documents of the collections of its owner', async () => {
+  const { ada, open } = await startRoom({ rules: undefined, collections })
+  await withNotes(ada).collections.notes.insert({ id: 'a', by: 'ada' })
+  const view = withNotes(await open('view', { link: await ada.cluster.guestLink({ as: 'reader' }), collections }))
+  expect(await view.collections.notes.find({ where: { by: 'ada' } })).toEqual([{ id: 'a', by: 'ada' }])
+  expect(await codeOf(view.collections.notes.delete('a'))).toBe('FORBIDDEN')
+})
+
+const quiz = defineRules({
+  version: 1,
+  strict: true,
+  visitors: true,
+  access: 'guest',
+  read: who => (who.id === 'invite:master' ? [[]] : [['title']]),
+})
+
+test('the rules hide data from a reader', async () => {
+  const { ada, open } = await startRoom({ rules: quiz })
+  await ada.put('answer', 42)
+  const view = await open('view', { link: await ada.cluster.guestLink({ as: 'reader', name: 'poster' }) })
+  const master = await open('master', { link: await ada.cluster.guestLink({ as: 'user', name: 'master' }) })
+  expect([await view.get('title'), await master.get('answer')]).toEqual(['Final', 42])
+  expect([await codeOf(view.get('answer')), await codeOf(view.scan().toArray())]).toEqual(['FORBIDDEN', 'FORBIDDEN'])
+})
+
+test('GRANT6 an owner without rules stops serving, in silence, once the room has some', async () => {
+  const { ada: bot, full, open } = await startRoom({ rules: undefined })
+  const link = await bot.cluster.guestLink({ as: 'reader' })
+  const view = await open('view', { link, storage: 'memory' })
+  expect(await view.get('title')).toBe('Final')
+
+  const app = await open('app', { link: full, rules: quiz, role: 'learner' })
+  expect(await app.cluster.guestLink({ as: 'reader' })).toBe(link)
+  await app.put('answer', 42)
+  await expect.poll(() => [bot, app].map(db => db.cluster.guests().length)).toEqual([0, 1])
+  expect(await codeOf(view.get('answer'))).toBe('FORBIDDEN')
+
+  await app.close()
+  const late = await open('late', { link })
+  await expect(late.get('answer', { timeoutMs: 100 })).rejects.toMatchObject(refusal('TIMEOUT', 'no owner'))
+  expect(await codeOf(bot.cluster.guestLink({ as: 'reader', name: 'other' }))).toBe('VERSION_MISMATCH')
+  expect(bot.told.filter(({ type }) => type === 'outdated' || type === 'error')).toEqual([])
+})
+
+test('an owner with older rules is told once that it is outdated, and leaves its guests to the other', async () => {
+  const { ada, full, open } = await startRoom()
+  const rita = await open('rita', { link: await ada.cluster.guestLink({ as: 'user', name: 'rita' }) })
+  const newer = { ...game, version: 2, calls: { version: { args: null, run: () => 2 } } }
+  const bob = await open('bob', { link: full, rules: newer })
+  await expect.poll(() => [ada, bob].map(db => db.cluster.guests().length)).toEqual([0, 1])
+  expect(await rita.call['version']!()).toBe(2)
+  await expect(ada.cluster.guestLink({ as: 'reader' })).rejects.toMatchObject(
+    refusal('VERSION_MISMATCH', 'newer rules'),
+  )
+  await ada.put('title', 'An owner still writes')
+  expect([ada, bob].map(({ told }) => told.filter(({ type }) => type === 'outdated').length)).toEqual([1, 0])
+  expect([ada, bob].flatMap(errorsOf)).toEqual([])
+})
+
+test.each(['onEvent', 'the console'])('an error in the rules goes to %s of the owner, not to the guest', async to => {
+  using warn = vi.spyOn(console, 'warn').mockImplementation(() => {})
+  const run = () => {
+    throw new TypeError('a bug in the rules')
+  }
+  const broken = { ...game, calls: { broken: { args: null, run } } }
+  const { ada, open } = await startRoom({ rules: broken, ...(to !== 'onEvent' && { onEvent: undefined }) })
+  const rita = await open('rita', { link: await ada.cluster.guestLink({ as: 'user', name: 'rita' }) })
+  await expect(rita.call['broken']!()).rejects.toMatchObject({ message: expect.not.stringContaining('a bug') })
+  const counts = () => [errorsOf(ada), warn.mock.calls].map(all => all.filter(one => /a bug in/.test(`${one}`)).length)
+  await expect.poll(counts).toEqual(to === 'onEvent' ? [1, 0] : [0, 1])
+  await healthOf(rita).toBe('ok')
+})
+
+/** Never called. The compiler checks it for both platforms. */
+async function typed(open: typeof openRoom & typeof browser.openRoom, inPage: typeof browser.openRoom): Promise<void> {
+  const link = 'guest1_'
+  const options = { link, rules, mutators: { add } }
+  for (const db of [await openRoom(options), await inPage(options)]) {
+    expectTypeOf(db.collections.notes.get('a')).resolves.toEqualTypeOf<z.infer<typeof note> | undefined>()
+    expectTypeOf(db.call.count()).resolves.toEqualTypeOf<number>()
+    void db.mutate.add('a')
+    // @ts-expect-error The argument is a text.
+    await db.call.add(1)
+    // @ts-expect-error The rules have no such call.
+    await db.call.remove('a')
+    // @ts-expect-error The rules have no such collection.
+    void db.collections.tasks
+  }
+  await open({ via: '/signal', witness: true, rules, create: tx => tx.collections.notes.insert({ id: 'a', by: 'b' }) })
+
+  // Code for 0.10 names two type arguments, or none, and its calls have no types.
+  const former: RoomOptions<typeof collections, { add: string }> = { link, collections, mutators: { add } }
+  const named: Database<typeof collections, { add: string }> = await open<typeof collections, { add: string }>(former)
+  await (await open({ link })).call['anything']!(1)
+
+  const { cluster } = named
+  expectTypeOf(cluster.guestLink).parameter(0).toEqualTypeOf<GuestLinkOptions>()
+  expectTypeOf(cluster.guestLinks()).resolves.toEqualTypeOf<GuestLinkInfo[]>()
+  expectTypeOf(cluster.guestLink({ as: 'user', name: 'rita', claims: { a: 1 } })).resolves.toEqualTypeOf<string>()
+  // @ts-expect-error There is no default kind.
+  await cluster.guestLink({})
+  // @ts-expect-error A user has a name.
+  await cluster.guestLink({ as: 'user' })
+  // @ts-expect-error Only a user has claims.
+  await cluster.guestLink({ as: 'visitor', claims: {} })
+  // @ts-expect-error `share` gives all rights.
+  await cluster.share({ as: 'reader' })
+}
+
+test('the types of calls and collections come from the rules', () => expect(typed).toBeTypeOf('function'))
