@@ -4,8 +4,8 @@
  */
 export const areas = `
   api backups bench cells cli cloudflare cluster collections demo drafts encryption examples guests hosts integrations
-  laws lifetime live locks members network package presence raft releases rooms rules simulator spaces storage tabs threads
-  timers transactions witnesses`
+  laws lifetime links live locks members network package presence raft releases rooms rules simulator spaces storage tabs
+  threads timers transactions witnesses`
   .trim()
   .split(/\s+/)
 
@@ -24,10 +24,13 @@ export const areasOfPaths = {
   'test/conformance/slots': 'tabs',
   'test/conformance/storage': 'storage',
   'test/conformance/ways/': 'api',
+  'test/fuzz/guest-links': 'links',
   'test/golden/guest': 'guests',
+  'test/golden/guest-link': 'links',
   'test/golden/levels/': 'releases',
   'test/golden/two-phase-commit/': 'transactions',
   'test/golden/witness': 'witnesses',
+  'test/node/cloudflare/doors': 'links',
   'test/package/examples': 'examples',
   'test/package/last-examples': 'releases',
 }

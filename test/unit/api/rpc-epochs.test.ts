@@ -17,12 +17,14 @@ const epoch = (first: number) => ({ id: `epoch ${first}`, first })
 interface Holder {
   /** It takes no acknowledgements, as if its page were too busy to send them. */
   readonly isUnacknowledged?: boolean
+  /** Its status tells of no commit, as the status of a real core does only later. */
+  readonly isStatusLate?: boolean
   /** Its messages have no field `epochs`. */
   readonly isOf010?: boolean
 }
 
 /** A core behind a port. The next commit after `beginEpoch` is the first of a new epoch. */
-function holder({ isUnacknowledged, isOf010 }: Holder = {}) {
+function holder({ isUnacknowledged, isStatusLate, isOf010 }: Holder = {}) {
   const memory = new MemoryCore()
   const epochs = [epoch(1)]
   const pushed: (Epochs | undefined)[] = []
@@ -42,6 +44,7 @@ function holder({ isUnacknowledged, isOf010 }: Holder = {}) {
       return new Uint8Array(0)
     },
   })
+  if (isStatusLate) core.subscribe = () => () => {}
   const { port1: near, port2: far } = new MessageChannel()
   onTestFinished(() => near.close())
   const [send, answer] = [near.postMessage.bind(near), far.postMessage.bind(far)]
@@ -65,8 +68,13 @@ function withoutEpochs(data: unknown): unknown {
 
 const connect = async (port: RpcPort) => (await connectCore(port, { request: {}, clock: testClock })).core
 
-test.each([false, true])('a client has an epoch before its first version; busy: %s', async isUnacknowledged => {
-  const { port, beginEpoch } = holder({ isUnacknowledged })
+test.each<Holder>([
+  {},
+  { isUnacknowledged: true },
+  { isStatusLate: true },
+  { isUnacknowledged: true, isStatusLate: true },
+])('a client has an epoch before it gets a version of it: %o', async options => {
+  const { port, beginEpoch } = holder(options)
   const core = await connect(port)
   expect(core.epochs?.()).toEqual([epoch(1)])
   for (const first of [2, 4, 6]) {
