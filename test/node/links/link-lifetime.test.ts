@@ -8,6 +8,7 @@ import { refusal } from '../../support/refusal.ts'
 import { startProxy } from '../../support/tcp-proxy.ts'
 import { bundle, runText } from '../cli-kit.ts'
 import { errorsOf, game, healthOf, local, mutators, shownBy, startRoom, startServer, withAddress } from './link-kit.ts'
+import { knock } from './pipe-kit.ts'
 
 test('GRANT9 without an owner, a new guest opens and shows nothing, and its drafts wait', async () => {
   const { ada, open, reopenAda } = await startRoom()
@@ -26,22 +27,20 @@ test('GRANT9 without an owner, a new guest opens and shows nothing, and its draf
 })
 
 test('a guest goes on at another owner when its own closes', async () => {
-  const { ada, full, open } = await startRoom()
+  const { ada, full, open } = await startRoom({ role: 'server' })
   const link = await ada.cluster.guestLink({ as: 'user', name: 'rita' })
-  await ada.close()
-  const server = await open('ada', { link: full, rules: game, role: 'server' })
-  const owners = [server, await open('bob', { link: full, rules: game, role: 'learner' })]
+  const bob = await open('bob', { link: full, rules: game, role: 'learner' })
+  await expect.poll((await knock(link)).keepers).toBe(2)
   // A guest chooses its first owner at random.
   let guest = await open('rita', { link, mutators })
-  while (owners[1]!.cluster.guests().length === 0) {
+  while (bob.cluster.guests().length === 0) {
     await guest.close()
-    await expect.poll(() => server.cluster.guests(), { interval: 5 }).toEqual([])
     guest = await open('rita', { link, mutators })
   }
   const drafts = [1, 2, 3].map(cell => guest.mutate.claim(cell).committed)
-  await owners[1]!.close()
+  await bob.close()
   await Promise.all([...drafts, guest.call['claim']!(4)])
-  expect(await server.scan({ prefix: 'cell' }).toArray()).toMatchObject(Array(4).fill({ value: 'invite:rita' }))
+  expect(await ada.scan({ prefix: 'cell' }).toArray()).toMatchObject(Array(4).fill({ value: 'invite:rita' }))
 })
 
 test("GRANT9 an owner that vanishes amid a guest's first download leaves no partial room", async () => {
