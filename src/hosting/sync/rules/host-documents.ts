@@ -29,8 +29,7 @@ import { CatalogMemory, type KnownCatalog } from '../../../app/collections/forma
 import { catalogKey, prefixOf } from '../../../app/collections/format/layout.ts'
 import { Misfits } from '../../../app/collections/query/misfits.ts'
 import { type DeclaredIndex, type Definition, definitionsOf } from '../../../app/collections/schema/definitions.ts'
-import { provideTextRules } from '../../../app/collections/words/loaded.ts'
-import { textRules } from '../../../app/collections/words/text-rules.ts'
+import { anyText, loadTextRules } from '../../../app/collections/words/loaded.ts'
 import { changeCatalog, createCollections } from '../../../app/collections/write/create.ts'
 import { isHarmonyError } from '../../../base/errors.ts'
 import { storeReads } from '../../../kv/options/options.ts'
@@ -74,7 +73,6 @@ export class HostDocuments {
 
   /** @throws VALIDATION */
   constructor(core: Data, collections: CollectionDefinitions, print?: Definition['print']) {
-    provideTextRules(textRules)
     this.core = core
     this.misfits = new Misfits(core)
     this.memory = new CatalogMemory(undefined, () => core.timeline?.() ?? '')
@@ -89,6 +87,8 @@ export class HostDocuments {
     // Not within the time limit of a draft, or after a deployment has replaced the script.
     const loading = preloadMigrations(this.definitions, true)
     if (loading !== undefined) await loading
+    const tables = loadTextRules(anyText)
+    if (tables !== undefined) await tables
     const { timeline } = this.memory
     const readIn = timeline()
     const known = await createCollections(this.core, this.definitions).catch(error => {
