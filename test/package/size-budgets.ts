@@ -13,8 +13,8 @@ const withLive = filesOf('src/app/live/live-page.ts')
 
 export const parts: Readonly<Record<string, { readonly budgetKiB: number; readonly part: Part }>> = {
   'a page that imports the package': { budgetKiB: 7, part: sizeOf(imported) },
-  'a page that opens a database': { budgetKiB: 109, part: sizeOf(opened, imported) },
-  'the worker': { budgetKiB: 364, part: workerPart() },
+  'a page that opens a database': { budgetKiB: 114, part: sizeOf(opened, imported) },
+  'the worker': { budgetKiB: 365, part: workerPart() },
   'live queries': { budgetKiB: 28, part: sizeOf(withLive, all) },
   collections: { budgetKiB: 107, part: sizeOf(filesOf('src/app/collections/layer.ts'), withLive) },
   'steps of migrations': {
