@@ -10,13 +10,14 @@ const opened = new Set([...filesOf('platform/browser/page/open.ts'), ...filesOf(
 export const all = new Set([...imported, ...opened])
 /** This script also has what several later parts share. */
 const withLive = filesOf('src/app/live/live-page.ts')
+const withGuest = filesOf('platform/browser/page/guest.ts')
 
 export const parts: Readonly<Record<string, { readonly budgetKiB: number; readonly part: Part }>> = {
   'a page that imports the package': { budgetKiB: 7, part: sizeOf(imported) },
-  'a page that opens a database': { budgetKiB: 114, part: sizeOf(opened, imported) },
+  'a page that opens a database': { budgetKiB: 115.6, part: sizeOf(opened, imported) },
   'the worker': { budgetKiB: 365, part: workerPart() },
   'live queries': { budgetKiB: 28, part: sizeOf(withLive, all) },
-  collections: { budgetKiB: 107, part: sizeOf(filesOf('src/app/collections/layer.ts'), withLive) },
+  collections: { budgetKiB: 108, part: sizeOf(filesOf('src/app/collections/layer.ts'), withLive) },
   'steps of migrations': {
     budgetKiB: 10,
     part: sizeOf(
@@ -28,7 +29,13 @@ export const parts: Readonly<Record<string, { readonly budgetKiB: number; readon
     ),
   },
   'the Unicode tables': { budgetKiB: 18, part: sizeOf(filesOf('src/app/collections/words/text-rules.ts'), all) },
-  drafts: { budgetKiB: 57, part: sizeOf(filesOf('platform/browser/page/drafts.ts'), withLive) },
+  drafts: { budgetKiB: 58, part: sizeOf(filesOf('platform/browser/page/drafts.ts'), withLive) },
   'encryption of drafts': { budgetKiB: 10, part: sizeOf(filesOf('platform/browser/page/encryption.ts'), withLive) },
-  guests: { budgetKiB: 46, part: sizeOf(filesOf('platform/browser/page/guest.ts'), withLive) },
+  guests: { budgetKiB: 51, part: sizeOf(withGuest, withLive) },
+  'the holder of a guest link': {
+    budgetKiB: 27,
+    part: sizeOf(filesOf('platform/browser/page/link-guest.ts'), withGuest),
+  },
+  // With collections and live queries, which most such pages have anyway.
+  'an owner of guest links': { budgetKiB: 267, part: sizeOf(filesOf('platform/browser/page/link-owner.ts'), all) },
 }

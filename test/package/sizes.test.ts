@@ -6,8 +6,12 @@
  *   node test/package/note-sizes.mjs
  */
 import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { gzipSync } from 'node:zlib'
+import { transformSync } from 'esbuild'
 import { expect, it } from 'vitest'
 import { filesOf, grown, type Part, sizeOf } from './built-files.ts'
+import { root } from './packing.ts'
 import { all, notes, parts } from './size-budgets.ts'
 
 const noted = JSON.parse(readFileSync(notes, 'utf8')) as Record<string, Part['modules']>
@@ -25,6 +29,23 @@ it('a page that uses only keys and values loads nothing of what is above them', 
   const above =
     /^src\/(app\/(collections\/(?!define|migrations\/define|operators|query\/any-of)|live|drafts)|hosting\/sync)/
   expect(Object.keys(modules).filter(module => above.test(module))).toEqual([])
+})
+
+it('a page without guest links loads at most 2 kB of their code', () => {
+  const modules = Object.keys(sizeOf(all).modules).filter(module =>
+    /guest-link|hosting\/|door|rows\/follow/.test(module),
+  )
+  const expected = ['src/app/assembly/guest-links.ts', 'src/base/guest-link-text.ts', 'src/kv/rows/follow.ts']
+  expect(modules.sort()).toEqual(expected)
+  const code = modules.map(
+    module => transformSync(readFileSync(join(root, module)), { loader: 'ts', minify: true }).code,
+  )
+  expect(gzipSync(code.join('')).length).toBeLessThanOrEqual(2000)
+})
+
+it('an owner of guest links loads neither drafts nor the Unicode tables by itself', () => {
+  const modules = Object.keys(sizeOf(filesOf('platform/browser/page/link-owner.ts')).modules)
+  expect(modules.filter(module => /drafts\/driver\.ts$|words\/tables\.ts$/.test(module))).toEqual([])
 })
 
 it('collections do not load the Unicode tables by themselves', () => {
