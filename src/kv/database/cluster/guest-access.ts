@@ -89,7 +89,7 @@ export async function signedInvitation(
 export async function revokeGuest(core: Backend, id: string): Promise<void> {
   asPeer(core, 'block guests')
   if (typeof id !== 'string' || !isGuestId(id))
-    throw invalid(`a guest's id looks like "visitor:…" or "shop:ada" (cluster.status().guest.id), not ${shown(id)}`)
+    throw invalid(`a guest's id looks like "visitor:…", "invite:rita" or "shop:ada" (cluster.status().guest.id), not ${shown(id)}`)
   await changeRow(core, blockedRow(id), [leadRow(id)], ([before, value]) => {
     const nowMs = core.clock.wall()
     const lead = value as ClockLead | undefined
