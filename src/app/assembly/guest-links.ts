@@ -33,7 +33,12 @@ export interface OwnerPart {
 const range = rangeOf(systemRows.guestLinks)
 const backoff = { minMs: 250, maxMs: 2_000 }
 
-export function offerGuestLinks(db: Database, part: () => Promise<OwnerPart>, options: OwnerOptions): void {
+/** With rules, the app must not write before this has resolved (GRANT11). */
+export async function offerGuestLinks(
+  db: Database,
+  part: () => Promise<OwnerPart>,
+  options: OwnerOptions,
+): Promise<void> {
   const { database } = spaceRefOf(db)
   const inside = () => (db as CoreDatabase)[insideKey]()
   // In Node, the watch must not keep the process running.
@@ -57,4 +62,5 @@ export function offerGuestLinks(db: Database, part: () => Promise<OwnerPart>, op
     stop()
     return void owner?.close()
   })
+  if (options.rules !== undefined) await load()
 }

@@ -9,7 +9,7 @@
 import type { GuestLinkInfo, GuestLinkOptions } from '../../api/types.ts'
 import { equalBytes } from '../../base/bytes.ts'
 import { HarmonyError, messageOf } from '../../base/errors.ts'
-import { isGuestLink } from '../../base/guest-link-text.ts'
+import { guestLinkPrefix } from '../../base/guest-link-text.ts'
 import { hexEncode } from '../../base/hex.ts'
 import { randomBytes } from '../../base/random.ts'
 import { textBytes } from '../../base/text.ts'
@@ -65,9 +65,12 @@ export class LinkCalls implements GuestLinks {
     return (await this.keeper.until('the room')).links.list(this.core)
   }
 
-  /** @param given A guest link, or an id that begins with `invite:` in a room with guest links. */
+  /**
+   * @param given A text with a guest link, or an id that begins with `invite:` in a room with guest
+   * links.
+   */
   async revoke(given: string): Promise<void> {
-    const link = given.startsWith(idOfName('')) || !isGuestLink(given) ? undefined : decodeGuestLink(given)
+    const link = given.startsWith(idOfName('')) ? undefined : decodeGuestLink(linkAmid(given))
     const id = link === undefined ? given : idOfName(link.name)
     const [row] = (await valuesOfRows(this.core, [linkRow(id)])) as [LinkRow | undefined]
     if (link !== undefined) {
@@ -75,7 +78,7 @@ export class LinkCalls implements GuestLinks {
       if (row === undefined || !equalBytes(link.key, links.key))
         throw new HarmonyError('ABSENT', 'this is no guest link of this room, or one from before its move')
       // An earlier link of this name has ended already, and the present one stays.
-      if (!links.isTokenOf(link, row)) return
+      return revokeGuest(this.core, id, { key: linkRow(id), holds: now => links.isTokenOf(link, now as LinkRow) })
     }
     // The id may be that of an invitation, so it is blocked all the same.
     await revokeGuest(this.core, id)
@@ -116,6 +119,8 @@ export class LinkCalls implements GuestLinks {
     return row!
   }
 }
+
+const linkAmid = (text: string): string => text.slice(text.indexOf(guestLinkPrefix)).split(/[^\w-]/)[0]!
 
 /** @throws VALIDATION */
 function termsOf(given: GuestLinkOptions): Terms {

@@ -15,6 +15,8 @@ import { builtInRules, checkedRules, type Rules } from '../sync/rules/rules.ts'
 import { Keeper, type KeeperDeps } from './keeper.ts'
 import { LinkCalls } from './link-calls.ts'
 import { doorKindOf, rowsOf } from './room-links.ts'
+import { rulesHash } from './room-service.ts'
+import { putRulesFirst } from './rules-first.ts'
 
 export interface OwnerPlatform extends Pick<KeeperDeps, 'random' | 'nextTurn' | 'rendezvous' | 'followFreezes'> {
   /** The room has newer rules than this program. */
@@ -49,7 +51,8 @@ export function ownerOn(platform: OwnerPlatform, db: Database, options: OwnerOpt
     else print(error.message)
   }
   const rules = (options.rules as Rules | undefined) ?? builtInRules(options.collections)
-  const keeper = new Keeper({ ...platform, db, core, rules, report, print })
+  const rulesPut = options.rules && putRulesFirst(core, database.context, { version: rules.version, hash: rulesHash })
+  const keeper = new Keeper({ ...platform, db, core, rules, rulesPut, report, print })
   const calls = new LinkCalls(database, keeper, platform.random, options.rules !== undefined)
   return {
     create: given => calls.create(given),

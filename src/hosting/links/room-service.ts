@@ -48,8 +48,8 @@ export interface ServiceDeps {
 export const rulesHash = 'room'
 /** A page has less memory than a server, and its thread also draws the screen. */
 const defaults = { memoryBytes: 32 * 2 ** 20, links: 256 }
-/** After a move, a guest that was just reconnecting has this long to come and hear of it. */
-const farewellMs = 2_000
+/** After a move, the guests of an owner that has gone silent need this long to come (DOOR4). */
+const farewellMs = 30_000
 
 interface OpenDoor {
   readonly sessions: readonly RendezvousSession[]

@@ -6,6 +6,7 @@
 import type { GuestInvitation, JoinOptions } from '../../../api/types.ts'
 import { concatBytes } from '../../../base/bytes.ts'
 import { isHarmonyError } from '../../../base/errors.ts'
+import { guestLinkPrefix } from '../../../base/guest-link-text.ts'
 import { isGeneratedSecret } from '../../../base/secret.ts'
 import { encodeText } from '../../../base/text.ts'
 import { systemRows } from '../../../engine/raft-group/system-rows.ts'
@@ -85,19 +86,46 @@ export async function signedInvitation(
   }
 }
 
+/** Another row that the commit of a revocation checks. */
+interface Condition {
+  readonly key: Uint8Array
+  holds(value: unknown): boolean
+}
+
+/**
+ * Whether the argument of `revoke` means a guest link. Any URL that contains one does, because it
+ * would otherwise be blocked as an id, and the link would stay valid. The id of a host's user never
+ * does, whatever name that user has chosen.
+ */
+export async function namesGuestLink({ context: { guestLinks } }: Backend, given: unknown): Promise<boolean> {
+  if (typeof given !== 'string') return false
+  if (given.startsWith('invite:')) return (await guestLinks?.hasAny()) === true
+  return (
+    given.includes(guestLinkPrefix) && (guestLinks !== undefined || !isGuestId(given) || /^https?:\/\//.test(given))
+  )
+}
+
 /** @throws VALIDATION, and as a write. */
-export async function revokeGuest(core: Backend, id: string): Promise<void> {
+export async function revokeGuest(core: Backend, id: string, condition?: Condition): Promise<void> {
   asPeer(core, 'block guests')
   if (typeof id !== 'string' || !isGuestId(id))
-    throw invalid(`a guest's id looks like "visitor:…", "invite:rita" or "shop:ada" (cluster.status().guest.id), not ${shown(id)}`)
-  await changeRow(core, blockedRow(id), [leadRow(id)], ([before, value]) => {
-    const nowMs = core.clock.wall()
-    const lead = value as ClockLead | undefined
-    const leadMs = lead !== undefined && nowMs - lead.atMs < leadValidMs ? lead.leadMs : 0
-    // The time must increase: that is how hosts recognise a new block
-    // (`sync/server/blocked-guests.ts`).
-    return Math.max(nowMs + leadMs, typeof before === 'number' ? before + 1 : 0)
-  })
+    throw invalid(
+      `a guest's id looks like "visitor:…", "invite:rita" or "shop:ada" (cluster.status().guest.id), not ${shown(id)}`,
+    )
+  await changeRow(
+    core,
+    blockedRow(id),
+    [leadRow(id), ...(condition ? [condition.key] : [])],
+    ([before, value, other]) => {
+      if (condition?.holds(other) === false) return undefined
+      const nowMs = core.clock.wall()
+      const lead = value as ClockLead | undefined
+      const leadMs = lead !== undefined && nowMs - lead.atMs < leadValidMs ? lead.leadMs : 0
+      // The time must increase: that is how hosts recognise a new block
+      // (`sync/server/blocked-guests.ts`).
+      return Math.max(nowMs + leadMs, typeof before === 'number' ? before + 1 : 0)
+    },
+  )
 }
 
 async function readRows(core: Data, keys: readonly Uint8Array[]) {
