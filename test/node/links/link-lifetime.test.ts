@@ -36,6 +36,8 @@ test('a guest goes on at another owner when its own closes', async () => {
   while (bob.cluster.guests().length === 0) {
     await guest.close()
     guest = await open('rita', { link, mutators })
+    // With a copy, it opens before it has an owner.
+    await guest.call['who']!()
   }
   const drafts = [1, 2, 3].map(cell => guest.mutate.claim(cell).committed)
   await bob.close()
