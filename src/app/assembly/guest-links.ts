@@ -10,7 +10,8 @@ import type { CoreDatabase } from '../../kv/database/core-database.ts'
 import { insideKey } from '../../kv/database/inside.ts'
 import { spaceRefOf } from '../../kv/database/space-ref.ts'
 import { readOptions } from '../../kv/options/options.ts'
-import type { Core, GuestLinks } from '../../kv/ports/ports.ts'
+import { backgroundOf } from '../../kv/ports/peers-only.ts'
+import type { GuestLinks } from '../../kv/ports/ports.ts'
 import { follow } from '../../kv/rows/follow.ts'
 
 export interface OwnerOptions extends Pick<OpenOptions, 'collections' | 'onEvent'> {
@@ -41,8 +42,7 @@ export async function offerGuestLinks(
 ): Promise<void> {
   const { database } = spaceRefOf(db)
   const inside = () => (db as CoreDatabase)[insideKey]()
-  // In Node, the watch must not keep the process running.
-  const core = (database as Core).background ?? database
+  const core = backgroundOf(database)
   let owner: Owner | undefined
   const load = async (): Promise<Owner> => {
     const { ownerOf } = await part()

@@ -10,7 +10,7 @@ import type { CoreDatabase } from '../../kv/database/core-database.ts'
 import { insideKey } from '../../kv/database/inside.ts'
 import { spaceRefOf } from '../../kv/database/space-ref.ts'
 import { invalid } from '../../kv/options/options.ts'
-import type { Core } from '../../kv/ports/ports.ts'
+import { backgroundOf } from '../../kv/ports/peers-only.ts'
 import { RuleCrash } from '../sync/rules/rule-crash.ts'
 import { builtInRules, checkedRules, type Rules } from '../sync/rules/rules.ts'
 import { Keeper, type KeeperDeps } from './keeper.ts'
@@ -40,8 +40,7 @@ const textOf = (error: unknown): string =>
 
 export function ownerOn(platform: OwnerPlatform, db: Database, options: OwnerOptions): Owner {
   const { database } = spaceRefOf(db)
-  // In Node, waiting for guests must not keep the process running.
-  const core = (database as Core).background ?? database
+  const core = backgroundOf(database)
   const inside = () => (db as CoreDatabase)[insideKey]()
   const print = (message: string): void => inside().layers.warn?.(message)
   const tell = options.onEvent && outsideCore(core.clock, options.onEvent)

@@ -32,3 +32,6 @@ export function asPeer(core: Data, what: string): Data {
   if (isPeer(core)) return core
   throw forbiddenToGuests(what)
 }
+
+/** For work that only waits. In Node, it must not keep the process running. */
+export const backgroundOf = (core: Backend): Backend => (core as Pick<Core, 'background'>).background ?? core

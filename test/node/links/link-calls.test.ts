@@ -284,3 +284,23 @@ test('in a room without guest links, any id of an invitation can be revoked', as
   const { ada } = await startRoom()
   expect(await codeOf(ada.cluster.revoke('invite:rita'))).toBe('done')
 })
+
+test('revoke finds a link anywhere in a URL, and takes no id of a user for one', async () => {
+  const { ada } = await startRoom()
+  for (const url of ['https://app.example/?room=LINK&lang=en', 'https://app.example/#/game/LINK/', 'app:LINK']) {
+    await ada.cluster.revoke(url.replace('LINK', await ada.cluster.guestLink({ as: 'reader' })))
+    expect(await ada.cluster.guestLinks()).toEqual([])
+  }
+  await using hosted = await openDatabase({ name: 'hosted', storage: 'memory' })
+  await hosted.cluster.revoke('app:guest1_ada')
+  await expect(hosted.cluster.revoke('https://app.example/#guest1_abc')).rejects.toMatchObject({ code: 'VALIDATION' })
+})
+
+test('GRANT4 an import ends no link, although its room had revoked one of that name', async () => {
+  const [{ ada: former }, { ada, open }] = [await startRoom(), await startRoom()]
+  await former.cluster.revoke(await former.cluster.guestLink({ as: 'reader' }))
+  await former.put('title', 'Last year')
+  const link = await ada.cluster.guestLink({ as: 'reader' })
+  await ada.import(await new Response(former.export()).blob(), { replace: true })
+  expect(await (await open('fan', { link })).get('title')).toBe('Last year')
+})

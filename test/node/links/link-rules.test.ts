@@ -14,7 +14,7 @@ import {
 } from '../../../platform/node/entry.ts'
 import { codeOf } from '../../support/outcomes.ts'
 import { refusal } from '../../support/refusal.ts'
-import { type Device, errorsOf, game, healthOf, startRoom } from './link-kit.ts'
+import { type Device, errorsOf, game, healthOf, shownBy, startRoom } from './link-kit.ts'
 
 const note = z.object({ id: z.string(), by: z.string() })
 const collections = { notes: collection({ schema: note, key: 'id', indexes: { byAuthor: ['by'] } }) }
@@ -169,3 +169,27 @@ async function typed(open: typeof openRoom & typeof browser.openRoom, inPage: ty
 }
 
 test('the types of calls and collections come from the rules', () => expect(typed).toBeTypeOf('function'))
+
+test("GRANT11 an owner's first write comes after its rules, which hide it from an earlier reader", async () => {
+  const { ada: bot, full, open } = await startRoom({ rules: undefined, collections })
+  const view = await open('view', { link: await bot.cluster.guestLink({ as: 'reader' }), collections })
+  const [shown, titles] = [shownBy(view, 'solution'), shownBy(view, 'title')]
+  await expect.poll(() => shown).toEqual(['nothing'])
+  // The device has the room already, so only the rules can delay its write.
+  const earlier = await open('master', { link: full, collections, role: 'learner' })
+  await earlier.put('warm', true, { timeoutMs: Infinity })
+  await earlier.close()
+  const hiding = defineRules({
+    version: 1,
+    strict: true,
+    visitors: true,
+    access: 'guest',
+    collections,
+    read: () => [['title']],
+  })
+  const master = await open('master', { link: full, rules: hiding, role: 'learner' })
+  await master.put('solution', 'Jupiter', { timeoutMs: Infinity })
+  await master.put(['title'], 'Quiz')
+  await expect.poll(() => view.cluster.status().guest?.rules).toBe(1)
+  expect([titles[0], shown.includes('Jupiter')]).toEqual(['Final', false])
+})
