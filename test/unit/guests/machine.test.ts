@@ -18,7 +18,7 @@ import {
   step,
   type Token,
 } from '../../../src/hosting/sync/client/machine.ts'
-import { noAccess } from '../../../src/hosting/sync/protocol/access.ts'
+import { noAccess, revokedLink } from '../../../src/hosting/sync/protocol/access.ts'
 
 const tokenOf = (hint: string): Token => ({
   hint,
@@ -229,4 +229,26 @@ it('a half filled replica waits for its user while the token names another one',
   const facts = ({ state }: World) => [state.replica, isFollowing(state), isFilling(state), sourceOf(state)]
   expect(facts(asBob)).toEqual([{ type: 'filling', user: 'ada' }, false, false, 'host'])
   expect(facts(recover(asBob, ada))).toEqual([{ type: 'filling', user: 'ada' }, true, true, 'host'])
+})
+
+it('opens the replica of a revoked guest link, whether the refusal comes before the store or after it (CLI8)', () => {
+  const revoked = revokedLink()
+  const refusal: Input[] = [{ type: 'greeted' }, { type: 'token', token: ada }, { type: 'refused', error: revoked }]
+  const store: Input = { type: 'storeOpened', cached }
+  for (const isByLink of [true, false])
+    for (const inputs of [
+      [store, ...refusal],
+      [...refusal, store],
+    ]) {
+      let { state } = step({ ...initial, user: 'ada', isByLink }, { type: 'connectNow' })
+      const reports: Effect[] = []
+      for (const input of inputs) {
+        const next = step(state, input)
+        state = next.state
+        reports.push(...next.effects.filter(({ type }) => type === 'report'))
+      }
+      expect([state.replica.type, healthOf(state), reports]).toEqual(
+        isByLink ? ['filling', 'left', [{ type: 'report', error: revoked }]] : ['opening', 'no-quorum', []],
+      )
+    }
 })
