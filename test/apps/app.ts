@@ -75,6 +75,7 @@ function installByLinks(folder: string, tarball: string): void {
   const modules = join(folder, 'node_modules')
   const link = (target: string, path: string): void => {
     mkdirSync(dirname(path), { recursive: true })
+    rmSync(path, { force: true }) // of an earlier installation
     symlinkSync(target, path)
   }
   mkdirSync(join(modules, 'harmonydb'), { recursive: true })

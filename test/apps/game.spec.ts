@@ -19,8 +19,10 @@ interface Game {
   startWitness(): Promise<void>
   /** Lets the witness erase the game, as after 30 days. */
   expire(): Promise<void>
-  /** The edit of the last step. */
+  /** The edit of step 6. */
   removeWitness(): void
+  /** The files of the step with guest links. */
+  inviteGuests(): void
 }
 
 const test = base.extend<{ readonly game: Game }>({
@@ -57,9 +59,12 @@ const test = base.extend<{ readonly game: Game }>({
         const [, text, changed] = /^In `page\.js`, change `(.+?)` to `(.+?)`/m.exec(textOf('game'))!
         tutorial.edit('public/page.js', file => file.replace(text!, changed!))
       },
+      inviteGuests: () => void tutorial.follow('game', 7, Number(new URL(line.url).port)),
     })
-    // The page shows this error of a click itself.
-    expect(problems.filter(problem => !problem.includes('No room was created'))).toEqual([])
+    // The page shows these errors of a click itself.
+    expect(
+      problems.filter(problem => !/No room was created|That cell is taken|only for reading/.test(problem)),
+    ).toEqual([])
   },
 })
 
@@ -381,5 +386,60 @@ test('without the witness, a player waits for a majority of the devices @once', 
     await ada.reload()
     await scores(ada, 'Ada: 1, Bob: 3, Bot: 3')
     await claim(ada, 2)
+  })
+})
+
+test('guests play and watch while the owner is awake, and she throws a player out @once', async ({ game }) => {
+  test.slow()
+  game.inviteGuests()
+  const [on, waiting, out] = ['The game is on.', 'Waiting for the owner…', 'You are out.']
+  let ada = await game.newPlayer('Ada')
+  const [bob, fan] = [await game.newPlayer('Bob'), await game.newPlayer('Fan')]
+  await ada.goto(game.url)
+  await ada.getByRole('button', { name: 'New game' }).click()
+  await status(ada, on)
+  const invitation = ada.url()
+  expect(invitation).toContain('#guest1_')
+
+  await test.step('a player moves, and a spectator cannot', async () => {
+    await bob.goto(invitation)
+    await fan.goto(game.url + (await ada.getByRole('link', { name: 'Link for spectators' }).getAttribute('href')))
+    await claim(bob, 1)
+    await allShow({ 1: 'Bob' }, ada, bob, fan)
+    await click(ada, 1)
+    await answers(ada, /That cell is taken/)
+    await claim(ada, 2)
+    await click(fan, 3)
+    await answers(fan, /only for reading/)
+    await allShow({ 1: 'Bob', 2: 'Ada' }, ada, bob, fan)
+    await expect(bob.getByRole('button', { name: 'Throw out' })).toHaveCount(0)
+  })
+
+  const board = { 1: 'Bob', 2: 'Ada', 4: 'Bob' }
+  await test.step('a move waits for the owner', async () => {
+    await ada.close()
+    for (const page of [bob, fan]) await status(page, waiting)
+    await click(bob, 4)
+    await allShow(board, bob)
+    await bob.reload()
+    await status(bob, waiting)
+    ada = await newTab(ada, invitation)
+    await allShow(board, ada, bob, fan)
+  })
+
+  await test.step('throw a player out', async () => {
+    await ada.getByRole('button', { name: 'Throw out Bob' }).click()
+    await status(bob, out)
+    await claim(ada, 5)
+    await allShow({ ...board, 5: 'Ada' }, ada, fan)
+    await bob.reload()
+    await status(bob, out)
+    await allShow(board, bob)
+  })
+
+  await test.step('he comes back as a new visitor', async () => {
+    const again = await game.newPlayer('Rob')
+    await again.goto(invitation)
+    await claim(again, 6)
   })
 })

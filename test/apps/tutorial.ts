@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, dirname, join } from 'node:path'
 import { examplesIn, pathOf, root } from '../manual/markdown.ts'
@@ -103,13 +103,15 @@ export class Tutorial {
   }
 
   private install(command: string): void {
-    const [tarball, ...names] = command
+    const names = command
       .split(' ')
       .slice(2)
       .filter(word => !word.startsWith('-'))
-    assert.equal(tarball, `../${basename(this.tarball)}`)
-    const dependencies = Object.fromEntries(names.map(name => [name, manifestIn(inCheckout(name)).version]))
-    this.write('package.json', JSON.stringify({ ...manifestIn(this.folder), dependencies }))
+    const manifest = manifestIn(this.folder)
+    // Only the first installation names the package itself.
+    if (!existsSync(this.pathOf('node_modules'))) assert.equal(names.shift(), `../${basename(this.tarball)}`)
+    const added = Object.fromEntries(names.map(name => [name, manifestIn(inCheckout(name)).version]))
+    this.write('package.json', JSON.stringify({ ...manifest, dependencies: { ...manifest.dependencies, ...added } }))
     install(this.folder, this.tarball)
   }
 
