@@ -73,7 +73,7 @@ export default defineConfig({
     chunkSizeWarningLimit: 1000,
     // Hides the build's timing warnings from visitors who start the demo.
     rolldownOptions: {
-      input: Object.keys(pages).map(here),
+      input: [...Object.keys(pages), 'spectator.html'].map(here),
       checks: { pluginTimings: false },
     },
   },

@@ -1,5 +1,5 @@
 /** The whole application. It runs on every device, and there is nothing else. */
-import { collection, type OpenOptions, openDatabase } from 'harmonydb'
+import { collection, type Mutators, type OpenOptions, openDatabase } from 'harmonydb'
 import { z } from 'zod'
 
 z.config({ jitless: true }) // this page forbids eval
@@ -8,22 +8,20 @@ const sale = z.object({ seat: z.int().min(1).max(60), buyer: z.string() })
 type Sale = z.infer<typeof sale>
 const collections = { sales: collection({ schema: sale, key: 'seat' }) }
 
-export const openHall = (device: OpenOptions) =>
-  openDatabase({
-    ...device,
-    collections,
-    mutators: {
-      /** Runs as soon as a majority of the voters is reachable. The buyer reads what it throws. */
-      async buy({ collections: { sales } }, { seat, buyer }: Sale) {
-        const other = await sales.get(seat)
-        if (other !== undefined) throw new Error(`taken by ${other.buyer}`)
-        await sales.insert({ seat, buyer })
-      },
-      async giveBack({ collections: { sales } }, { seat, buyer }: Sale) {
-        if ((await sales.get(seat))?.buyer === buyer) await sales.delete(seat)
-      },
-    },
-  })
+const mutators: Mutators<{ buy: Sale; giveBack: Sale }, typeof collections> = {
+  /** Runs as soon as a majority of the voters is reachable. The buyer reads what it throws. */
+  async buy({ collections: { sales } }, { seat, buyer }) {
+    const other = await sales.get(seat)
+    if (other !== undefined) throw new Error(`taken by ${other.buyer}`)
+    await sales.insert({ seat, buyer })
+  },
+  async giveBack({ collections: { sales } }, { seat, buyer }) {
+    if ((await sales.get(seat))?.buyer === buyer) await sales.delete(seat)
+  },
+}
+
+export const app = { collections, mutators }
+export const openHall = (device: OpenOptions) => openDatabase({ ...device, ...app })
 
 export type Hall = Awaited<ReturnType<typeof openHall>>
 

@@ -22,7 +22,8 @@ export async function showInvitation(peers: readonly PagePeer[], page: URL): Pro
   if (outside !== undefined) drawCode(code, await invitationBy(peers, outside))
 }
 
-function reachable(page: URL): URL | undefined {
+/** The address of the page for other devices. Undefined if none can reach it. */
+export function reachable(page: URL): URL | undefined {
   if (!ownMachine.has(page.hostname)) return page
   const host = page.searchParams.get('lan') ?? sessionStorage.getItem(lanPlace)
   if (host === null) return undefined
@@ -33,7 +34,7 @@ function reachable(page: URL): URL | undefined {
   return outside
 }
 
-function drawCode(picture: SVGSVGElement, text: string): void {
+export function drawCode(picture: SVGSVGElement, text: string): void {
   const { data, size } = encode(text, { border: 2 })
   const dark = data.flatMap((row, y) => row.flatMap((isDark, x) => (isDark ? [`M${x} ${y}h1v1h-1z`] : [])))
   picture.setAttribute('viewBox', `0 0 ${size} ${size}`)

@@ -65,7 +65,7 @@ const personMark = (name: string): HTMLElement =>
   el('span', { class: 'person', 'data-person': personOf(name), 'aria-hidden': 'true' }, name.slice(0, 1))
 
 /** Guests have numbers after their names, and one colour. */
-const personOf = (name: string): string => name.split(' ', 1)[0]!.toLowerCase()
+export const personOf = (name: string): string => name.split(' ', 1)[0]!.toLowerCase()
 
 function showSeat(seat: HTMLButtonElement, till: Till, number: number, isRefused: boolean): void {
   const request = till.requestFor(number)

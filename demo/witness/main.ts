@@ -1,15 +1,18 @@
 /** The box office with a witness. Each till is a new device, and a closed one is gone for good. */
-import type { OpenOptions } from 'harmonydb'
+import { isHarmonyError, type OpenOptions } from 'harmonydb'
 import { onPress, setAvailable } from '../../integrations/devtools/dom.ts'
-import { type Hall, openHall } from '../office/hall.ts'
+import type { Hall } from '../office/hall.ts'
+import { reachable } from '../office/invitation.ts'
 import { createPane } from '../office/pane.ts'
 import { Till } from '../office/till.ts'
 import { button, part } from '../page/parts.ts'
 import { PagePeer } from '../page/peer.ts'
 import type { Room } from '../page/room.ts'
+import { signalUrlOf } from '../page/settings.ts'
 import { showSource } from '../page/source.ts'
-import { join, share } from './sharing.ts'
+import { create, invite, open } from './sharing.ts'
 import code from './sharing.ts?raw'
+import { showSpectators } from './spectators-panel.ts'
 import { watchStoredLog } from './stored-log.ts'
 import { showStoredLog } from './stored-panel.ts'
 
@@ -18,23 +21,41 @@ const idle = ['Ada', 'Bob', 'Cleo']
 const peers = new Set<PagePeer<Hall>>()
 let watched: string | undefined
 
-const openInMemory = (device: OpenOptions) => openHall({ ...device, storage: 'memory' })
+const page = new URL(location.href)
+const outside = reachable(page)
+/** Links contain these addresses, and a phone cannot use that of this computer's loopback. */
+const via = [...new Set([page, outside ?? page].flatMap(address => signalUrlOf(address) ?? []))]
 
 const hasLink = (): boolean => location.hash.includes('#hl1_')
+
+async function openInMemory({ worker, cacheBytes, onEvent }: OpenOptions): Promise<Hall> {
+  const device = { worker, cacheBytes, onEvent, storage: 'memory' } as const
+  if (hasLink()) return open(device, location.hash)
+  try {
+    return await create(device, via)
+  } catch (error) {
+    // Without a hall, there is no link with which to ask the witness.
+    if (isHarmonyError(error, 'VALIDATION')) showStoredLog({ type: 'none' })
+    if (isHarmonyError(error, 'TIMEOUT')) showStoredLog({ type: 'down' })
+    throw error
+  }
+}
 
 const room: Room = {
   name: 'witness',
   isGuest: false,
   async join(hall: Hall) {
-    const link = hasLink() ? location.hash : await share(hall)
+    const link = hasLink() ? location.hash : await hall.cluster.share()
     if (watched === undefined) watchStoredLog(link, showStoredLog)
     watched = link
-    if (hasLink()) return join(hall, link)
-    // Until the witness has the hall, the link would lead nowhere without this till.
-    await hall.cluster.setWitness(true)
+    // `openRoom` joins in the background, and this waits for that.
+    if (hasLink()) return hall.cluster.join(link)
+    await invite(hall)
     history.replaceState(null, '', `#${link}`)
   },
 }
+
+const updateSpectators = showSpectators(() => [...peers].find(({ isOnline }) => isOnline)?.db, outside)
 
 function openTill(): void {
   const name = idle.shift()!
@@ -47,6 +68,7 @@ function openTill(): void {
       if (peers.delete(peer)) idle.push(name)
     }
     showButtons()
+    updateSpectators()
   })
   const till: Till = new Till(peer, () => pane.update())
   const pane = createPane(till)

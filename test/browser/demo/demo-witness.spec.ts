@@ -48,6 +48,71 @@ test('a new till finds the seats of closed ones, beside the bytes of the witness
   }
 })
 
+test('a spectator watches, and says when no till is online and when its link is revoked', async ({
+  page,
+  browser,
+}, info) => {
+  const site = await startSite(true, info.outputPath('witness'))
+  const phone = await browser.newPage({ viewport: { width: 400, height: 740 }, colorScheme: 'dark' })
+  const says = (text: string) => expect(phone.getByRole('status')).toContainText(text)
+  const shown = (name: string) => phone.getByRole('img', { name: `Seat ${name}` })
+  const [code, link] = [page.getByTestId('spectator-code'), page.getByTestId('spectator-link')]
+  const address = () => link.evaluate((anchor: HTMLAnchorElement) => anchor.href)
+  try {
+    // As from `npm start -- --lan`, with a name that stays on this machine.
+    await page.goto(`${site.url}witness.html?lan=localhost`)
+    await sell(page, 12)
+    await expect(code).toBeVisible()
+    const first = await address()
+    expect(first).toMatch(/spectator\.html#guest1_/)
+    await phone.goto(first)
+    await says('You are watching live.')
+    await sell(page, 13)
+    for (const name of ['12, Ada’s', '13, Ada’s', '14, free']) await expect(shown(name)).toBeVisible()
+    await expect(phone.getByRole('button')).toHaveCount(0)
+    await page.screenshot({ path: info.outputPath('owner-wide.png'), fullPage: true })
+    await phone.screenshot({ path: info.outputPath('spectator-narrow.png'), fullPage: true })
+    expect(await phone.evaluate(() => document.documentElement.scrollWidth)).toBe(400)
+
+    await page.getByTestId('close-all').click()
+    await says('No till is online.')
+    await expect(page.getByTestId('revoke')).toBeDisabled()
+    await phone.reload()
+    await says('No till is online.')
+    await expect(shown('')).toHaveCount(0)
+    await page.getByTestId('open-till').click()
+    await sell(page, 14)
+    await expect(shown('14, Bob’s')).toBeVisible()
+
+    await page.getByRole('button', { name: 'Revoke this link' }).click()
+    await says('This link has been revoked.')
+    await expect(code).toBeHidden()
+    await sell(page, 15)
+    await expect(shown('15, free')).toBeVisible()
+    await phone.setViewportSize({ width: 1280, height: 720 })
+    await phone.screenshot({ path: info.outputPath('revoked-wide.png'), fullPage: true })
+    await phone.reload()
+    await says('This link has been revoked.')
+
+    // A reload must not bring the link back.
+    await page.reload()
+    await page.getByRole('button', { name: 'Make a new link' }).click()
+    await expect(code).toBeVisible()
+    expect(await address()).not.toBe(first)
+    await phone.goto(await address())
+    await expect(shown('15, Bob’s')).toBeVisible()
+    await page.setViewportSize({ width: 400, height: 740 })
+    await page.screenshot({ path: info.outputPath('owner-narrow.png'), fullPage: true })
+    expect(await page.evaluate(() => document.documentElement.scrollWidth)).toBe(400)
+
+    await phone.goto(`${site.url}spectator.html`)
+    await says('This address has no link for spectators.')
+  } finally {
+    await phone.close()
+    await site.stop()
+  }
+})
+
 for (const [signaling, text] of [
   [true, 'This server has no witness'],
   [false, 'The witness cannot be reached'],
