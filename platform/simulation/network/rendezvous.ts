@@ -5,12 +5,17 @@
  *
  * With the option `relay` it has pipes (`pipe.ts`). After a change of address a session looks open
  * and carries nothing, until a probe or the missing heartbeats reveal that.
+ *
+ * A room may be a door, at which guests open pipes to keepers (`network/server/door.ts`). A keeper
+ * that is frozen or partitioned stays there, so that guests meet keepers which do not answer. Doors
+ * have no limit on connections or rates.
  */
 
 import { crc32c } from '../../../src/base/checksum.ts'
-import type { PeerId } from '../../../src/base/ids.ts'
+import { type PeerId, peerId } from '../../../src/base/ids.ts'
 import { randomBytes } from '../../../src/base/random.ts'
 import { encodeText } from '../../../src/base/text.ts'
+import { isDoorName } from '../../../src/engine/mesh/door.ts'
 import type {
   Pipe,
   PipeMedium,
@@ -19,6 +24,7 @@ import type {
   RendezvousSession,
   WitnessOffer,
 } from '../../../src/platform.ts'
+import { Door, isKeeper } from '../../network/server/door.ts'
 import type { NetworkConditions } from '../conditions.ts'
 import type { Incarnation } from '../incarnation.ts'
 import { SimulatedLink } from './link.ts'
@@ -33,6 +39,10 @@ interface Session {
   readonly room: string
   readonly self: PeerId
   readonly process: Incarnation
+  /** The name of its process. */
+  readonly address: string
+  /** Undefined unless its room is a door. */
+  readonly door: Door<Session> | undefined
   readonly events: RendezvousEvents
   state: 'new' | 'open' | 'down'
   /** Its connection is from a former address. */
@@ -55,6 +65,7 @@ export class SignalingServer {
   private readonly unreachable = new Set<string>()
   private readonly board: Switchboard
   private readonly pipes = new Map<SimulatedLink, readonly Session[]>()
+  private readonly doors = new Map<string, Door<Session>>()
   private downNow = false
   /** The name of the process that runs this server beside its own peer, as `serve` does. */
   host: string | undefined
@@ -100,7 +111,7 @@ export class SignalingServer {
 
   processDied(process: Incarnation): void {
     if (process === this.witness?.process) for (const session of this.sessions) this.reconsider(session)
-    for (const session of this.sessions) if (session.process === process) this.sessions.delete(session)
+    for (const session of this.sessions) if (session.process === process) this.forget(session)
   }
 
   rendezvousOf(process: Incarnation): Rendezvous {
@@ -110,7 +121,18 @@ export class SignalingServer {
   private connect(process: Incarnation, room: string, self: PeerId, events: RendezvousEvents): RendezvousSession {
     const takesPipes =
       (this.conditions.options.relay === true || this.witness !== undefined) && events.onPipe !== undefined
-    const session: Session = { room, self, process, events, state: 'new', stale: undefined, takesPipes, closed: false }
+    const session: Session = {
+      room,
+      self,
+      process,
+      address: process.name,
+      door: takesPipes && isDoorName(room) ? this.doorOf(room) : undefined,
+      events,
+      state: 'new',
+      stale: undefined,
+      takesPipes,
+      closed: false,
+    }
     this.sessions.add(session)
     process.after(2 * this.conditions.delayMs(process.name), 'rendezvous', () => this.reconsider(session))
     return {
@@ -121,9 +143,44 @@ export class SignalingServer {
       probe: () => this.replaceLater(session, probeMs),
       close: () => {
         session.closed = true
-        this.sessions.delete(session)
+        this.forget(session)
         for (const [link, ends] of this.pipes) link.ends[ends.indexOf(session)]?.close('left the server')
       },
+    }
+  }
+
+  private forget(session: Session): void {
+    this.sessions.delete(session)
+    this.leaveDoor(session)
+  }
+
+  private doorOf(room: string): Door<Session> {
+    const door = this.doors.get(room) ?? new Door<Session>(this.conditions.random)
+    this.doors.set(room, door)
+    return door
+  }
+
+  private enterDoor(session: Session): void {
+    const { door, room, events } = session
+    door?.add(session, isKeeper({ room, pass: events.pass, pipes: true }))
+    events.onKeepers?.(door?.keepers.size)
+    if (door?.keepers.has(session)) this.announceKeepers(door)
+  }
+
+  private leaveDoor(session: Session): void {
+    const { door } = session
+    if (door === undefined) return
+    const wasKeeper = door.keepers.has(session)
+    door.remove(session, this.conditions.scheduler.nowMs)
+    if (wasKeeper) this.announceKeepers(door)
+  }
+
+  private announceKeepers(door: Door<Session>): void {
+    for (const session of this.sessions) {
+      if (session.door !== door) continue
+      session.process.after(this.conditions.delayMs(session.address), 'keepers', () => {
+        if (!session.closed && session.state === 'open' && !session.stale) session.events.onKeepers?.(door.keepers.size)
+      })
     }
   }
 
@@ -150,19 +207,26 @@ export class SignalingServer {
     const { conditions } = this
     const medium = this.mediumOf(from, to)
     if (medium === undefined) return undefined
-    const isThere = (other: Session): boolean =>
-      other.room === from.room && other.self === to && other.takesPipes && other.state === 'open' && this.reaches(other)
-    const other = this.reaches(from) ? [...this.sessions].findLast(isThere) : undefined
-    if (other === undefined) {
+    const other = this.reaches(from) ? this.targetOf(from, to) : undefined
+    if (other === undefined || !this.reaches(other)) {
       return refusedPipe(medium, from.process, 2 * conditions.delayMs(from.process.name), 'the other peer is not there')
     }
     const link = this.link([from.process, other.process], [from, other])
     other.process.after(conditions.delayMs(from.process.name, other.process.name), 'pipe', () => {
       const pipe = new SimulatedPipe(medium, link.ends[1])
       if (other.closed) pipe.close('left the server')
-      else other.events.onPipe!(from.self, pipe)
+      else other.events.onPipe!(from.door ? peerId(from.door.tagOf(from)) : from.self, pipe)
     })
     return new SimulatedPipe(medium, link.ends[0])
+  }
+
+  private targetOf(from: Session, to: PeerId): Session | undefined {
+    const isThere = (other: Session): boolean =>
+      other.room === from.room && other.self === to && other.takesPipes && other.state === 'open' && this.reaches(other)
+    if (from.door === undefined) return [...this.sessions].findLast(isThere)
+    // DOOR1
+    const hasPipe = [...this.pipes].some(([link, [opener]]) => opener === from && !link.ends[0].closed)
+    return hasPipe || from.door.keepers.has(from) ? undefined : from.door.keeperAt(to)
   }
 
   private link(processes: readonly [Incarnation, Incarnation], sessions: readonly Session[]): SimulatedLink {
@@ -201,9 +265,11 @@ export class SignalingServer {
         end.closeLater(ends[i] === session ? 0 : this.conditions.delayMs(), 'a connection to the server was lost')
       }
     }
+    if (state === 'down') this.leaveDoor(session)
     const { witness, url } = this
     session.events.onState(state, reason, witness && { url })
     if (state === 'open') session.events.onWitness?.(url, witness && this.offerOf(witness, session))
+    if (state === 'open' && !session.closed) this.enterDoor(session)
   }
 
   private reaches(session: Session): boolean {
@@ -218,6 +284,7 @@ export class SignalingServer {
   }
 
   private send(from: Session, to: string, message: unknown): void {
+    if (from.door !== undefined) return
     if (from.closed || !from.process.alive || from.state !== 'open' || from.stale || !this.reaches(from)) return
     const text = JSON.stringify(message)
     const { conditions } = this
