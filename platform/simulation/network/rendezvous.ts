@@ -173,6 +173,11 @@ export class SignalingServer {
     const wasKeeper = door.keepers.has(session)
     door.remove(session, this.conditions.scheduler.nowMs)
     if (wasKeeper) this.announceKeepers(door)
+    // The server tells the other end, also if this one has crashed or is partitioned from it.
+    for (const [{ ends }, sessions] of this.pipes) {
+      const at = sessions.indexOf(session)
+      if (at >= 0) ends[1 - at]!.closeLater(ends[at]!.settledInMs() + this.conditions.delayMs(), 'left the server')
+    }
   }
 
   private announceKeepers(door: Door<Session>): void {
