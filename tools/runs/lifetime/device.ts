@@ -8,6 +8,7 @@ import { isHarmonyError } from '../../../src/base/errors.ts'
 import type { DatabaseEvent } from '../../../src/index.ts'
 import { SimulatedBrowser, type SimulatedTab } from '../workloads/tabs/browser.ts'
 import { type AppDatabase, collectionsOf } from './app.ts'
+import { serving } from './audience.ts'
 import { type Context, said } from './context.ts'
 import { type Course, footingOf, isChanging, withFooting } from './course.ts'
 import { Line, type Listener } from './line.ts'
@@ -162,7 +163,7 @@ export class Device {
             openSocket: (_, events) => line.connect(clock, place.listener(), events),
           })
         : place.type === 'link' && onConflict === undefined && context.traits.includes('openRoom')
-          ? openRoom(opening, place.link)
+          ? openRoom(opening, place.link, context.traits.includes('guest links') ? serving(process) : undefined)
           : openPeer(opening, place.type === 'link' ? place.link : undefined)
     const page: Page = new Page(context, this, { ...this.nextViewer(), device: name, release }, db)
     // The forked copy of another user refuses the opening.

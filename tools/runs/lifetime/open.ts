@@ -2,14 +2,20 @@
 
 import { newAborter } from '../../../platform/simulation/cluster.ts'
 import type { SimulatedProcess } from '../../../platform/simulation/process.ts'
-import type { Database } from '../../../src/api/types.ts'
+import type { Database, TypeOfRules } from '../../../src/api/types.ts'
+import type { OwnerPart } from '../../../src/app/assembly/guest-links.ts'
 import { openRoomOn } from '../../../src/app/assembly/open-room.ts'
 import { collectionLayer } from '../../../src/app/collections/layer.ts'
 import { openDrafts } from '../../../src/app/drafts/open-drafts.ts'
 import { openTimers } from '../../../src/app/timers/open-timers.ts'
 import { hexDecode, hexEncode } from '../../../src/base/hex.ts'
 import { randomBytes } from '../../../src/base/random.ts'
-import { type Device, type GuestCoreOptions, openGuestCore } from '../../../src/hosting/sync/client/guest-core.ts'
+import {
+  type Device,
+  type GuestCoreOptions,
+  type LinkAccess,
+  openGuestCore,
+} from '../../../src/hosting/sync/client/guest-core.ts'
 import { draftsOf, formerDraftsOf } from '../../../src/hosting/sync/client/guest-drafts.ts'
 import { isForApp, loadOwnMerge, Replica } from '../../../src/hosting/sync/replica/replica.ts'
 import {
@@ -81,23 +87,35 @@ export async function openPeer(opening: Opening, link: string | undefined): Prom
 
 const noLinks = () => Promise.reject(new Error('this device has no guest links'))
 
-/** `openRoom`, on a device that has no other database than that of this room. */
-export async function openRoom(opening: Opening, link: string): Promise<AppDatabase> {
+/**
+ * `openRoom`, on a device that has no other database than that of this room.
+ * @param serving Undefined: the room has no guest links.
+ */
+export async function openRoom(
+  opening: Opening,
+  link: string,
+  serving?: { rules: TypeOfRules; part: OwnerPart },
+): Promise<AppDatabase> {
   const open = async () => (await openPeer(opening, undefined)) as unknown as Database
   const platform = {
     random: opening.random,
     open,
     find: async () => undefined,
     remove: async () => {},
-    owner: noLinks,
+    owner: serving ? async () => serving.part : noLinks,
     guest: noLinks,
   }
-  return (await openRoomOn(platform, { link })) as unknown as AppDatabase
+  return (await openRoomOn(platform, {
+    link,
+    ...(serving && { rules: serving.rules, onEvent: opening.onEvent }),
+  })) as unknown as AppDatabase
 }
 
+/** @param byLink For the holder of a guest link, which runs another app. */
 export async function openMember(
   opening: Opening,
   network: Pick<GuestCoreOptions, 'user' | 'token' | 'openSocket' | 'isOffline'>,
+  byLink?: { readonly link: LinkAccess; readonly mutators: object },
 ): Promise<AppDatabase> {
   const { clock, random, profile, onConflict } = opening
   const { texts } = profile
@@ -115,10 +133,15 @@ export async function openMember(
   if (!texts.has('visitor')) texts.set('visitor', hexEncode(randomBytes(random, 32)))
   const where = { host: 'http://localhost/db', room: roomName }
   const seed = hexDecode(texts.get('visitor')!)!
-  const core = await openGuestCore(where, seed, { clock, random, device, ...network })
+  const core = await openGuestCore(where, seed, { clock, random, device, ...network }, byLink?.link)
   core.events(onEvent)
   const collections = collectionLayer(opening.collections, onEvent, false)
-  const nameOf = (room: string) => `outbox-${room.slice(0, 12)}-${core.own().replace(/\W/g, '').slice(0, 16)}`
+  // A file name has at most 32 characters.
+  const nameOf = (room: string) =>
+    `outbox-${room.slice(0, 12)}-${core
+      .own()
+      .replace(/\W/g, '')
+      .slice(0, byLink ? 12 : 16)}`
   const noteOf = (name: string) => ({
     read: () => texts.get(name) ?? null,
     write: (text: string) => void texts.set(name, text),
@@ -131,7 +154,8 @@ export async function openMember(
       const outbox = await openOutbox(core.room)
       const former = await formerDraftsOf(core, noteOf(nameOf('rooms')), openOutbox, onEvent)
       const elsewhere = draftsOf(core, noteOf(nameOf(core.room)))
-      await openDrafts(db, { core, outbox, former, mutators, offline: true, random, onEvent, elsewhere })
+      const own = byLink?.mutators ?? mutators
+      await openDrafts(db, { core, outbox, former, mutators: own, offline: true, random, onEvent, elsewhere })
     },
   })
   return db as unknown as AppDatabase

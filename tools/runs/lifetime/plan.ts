@@ -144,8 +144,9 @@ const traitShares = {
   'newer values': 0.8,
   // It comes with the event `newcomer`.
   diaries: 0,
-  // Drawn last, because it depends on the events.
+  // Drawn last, because they depend on the events.
   openRoom: 0,
+  'guest links': 0,
 }
 
 /** The same for the set-up `seats`. */
@@ -223,6 +224,7 @@ const addedTraits: readonly Trait[] = [
   'payments',
   'locks',
   'openRoom',
+  'guest links',
 ]
 
 /**
@@ -238,6 +240,9 @@ const kindsOfOneDatabase: readonly EventKind[] = [
   'join-interrupted',
   'newcomer',
 ]
+
+/** Whether the signalling server of this seed relays. One with a witness always does. */
+export const hasRelay = (seed: number): boolean => seed % 2 === 0
 
 export function drawLifetimePlan(seed: number, shape: LifetimeShape = {}): LifetimePlan {
   const random = seededRandom(`lifetime ${seed}`)
@@ -280,6 +285,11 @@ export function drawLifetimePlan(seed: number, shape: LifetimeShape = {}): Lifet
   const staysInRoom =
     ['link', 'witness'].includes(setup) && !schedule.some(({ kind }) => kindsOfOneDatabase.includes(kind))
   if (staysInRoom && seededRandom(`opens rooms ${seed}`).chance(0.6)) app.push('openRoom')
+  const isImported = schedule.some(({ kind }) => kind === 'import-interrupted' || kind === 'large-import')
+  const hasDoors = setup === 'witness' || hasRelay(seed)
+  // An import may replace the cheers of the audience.
+  if (app.includes('openRoom') && hasDoors && !isImported && seededRandom(`has guests ${seed}`).chance(0.6))
+    app.push('guest links')
   return { seed, setup, traits: app, guests, changes: random.shuffle([...changes]), schedule }
 }
 

@@ -12,7 +12,9 @@ import { valuesOfSettings } from './settings.ts'
 import { ticketsPrefix, ticksPrefix } from './turns.ts'
 
 const forPhotos = { valueBytes: 2 ** 21, messageBytes: 2 ** 22, bytesPerDay: 2 ** 30 }
-const anything = { '~standard': { version: 1, vendor: 'lifetime', validate: (value: unknown) => ({ value }) } } as const
+export const anything = {
+  '~standard': { version: 1, vendor: 'lifetime', validate: (value: unknown) => ({ value }) },
+} as const
 
 export function rulesOf(context: Context, machine: string, release: Release, version: number): Rules {
   const { history, plan, traits } = context

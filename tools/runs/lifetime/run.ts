@@ -9,6 +9,7 @@ import { seededRandom } from '../../../src/base/random.ts'
 import { CellWorld } from '../hosts/cell.ts'
 import { HostMachine } from '../hosts/machine.ts'
 import { type AppDatabase, readItems, readRoom, sharedNotes, wholeNote } from './app.ts'
+import { Audience } from './audience.ts'
 import { callBefore } from './caller.ts'
 import { insertCards, readCards } from './cards.ts'
 import { Context, said } from './context.ts'
@@ -37,7 +38,7 @@ import { via } from './open.ts'
 import { isSettled, judge } from './oracle/verdict.ts'
 import type { Page } from './page.ts'
 import { pay, readTill, waitingOn } from './payments.ts'
-import { type AppEvent, deviceNames, kindsWithLookups, type LifeEvent, type LifetimePlan } from './plan.ts'
+import { type AppEvent, deviceNames, hasRelay, kindsWithLookups, type LifeEvent, type LifetimePlan } from './plan.ts'
 import { postId } from './post.ts'
 import { checkQueries } from './queries.ts'
 import { columnsOf, type Fields, type Release, valuesOf, versionsOf } from './releases.ts'
@@ -85,10 +86,11 @@ class Life {
   private readonly faults: Record<string, number> = {}
   /** Has recovered from a lost vote. It keeps its data, and the others call `join`. */
   private survivor: Device | undefined
+  private audience: Audience | undefined
 
   constructor(plan: LifetimePlan) {
     const cell = plan.setup === 'cell' ? new CellWorld(plan.seed) : undefined
-    const cluster = cell?.cluster ?? simulate(plan.seed, { network: { relay: plan.seed % 2 === 0 } })
+    const cluster = cell?.cluster ?? simulate(plan.seed, { network: { relay: hasRelay(plan.seed) } })
     const machines = plan.setup === 'host' ? [new HostMachine(cluster, 'host')] : cell?.machines
     this.context = new Context(plan, cluster)
     this.server = machines && new Server(this.context, machines)
@@ -123,6 +125,7 @@ class Life {
       hash: cluster.hash,
     }
     for (const device of this.devices) device.dispose()
+    this.audience?.dispose()
     return run
   }
 
@@ -143,12 +146,14 @@ class Life {
   private async live(): Promise<void> {
     const { context } = this
     await this.setUp()
+    if (context.traits.includes('guest links')) this.audience = await Audience.invite(context, this.devices)
     this.watchScreens().catch(context.crash)
     for (const [, name, call] of waitingCalls.filter(([trait]) => context.traits.includes(trait)))
       for (const event of context.plan.schedule)
         callBefore(context, this.devices, event, seededRandom(`${name} ${event.seed}`), call).catch(context.crash)
-    await Promise.all(context.plan.schedule.map(event => this.play(event)))
+    await Promise.all([...context.plan.schedule.map(event => this.play(event)), this.audience?.play()])
     await this.finish()
+    await this.audience?.finish()
   }
 
   private async setUp(): Promise<void> {

@@ -305,6 +305,17 @@ export interface End {
   readonly ticks?: readonly number[] | undefined
 }
 
+/** What the holders of guest links have done and seen. */
+export interface AudienceRecord {
+  /** The drafts of the player, by their numbers. */
+  readonly cheers: { readonly madeMs: number }[]
+  readonly screens: { readonly guest: 'player' | 'spectator'; readonly list: readonly number[] }[]
+  /** When the revocation of the spectator's link has returned. */
+  revokedMs: number | undefined
+  /** The cheers in the room, after all have settled. */
+  end: readonly number[] | undefined
+}
+
 export class History {
   /** The kinds of the events that have begun. */
   readonly events = new Set<string>()
@@ -326,6 +337,7 @@ export class History {
   readonly backups: Backup[] = []
   readonly reports: Report[] = []
   newcomer: Newcomer | undefined
+  audience: AudienceRecord | undefined
   readonly losses: Loss[] = []
   /** The ids of the notes that a user has deleted in a room of their own. */
   readonly deletedElsewhere = new Set<string>()

@@ -8,6 +8,7 @@
  * edit that precedes none of the edits that its reader is *owed*.
  */
 import type { Allowance } from './allowance.ts'
+import { faultsOfAudience } from './audience.ts'
 import { ErrorJudge } from './errors.ts'
 import {
   crossesConversion,
@@ -94,6 +95,7 @@ export class Judge implements Standing {
     if (disorder !== undefined) yield `Strict serializability: ${disorder}`
     for (const fault of faultsOfPayments(this.history, this.allowance)) yield `Intent: ${fault}`
     for (const fault of faultsOfTurns(this.history)) yield `Strict serializability: ${fault}`
+    for (const fault of faultsOfAudience(this.history)) yield `Intent: ${fault}`
     for (const what of stuck) yield `Progress: ${what}`
     yield* this.errors.violations()
     for (const edit of edits) yield* this.faultsOfSender(edit)
