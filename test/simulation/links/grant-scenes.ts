@@ -96,14 +96,14 @@ export const scenes: Scenes = {
     const { stage, cluster, ada } = await start(2)
     const link = await ada.linkFor({ as: 'reader' })
     await cluster.advance(1000)
-    const { version } = ada.db.status()
+    const { lastIndex } = ada.db.cluster.status()
     const fan = await stage.guest('fan', link)
     expect(await cluster.run(fan.call())).toBe('FORBIDDEN')
     expect(await cluster.run(codeOf(fan.db.put('title', 'mine')))).toBe('FORBIDDEN')
     await cluster.run(fan.draft())
     await stage.until('the draft is refused', async () => `${await fan.drafts()}` === 'refused')
     expect(await ada.entries(fan.tried)).toEqual([])
-    expect(ada.db.status().version).toBe(version)
+    expect(ada.db.cluster.status().lastIndex).toBe(lastIndex)
   },
 
   async 'GRANT2 and GRANT3: older rules neither commit nor show anything once newer ones are in force'() {
@@ -275,6 +275,15 @@ export const scenes: Scenes = {
     expect(await cluster.run((await told.open(renewed!.link)).call())).toBe('done')
   },
 
+  async 'GRANT10: the owner that moves the room tells its guests on their open pipes'() {
+    const { stage, cluster, ada, link } = await start(16)
+    const pia = await stage.guest('pia', link)
+    const { pipesOpened } = pia
+    await cluster.run(ada.db.cluster.move())
+    await stage.until('the guest is told', () => pia.wasToldOfMove)
+    expect(pia.pipesOpened).toBe(pipesOpened)
+  },
+
   async 'DOOR3: an owner leaves the doors without a quorum, while frozen, and outside its room'() {
     const { stage, cluster, ada } = await start(12)
     await ada.linkFor({ as: 'user', name: 'rita' })
@@ -294,6 +303,23 @@ export const scenes: Scenes = {
     await cluster.run(ada.db.cluster.leave())
     await cluster.advance(50)
     expect(ada.doors.size).toBe(0)
+  },
+
+  async 'DOOR4: a guest whose only keeper is silent goes to one that comes later'() {
+    const { stage, cluster, ada, link } = await start(14)
+    const pia = await stage.guest('pia', link)
+    ada.device.process.freeze()
+    expect(await cluster.run(pia.read())).toBe('TIMEOUT')
+    await secondOwner(stage)
+    expect(await cluster.run(pia.read(15_000))).toBe('done')
+  },
+
+  async 'DOOR4: a guest with a new address reaches its only keeper again'() {
+    const { stage, cluster, link } = await start(15)
+    const pia = await stage.guest('pia', link)
+    stage.cluster.configure({ lossNoticeMsMin: 60_000, lossNoticeMsMax: 60_000 })
+    stage.network.changeAddress('pia')
+    expect(await cluster.run(pia.read(15_000))).toBe('done')
   },
 
   async 'DOOR4: a request passes two keepers that do not answer'() {

@@ -150,7 +150,14 @@ testScenes('test/simulation/links/grant-scenes.ts', scenes, [
     `${links}/link-guest.ts`,
     'deps.note?.write()',
     'undefined',
-    'GRANT10',
+    'lost owner',
+  ),
+  mutation(
+    'GRANT10: the mover closes its pipes without a word',
+    `${server}/guest-session.ts`,
+    ' && !tellsMove',
+    '',
+    'open pipes',
   ),
   mutation(
     'DOOR3: an owner stays without a quorum',
@@ -159,5 +166,19 @@ testScenes('test/simulation/links/grant-scenes.ts', scenes, [
     '',
     'DOOR3',
   ),
-  mutation('DOOR4: a guest insists on one keeper', `${links}/link-guest.ts`, 'this.turn++', 'this.turn', 'DOOR4'),
+  mutation(
+    'DOOR4: a guest ignores a new keeper',
+    `${client}/host-link.ts`,
+    'connection.isSilent && this.hasOtherKeeper',
+    'false',
+    'comes later',
+  ),
+  mutation(
+    'DOOR4: a guest trusts its socket',
+    `${client}/host-link.ts`,
+    'options.byLink?.probe()',
+    '{}',
+    'a new address',
+  ),
+  mutation('DOOR4: a guest insists on one keeper', `${links}/link-guest.ts`, 'this.turn++', 'this.turn', 'two keepers'),
 ])

@@ -253,10 +253,7 @@ export class Guest extends Party {
     // Compression would hide texts from the laws.
     await this.openWith({ link, mutators: { add() {} } as never, compress: false })
     const live = this.db.live(['title'], async state => (await state.get('title')) ?? 'an empty room')
-    live.subscribe(
-      value => void (value !== undefined && this.shown.push(value)),
-      () => {},
-    )
+    live.subscribe(value => void (value !== undefined && this.shown.push(value)))
     return this
   }
 
@@ -284,9 +281,11 @@ export class Guest extends Party {
 
   /** The states of the drafts in its outbox. */
   drafts(): Promise<string[]> {
-    const states = Promise.withResolvers<string[]>()
-    const stop = this.db.drafts.subscribe(drafts => drafts && states.resolve(drafts.map(({ state }) => state)))
-    return this.stage.cluster.run(states.promise).finally(stop)
+    let stop = (): void => {}
+    const states = new Promise<string[]>(resolve => {
+      stop = this.db.drafts.subscribe(drafts => drafts && resolve(drafts.map(({ state }) => state)))
+    })
+    return this.stage.cluster.run(states).finally(stop)
   }
 
   private newId(): string {
