@@ -4,8 +4,8 @@
  */
 export const areas = `
   api backups bench cells cli cloudflare cluster collections demo drafts encryption examples guests hosts integrations
-  laws lifetime live locks members network package presence raft releases rooms rules simulator spaces storage tabs threads
-  timers transactions witnesses`
+  laws lifetime links live locks members network package presence raft releases rooms rules simulator spaces storage
+  tabs threads timers transactions witnesses`
   .trim()
   .split(/\s+/)
 

@@ -82,6 +82,14 @@ const breaches: readonly Breach[] = [
   },
   {
     promise: 'Intent',
+    fault: 'a spectator stays after its link was revoked',
+    likely: 'seed 22',
+    needs: ['guest links'],
+    file: 'src/hosting/sync/server/blocked-guests.ts',
+    edits: [['value > link.since', 'false']],
+  },
+  {
+    promise: 'Intent',
     fault: 'a draft stores the result of its operators',
     likely: 'move-during-first-download.json',
     needs: ['operators', 'offline'],
@@ -248,10 +256,10 @@ it.each(breaches)('$promise: it is noticed if $fault', async breach => {
   for (const { name, plan } of new Set([...plans.filter(one => one.name === breach.likely), ...plans])) {
     const has = [plan.setup, ...(plan.traits ?? []), ...plan.schedule.map(({ kind }) => kind)]
     if (!breach.needs.every(need => has.includes(need))) continue
-    // Keystrokes take the place of the edits that the other breaches need. Payments and locks
-    // shift their times.
+    // Keystrokes take the place of the edits that the other breaches need. Payments, locks and
+    // guest links shift their times.
     const traits = (plan.traits ?? []).filter(
-      one => !['typists', 'payments', 'locks'].includes(one) || breach.needs.includes(one),
+      one => !['typists', 'payments', 'locks', 'guest links'].includes(one) || breach.needs.includes(one),
     )
     await setImmediate()
     broken.push(...(await runLifetime({ ...plan, traits })).violations.map(violation => violation.split(':')[0]!))

@@ -277,9 +277,15 @@ export const scenes: Scenes = {
 
   async 'GRANT10: the owner that moves the room tells its guests on their open pipes'() {
     const { stage, cluster, ada, link } = await start(16)
+    // A mover that does not lead may have a new timeline before its keeper hears of the move.
+    const bob = await secondOwner(stage)
+    ada.device.freezePage()
+    // Ada runs again, and stays away from the door.
+    ada.device.process.thaw()
+    await cluster.advance(300)
     const pia = await stage.guest('pia', link)
     const { pipesOpened } = pia
-    await cluster.run(ada.db.cluster.move())
+    await cluster.run(bob.db.cluster.move())
     await stage.until('the guest is told', () => pia.wasToldOfMove)
     expect(pia.pipesOpened).toBe(pipesOpened)
   },
