@@ -9,8 +9,8 @@ import {
   frameOverheadBytes,
   type PipeFrame,
 } from '../../../platform/network/pipe-wire.ts'
-import { burstMs, type Client, type ServerSocket } from '../../../platform/network/server/connection.ts'
-import { Limits, type SignalingLimits } from '../../../platform/network/server/limits.ts'
+import type { Client, ServerSocket } from '../../../platform/network/server/connection.ts'
+import { burstMs, Limits, type SignalingLimits } from '../../../platform/network/server/limits.ts'
 import { Rooms } from '../../../platform/network/server/rooms.ts'
 import { closeCodes } from '../../../platform/network/signal-wire.ts'
 import { World } from '../../../platform/simulation/world.ts'

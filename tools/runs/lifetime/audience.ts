@@ -3,40 +3,17 @@
  * them between all their mishaps. The player cheers by drafts, both show the list of cheers, and
  * the spectator's link is revoked in the middle of the run. `oracle/audience.ts` judges that.
  */
-import { turnsOf } from '../../../platform/simulation/clock.ts'
 import type { SimulatedProcess } from '../../../platform/simulation/process.ts'
-import type { Database, Draft, Transaction, TypeOfRules } from '../../../src/api/types.ts'
-import type { OwnerPart } from '../../../src/app/assembly/guest-links.ts'
+import type { Database, Draft } from '../../../src/api/types.ts'
 import { seededRandom } from '../../../src/base/random.ts'
 import { linkAccess } from '../../../src/hosting/links/link-guest.ts'
-import { assertRoomRules, ownerOn } from '../../../src/hosting/links/owner.ts'
 import { type Context, codeOf } from './context.ts'
 import type { Device } from './device.ts'
 import { type Opening, openMember, openStore } from './open.ts'
 import type { AudienceRecord } from './oracle/history.ts'
 import { Profile } from './profile.ts'
-import { anything } from './rules.ts'
 
 const settleMs = 150_000
-
-async function cheer(tx: Transaction, { number }: { number: number }): Promise<void> {
-  tx.put('cheers', [...((await tx.get<number[]>('cheers')) ?? []), number])
-}
-
-const rules = {
-  version: 1,
-  strict: true,
-  visitors: true,
-  access: 'member',
-  calls: { cheer: { args: anything, run: cheer } },
-}
-
-/** What `openRoom` needs in this process to serve the audience. */
-export function serving({ platform, rendezvous }: SimulatedProcess): { rules: TypeOfRules; part: OwnerPart } {
-  const own = { random: platform.random, nextTurn: turnsOf(platform.clock), rendezvous: () => rendezvous }
-  const part: OwnerPart = { assertRoomRules, ownerOf: (db, options) => ownerOn(own, db, options) }
-  return { rules: rules as unknown as TypeOfRules, part }
-}
 
 class Guest {
   db: Database | undefined

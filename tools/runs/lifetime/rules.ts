@@ -12,7 +12,7 @@ import { valuesOfSettings } from './settings.ts'
 import { ticketsPrefix, ticksPrefix } from './turns.ts'
 
 const forPhotos = { valueBytes: 2 ** 21, messageBytes: 2 ** 22, bytesPerDay: 2 ** 30 }
-export const anything = {
+const anything = {
   '~standard': { version: 1, vendor: 'lifetime', validate: (value: unknown) => ({ value }) },
 } as const
 
