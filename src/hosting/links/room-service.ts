@@ -100,6 +100,11 @@ export class RoomService {
     for (const kind of kinds) if (!this.doors.has(kind)) this.doors.set(kind, this.openDoor(kind))
   }
 
+  /** Tests its sockets at the doors. A dead one is replaced. */
+  probe(): void {
+    for (const { sessions } of this.doors.values()) for (const session of sessions) session.probe?.()
+  }
+
   /** Tells the guests that their links have ended for good, and then closes. */
   endByMove(): void {
     const close = (): void => this.close()

@@ -328,6 +328,14 @@ export const scenes: Scenes = {
     expect(await cluster.run(pia.read(15_000))).toBe('done')
   },
 
+  async 'DOOR4: a keeper with another address is back at its door once it commits'() {
+    const { stage, cluster, ada, link } = await start(17)
+    const pia = await stage.guest('pia', link)
+    stage.network.changeAddress('ada')
+    await stage.until('ada commits', async () => (await cluster.run(codeOf(ada.add()))) === 'done')
+    expect(await cluster.run(pia.read(15_000))).toBe('done')
+  },
+
   async 'DOOR4: a request passes two keepers that do not answer'() {
     const { stage, cluster, link } = await start(13)
     for (const name of ['bob', 'cy']) await stage.owner(name, 1)

@@ -180,5 +180,12 @@ testScenes('test/simulation/links/grant-scenes.ts', scenes, [
     '{}',
     'a new address',
   ),
+  mutation(
+    'DOOR4: a keeper trusts its sockets',
+    `${links}/keeper.ts`,
+    'this.state.service.probe()',
+    '{}',
+    'another address',
+  ),
   mutation('DOOR4: a guest insists on one keeper', `${links}/link-guest.ts`, 'this.turn++', 'this.turn', 'two keepers'),
 ])
