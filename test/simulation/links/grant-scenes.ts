@@ -257,7 +257,7 @@ export const scenes: Scenes = {
     await stage.until('the guest is told', () => told.wasToldOfMove)
     const { pipesOpened } = told
     // Until then, Ada waits at the old door to tell guests.
-    await cluster.advance(3000)
+    await cluster.advance(31_000)
     // The lost device makes a room of its own out of its copy, with the old keys.
     const recover = () => cluster.run(codeOf(lost.db.cluster.recover({ confirmDataLoss: true })))
     await stage.until('the lost device recovers', async () => (await recover()) === 'done')
