@@ -42,7 +42,7 @@ const keyOf = (id: string) => ['entry', id]
 const idsIn = (text: string): string[] => text.match(/<entry \w+ \d+>/g) ?? []
 const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString('latin1')
 
-export const rulesOf = (version: number) =>
+const rulesOf = (version: number) =>
   defineRules({
     version,
     strict: true,
