@@ -5,7 +5,7 @@ import { drawLifetimePlan } from '../../../tools/runs/lifetime/plan.ts'
 import { runLifetime } from '../../../tools/runs/lifetime/run.ts'
 import { seedsOf } from '../../support/seeds.ts'
 
-const plans = seedsOf(9, 1000).map(seed => drawLifetimePlan(seed, { setup: 'seats' }))
+const plans = seedsOf(14, 1000).map(seed => drawLifetimePlan(seed, { setup: 'seats' }))
 
 /** What the runs have counted. */
 const counted = new Set<string>()
@@ -23,7 +23,7 @@ it.each(plans)('no seat is sold twice in seed $seed', async plan => {
 
 it.runIf(plans[0]?.seed === 1 || plans.length >= 200)('customers have tried sold seats in each case', ({ skip }) => {
   // Some seeds were left out with `-t` or `SEED`.
-  if (runs < 9 || runs < plans.length) skip()
+  if (runs < 14 || runs < plans.length) skip()
   expect([...counted].filter(label => label.startsWith('tries')).sort()).toEqual([
     'tries after a failed join',
     'tries after a failed join, with a new holder',
