@@ -6,7 +6,7 @@
  *   ['harmonydb/locks', name, id]           the request's `takeoverMs`
  *   ['harmonydb/locks', name, id, 'sign']   'asked', from a waiter, or 'here', from the owner
  *
- * The first key is a request's *ticket*. It is written once, so its version is its place in the
+ * The first key is a request's *ticket*. Its version is its place in the
  * queue. The second is the ticket's *sign* of life: a probe, or the answer to one. It is a key of
  * its own, so that a probe neither moves the ticket nor conflicts with the holder's transactions.
  */
@@ -98,6 +98,19 @@ export class Queue {
   /** @throws CONFLICT if an earlier try has stored the ticket, which then keeps its place. */
   async append(id: string, takeoverMs: number): Promise<void> {
     await this.db.put(this.key(id), takeoverMs, { ifVersion: null, signal: this.signal })
+  }
+
+  /**
+   * Moves these tickets to the end of the queue, in this order. @throws CONFLICT if one has gone.
+   */
+  async moveBack(tickets: readonly StoredTicket[]): Promise<void> {
+    const { signal } = this
+    // One commit each, because each needs a version of its own. Puts keep their order.
+    await Promise.all(
+      tickets.map(({ id, takeoverMs, version }) =>
+        this.db.put(this.key(id), takeoverMs, { ifVersion: version, signal }),
+      ),
+    )
   }
 
   /** @throws CONFLICT if one of the tickets or signs has changed since it was read. */

@@ -11,7 +11,10 @@ export interface LockOptions {
    * still replaced. Without a quorum, the request fails.
    */
   ifAvailable?: boolean | undefined
-  /** Takes the lock from its holder at once. Not together with `ifAvailable`. */
+  /**
+   * Takes the lock from its holder at once. Waiters keep their order. Not together with
+   * `ifAvailable`.
+   */
   steal?: boolean | undefined
   /**
    * About the longest that this tab keeps others waiting if it dies, in milliseconds. From 1,000 to
@@ -46,7 +49,8 @@ export interface Locks<D = Database> {
    * Waits for the lock, also through outages, and holds it until your callback has ended.
    * @param name Any text of up to 512 characters.
    * @returns The result of the callback.
-   * @throws What the callback throws. ABORTED if the lock was lost before the callback returned.
+   * @throws What the callback throws. ABORTED as soon as the lock is lost, even while the callback
+   * runs.
    *   NOT_MEMBER if the device leaves its room. CLOSED. VALIDATION.
    */
   request<T>(name: string, callback: (lock: Lock<D>) => T | Promise<T>): Promise<T>

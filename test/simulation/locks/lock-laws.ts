@@ -27,6 +27,8 @@ export interface LockRequest {
   /** `crashed`: its process is gone, so it never settles. Otherwise `ok` or an error's code. */
   outcome?: string
   endedMs: number
+  /** The callback of a lost lock outlasts its request, and may still try to commit. */
+  isWorking?: boolean
 }
 
 /** A guarded write, as it is stored. */
@@ -78,7 +80,10 @@ export class LockLaws {
 
   crash(peer: SimulatedPeer, cache: 'lost' | 'kept' = 'lost'): void {
     peer.crash(cache)
-    for (const request of this.pending) if (request.peer === peer) this.end(request, 'crashed')
+    for (const request of this.requests.filter(one => one.peer === peer)) {
+      request.isWorking = false
+      this.end(request, 'crashed')
+    }
   }
 
   request(peer: SimulatedPeer, options: LockOptions, work: (holding: Holding) => Promise<unknown>): LockRequest {
@@ -110,7 +115,8 @@ export class LockLaws {
           return false
         }
       }
-      await work({ signal: lock.signal, sleep, write })
+      request.isWorking = true
+      await work({ signal: lock.signal, sleep, write }).finally(() => (request.isWorking = false))
     }
     locksOf(peer.db as unknown as Database)
       .request('clock', options, hold)
@@ -121,9 +127,9 @@ export class LockLaws {
     return request
   }
 
-  /** Law 5. Advances time until these requests have ended. */
+  /** Law 5. Advances time until these requests and their callbacks have ended. */
   async settle(requests: readonly LockRequest[] = this.requests): Promise<void> {
-    const open = () => requests.filter(({ outcome }) => outcome === undefined)
+    const open = () => requests.filter(({ outcome, isWorking }) => outcome === undefined || isWorking)
     for (let step = 0; step < 600 && open().length > 0; step++) await this.cluster.advance(200)
     for (const request of open()) this.violations.push(`law 5: ${this.shown(request)} has not ended`)
   }

@@ -51,7 +51,7 @@ const testBreakers: Record<string, readonly [NamedTests, Mutation]> = {
   'TICKET3: an eviction needs an unchanged sign': [races('missed'), edit('queue', "why === 'stolen' ?", 'why ?')],
   'TICKET5: a waiter replaces a copy of its ticket': [
     ['simulation/locks/histories', 'of its waiters'],
-    edit('ticket', 'own.version !== ownVersion', 'false'),
+    edit('ticket', 'other !== own && other.version === own.version', 'false'),
   ],
   'TICKET6: a transaction checks its place in a new timeline': [
     ['simulation/locks/tabs', 'a tab that writes'],

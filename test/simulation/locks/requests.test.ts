@@ -105,6 +105,32 @@ describe('a request', () => {
     expect(second.lock!.token > first.lock!.token).toBe(true)
   })
 
+  it('fails as soon as its lock is stolen, although its callback never ends', async () => {
+    const { cluster, ada, bob, take } = await room()
+    const leading = track(locksOf(ada.db).request('job', () => new Promise(() => {})))
+    await cluster.advance(500)
+    expect(leading.outcome).toBe('pending')
+    await take(bob.db, { steal: true })
+    expect(leading.outcome).toBe('ABORTED')
+  })
+
+  it('TICKET7 with steal leaves the waiters in their order, with rising tokens', async () => {
+    const cluster = simulate(1)
+    const peers = await cluster.peers(5, { onEvent() {}, cacheBytes: 1 << 20 })
+    const [holder, far, near, last, thief] = peers.map(({ db }) => locksOf(db))
+    cluster.shape(peers[1]!.name, { roundTripMs: 120 })
+    track(holder!.request('job', () => new Promise(() => {})))
+    const turns: [name: string, token: string][] = []
+    for (const [name, locks] of Object.entries({ far, near, last, thief })) {
+      await cluster.advance(1500)
+      track(locks!.request('job', { steal: name === 'thief' }, ({ token }) => turns.push([name, token])))
+    }
+    await cluster.advance(3000)
+    expect(turns.map(([name]) => name)).toEqual(['thief', 'far', 'near', 'last'])
+    const tokens = turns.map(([, token]) => token)
+    expect([...new Set(tokens)].sort()).toEqual(tokens)
+  })
+
   it('that ends in an outage deletes its ticket afterwards', async () => {
     const { cluster, ada, take, stored } = await room()
     const held = await take(ada.db)
