@@ -29,6 +29,12 @@ const unreachable = 'the witness cannot count its rooms now'
 const chargeOf = (bytes: number): number =>
   bytes <= tombstoneBytes ? stepBytes / 8 : Math.ceil(bytes / stepBytes) * stepBytes
 
+/**
+ * The guide promises that rooms take at most this many times `totalBytesMax`. SQLite gives a row of
+ * just over 1,000 bytes a page of 4 KiB, so such a room counts by its real size.
+ */
+const storedBytesPerByte = 3
+
 /** The row `account`. It is stored so that waking costs no request to the ledger. */
 interface Balance extends Size {
   readonly isAnswered: boolean
@@ -41,6 +47,7 @@ export interface AccountDeps {
   readonly objects: Env['HARMONYDB']
   readonly rows: Rows & { readonly exists: boolean }
   readonly alarms: Pick<Storage, 'getAlarm' | 'setAlarm'>
+  databaseSize(): number
   onError(error: unknown): void
 }
 
@@ -53,6 +60,8 @@ export interface Accounted {
 export class Account {
   private readonly deps: AccountDeps
   private balance: Balance = { bytes: 0, serial: 0, isAnswered: true, elsewhere: 0 }
+  /** What the room counts beyond the bytes that its witness knows of. */
+  private overhead = 0
   private reporting: Promise<void> | undefined
   private readonly backoff = new Backoff(retryPolicy)
   private retryAtMs = 0
@@ -68,7 +77,7 @@ export class Account {
     this.balance = ((await this.deps.rows.get('account')) as Balance | undefined) ?? this.balance
   }
 
-  bytesElsewhere = (): number => this.balance.elsewhere
+  bytesElsewhere = (): number => this.balance.elsewhere + this.overhead
 
   /** Stores nothing, so that a refused stranger leaves no database behind. */
   newRoomRefusal = async (address = ''): Promise<string | undefined> => {
@@ -99,12 +108,20 @@ export class Account {
   }
 
   private isBehind(witness: Accounted): boolean {
-    return !this.balance.isAnswered || chargeOf(witness.stats().bytes) !== this.balance.bytes
+    return this.measure(witness) !== this.balance.bytes || !this.balance.isAnswered
+  }
+
+  /** Returns the room's charge. */
+  private measure(witness: Accounted): number {
+    const { bytes } = witness.stats()
+    const stored = Math.floor(this.deps.databaseSize() / storedBytesPerByte)
+    this.overhead = bytes <= tombstoneBytes ? 0 : Math.max(0, stored - bytes)
+    return chargeOf(bytes + this.overhead)
   }
 
   private async send(witness: Accounted): Promise<void> {
     do {
-      const bytes = chargeOf(witness.stats().bytes)
+      const bytes = this.measure(witness)
       // The time keeps serials rising even if the owner restores the object's storage.
       if (bytes !== this.balance.bytes)
         await this.store({ bytes, serial: Math.max(this.balance.serial + 1, Date.now()), isAnswered: false })

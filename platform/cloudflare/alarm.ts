@@ -6,7 +6,8 @@
  *   expiry     It has none, but stores a room. The alarm comes when that room may expire.
  *   unset      It has neither. Unless it keeps a tombstone, it has no database, and costs nothing.
  *
- * While a report to the ledger is unanswered, `account.ts` may bring the alarm forward.
+ * While a report to the ledger is unanswered, `account.ts` may bring the alarm forward. An alarm
+ * that fails is repeated after ten minutes.
  */
 import { dayMs } from '../../src/hosting/witness/limits.ts'
 import type { WitnessService } from '../../src/hosting/witness/service.ts'
@@ -17,12 +18,21 @@ import { attempt, type State, type Storage } from './workerd.ts'
 const heartbeatMs = 30_000
 /** The owner may shorten the expiry meanwhile, and an abandoned upload ends after this time. */
 const sleepMsMax = 7 * dayMs
+const retryMs = 600_000
 
 /** Call it for each new socket. */
 export async function startHeartbeats(storage: Storage): Promise<void> {
   const leftMs = ((await storage.getAlarm()) ?? 0) - Date.now()
   // An alarm that is overdue may never come.
   if (leftMs < 0 || leftMs > heartbeatMs) await storage.setAlarm(Date.now() + heartbeatMs)
+}
+
+/**
+ * After a failure of the alarm's work. The runtime would give up after six retries, and the room
+ * would then never expire.
+ */
+export async function retryLater(storage: Storage): Promise<void> {
+  if ((await storage.getAlarm()) === null) await storage.setAlarm(Date.now() + retryMs)
 }
 
 export async function sendHeartbeats(state: State): Promise<void> {

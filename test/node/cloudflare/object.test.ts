@@ -21,6 +21,7 @@ export class Room extends Plain {
     this.routes = {
       '/refuse-writes': () => void (storage.setAlarm = () => Promise.reject(new Error('no rows are left today'))),
       '/allow-writes': () => delete storage.setAlarm,
+      '/break': () => void (state.getWebSockets = () => { throw new Error('the runtime has failed') }),
       '/sockets': () => state.getWebSockets().length,
       '/ring': () => (this.hasRung = false, storage.setAlarm(Date.now() + 1)),
       '/has-rung': () => this.hasRung,
@@ -107,6 +108,14 @@ describeOnWorkerd('the object of a room', () => {
     await cloud.json('/ring')
     await expect.poll(async () => (await storedIn(cloud)).bytes).toBeLessThan(1000)
     await expect.poll(async () => (await storedIn(cloud)).alarmMs).toBe(null)
+  })
+
+  test('an alarm that fails is set again, because the runtime would give it up', async () => {
+    const cloud = await startCloud({ source: withRoutes })
+    await cloud.json('/break?kitchen')
+    await cloud.json('/ring?kitchen')
+    await expect.poll(() => cloud.json('/has-rung?kitchen')).toBe(true)
+    expect(await cloud.json<number>('/alarm?kitchen')).toBeGreaterThan(Date.now() + 60_000)
   })
 
   test.each(['2025-09-01', '2026-04-01'])('only an unused database is deleted, at the date %s', async date => {

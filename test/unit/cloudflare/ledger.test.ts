@@ -64,12 +64,21 @@ async function newRoom(ledger: Awaited<ReturnType<typeof newLedger>>, id = 'room
       room.alarmMs = atMs
     },
   }
-  const evicted = () => new Account({ id, objects: { getByName: () => ledger }, rows, alarms, onError() {} })
+  const evicted = () =>
+    new Account({
+      id,
+      objects: { getByName: () => ledger },
+      rows,
+      alarms,
+      databaseSize: (): number => room.databaseSize,
+      onError() {},
+    })
   const room = {
     rows,
     account: evicted(),
     alarmMs: null as number | null,
     bytes: 0,
+    databaseSize: 0,
     stats: () => ({ bytes: room.bytes }),
     offerSpace: vi.fn(),
     async evict() {
@@ -220,6 +229,21 @@ describe('the account of a room', () => {
     ledger.fault = 'question lost'
     await room.account.newRoomRefusal('a')
     expect([ledger.asked.length, vi.getTimerCount()]).toEqual([2, 0])
+  })
+
+  test('counts a third of its database if that is more than its bytes, also against itself', async () => {
+    const ledger = await newLedger()
+    const room = await newRoom(ledger)
+    for (const [storedSteps, steps] of [
+      [6, 2],
+      [15, 5],
+      [3, 2],
+    ] as const) {
+      room.databaseSize = storedSteps * stepBytes
+      await room.resize(2)
+      expect(ledger.asked.at(-1)).toMatchObject({ bytes: steps * stepBytes })
+      expect(room.account.bytesElsewhere()).toBe((steps - 2) * stepBytes)
+    }
   })
 
   test('passes on few of the uploads that the ledger refuses, and stores nothing for them', async () => {
