@@ -339,6 +339,17 @@ describe('a session at a relay', () => {
     else expect([b.heard, a.states.length]).toEqual([[1, 2, 3], 1])
   })
 
+  it("reports a relay's own failure as such, at its first refusal", () => {
+    const room = new RelayedRoom(10)
+    room.relays[0].refusal = 'error: could not connect to the database'
+    const { session, states } = room.listen('a')
+    room.world.run(1000)
+    session.send('*', 'hello')
+    room.world.run(200)
+    expect(states[1]).toContain('down: the relay has failed: error: could not connect to the database')
+    expect(states[1]).not.toContain('clock')
+  })
+
   it('names a refusal, and asks such a relay ever more rarely', () => {
     const room = new RelayedRoom(10)
     room.relays[0].refusal = 'rate-limited: slow down'
