@@ -73,7 +73,7 @@ export async function askControl(
   } catch (cause) {
     const unknown = 'it may still do what was asked'
     if (signal?.aborted)
-      throw new HarmonyError('TIMEOUT', `the host has not answered within ${timeoutMs} ms; ${unknown}`)
+      throw new HarmonyError('TIMEOUT', `the host has not answered within ${Math.round(timeoutMs!)} ms; ${unknown}`)
     if ((cause as NodeJS.ErrnoException).code !== 'ECONNRESET') return undefined
     throw new HarmonyError('CLOSED', `lost the connection to the host; ${unknown}`, { cause })
   }
