@@ -1,5 +1,6 @@
 /** A database that is open as long as a component shows it, as a value with listeners. */
 import type { DatabaseEvent } from '../../src/api/types.ts'
+import { deletionEndOf } from '../../src/base/deletion-end.ts'
 
 type HarmonyError = Extract<DatabaseEvent, { type: 'error' }>['error']
 
@@ -14,7 +15,7 @@ export type Opening<D> =
   | { readonly state: 'failed'; readonly db?: undefined; readonly error: HarmonyError; readonly reopen: () => void }
   /** Newer code has changed a schema, or needs a newer HarmonyDB. Ask the user to reload. */
   | { readonly state: 'outdated'; readonly db?: undefined }
-  /** By `deleteDatabase`, in any tab. `reopen` begins with an empty database. */
+  /** `deleteDatabase` has removed the data, in any tab. `reopen` begins with an empty database. */
   | { readonly state: 'deleted'; readonly db?: undefined; readonly reopen: () => void }
 
 export interface Closable {
@@ -64,8 +65,19 @@ function keepOpen<D extends Closable>(open: Opener<D>, show: (next: Opening<D>) 
     phase = 'final'
     show(last)
   }
+  /** The database is closed already. Until its data are gone, it counts as opening. */
+  const followDeletion = (untilEnd: (() => Promise<void>) | undefined): void => {
+    const deleted = { state: 'deleted', reopen } as const
+    if (untilEnd === undefined || phase !== 'running') return finish(deleted)
+    const showLast = (last: Opening<D>): void => void (phase !== 'ended' && show(last))
+    untilEnd().then(
+      () => showLast(deleted),
+      error => showLast({ state: 'failed', error, reopen }),
+    )
+    finish(opening)
+  }
   const onEvent = (event: DatabaseEvent): void => {
-    if (event.type === 'deleted') finish({ state: 'deleted', reopen })
+    if (event.type === 'deleted') followDeletion(deletionEndOf(event))
     else if (event.type === 'outdated' || (event.type === 'peerOutdated' && event.side === 'self'))
       finish({ state: 'outdated' })
   }

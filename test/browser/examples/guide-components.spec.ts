@@ -92,8 +92,14 @@ const visits: Record<string, (page: Page, show: Show) => Promise<void>> = {
 
   async 'live-queries'(page, show) {
     await show('<Account user="ada" />')
+    await page.getByText('Log out').waitFor()
+    // What is stored at the moment at which the page says that the user is logged out.
+    await page.evaluate(`void new MutationObserver(() => {
+      if (document.querySelector('a')) globalThis.leftOver ??= indexedDB.databases()
+    }).observe(document.body, { childList: true, subtree: true })`)
     await page.getByText('Log out').click()
     await expect(page.getByRole('link')).toHaveText('Log in')
+    expect(JSON.stringify(await page.evaluate('leftOver'))).not.toContain('ada')
   },
 
   async 'browser-cluster'(ada, show) {

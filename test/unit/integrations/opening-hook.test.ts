@@ -5,6 +5,7 @@ import { expect, it, onTestFinished, vi } from 'vitest'
 import { effectScope, nextTick, shallowRef } from 'vue'
 import { type Opener, openingOf } from '../../../integrations/bindings/opening.ts'
 import { useDatabase, useObjectUrl } from '../../../integrations/bindings/vue.ts'
+import { withDeletionEnd } from '../../../src/base/deletion-end.ts'
 
 interface Fake {
   readonly tell: Parameters<Opener<Fake>>[0]
@@ -75,6 +76,20 @@ it('stays outdated or deleted, also if that is told while it opens, until it is 
   calls[1]!.db.tell({ type: 'outdated', collection: 'cards' })
   await calls[1]!.succeed()
   expect([current(), calls[1]!.db.isClosed]).toEqual([{ state: 'outdated' }, true])
+})
+
+it.each(['deleted', 'failed'])('says %s only when the deletion has ended', async state => {
+  const { calls, open } = openings()
+  const { subscribe, current } = openingOf(open)
+  subscribe(() => {})
+  await pass()
+  await calls[0]!.succeed()
+  const untilEnd = () => new Promise<void>((resolve, reject) => setTimeout(state === 'deleted' ? resolve : reject, 500))
+  calls[0]!.db.tell(withDeletionEnd({ type: 'deleted', message: '' }, untilEnd))
+  await pass(499)
+  expect(current()).toEqual({ state: 'opening' })
+  await pass(1)
+  expect(current().state).toBe(state)
 })
 
 it('revokes the address of a Blob that is no longer shown', async () => {
