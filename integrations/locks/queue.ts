@@ -104,13 +104,9 @@ export class Queue {
    * Moves these tickets to the end of the queue, in this order. @throws CONFLICT if one has gone.
    */
   async moveBack(tickets: readonly StoredTicket[]): Promise<void> {
-    const { signal } = this
-    // One commit each, because each needs a version of its own. Puts keep their order.
-    await Promise.all(
-      tickets.map(({ id, takeoverMs, version }) =>
-        this.db.put(this.key(id), takeoverMs, { ifVersion: version, signal }),
-      ),
-    )
+    // Each needs a version of its own, and a host would put concurrent writes into one commit.
+    for (const { id, takeoverMs, version } of tickets)
+      await this.db.put(this.key(id), takeoverMs, { ifVersion: version, signal: this.signal })
   }
 
   /** @throws CONFLICT if one of the tickets or signs has changed since it was read. */

@@ -106,6 +106,23 @@ export const roomLockRules: readonly {
     },
   },
   {
+    title: 'WAY10 a thief gives each waiter that it passes a place of its own',
+    async run(way) {
+      const { db, elsewhere } = way
+      const { release } = await hold(db)
+      // One handle stores one request at a time, so these stand for the waiters of other devices.
+      const waiters = ['c', 'a', 'b']
+      for (const id of waiters) await elsewhere.put([...lockPrefix, id], patient.takeoverMs)
+      const thief = await hold(elsewhere, { steal: true })
+      const [, ...behind] = (await ticketsIn(elsewhere))
+        .filter(({ key }) => key.length === 3)
+        .sort((a, b) => (a.version < b.version ? -1 : 1))
+      expect(behind.map(({ key }) => key[2])).toEqual(waiters)
+      expect(new Set(behind.map(({ version }) => version)).size).toBe(waiters.length)
+      await Promise.all([release(), thief.release()])
+    },
+  },
+  {
     title: 'WAY10 a lock that the rules let a user write, but not read, is refused and blocks nobody',
     only: 'guest with narrow rights',
     async run({ db, elsewhere }) {

@@ -114,6 +114,18 @@ describe('a request', () => {
     expect(leading.outcome).toBe('ABORTED')
   })
 
+  it('says that its open transaction may have committed, if the lock is lost meanwhile', async () => {
+    const { cluster, leader, ada, bob } = await room()
+    const pay = (lock: Lock<unknown>) =>
+      lock.transaction(tx => {
+        tx.put('paid', true)
+        for (const { name } of [leader, bob]) cluster.cut(name, ada.name)
+      })
+    const paying = track(locksOf(ada.db).request('job', { takeoverMs: 3000 }, pay))
+    await cluster.advance(40_000)
+    expect([paying.error?.maybeCommitted, await cluster.run(leader.db.get('paid'))]).toEqual([true, true])
+  })
+
   it('TICKET7 with steal leaves the waiters in their order, with rising tokens', async () => {
     const cluster = simulate(1)
     const peers = await cluster.peers(5, { onEvent() {}, cacheBytes: 1 << 20 })
