@@ -7,7 +7,7 @@
  *   unset      It has neither. Unless it keeps a tombstone, it has no database, and costs nothing.
  *
  * While a report to the ledger is unanswered, `account.ts` may bring the alarm forward. An alarm
- * that fails is repeated after ten minutes.
+ * that fails is repeated with the next heartbeat, or without sockets after an hour.
  */
 import { dayMs } from '../../src/hosting/witness/limits.ts'
 import type { WitnessService } from '../../src/hosting/witness/service.ts'
@@ -18,7 +18,7 @@ import { attempt, type State, type Storage } from './workerd.ts'
 const heartbeatMs = 30_000
 /** The owner may shorten the expiry meanwhile, and an abandoned upload ends after this time. */
 const sleepMsMax = 7 * dayMs
-const retryMs = 600_000
+const retryMs = 3_600_000
 
 /** Call it for each new socket. */
 export async function startHeartbeats(storage: Storage): Promise<void> {
@@ -31,8 +31,9 @@ export async function startHeartbeats(storage: Storage): Promise<void> {
  * After a failure of the alarm's work. The runtime would give up after six retries, and the room
  * would then never expire.
  */
-export async function retryLater(storage: Storage): Promise<void> {
-  if ((await storage.getAlarm()) === null) await storage.setAlarm(Date.now() + retryMs)
+export async function retryLater(state: State): Promise<void> {
+  const delayMs = state.getWebSockets().length > 0 ? heartbeatMs : retryMs
+  if ((await state.storage.getAlarm()) === null) await state.storage.setAlarm(Date.now() + delayMs)
 }
 
 export async function sendHeartbeats(state: State): Promise<void> {

@@ -21,7 +21,7 @@ export class Room extends Plain {
     this.routes = {
       '/refuse-writes': () => void (storage.setAlarm = () => Promise.reject(new Error('no rows are left today'))),
       '/allow-writes': () => delete storage.setAlarm,
-      '/break': () => void (state.getWebSockets = () => { throw new Error('the runtime has failed') }),
+      '/break': () => void (state.getWebSockets = () => { delete state.getWebSockets; throw new Error('the runtime has failed') }),
       '/sockets': () => state.getWebSockets().length,
       '/ring': () => (this.hasRung = false, storage.setAlarm(Date.now() + 1)),
       '/has-rung': () => this.hasRung,
