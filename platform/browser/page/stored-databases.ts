@@ -63,9 +63,7 @@ async function asDeleter(name: string, work: () => Promise<void>): Promise<void>
 async function erase(name: string): Promise<void> {
   // No tab leaves its room for a deletion that cannot begin.
   await reachableInventory(browserListing, name)
-  const channel = new BroadcastChannel(deletionNames(name).channel)
-  channel.postMessage('deleting')
-  channel.close()
+  broadcast(name, 'deleting')
   const site = { ...browserListing, deleteDatabase: (database: string) => removeIndexedDb(name, database) }
   const removeAllNotes = (): void => {
     for (const storage of ['localStorage', 'sessionStorage'] as const) removeNotes(name, storage)
@@ -73,6 +71,13 @@ async function erase(name: string): Promise<void> {
   await withLocks(name, [holderLockName(name), draftsLockName(name)], async () =>
     withLocks(name, await slotLocksOf(name), () => eraseDatabase(site, name, removeAllNotes)),
   )
+  broadcast(name, 'erased')
+}
+
+function broadcast(name: string, step: 'deleting' | 'erased'): void {
+  const channel = new BroadcastChannel(deletionNames(name).channel)
+  channel.postMessage(step)
+  channel.close()
 }
 
 /** Of slots that have a store, and of those that a tab has taken and is creating. */

@@ -100,6 +100,18 @@ const visits: Record<string, (page: Page, show: Show) => Promise<void>> = {
     await page.getByText('Log out').click()
     await expect(page.getByRole('link')).toHaveText('Log in')
     expect(JSON.stringify(await page.evaluate('leftOver'))).not.toContain('ada')
+
+    // A busy tab hears of the deletion only when another tab has created the database anew.
+    const other = await page.context().newPage()
+    await Promise.all([page.reload(), other.goto(page.url())])
+    for (const tab of [page, other]) await tab.getByText('Log out').waitFor()
+    await page.evaluate(`void setTimeout(() => { for (const end = Date.now() + 3000; Date.now() < end; ); })`)
+    await other.evaluate(`import('harmonydb').then(async ({ deleteDatabase, openDatabase }) => {
+      await deleteDatabase('ada')
+      await openDatabase('ada')
+    })`)
+    await expect(page.getByRole('link')).toHaveText('Log in')
+    await other.close()
   },
 
   async 'browser-cluster'(ada, show) {
