@@ -41,6 +41,11 @@ export class App {
     this.preamble = (await started.printed(/^([\s\S]*?)\n.*Local: /)).replace(/^(>|npm) .*/gm, '').trim()
   }
 
+  /** While `work` runs, the server keeps its connections, and answers nothing. */
+  frozen<T>(work: () => Promise<T>): Promise<T> {
+    return this.processes.frozen(work)
+  }
+
   /** Kills the server. */
   stop(): Promise<void> {
     this.port = undefined

@@ -1,50 +1,6 @@
 /** A day with `examples/booking`. */
-import { execFile } from 'node:child_process'
-import { promisify } from 'node:util'
-import type { Tab } from '../other-browsers/driver/tab.ts'
-import { until } from '../other-browsers/driver/until.ts'
-import type { App } from './app.ts'
-import { click, expect, expectNothingUncaught, fill, labelled, shows, test } from './fixtures.ts'
-
-const seats = (tab: Tab, text: string, workshop = 'wheel') => shows(tab, `#${workshop} small`, text)
-const mine = (tab: Tab, ...texts: readonly string[]) => shows(tab, '.mine', ...texts.map(expect.stringContaining))
-
-async function signIn(tab: Tab, mail: string): Promise<void> {
-  await fill(tab, labelled('Mail address'), mail)
-  await click(tab, 'header button')
-  await shows(tab, 'header form small', mail)
-}
-
-/** A busy host answers 503, and the call has had no effect then. */
-async function call(app: App, name: string, token: string, args: object): Promise<Response> {
-  const answer = await fetch(`http://127.0.0.1:${app.port}/db/rooms/studio/calls/${name}`, {
-    method: 'POST',
-    headers: { authorization: `Bearer ${token}`, connection: 'close' },
-    body: JSON.stringify(args),
-  })
-  return answer.status === 503 ? call(app, name, token, args) : answer
-}
-
-const outbox = async (app: App): Promise<string[]> =>
-  (await (await fetch(`http://127.0.0.1:${app.port}/stand-in/outbox`)).text()).split('\n')
-
-const checkoutIn = (tab: Tab): Promise<string> =>
-  until('the link to pay', () => tab.run(() => document.querySelector<HTMLAnchorElement>('a.primary')?.href))
-
-async function pay(tab: Tab, checkout: string): Promise<void> {
-  await tab.goto(checkout)
-  // Later, because the page would be gone before it answers.
-  await tab.run(() => void setTimeout(() => document.querySelector('button')!.click()))
-  await until('the studio', async () => (await tab.texts('.workshop')).length > 0)
-}
-
-/** The timer of a hold has the id of its booking. */
-const makeDue = (app: App, id: string) =>
-  promisify(execFile)(
-    process.execPath,
-    ['node_modules/harmonydb/dist/node/cli.js', 'timers', 'retry', id, '--dir', '.harmonydb/rooms', '--room', 'studio'],
-    { cwd: app.folder },
-  )
+import { call, checkoutIn, makeDue, mine, outbox, pay, seats, signIn } from './booking-steps.ts'
+import { click, expect, expectNothingUncaught, shows, test } from './fixtures.ts'
 
 test('seats are held, passed on and paid for, and never overbooked', async ({ app, newDevice, newTab }) => {
   await app.start('start', { HOLD_SECONDS: '3600' })
@@ -94,6 +50,7 @@ test('seats are held, passed on and paid for, and never overbooked', async ({ ap
     await expect
       .poll(async () => (await outbox(app)).sort())
       .toEqual([
+        expect.stringContaining('Mail to ada@example.com: Your hold had ended'),
         'Mail to bob@example.com: A seat is held for you: First time at the wheel',
         'Mail to bob@example.com: Your ticket: First time at the wheel',
         expect.stringContaining('Refund of payment'),

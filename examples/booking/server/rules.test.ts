@@ -41,7 +41,7 @@ test('only the provider marks a seat as paid, and one ticket is sent', async () 
 })
 
 test('an expired hold passes to the queue, and its late payment is refunded', async () => {
-  const { host, customer, provider, payment, refund } = await openStudio()
+  const { host, customer, provider, ada, payment, refund, sendMail } = await openStudio()
   for (let seat = 1; seat < seatsMax; seat++) await (await customer(`guest${seat}`)).call.hold(wheel)
   const bob = await customer('bob')
   await expect(bob.call.hold(wheel)).rejects.toMatchObject({ code: 'BOUND' })
@@ -51,4 +51,8 @@ test('an expired hold passes to the queue, and its late payment is refunded', as
   await provider.call.paid(payment)
   await host.advance(0)
   expect(refund).toHaveBeenCalledOnce()
+  expect(sendMail.mock.lastCall?.[0]).toMatchObject({ to: 'ada@example.com', subject: expect.stringContaining('back') })
+  const ofAda = { index: 'byOwner', eq: ['token:ada'] } as const
+  expect(await ada.collections.refunds.find(ofAda)).toMatchObject([{ id: 'p1' }])
+  await expect(bob.collections.refunds.find(ofAda)).rejects.toMatchObject({ code: 'FORBIDDEN' })
 })

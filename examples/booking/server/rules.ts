@@ -6,6 +6,7 @@ import { programme } from './programme.ts'
 import { authenticate, refund, sendMail } from './stand-ins.ts'
 
 type Tx = Transaction<typeof collections>
+type SeatRequest = Pick<Booking, 'workshop' | 'owner' | 'mail'>
 
 const holdMs = Number(process.env.HOLD_SECONDS ?? 120) * 1000
 const ofWorkshop = z.object({ workshop: z.string() })
@@ -27,6 +28,7 @@ export default defineRules({
     workshops: true,
     bookings: { byOwner: [who.id], totals: { taken: true } },
     waiting: { byOwner: [who.id], totals: { length: true } },
+    refunds: { byOwner: [who.id] },
   }),
 
   calls: {
@@ -56,7 +58,7 @@ export default defineRules({
         if (tx.who.claims.role !== 'payments') throw tx.abort('Only the payment provider reports payments.')
         if (await tx.get(['payment', payment])) return
         tx.put(['payment', payment], id)
-        if ((await tx.collections.bookings.get(id))?.state !== 'held') return void tx.schedule('refund', { payment })
+        if ((await tx.collections.bookings.get(id))?.state !== 'held') return payBack(tx, payment, id)
         await mail(tx, await tx.collections.bookings.update(id, { state: 'paid' }), 'Your ticket')
       },
     },
@@ -71,13 +73,24 @@ function customer(tx: Tx) {
   return { owner: tx.who.id, mail: email }
 }
 
-async function hold(tx: Tx, request: Pick<Booking, 'workshop' | 'owner' | 'mail'>) {
+async function hold(tx: Tx, { workshop, owner, mail }: SeatRequest) {
+  const request = { workshop, owner, mail }
   const { id, untilMs } = await tx.collections.bookings.insert({
     ...request,
     state: 'held',
     untilMs: tx.nowMs + holdMs,
   })
   tx.schedule('release', { id }, { atMs: untilMs, id })
+  tx.put(['request', id], request) // outlives the booking, in case its payment comes late
+}
+
+/** Refunds a payment for which no seat is held, and tells the customer. */
+async function payBack(tx: Tx, payment: string, booking: string) {
+  tx.schedule('refund', { payment })
+  const request = await tx.get<SeatRequest>(['request', booking])
+  if (request === undefined) return
+  await tx.collections.refunds.insert({ ...request, id: payment })
+  await mail(tx, request, 'Your hold had ended, so you get your payment back')
 }
 
 /** Passes a seat that is not paid for to the first in the queue. */
@@ -94,6 +107,6 @@ async function release(tx: Tx, { id }: { id: string }) {
 }
 
 /** The mail is sent only if the transaction commits. */
-async function mail(tx: Tx, { mail: to, workshop }: Pick<Booking, 'workshop' | 'mail'>, news: string) {
+async function mail(tx: Tx, { mail: to, workshop }: SeatRequest, news: string) {
   tx.schedule('sendMail', { to, subject: `${news}: ${(await tx.collections.workshops.get(workshop))?.title}` })
 }

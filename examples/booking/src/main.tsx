@@ -30,7 +30,14 @@ function App() {
         {form}
       </header>
       {studio.state === 'open' && <Workshops db={studio.db} isSignedIn={user !== null} />}
-      {studio.state === 'failed' && <p role="alert">{studio.error.message}</p>}
+      {studio.state === 'opening' && <p role="status">Loading…</p>}
+      {studio.state === 'failed' && (
+        <p role="alert">
+          {studio.error.retryable
+            ? 'The studio does not answer. This page keeps trying.'
+            : 'The workshops did not load. Reload this page, or sign in again.'}
+        </p>
+      )}
       {studio.state === 'outdated' && <p role="alert">There is a new version. Please reload.</p>}
       <footer>
         <StandInNote />

@@ -35,6 +35,9 @@ const waiting = collection({
   totals: { length: { by: ['workshop'] } },
 })
 
-export const collections = { workshops, bookings, waiting }
+/** Payments for which no seat was held. The `id` is that of the payment. */
+const refunds = collection({ schema: request, key: 'id', indexes: { byOwner: ['owner', 'workshop'] } })
+
+export const collections = { workshops, bookings, waiting, refunds }
 export type Workshop = Document<typeof workshops>
 export type Booking = Document<typeof bookings>

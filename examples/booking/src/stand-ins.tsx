@@ -1,17 +1,28 @@
 /** STAND-INS for the page's side of a login and of a payment provider. Replace all of this file. */
-import { useState } from 'react'
+import { useSyncExternalStore } from 'react'
 
 export const checkoutOf = (booking: string) => `/stand-in/checkout/${booking}`
 
 /**
+ * `storage` reports what other tabs write. A page that the user has left and returns to missed it.
+ */
+function subscribe(onChange: () => void) {
+  const events = ['storage', 'pageshow']
+  for (const event of events) addEventListener(event, onChange)
+  return () => {
+    for (const event of events) removeEventListener(event, onChange)
+  }
+}
+
+/**
  * `user` is the id that the rules see. With a real login, `token` returns its JWT. Without a token,
- * the user is a visitor.
+ * the user is a visitor. All tabs share one session, so they sign in and out together.
  */
 export function useLogin() {
-  const [mail, setMail] = useState<string>(sessionStorage.mail ?? '')
+  const mail = useSyncExternalStore(subscribe, () => localStorage.getItem('mail'))
   const remember = (form: FormData) => {
-    sessionStorage.mail = form.get('mail') ?? ''
-    setMail(sessionStorage.mail)
+    localStorage.setItem('mail', String(form.get('mail') ?? '').toLowerCase())
+    dispatchEvent(new Event('storage')) // the browser tells only the other tabs
   }
   const form = (
     <form className="row" action={remember}>

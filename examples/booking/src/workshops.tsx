@@ -1,7 +1,7 @@
 /** The workshops with their seats, and what this user has in each. All of it is live. */
-import { type DatabaseOf, isHarmonyError } from 'harmonydb'
+import type { DatabaseOf, HarmonyError } from 'harmonydb'
 import { useCluster, useLive } from 'harmonydb/react'
-import { useActionState } from 'react'
+import { useEffect, useState, useTransition } from 'react'
 import type rules from '../server/rules.ts'
 import { seatsMax, type Workshop } from './schema.ts'
 import { checkoutOf } from './stand-ins.tsx'
@@ -20,6 +20,14 @@ const day = new Intl.DateTimeFormat('en-GB', {
   minute: 'numeric',
 })
 
+/** An error's `message` is for developers. Its `reason` has the words of `tx.abort`. */
+function explain({ code, reason, maybeCommitted, retryable }: HarmonyError) {
+  if (code === 'BOUND') return 'Somebody was faster.'
+  if (maybeCommitted) return 'The studio did not answer. This page will show whether it worked.'
+  if (retryable) return 'The studio did not answer, and nothing was changed.'
+  return reason ?? 'That did not work.'
+}
+
 export function Workshops({ db, isSignedIn }: Visit) {
   const workshops = useLive(db.collections.workshops.live({ index: 'byDate' }))
   const { health, guest } = useCluster(db)
@@ -36,20 +44,22 @@ export function Workshops({ db, isSignedIn }: Visit) {
 
 function Offer({ db, isSignedIn, me, workshop }: Visit & { me: string; workshop: Workshop }) {
   const { id, title, about, startsMs, euros } = workshop
-  const { bookings, waiting } = db.collections
+  const { bookings, waiting, refunds } = db.collections
   const taken = useLive(bookings.liveTotal('taken', [id]))
   const queued = useLive(waiting.liveTotal('length', [id]))
   const [booking] = useLive(bookings.live({ index: 'byOwner', eq: [me, id] })) ?? []
   const isWaiting = useLive(waiting.liveCount({ index: 'byOwner', eq: [me, id] })) === 1
+  const refunded = useLive(refunds.live({ index: 'byOwner', eq: [me, id] }))
 
-  const [problem, call, isBusy] = useActionState(
-    (_: string, name: 'hold' | 'wait' | 'cancel') =>
-      db.call[name]({ workshop: id }).then(
-        () => '',
-        error => (isHarmonyError(error, 'BOUND') ? 'Somebody was faster.' : String(error.message)),
-      ),
-    '',
-  )
+  const [problem, setProblem] = useState<HarmonyError>()
+  const isOnline = useCluster(db).health === 'ok'
+  useEffect(() => {
+    if (isOnline) setProblem(undefined)
+  }, [isOnline])
+
+  const [isBusy, start] = useTransition()
+  const call = (name: 'hold' | 'wait' | 'cancel') =>
+    start(() => db.call[name]({ workshop: id }).then(() => setProblem(undefined), setProblem))
   const button = (name: 'hold' | 'wait' | 'cancel', text: string) => (
     <button
       type="submit"
@@ -97,7 +107,12 @@ function Offer({ db, isSignedIn, me, workshop }: Visit & { me: string; workshop:
         {taken < seatsMax ? `${seatsMax - taken} of ${seatsMax} seats free` : `Full, ${queued ?? 0} waiting`}
       </small>
       {choices()}
-      {problem && <p role="alert">{problem}</p>}
+      {refunded?.map(payment => (
+        <p key={payment.id} className="mine">
+          A payment of €{euros} came after your hold had ended, so you get it back.
+        </p>
+      ))}
+      {problem && <p role="alert">{explain(problem)}</p>}
     </form>
   )
 }

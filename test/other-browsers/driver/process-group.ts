@@ -80,6 +80,16 @@ export class ProcessGroup {
     return working
   }
 
+  /** Stops the processes until `work` has ended. */
+  async frozen<T>(work: () => Promise<T>): Promise<T> {
+    this.signal('SIGSTOP')
+    try {
+      return await work()
+    } finally {
+      this.signal('SIGCONT')
+    }
+  }
+
   private signal(signal: 'SIGSTOP' | 'SIGCONT'): void {
     for (const shell of this.shells) {
       if (shell.pid === undefined || shell.exitCode !== null || shell.signalCode !== null) continue
