@@ -3,22 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Tab } from '../other-browsers/driver/tab.ts'
 import { click, expect, expectNothingUncaught, fill, isStored, labelled, reconnect, shows, test } from './fixtures.ts'
-
-const status = (tab: Tab, text: string) => shows(tab, '[role=status]', text)
-const column = (tab: Tab, name: string, ...titles: readonly string[]) => shows(tab, `${labelled(name)} h3`, ...titles)
-
-async function signIn(tab: Tab, name: string, household: string, button = 'Come in'): Promise<void> {
-  await fill(tab, '[name=name]', name)
-  await fill(tab, '[name=household]', household)
-  await tab.press(button)
-}
-
-async function add(tab: Tab, title: string): Promise<void> {
-  await fill(tab, labelled('New card'), title)
-  await tab.press('Add')
-  await expect.poll(() => tab.texts('h3')).toContain(title)
-  await expect.poll(() => tab.run(() => document.querySelector('input')!.value)).toBe('')
-}
+import { add, column, signIn, status } from './households-steps.ts'
 
 /** One reload is enough, unless the server is so slow that the service worker stops waiting. */
 async function loadNewBuild(tab: Tab, folder: string): Promise<void> {
@@ -142,8 +127,6 @@ test('flatmates share a board, online and offline, until one moves out', async (
     await shows(bob, 'h2', 'You have moved out')
     await shows(ada, '.person .name', 'ada')
     await shows(ada, `${labelled('Who does Dishes')} :checked`, 'bob (moved out)')
-    await bob.press('Delete the board here')
-    await shows(bob, 'h2', 'Goodbye')
     await bob.press('Sign out')
     await signIn(bob, 'Bob', 'Elm Street')
     await shows(bob, 'h2', 'The door is closed')

@@ -1,15 +1,15 @@
 /** Who lives here, who is online, and their money. These writes need the host's answer now. */
 import { anyOf, type HarmonyError } from 'harmonydb'
-import { useLive, usePresence, useValue } from 'harmonydb/react'
+import { useCluster, useLive, usePresence, useValue } from 'harmonydb/react'
 import { useEffect, useState } from 'react'
-import { idOf, nameIn } from './login.tsx'
+import { idOf, nameField, nameIn } from './login.tsx'
 import { columns, type Db } from './schema.ts'
 
 export function Flatmates({ db, me }: { db: Db; me: string }) {
   const { people } = db.collections
   const flatmates = useLive(people.live({ where: { role: { not: 'moved out' } } })) ?? []
   const online = usePresence(db, 'here').map(({ who }) => who.id)
-  const [problem, attempt] = useProblem()
+  const [problem, attempt] = useProblem(db)
   const [ringerId, setRingerId] = useState('')
   useEffect(() => db.presence.on('bell', (_, { who }) => setRingerId(who.id)), [db])
 
@@ -46,18 +46,11 @@ export function Flatmates({ db, me }: { db: Db; me: string }) {
       ))}
       {isOwner && (
         <form className="row" action={invite}>
-          <input
-            className="grow"
-            name="flatmate"
-            required
-            maxLength={30}
-            placeholder="Name"
-            aria-label="New flatmate"
-          />
+          <input className="grow" name="flatmate" {...nameField} placeholder="Name" aria-label="New flatmate" />
           <button type="submit">Invite</button>
         </form>
       )}
-      {problem && <p role="alert">{problem}</p>}
+      {problem && <p role="alert">{explain(problem)}</p>}
       <button type="button" onClick={() => db.presence.send('bell')}>
         Ring for dinner
       </button>
@@ -76,7 +69,8 @@ const OpenCards = ({ db, assignee }: { db: Db; assignee: string }) =>
 /** Additions never conflict, and the bound holds whoever reaches for the last coins. */
 export function Kitty({ db }: { db: Db }) {
   const euros = useValue<number>(db, 'kitty') ?? 0
-  const [problem, attempt] = useProblem()
+  const [problem, attempt] = useProblem(db)
+  const isRefilled = problem?.code === 'BOUND' && euros >= 5
   return (
     <section className="panel stack">
       <h2>Kitty</h2>
@@ -89,22 +83,26 @@ export function Kitty({ db }: { db: Db }) {
           Take €5
         </button>
       </div>
-      {problem && <p role="alert">{problem}</p>}
+      {problem && !isRefilled && <p role="alert">{explain(problem)}</p>}
     </section>
   )
 }
 
-const sentences: Partial<Record<HarmonyError['code'], string>> = {
-  BOUND: 'The kitty is empty.',
-  TIMEOUT: 'This needs a connection.',
+/** An error's `message` is for developers. Its `reason` has the words of a rule. */
+function explain({ code, reason, maybeCommitted, retryable }: HarmonyError) {
+  if (code === 'BOUND') return 'The kitty is empty.'
+  if (maybeCommitted) return 'The server did not answer. Check whether it worked before you try again.'
+  if (retryable) return 'The server did not answer, and nothing was changed.'
+  return reason ?? 'That did not work.'
 }
 
-function useProblem() {
-  const [problem, setProblem] = useState('')
-  const attempt = (write: Promise<unknown>) =>
-    write.then(
-      () => setProblem(''),
-      (error: HarmonyError) => setProblem(error.reason ?? sentences[error.code] ?? error.message),
-    )
+/** The error of the last write. It goes when the connection is back. */
+function useProblem(db: Db) {
+  const [problem, setProblem] = useState<HarmonyError>()
+  const isOnline = useCluster(db).health === 'ok'
+  useEffect(() => {
+    if (isOnline) setProblem(undefined)
+  }, [isOnline])
+  const attempt = (write: Promise<unknown>) => write.then(() => setProblem(undefined), setProblem)
   return [problem, attempt] as const
 }

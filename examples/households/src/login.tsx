@@ -2,31 +2,48 @@
  * STAND-IN for a login: it believes any name. With a real one, `token` returns its JWT, and `idOf`
  * puts the name of the login in the rules before the user's `sub`.
  */
-import { useState } from 'react'
+import { useMemo, useSyncExternalStore } from 'react'
 
 export interface Session {
   name: string
   household: string
-  /** The user has asked for a new board. A reload must not create a deleted one again. */
+  /** The user has asked for a new board. */
   isNew?: boolean
 }
 
 export const token = ({ name }: Session) => name
 export const idOf = (name: string) => `token:${name}`
-export const nameIn = (form: FormData, field: string) => String(form.get(field)).trim().toLowerCase()
+export const nameIn = (form: FormData, field: string) =>
+  String(form.get(field)).trim().replace(/\s+/g, ' ').toLowerCase()
 
+/** For signing in and for inviting, so that every invited name can sign in. */
+export const nameField = { required: true, maxLength: 30, pattern: '.*\\S.*', title: 'Enter a name' }
+
+/** All tabs share one session, so they sign in and out together. */
 export function useSession() {
-  const [session, setSession] = useState<Session | null>(() => JSON.parse(localStorage.session ?? 'null'))
-  const remember = (next: Session | null) => {
-    localStorage.session = JSON.stringify(next, ['name', 'household'])
-    setSession(next)
-  }
-  return [session, remember] as const
+  const stored = useSyncExternalStore(subscribe, () => localStorage.getItem('session'))
+  return useMemo((): Session | null => JSON.parse(stored ?? 'null'), [stored])
 }
 
-export function SignIn({ onDone }: { onDone: (session: Session) => void }) {
+export function setSession(session: Session | null) {
+  localStorage.setItem('session', JSON.stringify(session))
+  dispatchEvent(new Event('storage')) // the browser tells only the other tabs
+}
+
+/**
+ * `storage` reports what other tabs write. A page that the user has left and returns to missed it.
+ */
+function subscribe(onChange: () => void) {
+  const events = ['storage', 'pageshow']
+  for (const event of events) addEventListener(event, onChange)
+  return () => {
+    for (const event of events) removeEventListener(event, onChange)
+  }
+}
+
+export function SignIn() {
   const enter = (form: FormData) =>
-    onDone({
+    setSession({
       name: nameIn(form, 'name'),
       household: nameIn(form, 'household').replaceAll(' ', '-'),
       isNew: form.has('new'),
@@ -35,7 +52,7 @@ export function SignIn({ onDone }: { onDone: (session: Session) => void }) {
     <form className="panel stack alone" action={enter}>
       <h1>Households</h1>
       <label>
-        Your name <input name="name" required maxLength={30} pattern="[\p{L}\d][\p{L}\d ]*" placeholder="Ada" />
+        Your name <input name="name" {...nameField} placeholder="Ada" />
       </label>
       <label>
         Your household{' '}

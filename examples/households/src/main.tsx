@@ -1,29 +1,64 @@
-/** The frame of the app: signing in, opening the household's room, and what keeps a user out. */
-import { deleteDatabase, openDatabase } from 'harmonydb'
+/**
+ * The frame of the app: signing in and out, opening the household's room, and what keeps a user
+ * out.
+ */
+import { type Draft, deleteDatabase, type HarmonyError, openDatabase } from 'harmonydb'
 import { mountDevtools } from 'harmonydb/devtools'
 import { useCluster, useDatabase, useLive } from 'harmonydb/react'
-import { type ReactNode, StrictMode, useEffect } from 'react'
+import { type ReactNode, StrictMode, useEffect, useState } from 'react'
 import { createRoot } from 'react-dom/client'
 import type rules from '../server/rules.ts'
 import { Board } from './board.tsx'
 import { Flatmates, Kitty } from './flatmates.tsx'
-import { idOf, type Session, SignIn, token, useSession } from './login.tsx'
+import { idOf, type Session, SignIn, setSession, token, useSession } from './login.tsx'
 import { collections, type Db } from './schema.ts'
 
+/**
+ * Each user has a copy of their own on a shared device. Once it has opened, `localStorage` has a
+ * note under the same name, which says whether the user lives here.
+ */
+const copyOf = ({ name, household }: Session) => `${name}@${household}`
+
 function App() {
-  const [session, setSession] = useSession()
-  return session ? <Entrance session={session} signOut={() => setSession(null)} /> : <SignIn onDone={setSession} />
+  const session = useSession()
+  const [deletion, setDeletion] = useState<{ copy: string; hasFailed: boolean }>()
+
+  async function deleteCopy(copy: string) {
+    setDeletion({ copy, hasFailed: false })
+    try {
+      await deleteDatabase(copy)
+      localStorage.removeItem(copy)
+      setDeletion(undefined)
+    } catch {
+      setDeletion({ copy, hasFailed: true })
+    }
+  }
+
+  if (deletion?.hasFailed)
+    return (
+      <Notice title="The board is still on this device" button="Try again" onClick={() => deleteCopy(deletion.copy)}>
+        You are signed out, but it could not be deleted. Close the other tabs of this app.
+      </Notice>
+    )
+  if (deletion) return <p role="status">Signing out…</p>
+  if (!session) return <SignIn />
+
+  const signOut = (question: string | false) => {
+    if (question && !confirm(`${question} Sign out anyway?`)) return
+    setSession(null) // first, so that no tab opens the copy again
+    deleteCopy(copyOf(session))
+  }
+  return <Entrance session={session} signOut={signOut} />
 }
 
 interface Visit {
   session: Session
-  signOut: () => void
+  /** Deletes the copy with its pending changes. If there is a question, the user must agree. */
+  signOut: (question: string | false) => void
 }
 
-/** Each user has a copy of their own on a shared device. */
-const copyOf = ({ name, household }: Session) => `${name}@${household}`
-
 function Entrance({ session, signOut }: Visit) {
+  const hasCopy = () => localStorage.getItem(copyOf(session)) !== null
   const home = useDatabase([session], onEvent =>
     openDatabase<typeof rules>({
       name: copyOf(session),
@@ -32,7 +67,7 @@ function Entrance({ session, signOut }: Visit) {
         room: session.household,
         user: idOf(session.name), // the copy opens also while a real login cannot be reached
         token: () => token(session),
-        create: session.isNew === true,
+        create: session.isNew === true && !hasCopy(), // a reload must not create a deleted board again
       },
       collections,
       offline: true,
@@ -41,49 +76,63 @@ function Entrance({ session, signOut }: Visit) {
   )
   useEffect(() => home.db && mountDevtools(home.db), [home.db])
 
-  switch (home.state) {
-    case 'opening':
-      return null
-    case 'open':
-      return <Home db={home.db} session={session} signOut={signOut} />
-    case 'outdated':
-      return (
-        <Notice title="There is a new version" button="Reload" onClick={() => location.reload()}>
-          Your changes are kept.
-        </Notice>
-      )
-    case 'deleted':
-      return (
-        <Notice title="Goodbye" button="Sign out" onClick={signOut}>
-          The board is deleted from this device.
-        </Notice>
-      )
-    case 'failed':
-      if (home.error.code === 'ABSENT')
-        return (
-          <Notice title="There is no such board" button="Sign out" onClick={signOut}>
-            Check the name of your household, or choose “New board”.
-          </Notice>
-        )
-      return (
-        <Notice title="The door is closed" button="Sign out" onClick={signOut}>
-          {home.error.code === 'FORBIDDEN' ? `Ask the owner to add “${session.name}”, and reload.` : home.error.message}
-        </Notice>
-      )
-  }
+  if (home.state === 'open') return <Home db={home.db} session={session} signOut={signOut} />
+  if (home.state === 'outdated')
+    return (
+      <Notice title="There is a new version" button="Reload" onClick={() => location.reload()}>
+        Your changes are kept.
+      </Notice>
+    )
+  if (home.state === 'deleted')
+    return (
+      <Notice title="The board was closed" button="Open it again" onClick={home.reopen}>
+        It is no longer on this device.
+      </Notice>
+    )
+  const [title, text] = home.state === 'failed' ? explain(home.error, session) : ['Opening the board…', 'One moment.']
+  // Only an open database can count its pending changes.
+  const leave = () => signOut(hasCopy() && 'Any changes that were not sent will be lost.')
+  return (
+    <Notice title={title} button="Sign out" onClick={leave}>
+      {text}
+    </Notice>
+  )
+}
+
+/** An error's `message` is for developers, so the page has its own words. */
+function explain({ code, retryable }: HarmonyError, { name }: Session): [title: string, text: string] {
+  if (code === 'ABSENT') return ['There is no such board', 'Check the name of your household, or choose “New board”.']
+  if (code === 'FORBIDDEN') return ['The door is closed', `Ask the owner to add “${name}”, and reload.`]
+  if (retryable) return ['No connection', 'The board will open as soon as the server answers.']
+  return ['The board did not open', 'Reload this page, or sign in again.']
+}
+
+/** Only the host knows `access`, so the device remembers its last answer for offline starts. */
+function useHasMovedOut(db: Db, copy: string) {
+  const { health, access } = useCluster(db)
+  const hasMovedOut = access === false || (health !== 'ok' && localStorage.getItem(copy) === 'moved out')
+  useEffect(() => localStorage.setItem(copy, hasMovedOut ? 'moved out' : 'lives here'), [copy, hasMovedOut])
+  return hasMovedOut
 }
 
 function Home({ db, session, signOut }: Visit & { db: Db }) {
-  const { health, access } = useCluster(db)
-  const drafts = useLive(db.drafts) ?? []
-  const refused = drafts.filter(draft => draft.state === 'refused')
-  const waiting = drafts.length - refused.length
+  const { health } = useCluster(db)
+  const hasMovedOut = useHasMovedOut(db, copyOf(session))
+  const drafts = useLive(db.drafts)
+  if (!drafts) return null
+
+  const refusals = drafts
+    .filter(draft => draft.state === 'refused')
+    .map(draft => <Refusal key={draft.id} draft={draft} />)
+  const waiting = drafts.length - refusals.length
+  const leave = () => signOut(waiting > 0 && `${waiting} of your changes will be lost, because they were not sent.`)
   const me = idOf(session.name)
 
-  if (access === false)
+  if (hasMovedOut)
     return (
-      <Notice title="You have moved out" button="Delete the board here" onClick={() => deleteDatabase(copyOf(session))}>
-        This device gets no more changes.
+      <Notice title="You have moved out" button="Sign out" onClick={leave}>
+        <p>This device gets no more changes. Signing out deletes the board from it.</p>
+        {refusals}
       </Notice>
     )
   return (
@@ -99,20 +148,13 @@ function Home({ db, session, signOut }: Visit & { db: Db }) {
             <p role="status">Offline, {waiting} to send</p>
           )}
         </div>
-        <button type="button" onClick={signOut}>
+        <button type="button" onClick={leave}>
           Sign out
         </button>
       </header>
       <div className="home">
         <main className="stack">
-          {refused.map(({ id, code, dismiss }) => (
-            <p key={id} role="alert" className="row">
-              Not saved: {code === 'ABSENT' ? 'the card was deleted.' : 'that change is not allowed.'}{' '}
-              <button type="button" onClick={dismiss}>
-                OK
-              </button>
-            </p>
-          ))}
+          {refusals}
           <Board db={db} me={me} />
         </main>
         <aside className="stack">
@@ -124,10 +166,23 @@ function Home({ db, session, signOut }: Visit & { db: Db }) {
   )
 }
 
+function Refusal({ draft }: { draft: Draft }) {
+  const title = (draft.args as { document?: { title?: string } }).document?.title
+  return (
+    <p role="alert" className="row">
+      Not saved: {title ? `the card “${title}”.` : 'a change to a card.'}
+      {draft.code === 'ABSENT' && !title && ' The card was deleted.'}{' '}
+      <button type="button" onClick={draft.dismiss}>
+        OK
+      </button>
+    </p>
+  )
+}
+
 const Notice = (props: { title: string; children: ReactNode; button: string; onClick: () => void }) => (
   <main className="panel stack alone">
     <h2>{props.title}</h2>
-    <p>{props.children}</p>
+    <div className="stack">{props.children}</div>
     <button type="button" className="primary" onClick={props.onClick}>
       {props.button}
     </button>
