@@ -160,7 +160,7 @@ const visits: Record<string, (page: Page, show: Show) => Promise<void>> = {
       const ada = '<Shop userId="ada" getToken={window.getToken} />'
       await show(`${ada}<Shop userId="bob" getToken={async () => 'wrong'} />`, host)
       await expect(page.locator('p').first()).toHaveText('Welcome')
-      await expect(page.getByRole('alert')).toContainText('your sign-in was not accepted')
+      await expect(page.getByRole('alert')).toHaveText('Please sign in again.')
       session = () => null
       await expect(page.getByText('Try again')).toBeVisible()
       session = () => token
@@ -168,6 +168,23 @@ const visits: Record<string, (page: Page, show: Show) => Promise<void>> = {
         await page.evaluate(`document.querySelector('button')?.click()`)
         await expect(page.locator('p').first()).toHaveText('Welcome', { timeout: 500 })
       }).toPass()
+
+      await show(
+        `<App getToken={async () => '${token}'} />
+        <button onClick={() => setUser('ada')}>Enter</button>
+        <button onClick={() => signOut('ada', 1)}>Leave</button>`,
+        host,
+      )
+      const second = await page.context().newPage()
+      await second.goto(page.url())
+      await page.getByText('Enter').click()
+      for (const tab of [page, second]) await expect(tab.locator('p')).toHaveText('Welcome')
+      page.once('dialog', dialog => dialog.accept())
+      await page.getByText('Leave').click()
+      for (const tab of [page, second]) await expect(tab.getByRole('link')).toHaveText('Sign in')
+      const stored = () => page.evaluate(`import('harmonydb').then(({ listDatabases }) => listDatabases())`)
+      await expect.poll(stored).toEqual([])
+      await second.close()
     }),
 
   permissions: (page, show) =>
@@ -216,7 +233,7 @@ const visits: Record<string, (page: Page, show: Show) => Promise<void>> = {
       await expect(page.getByLabel('New item')).toHaveValue('')
     }
     try {
-      await show(`<SyncBadge /><Items /><Refused /><Warnings />
+      await show(`<SyncBadge /><Items /><Refused /><Warnings /><AddNow name="Rice" />
         <button onClick={() => db.cluster.share({ via: '${server.url}/signal', witness: true })}>Share</button>`)
       await expect(page.getByRole('status')).toHaveText('Only on this device')
       await add('Milk')
@@ -243,9 +260,12 @@ const visits: Record<string, (page: Page, show: Show) => Promise<void>> = {
       await expect(page.getByRole('alert')).toHaveText(['That is already on the list. Cancel'])
       await page.getByText('Cancel').click()
       await expect(page.getByRole('status')).toHaveText('Offline, 1 pending')
+      await page.getByText('Add Rice now').click()
+      await expect(page.getByRole('alert')).toHaveText(['There was no answer, and nothing was changed.'])
 
       server = await startSignalingServer({ port: Number(new URL(server.url).port), witness })
       await expect(page.getByRole('status')).toHaveText('Saved')
+      await expect(page.getByRole('alert')).toHaveCount(0)
       await expect(page.locator('li')).toHaveText(['Milk', 'Tea'])
     } finally {
       await server.close()
@@ -289,6 +309,7 @@ for (const { place, text } of guides) {
     let site: ProgramSite | undefined
     try {
       await visits[nameOf(place)]!(page, async (elements, host, via = '') => {
+        await site?.stop()
         site = await serveRendered(text.replace('ws://127.0.0.1:8787/signal', via), elements, host)
         await page.goto(site.url)
         await expect(page).toHaveTitle('done')
