@@ -7,7 +7,7 @@ import { App, type Line, packInto, qualityOf } from './app.ts'
 
 export { expect }
 
-interface ForTest {
+export interface ForTest {
   /** A fresh copy of the example that the test's file is named after. It does not run yet. */
   readonly app: App
   readonly newDevice: () => Promise<Line>
