@@ -1,47 +1,20 @@
 /** A day with `examples/notes`. */
-import { rmSync, writeFileSync } from 'node:fs'
+import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Tab } from '../other-browsers/driver/tab.ts'
 import { until } from '../other-browsers/driver/until.ts'
 import { expect, expectNothingUncaught, fill, isStored, labelled, reconnect, shows, test } from './fixtures.ts'
-
-const titles = (tab: Tab, ...wanted: readonly string[]) => shows(tab, '.note strong', ...wanted)
-const status = (tab: Tab, text: string) => shows(tab, '[role=status]', text)
-const keystrokes = (text: string): string[] => [...text].map((_, at) => text.slice(0, at + 1))
-
-async function write(tab: Tab, title: string, body = '', tags = ''): Promise<void> {
-  await tab.press('New note')
-  await fill(tab, labelled('Title'), ...keystrokes(title))
-  await fill(tab, labelled('Text'), body)
-  await fill(tab, labelled('Tags'), tags)
-  await tab.press('Done')
-  await shows(tab, 'dialog')
-}
-
-async function linkOf(tab: Tab): Promise<string> {
-  await tab.press('Sync to my phone')
-  const address = await until('the link', () =>
-    tab.run(() => document.querySelector<HTMLInputElement>('[name=address]')?.value),
-  )
-  await tab.press('Done')
-  return new URL(address).hash
-}
-
-async function continueOn(tab: Tab): Promise<void> {
-  await tab.run(() => void Object.assign(window, { confirm: () => true }))
-  await tab.press('Continue on this device')
-  await shows(tab, '.trouble')
-}
-
-async function choosePhoto(selector: string): Promise<void> {
-  const canvas = new OffscreenCanvas(321, 200)
-  canvas.getContext('2d')!.fillRect(0, 0, 100, 100)
-  const chosen = new DataTransfer()
-  chosen.items.add(new File([await canvas.convertToBlob()], 'tram.png', { type: 'image/png' }))
-  const input = document.querySelector<HTMLInputElement>(selector)!
-  input.files = chosen.files
-  input.dispatchEvent(new Event('change', { bubbles: true }))
-}
+import {
+  choosePhoto,
+  continueOn,
+  deleteForGood,
+  keystrokes,
+  linkOf,
+  picture,
+  status,
+  titles,
+  write,
+} from './notes-page.ts'
 
 const showsPhoto = (tab: Tab) =>
   expect
@@ -81,7 +54,7 @@ test('notes are written alone, synced to a phone, and deleted', async ({ app, ne
   await test.step('a photo, in two tabs', async () => {
     await first.press('Lisbon')
     await shows(first, 'dialog .primary', 'Done')
-    await first.run(choosePhoto, labelled('Photo'))
+    await first.run(choosePhoto, labelled('Photo'), 'tram.png')
     await first.press('Done')
     await showsPhoto(second)
   })
@@ -249,7 +222,7 @@ test('a lost phone is locked out, and the tablet follows with its draft @once', 
   expectNothingUncaught(holder, second, kept, lost)
 })
 
-test('a sentence in a deleted note leaves one notice @once', async ({ app, newDevice, newTab }, info) => {
+test('a sentence in a note that is gone for good leaves one notice @once', async ({ app, newDevice, newTab }, info) => {
   const sentence = 'The ferry leaves at nine from gate B, code 4471.'
   await app.start()
   const [laptop, phone] = [await newDevice(), await newDevice()]
@@ -265,6 +238,7 @@ test('a sentence in a deleted note leaves one notice @once', async ({ app, newDe
   await first.press('Ferry')
   await first.press('Delete')
   await titles(first, 'Lisbon')
+  await deleteForGood(first, 'Ferry')
   await status(first, 'Synced')
   await first.close()
 
@@ -288,14 +262,14 @@ test('a sentence in a deleted note leaves one notice @once', async ({ app, newDe
 /** The editor's text, with a bar at the caret. */
 const markedText = (tab: Tab) =>
   tab.run(() => {
-    const { value = '', selectionStart = 0 } = document.querySelector('textarea') ?? {}
+    const { value = '', selectionStart = 0 } = document.querySelector<HTMLTextAreaElement>('[name=body]') ?? {}
     return `${value.slice(0, selectionStart)}|${value.slice(selectionStart)}`
   })
 
 const placeCaret = (tab: Tab, after: string) =>
   until(`"${after}" in the editor`, () =>
     tab.run(after => {
-      const editor = document.querySelector('textarea')
+      const editor = document.querySelector<HTMLTextAreaElement>('[name=body]')
       if (!editor?.value.includes(after)) return false
       const at = editor.value.indexOf(after) + after.length
       editor.focus()
@@ -381,10 +355,6 @@ async function chooseLargePhoto(selector: string): Promise<number> {
 
 const slowly = { timeout: 180_000, intervals: [250] }
 const progressOf = (tab: Tab) => tab.run(() => document.querySelector('progress')?.position ?? 0)
-
-async function picture(tab: Tab, path: string): Promise<void> {
-  for (const width of [1200, 375]) writeFileSync(`${path}-${width}.png`, await tab.picture(width))
-}
 
 test('a photo of 3 MB goes up a slow line over three reloads @deep @once', async ({ app, newDevice, newTab }, info) => {
   test.skip(info.project.name !== 'apps-chromium', 'it takes minutes, and does not depend on the engine')

@@ -1,9 +1,10 @@
-/** Changes that were not saved, such as offline text in a note that another device has deleted. */
+/** Changes that were not saved, such as offline text in a note that was deleted for good. */
 import type { Draft } from 'harmonydb'
 import { useLive } from 'harmonydb/react'
 import type { Db, Note } from './schema.ts'
 
-const writeOf = (draft: Draft) => draft.args as { id?: string; change?: Partial<Note>; document?: Note }
+const writeOf = (draft: Draft) =>
+  draft.args as { id?: string; change?: Partial<Note>; document?: Partial<Note> & { file?: File } }
 
 /** A reload can leave a refusal for each keystroke, so a field's refusals share one notice. */
 export function Refusals({ db }: { db: Db }) {
@@ -20,10 +21,8 @@ export function Refusals({ db }: { db: Db }) {
 function Notice({ drafts }: { drafts: Draft[] }) {
   const newest = drafts.at(-1)!
   const { change, document } = writeOf(newest)
-  const text = Object.values(change ?? [document?.title, document?.body])
-    .flat()
-    .join(' ')
-    .trim()
+  const { title, body } = change ?? document ?? {}
+  const text = [title, body, document?.file?.name].join(' ').trim()
   return (
     <aside role="alert" className="panel row refusal">
       <p className="grow">

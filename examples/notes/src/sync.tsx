@@ -4,6 +4,7 @@ import { useCluster, useLive } from 'harmonydb/react'
 import { useEffect, useRef, useState } from 'react'
 import { renderSVG } from 'uqr'
 import { Dialog } from './dialog.tsx'
+import { mergeNotes } from './merge.ts'
 import type { Db } from './schema.ts'
 
 export function Status({ db }: { db: Db }) {
@@ -160,10 +161,11 @@ export function Invitation({ db }: { db: Db }) {
   )
 }
 
-async function joinWithNotes({ cluster }: Db, link: string, signal: AbortSignal) {
+async function joinWithNotes(db: Db, link: string, signal: AbortSignal) {
+  const { cluster } = db
   const isShared = cluster.status().room !== undefined
   try {
-    await cluster.join(link, { onConflict: isShared ? 'fail' : 'merge', signal })
+    await (isShared ? cluster.join(link, { onConflict: 'fail', signal }) : mergeNotes(db, link, signal))
   } catch (error) {
     const { code, message } = error as HarmonyError
     if (isShared && code === 'ROOM_CONFLICT') {
@@ -172,6 +174,6 @@ async function joinWithNotes({ cluster }: Db, link: string, signal: AbortSignal)
       if (!confirm('This device syncs under another address. Switch to the new one?')) throw error
       await cluster.leave()
     } else throw error
-    await cluster.join(link, { onConflict: 'merge', signal })
+    await mergeNotes(db, link, signal)
   }
 }

@@ -1,7 +1,8 @@
 /** The ways out when syncing has stopped. Only the user knows whether a device is off, or gone. */
 import { useCluster } from 'harmonydb/react'
 import { useState } from 'react'
-import type { Db, Note } from './schema.ts'
+import { mergeNotes } from './merge.ts'
+import type { Db } from './schema.ts'
 
 export function Trouble({ db, isSplit, onSettled }: { db: Db; isSplit: boolean; onSettled: () => void }) {
   const { witness, waitingFor, members } = useCluster(db)
@@ -39,20 +40,14 @@ export function Trouble({ db, isSplit, onSettled }: { db: Db; isSplit: boolean; 
         </button>
       )}
       {(isLost || isSplit) && (
-        <button type="button" disabled={isBusy} onClick={() => run(merge(db))}>
+        <button
+          type="button"
+          disabled={isBusy}
+          onClick={() => run(db.cluster.share().then(link => mergeNotes(db, link)))}
+        >
           Merge my notes
         </button>
       )}
     </aside>
   )
-}
-
-/** A note that differs on the two sides is kept twice. */
-async function merge(db: Db) {
-  await db.cluster.join(await db.cluster.share(), { onConflict: 'merge' })
-  for await (const { collection, value, dismiss } of db.cluster.conflicts()) {
-    if (collection !== 'notes') continue
-    await db.collections.notes.insert({ ...(value as Note), id: crypto.randomUUID() })
-    await dismiss()
-  }
 }
