@@ -57,7 +57,7 @@ const visits: Record<string, (page: Page, show: Show) => Promise<void>> = {
 
   async 'text-fields'(page, show) {
     const inVue = `async div => { if (div) (await import('vue')).createApp(VueName, { id: 'b' }).mount(div) }`
-    await show(`<Item id="b" /><Notes id="b" /><div ref={div => void (${inVue})(div)} />`)
+    await show(`<Item id="b" /><Notes id="b" /><div ref={div => void (${inVue})(div)} /><Tags id="b" />`)
     const inputs = [page.locator('input').first(), page.locator('input').nth(1)] as const
     for (const [input, other] of [inputs, [inputs[1], inputs[0]]] as const) {
       await expect(input).toHaveValue('Tea')
@@ -79,6 +79,14 @@ const visits: Record<string, (page: Page, show: Show) => Promise<void>> = {
     }
     await page.getByLabel('Notes').pressSequentially('Green')
     await expect.poll(() => page.evaluate(`db.collections.items.get('b')`)).toMatchObject({ notes: 'Green' })
+    for (const tag of ['hot', 'C#', 'hot']) {
+      await page.getByLabel('New tag').fill(tag)
+      await page.keyboard.press('Enter')
+      await expect(page.getByLabel('New tag')).toHaveValue('')
+    }
+    await expect(page.getByRole('button')).toHaveText(['hot ×', 'C# ×'])
+    await page.getByText('hot ×').click()
+    await expect.poll(() => page.evaluate(`db.collections.items.get('b')`)).toMatchObject({ tags: ['C#'] })
   },
 
   async photos(page, show) {
