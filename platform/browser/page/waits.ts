@@ -18,11 +18,15 @@ export const forClosing: Wait = {
   problem: `an earlier database of this name in this page has not closed; ${otherTab}`,
 }
 
-/** Includes the time to load the script of an application's worker. */
+/**
+ * Includes the time to load the script of an application's worker. If the application has started
+ * that worker earlier, the event of a failed download may be over, and only silence is left.
+ */
 export const forWorker: Wait = {
   limitS: 30,
   code: 'VALIDATION',
-  problem: 'the worker could not be started: it does not answer; its script must import "harmonydb/worker"',
+  problem:
+    'the worker could not be started: it does not answer; the download of its script has failed or stalled, or the script does not import "harmonydb/worker"',
 }
 
 /** The guest's own time limit is shorter. */

@@ -153,7 +153,7 @@ test.describe('failures', () => {
   test('a worker that cannot be loaded gives a clear error', async ({ context }) => {
     const page = await tab(context)
     expect(await call(page, 'startFailing', fleeting, 'missing')).toMatch(
-      /^VALIDATION: the worker could not be started.*worker:/,
+      /^TIMEOUT: the worker could not be started: the download of its script has failed/,
     )
     expect(await call(page, 'startFailing', fleeting, 'nothing')).toMatch(/^VALIDATION: .*must return a Worker/)
     expect(await call(page, 'startFailing', { name: 'x', storage: { dir: '/tmp' } })).toMatch(/^VALIDATION: .*Node/)
@@ -185,7 +185,7 @@ test.describe('failures', () => {
     // Until then, the scripts load in real time, and have a time limit of their own.
     await started
     await page.clock.runFor(31_000)
-    expect(await opening).toMatch(/^VALIDATION: .*does not answer/)
+    expect(await opening).toMatch(/^VALIDATION: .*does not answer; the download .* has failed .*harmonydb\/worker/)
   })
 
   test('leaving the page closes the database', async ({ context }) => {
