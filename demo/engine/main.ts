@@ -25,10 +25,18 @@ let recording: Recording | undefined
 let step = 1
 let timer: ReturnType<typeof setTimeout> | undefined
 let loads = Promise.resolve()
+/** The query that the address bar has for this run. */
+let search = ''
+/**
+ * Set while a new seed is computed. Pressing a button leaves the seed's field, which starts that
+ * computation before the click arrives. So the click has to wait for it.
+ */
+let reseeding: { pressed?: HTMLButtonElement } | undefined
 
 /** Loads run in turn, and only the newest is shown. */
 function load(wanted: Address, then: 'playing' | 'paused', problem = ''): void {
   address = wanted
+  reseeding = undefined
   showScene()
   enter('computing')
   setText(place('problem'), problem)
@@ -43,6 +51,7 @@ function load(wanted: Address, then: 'playing' | 'paused', problem = ''): void {
       setText(place('problem'), made.problem ?? problem)
       place('steps').replaceChildren(...made.moments.map(({ sentence }) => el('li', {}, sentence)))
       go(then === 'playing' ? 1 : (wanted.step ?? Infinity), then)
+      pressWaitingButton()
     } catch (error) {
       if (address !== wanted) return
       setText(
@@ -54,14 +63,22 @@ function load(wanted: Address, then: 'playing' | 'paused', problem = ''): void {
   })
 }
 
+function pressWaitingButton(): void {
+  const pressed = reseeding?.pressed
+  reseeding = undefined
+  pressed?.click()
+}
+
 function loadLocation(): void {
-  const found = readAddress(location.search)
+  search = location.search
+  const found = readAddress(search)
   load(found.address, 'paused', found.problem)
 }
 
 function visit(change: Partial<Address>, then: 'playing' | 'paused' = 'paused'): void {
   const wanted = { ...address, step: undefined, ...change }
-  history.pushState(null, '', searchOf(wanted))
+  search = searchOf(wanted)
+  history.pushState(null, '', search)
   load(wanted, then)
 }
 
@@ -74,8 +91,10 @@ function go(to: number, then: 'playing' | 'paused' = 'paused'): void {
     // Long recordings play faster.
     const stepMs = Math.max(350, Math.min(1100, 15_000 / length)) / Number(part('speed', HTMLSelectElement).value)
     timer = setTimeout(() => go(step + 1, 'playing'), stepMs)
-  } else
-    history.replaceState(null, '', searchOf({ ...address, step: step < length ? step : undefined }) + location.hash)
+  } else {
+    search = searchOf({ ...address, step: step < length ? step : undefined })
+    history.replaceState(null, '', search + location.hash)
+  }
 }
 
 const isLoaded = (): boolean => state === 'playing' || state === 'paused'
@@ -161,9 +180,16 @@ onPress(button('reset'), () => visit({ actions: [] }))
 input('position').addEventListener('input', () => go(input('position').valueAsNumber))
 input('seed').addEventListener('change', () => {
   const seed = wholeNumber(input('seed').value.trim())
-  if (seed === undefined) setText(place('problem'), seedRule)
-  else visit({ seed })
+  if (seed === undefined) return setText(place('problem'), seedRule)
+  visit({ seed })
+  reseeding = {}
+})
+place('scene').addEventListener('click', ({ target }) => {
+  if (reseeding !== undefined && target instanceof HTMLButtonElement) reseeding.pressed = target
 })
 addEventListener('resize', showMoment)
-addEventListener('popstate', loadLocation)
+// A link within the page causes this event, too.
+addEventListener('popstate', () => {
+  if (location.search !== search) loadLocation()
+})
 loadLocation()

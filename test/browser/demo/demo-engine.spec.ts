@@ -96,3 +96,34 @@ test('a garbled address, a button out of turn and a bad seed are refused with a 
   await page.keyboard.press('Enter')
   await expect(problem).toContainText('A seed is a whole number')
 })
+
+test('an action that is clicked straight from the field of the seed runs with that seed', async ({ page }) => {
+  await open(page, 'scene=partitions')
+  await reaches(page, 'ended')
+  await page.getByTestId('seed').fill('7')
+  // The press ends the input, and the click arrives in the same task, before any new recording.
+  await page.getByTestId('do-cut').evaluate((offer: HTMLElement) => {
+    offer.focus()
+    offer.click()
+  })
+  await expect(page).toHaveURL(/seed=7&do=cut$/)
+  await reaches(page, 'ended')
+
+  await page.getByTestId('seed').fill('8')
+  await page.getByTestId('do-write').click()
+  await expect(page).toHaveURL(/seed=8&do=cut.write$/)
+})
+
+test('the link to the latches only scrolls, and the scene plays on', async ({ page }) => {
+  await page.clock.install({ time: 0 })
+  await open(page, 'scene=partitions&do=cut')
+  await reaches(page, 'ended')
+  await page.clock.pauseAt(3_600_000)
+  await page.getByTestId('do-write').click()
+  await reaches(page, 'playing')
+  await page.getByRole('link', { name: 'Latches' }).click()
+  await expect(page.locator('#latches')).toBeInViewport()
+  await page.clock.runFor(1_100)
+  await reaches(page, 'playing')
+  await expect(page.getByTestId('progress')).not.toHaveText(/^1 \//)
+})
