@@ -64,7 +64,7 @@ export function createPane(till: Till): Pane {
 const personMark = (name: string): HTMLElement =>
   el('span', { class: 'person', 'data-person': personOf(name), 'aria-hidden': 'true' }, name.slice(0, 1))
 
-/** Guests have numbers after their names, and one colour. */
+/** The colour goes by the first word of a name, which a number may follow. */
 export const personOf = (name: string): string => name.split(' ', 1)[0]!.toLowerCase()
 
 function showSeat(seat: HTMLButtonElement, till: Till, number: number, isRefused: boolean): void {

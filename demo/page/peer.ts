@@ -13,9 +13,15 @@ export type PeerState = 'opening' | 'ready' | 'unplugged' | 'closed' | 'failed'
 /** Opens the application's database with the options of this device. */
 export type Opener<D> = (device: OpenOptions) => Promise<D>
 
+/** The time from one `start` to the next `kill`. */
+interface Life {
+  worker?: Worker
+}
+
 /** After these errors the database has stopped, for example because the site's data was deleted. */
 const fatal: ReadonlySet<string> = new Set(['STORAGE_LOST', 'CORRUPT', 'CLOSED'])
 const joinPauseMs = 1_000
+const reopenPauseMs = { first: 1_000, max: 8_000 }
 const invitePauseMs = 100
 const cacheBytes = 8 * 1_048_576
 
@@ -26,7 +32,7 @@ export class PagePeer<D extends Database = Database> {
   private readonly room: Room
   private readonly open: Opener<D>
   private readonly changed: () => void
-  private worker: Worker | undefined
+  private life: Life | undefined
   private opened: D | undefined
   private status: ClusterStatus | undefined
   private isMember = false
@@ -48,7 +54,7 @@ export class PagePeer<D extends Database = Database> {
 
   get state(): PeerState {
     if (this.problem !== '') return 'failed'
-    if (this.opened === undefined) return this.worker === undefined ? 'closed' : 'opening'
+    if (this.opened === undefined) return this.life === undefined ? 'closed' : 'opening'
     if (this.cut) return 'unplugged'
     return this.isMember ? 'ready' : 'opening'
   }
@@ -73,16 +79,21 @@ export class PagePeer<D extends Database = Database> {
     return this.state === 'ready' ? this.opened!.status().adopted : []
   }
 
-  /** Resolves when the storage is open; joining the room continues. */
+  /**
+   * Resolves when the storage is open, or has failed to open. Joining the room continues, and so do
+   * further attempts if a server did not answer.
+   */
   async start(): Promise<void> {
-    this.kill()
+    this.end()
+    const life: Life = {}
+    this.life = life
     await this.ended
-    this.worker = new Worker(new URL('../../platform/browser/worker/entry.ts', import.meta.url), {
-      type: 'module',
-      name: this.name,
-    })
-    const { worker } = this
     this.changed()
+    await this.attempt(life, reopenPauseMs.first)
+  }
+
+  private async attempt(life: Life, pauseMs: number): Promise<void> {
+    if (this.life !== life) return
     try {
       const db = await this.open({
         name: `demo-${this.room.name}`,
@@ -90,13 +101,22 @@ export class PagePeer<D extends Database = Database> {
         // Browsers allow durable storage on https pages and localhost only.
         storage: globalThis.isSecureContext ? 'auto' : 'memory',
         cacheBytes,
-        worker: () => worker,
+        // The library would miss the failed download of a worker that was started before this call.
+        worker: () => {
+          life.worker = new Worker(new URL('../../platform/browser/worker/entry.ts', import.meta.url), {
+            type: 'module',
+            name: this.name,
+          })
+          return life.worker
+        },
         onEvent: event => {
-          if (event.type === 'error' && fatal.has(event.error.code) && this.worker === worker) this.fail(event.error)
+          if (event.type === 'error' && fatal.has(event.error.code) && this.life === life) this.fail(event.error)
           if (event.type === 'adopted' || event.type === 'returned') this.changed()
         },
       })
+      if (this.life !== life) return await db.close()
       this.opened = db
+      this.problem = ''
       db.cluster.subscribe(status => {
         if (this.opened !== db) return
         this.status = status
@@ -104,7 +124,10 @@ export class PagePeer<D extends Database = Database> {
       })
       void this.join(db)
     } catch (error) {
-      this.fail(error)
+      if (this.life !== life) return
+      if (!isHarmonyError(error, 'TIMEOUT')) return this.fail(error)
+      this.fail(`Not open yet, and trying again: ${error.message}`)
+      setTimeout(() => void this.attempt(life, Math.min(2 * pauseMs, reopenPauseMs.max)), pauseMs)
     }
   }
 
@@ -136,17 +159,20 @@ export class PagePeer<D extends Database = Database> {
 
   /** Ends the worker at once: nothing is flushed, and no other peer is told. */
   kill(): void {
+    this.end()
+    this.changed()
+  }
+
+  private end(): void {
     const db = this.opened
-    this.worker?.terminate()
-    this.worker = undefined
+    this.life?.worker?.terminate()
+    this.life = undefined
     this.problem = ''
     this.opened = undefined
     this.status = undefined
     this.isMember = false
     this.cut = false
-    if (db === undefined) return
-    this.ended = db.close().catch(() => undefined)
-    this.changed()
+    if (db !== undefined) this.ended = db.close().catch(() => undefined)
   }
 }
 

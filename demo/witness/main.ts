@@ -5,6 +5,7 @@ import type { Hall } from '../office/hall.ts'
 import { reachable } from '../office/invitation.ts'
 import { createPane } from '../office/pane.ts'
 import { Till } from '../office/till.ts'
+import { linkIn } from '../page/link.ts'
 import { button, part } from '../page/parts.ts'
 import { PagePeer } from '../page/peer.ts'
 import type { Room } from '../page/room.ts'
@@ -16,17 +17,18 @@ import { showSpectators } from './spectators-panel.ts'
 import { watchStoredLog } from './stored-log.ts'
 import { showStoredLog } from './stored-panel.ts'
 
-/** The people without a till. The next one comes first. */
+/** The first names that no till of this page has. The next one comes first. */
 const idle = ['Ada', 'Bob', 'Cleo']
 const peers = new Set<PagePeer<Hall>>()
 let watched: string | undefined
 
 const page = new URL(location.href)
+await linkIn(page)
 const outside = reachable(page)
 /** Links contain these addresses, and a phone cannot use that of this computer's loopback. */
 const via = [...new Set([page, outside ?? page].flatMap(address => signalUrlOf(address) ?? []))]
 
-const hasLink = (): boolean => location.hash.includes('#hl1_')
+const hasLink = (): boolean => location.hash.includes('hl1_')
 
 async function openInMemory({ worker, cacheBytes, onEvent }: OpenOptions): Promise<Hall> {
   const device = { worker, cacheBytes, onEvent, storage: 'memory' } as const
@@ -58,14 +60,16 @@ const room: Room = {
 const updateSpectators = showSpectators(() => [...peers].find(({ isOnline }) => isOnline)?.db, outside)
 
 function openTill(): void {
-  const name = idle.shift()!
+  const firstName = idle.shift()!
+  // A buyer can return their own seats, and other browsers use the same first names.
+  const name = `${firstName} ${10_000 + Math.floor(Math.random() * 90_000)}`
   const peer = new PagePeer(name, room, openInMemory, () => {
     till.update()
     pane.update()
     if (peer.state === 'closed') {
       if (pane.element.contains(document.activeElement)) button('open-till').focus()
       pane.element.remove()
-      if (peers.delete(peer)) idle.push(name)
+      if (peers.delete(peer)) idle.push(firstName)
     }
     showButtons()
     updateSpectators()
@@ -80,7 +84,8 @@ function openTill(): void {
 function showButtons(): void {
   const isShared = hasLink()
   setAvailable(button('open-till'), isShared && idle.length > 0)
-  setAvailable(button('close-all'), isShared && peers.size > 0 && [...peers].every(({ db }) => db !== undefined))
+  const isOpening = [...peers].some(({ db, state }) => db === undefined && state === 'opening')
+  setAvailable(button('close-all'), isShared && peers.size > 0 && !isOpening)
 }
 
 onPress(button('open-till'), openTill)

@@ -34,15 +34,15 @@ export interface DemoSite {
   stop(): Promise<void>
 }
 
-/** Serves the page and, by default, signalling on a free port. */
-export async function startSite(signaling = true, witnessDir?: string): Promise<DemoSite> {
+/** Serves the page and, by default, signalling. Without `portWanted`, on a free port. */
+export async function startSite(signaling = true, witnessDir?: string, portWanted = 0): Promise<DemoSite> {
   if (!existsSync(join(site, 'index.html'))) throw new Error('build the demo first: npx vite build demo')
   const server = http.createServer((request, response) => {
     void serveFile(request.url ?? '/', response)
   })
   const witness = witnessDir === undefined ? undefined : await openWitness({ dir: witnessDir })
   const introductions = signaling ? attachSignaling(server, { witness }) : undefined
-  await new Promise<void>(resolve => server.listen(0, '127.0.0.1', resolve))
+  await new Promise<void>(resolve => server.listen(portWanted, '127.0.0.1', resolve))
   const { port } = server.address() as AddressInfo
   return {
     url: `http://127.0.0.1:${port}/`,

@@ -2,7 +2,9 @@
 import { expect, type Page, test } from '@playwright/test'
 import { startSite } from './demo-kit.ts'
 
-const seat = (page: Page, name: string) => page.getByRole('button', { name: `Seat ${name}` })
+/** A buyer's name ends in a random number. */
+const label = (name: string) => new RegExp(`^Seat ${name.replace('’s', ' \\d+’s')}`)
+const seat = (page: Page, name: string) => page.getByRole('button', { name: label(name) })
 
 async function sell(page: Page, number: number): Promise<void> {
   await expect(page.getByTestId('till').last()).toHaveAttribute('data-state', 'ready')
@@ -31,7 +33,7 @@ test('a new till finds the seats of closed ones, beside the bytes of the witness
     await sell(page, 14)
     await expect(seat(page, '13, Bob’s')).toBeVisible()
     await seat(page, '12, Ada’s').click()
-    await expect(page.getByTestId('message')).toHaveText('Seat 12: taken by Ada.')
+    await expect(page.getByTestId('message')).toHaveText(/^Seat 12: taken by Ada \d+\.$/)
     await page.screenshot({ path: info.outputPath('wide.png'), fullPage: true })
 
     const address = page.url()
@@ -55,7 +57,7 @@ test('a spectator watches, and says when no till is online and when its link is 
   const site = await startSite(true, info.outputPath('witness'))
   const phone = await browser.newPage({ viewport: { width: 400, height: 740 }, colorScheme: 'dark' })
   const says = (text: string) => expect(phone.getByRole('status')).toContainText(text)
-  const shown = (name: string) => phone.getByRole('img', { name: `Seat ${name}` })
+  const shown = (name: string) => phone.getByRole('img', { name: label(name) })
   const [code, link] = [page.getByTestId('spectator-code'), page.getByTestId('spectator-link')]
   const address = () => link.evaluate((anchor: HTMLAnchorElement) => anchor.href)
   try {
@@ -109,6 +111,41 @@ test('a spectator watches, and says when no till is online and when its link is 
     await says('This address has no link for spectators.')
   } finally {
     await phone.close()
+    await site.stop()
+  }
+})
+
+test('the first tills of two browsers are different buyers', async ({ page, browser }, info) => {
+  const site = await startSite(true, info.outputPath('witness'))
+  const other = await browser.newPage()
+  try {
+    await page.goto(`${site.url}witness.html`)
+    await sell(page, 12)
+    await other.goto(page.url())
+    await sell(other, 13)
+    await other.locator('.seat[data-seat="12"][data-state="sold"]').click()
+    await expect(other.getByTestId('message')).toHaveText(/^Seat 12: taken by Ada/)
+    await expect(seat(page, '12, yours')).toBeVisible()
+  } finally {
+    await other.close()
+    await site.stop()
+  }
+})
+
+test('a till that is opened while the server is down names the download, and recovers', async ({ page }, info) => {
+  let site = await startSite(true, info.outputPath('witness'))
+  try {
+    await page.goto(`${site.url}witness.html`)
+    await sell(page, 12)
+    await page.getByTestId('close-all').click()
+    await site.stop()
+    await page.getByTestId('open-till').click()
+    await expect(page.getByTestId('message')).toContainText('the download of its script has failed, or the browser')
+    await page.screenshot({ path: info.outputPath('down.png'), fullPage: true })
+    site = await startSite(true, info.outputPath('witness'), Number(new URL(site.url).port))
+    await sell(page, 13)
+    await expect(seat(page, '12, Ada’s')).toBeVisible()
+  } finally {
     await site.stop()
   }
 })
