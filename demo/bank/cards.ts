@@ -4,6 +4,7 @@ import { formatCount } from '../../integrations/devtools/format.ts'
 import { type Balances, type Bank, banks, customers, deposit } from './transfers.ts'
 
 export interface BankCards {
+  /** Without balances, the cards show dashes. */
   update(balances: Balances): void
 }
 
@@ -31,6 +32,7 @@ export function createBankCards(place: HTMLElement): BankCards {
   })
   return {
     update(balances) {
+      const shown = (amount: number): string => (balances.size === 0 ? '–' : formatCount(amount))
       const most = Math.max(2 * deposit, ...balances.values())
       for (const { accounts, sum } of rows) {
         let all = 0
@@ -39,9 +41,9 @@ export function createBankCards(place: HTMLElement): BankCards {
           all += balance
           meter.max = most
           meter.value = balance
-          setText(amount, formatCount(balance))
+          setText(amount, shown(balance))
         }
-        setText(sum, formatCount(all))
+        setText(sum, shown(all))
       }
     },
   }

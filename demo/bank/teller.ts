@@ -2,7 +2,7 @@
 import { isHarmonyError } from 'harmonydb'
 import { pause } from '../page/pace.ts'
 import type { PagePeer } from '../page/peer.ts'
-import { type Account, customers, transfer } from './transfers.ts'
+import { customers, prepare, type Transfer, transfer } from './transfers.ts'
 
 /** Slow enough to follow with the eyes. */
 const restMs = 350
@@ -14,15 +14,17 @@ export class Teller {
   /** Transfers that were confirmed to this teller. */
   done = 0
   private readonly changed: () => void
-  /** Ids of transfers that it has asked for, and not heard of yet. */
-  private readonly underWay = new Set<string>()
-  private started = 0
   private isWorking = false
   private mayWork = false
 
   constructor(peer: PagePeer, changed: () => void) {
     this.peer = peer
     this.changed = changed
+  }
+
+  /** It has been told to stop, and its last transfer has ended. */
+  get isResting(): boolean {
+    return !this.mayWork && !this.isWorking
   }
 
   /** Call it after every change of the peer. */
@@ -39,58 +41,49 @@ export class Teller {
     this.isWorking = true
     try {
       while (this.canWork()) {
-        const customer = any(customers)
-        await this.move(customer, any(customers), 1 + Math.floor(Math.random() * amountMax))
+        if (await attempt(transfer(this.peer.db!, anyTransfer()))) this.done++
+        this.changed()
         await pause(restMs)
       }
     } finally {
       this.isWorking = false
+      this.changed()
     }
-  }
-
-  private async move(payer: string, payee: string, amount: number): Promise<void> {
-    const { db, name } = this.peer
-    if (db === undefined) return
-    const [from, to]: [Account, Account] =
-      Math.random() < 0.5
-        ? [
-            ['sun', payer],
-            ['moon', payee],
-          ]
-        : [
-            ['moon', payer],
-            ['sun', payee],
-          ]
-    const id = `${Date.now()} ${name} ${this.started++}`
-    this.underWay.add(id)
-    try {
-      if (await transfer(db, from, to, amount, id)) this.done++
-    } catch (error) {
-      // Without a leader, or after a crash. The next transfer is a new one.
-      if (!isHarmonyError(error)) throw error
-      await pause(retryMs)
-    } finally {
-      this.underWay.delete(id)
-    }
-    this.changed()
   }
 
   /**
-   * Starts one transfer for each customer, again and again, and crashes as soon as some of them are
-   * confirmed. So others are under way at that moment.
-   * @returns The ids of those.
+   * Takes a transfer through the first phase of its commit, and crashes before the second.
+   * @returns That transfer. Undefined if the teller has lost its leader first, and has not crashed.
    */
-  async crashInTheMiddle(): Promise<readonly string[]> {
-    const { db } = this.peer
-    const enough = this.done + customers.length
-    const rush = async (customer: string): Promise<void> => {
-      while (this.done < enough && this.peer.db === db && db !== undefined) await this.move(customer, customer, 1)
+  async crashInTheMiddle(): Promise<Transfer | undefined> {
+    while (this.peer.isOnline) {
+      const what = anyTransfer()
+      if (!(await attempt(prepare(this.peer.db!, what)))) continue
+      this.peer.kill()
+      return what
     }
-    await Promise.race(customers.map(rush))
-    const lost = [...this.underWay]
-    this.peer.kill()
-    return lost
+    return undefined
   }
+}
+
+/** A transfer can fail by a conflict, without a leader, or after a crash. The next is a new one. */
+async function attempt(call: Promise<boolean>): Promise<boolean> {
+  try {
+    return await call
+  } catch (error) {
+    if (!isHarmonyError(error)) throw error
+    await pause(retryMs)
+    return false
+  }
+}
+
+function anyTransfer(): Transfer {
+  const payer = any(customers)
+  const payee = any(customers.filter(customer => customer !== payer))
+  const [source, target] = Math.random() < 0.5 ? (['sun', 'moon'] as const) : (['moon', 'sun'] as const)
+  // Receipts are sorted by this id. Tellers of several tabs have the same name, so it has none.
+  const id = `${Date.now()} ${Math.random().toString(36).slice(2)}`
+  return { id, from: [source, payer], to: [target, payee], amount: 1 + Math.floor(Math.random() * amountMax) }
 }
 
 const any = <T>(items: readonly T[]): T => items[Math.floor(Math.random() * items.length)]!

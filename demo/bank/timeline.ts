@@ -6,19 +6,17 @@
 import { onPress, setAvailable, setText } from '../../integrations/devtools/dom.ts'
 import type { Database, Entry, Key } from '../../src/api/types.ts'
 import { button, input, part } from '../page/parts.ts'
-import { type Account, type Balances, bookAt } from './transfers.ts'
+import { type Balances, readBook, type Transfer } from './transfers.ts'
 
-interface Receipt {
-  readonly from: Account
-  readonly to: Account
-  readonly amount: number
-}
+type Receipt = Omit<Transfer, 'id'>
 
 export interface Timeline {
   /** Reads the newest receipts, unless the visitor looks at an older one. */
   update(db: Database): Promise<void>
   /** The balances at the chosen moment; undefined for now. */
   past(): Balances | undefined
+  /** Names the newest moment. Without a leader, it may not be the present. */
+  show(hasLeader: boolean): void
 }
 
 const stepsMax = 300
@@ -48,11 +46,10 @@ export function createTimeline(reader: () => Database | undefined, changed: () =
     if (isNow() || step === undefined || db === undefined) {
       shown = undefined
       setText(when, '')
-      setText(note, 'Now.')
       return changed()
     }
     try {
-      const balances = await bookAt(db, step.version)
+      const balances = await readBook(db, step.version)
       if (mine !== choices) return
       shown = balances
       const { from, to, amount } = step.value
@@ -72,6 +69,9 @@ export function createTimeline(reader: () => Database | undefined, changed: () =
 
   return {
     past: () => shown,
+    show(hasLeader) {
+      if (isNow()) setText(note, hasLeader ? 'Now.' : 'The last that this tab knows.')
+    },
     async update(db) {
       if (shown !== undefined) return
       const from = db.status().history?.from ?? ''

@@ -40,7 +40,7 @@ test('two tabs move money between two banks, a teller crashes in the middle, and
   await page.getByTestId('crash').press('Enter')
   const result = page.getByTestId('crash-result')
   await expect(result).toHaveAttribute('data-state', 'done', { timeout: 60_000 })
-  await expect(result).toHaveAttribute('data-lost', /^[1-9]$/)
+  await expect(result).toContainText(/between the two phases .* both banks agree with the book/)
   await expect(page.getByTestId('crash')).toBeFocused()
   await expect(page.getByTestId('sum')).toHaveText('800')
 
