@@ -1,4 +1,4 @@
-/** The demo's bank tells the truth when tabs close, the leader is gone, or the machine is slow. */
+/** The demo's bank tells the truth when tabs close, tellers crash, or the machine is slow. */
 import { type BrowserContext, expect, type Page, test } from '@playwright/test'
 import { type DemoSite, startSite } from './demo-kit.ts'
 
@@ -75,6 +75,27 @@ test('another browser says that it has no leader, and shows no zeros', async ({ 
   }
 })
 
+test('while no money moves, a teller still crashes between the phases, each time', async ({ context }, info) => {
+  const page = await openBank(context)
+  const result = page.getByTestId('crash-result')
+  const crashed = /between the two phases of a transfer of (\d+) from (\w+) to (\w+)\. Another .* agree with the book/
+  const balances = async () => (await amounts(page).allTextContents()).map(Number)
+  await page.getByTestId('run').click()
+  await rests(page)
+  let before: number[] | undefined
+  for (let round = 0; round < 3; round++) {
+    await expect(page.locator('[data-testid="teller"][data-state="ready"]')).toHaveCount(3)
+    await page.getByTestId('crash').click()
+    await expect(result).toHaveText(crashed, { timeout: 60_000 })
+    const amount = Number(crashed.exec((await result.textContent())!)![1])
+    const after = await balances()
+    const changes = before?.map((balance, i) => after[i]! - balance).filter(change => change !== 0)
+    if (changes !== undefined) expect(changes.sort((a, b) => a - b)).toEqual([-amount, amount])
+    before = after
+  }
+  await page.screenshot({ path: info.outputPath('crash-wide.png'), fullPage: true })
+})
+
 test('the balances move in a tab that is too slow to win a transaction', async ({ context }) => {
   const slow = await openBank(context, await linkOf(await openBank(context)))
   await slow.evaluate(() => {
@@ -101,4 +122,17 @@ test('an extra tab says why it cannot crash its teller', async ({ context }) => 
   const extra = await openBank(context, await linkOf(await openBank(context)))
   await expect(extra.getByTestId('crash')).toBeDisabled()
   await expect(extra.getByTestId('crash')).toHaveAccessibleDescription(/needs two tellers in this tab/)
+})
+
+test('payer and payee are different customers', async ({ context }) => {
+  const page = await openBank(context)
+  const slider = page.getByTestId('past')
+  const steps = 30
+  await expect.poll(async () => Number(await slider.getAttribute('max')), { timeout: 120_000 }).toBeGreaterThan(steps)
+  await slider.focus()
+  for (let ago = 1; ago <= steps; ago++) {
+    await page.keyboard.press('ArrowLeft')
+    await expect(page.getByTestId('past-when')).toHaveText(ago === 1 ? 'One transfer ago:' : `${ago} transfers ago:`)
+    expect(await page.getByTestId('past-transfer').textContent()).toMatch(/^(\w+) paid \d+ to (?!\1)\w+\.$/)
+  }
 })
