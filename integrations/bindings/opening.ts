@@ -1,6 +1,6 @@
 /** A database that is open as long as a component shows it, as a value with listeners. */
 import type { DatabaseEvent } from '../../src/api/types.ts'
-import { deletionEndOf } from '../../src/base/deletion-end.ts'
+import { deletionEndOf } from '../../src/kv/database/deletion-end.ts'
 
 type HarmonyError = Extract<DatabaseEvent, { type: 'error' }>['error']
 

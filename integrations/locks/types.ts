@@ -12,7 +12,7 @@ export interface LockOptions {
    */
   ifAvailable?: boolean | undefined
   /**
-   * Takes the lock from its holder at once. Waiters keep their order. Not together with
+   * Takes the lock from its holder. Waiters keep their order. Not together with
    * `ifAvailable`.
    */
   steal?: boolean | undefined
@@ -50,8 +50,7 @@ export interface Locks<D = Database> {
    * @param name Any text of up to 512 characters.
    * @returns The result of the callback.
    * @throws What the callback throws. ABORTED as soon as the lock is lost, even while the callback
-   * runs.
-   *   NOT_MEMBER if the device leaves its room. CLOSED. VALIDATION.
+   *   runs. NOT_MEMBER if the device leaves its room. CLOSED. VALIDATION.
    */
   request<T>(name: string, callback: (lock: Lock<D>) => T | Promise<T>): Promise<T>
   /** The same, with options. */

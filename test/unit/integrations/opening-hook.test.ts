@@ -5,7 +5,7 @@ import { expect, it, onTestFinished, vi } from 'vitest'
 import { effectScope, nextTick, shallowRef } from 'vue'
 import { type Opener, openingOf } from '../../../integrations/bindings/opening.ts'
 import { useDatabase, useObjectUrl } from '../../../integrations/bindings/vue.ts'
-import { withDeletionEnd } from '../../../src/base/deletion-end.ts'
+import { withDeletionEnd } from '../../../src/kv/database/deletion-end.ts'
 
 interface Fake {
   readonly tell: Parameters<Opener<Fake>>[0]
