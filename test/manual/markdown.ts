@@ -20,6 +20,8 @@
  *   sh tutorial  commands in that project, which the tests in test/apps follow step by step;
  *                the tests `guide-servers` and `cloudflare-guide` follow those of their guides
  *
+ * A third word, as in `ts page search`, names a program, so that a page can have several.
+ *
  * A comment behind a `console.log(…)` is what it prints.
  */
 import { readdirSync, readFileSync } from 'node:fs'
@@ -35,6 +37,8 @@ export interface Example {
   /** `ts`, `ts tabs`, `sh serves`… */
   readonly kind: string
   readonly text: string
+  /** The third word of a `page` block. */
+  readonly name?: string | undefined
 }
 
 const kinds = new Set([
@@ -56,9 +60,10 @@ export function examplesIn(page: string, markdown: string): Example[] {
     if (fence === null) block?.lines.push(line)
     else if (block === undefined) block = { place: `${page}:${at + 1}`, kind: fence[1] ?? '', lines: [] }
     else {
-      const { place, kind, lines } = block
+      const { place, lines } = block
+      const [, kind = block.kind, name] = /^(tsx? page) ([\w-]+)$/.exec(block.kind) ?? []
       const text = lines.join('\n')
-      if (kinds.has(kind)) found.push({ place, kind, text })
+      if (kinds.has(kind)) found.push({ place, kind, text, name })
       else if (!texts.has(kind)) throw new Error(`${place}: no test knows how to run "${kind}"`)
       block = undefined
     }
@@ -70,11 +75,15 @@ export function examplesIn(page: string, markdown: string): Example[] {
 function withPagesJoined(blocks: readonly Example[]): Example[] {
   const joined = (kind: string, parts: readonly Example[]): Example[] =>
     parts.some(part => part.kind === kind)
-      ? [{ place: parts[0]!.place, kind, text: parts.map(({ text }) => text).join('\n\n') }]
+      ? [{ place: parts[0]!.place, kind, text: parts.map(({ text }) => text).join('\n\n'), name: parts[0]!.name }]
       : []
   const all = blocks.filter(({ kind }) => kind === 'ts page' || kind === 'tsx page')
-  const inNode = all.filter(({ kind }) => kind === 'ts page')
-  return [...blocks.filter(block => !all.includes(block)), ...joined('ts page', inNode), ...joined('tsx page', all)]
+  const programs = [...new Set(all.map(({ name }) => name))].flatMap(name => {
+    const parts = all.filter(block => block.name === name)
+    const inNode = parts.filter(({ kind }) => kind === 'ts page')
+    return [...joined('ts page', inNode), ...joined('tsx page', parts)]
+  })
+  return [...blocks.filter(block => !all.includes(block)), ...programs]
 }
 
 /** The texts of README.md and of every page in docs/, by their paths. */

@@ -45,6 +45,14 @@ describe('the reading of examples', () => {
     ])
   })
 
+  it('keeps named programs apart', () => {
+    const page = ['ts page one\na', 'ts page\nb', 'ts page one\nc'].map(block => `\`\`\`${block}\n\`\`\``)
+    expect(examplesIn('a.md', page.join('\n'))).toEqual([
+      { place: 'a.md:1', kind: 'ts page', text: 'a\n\nc', name: 'one' },
+      { place: 'a.md:4', kind: 'ts page', text: 'b' },
+    ])
+  })
+
   it('finds what a shell block names in vain', () => {
     expect(unknownIn('npm test\nnpm run build\nnpx vitest run test/package')).toEqual([])
     expect(unknownIn('npm run gone\nnpx gone-too run test/gone')).toEqual(['gone', 'gone-too', 'test/gone'])

@@ -4,12 +4,12 @@ import { build } from 'esbuild'
 import { defineRules, generateSecret, startSignalingServer } from '../../../platform/node/entry.ts'
 import { createHost } from '../../../platform/node/hosting/entry.ts'
 import { expireRoomIn } from '../../manual/expire-rooms.ts'
-import { readExamples, root } from '../../manual/markdown.ts'
+import { type Example, readExamples, root } from '../../manual/markdown.ts'
 import { issuer, newSigner } from '../../node/guests/login-kit.ts'
 import { type ProgramSite, serveProgram } from '../program-site.ts'
 
 const guides = readExamples('tsx', 'tsx page')
-const nameOf = (place: string): string => /([\w-]+)\.md/.exec(place)![1]!
+const nameOf = ({ name, place }: Example): string => name ?? /([\w-]+)\.md/.exec(place)![1]!
 
 type Host = Awaited<ReturnType<typeof createHost>>
 
@@ -325,18 +325,18 @@ async function serveRendered(text: string, elements: string, host: Host | undefi
 }
 
 test('each guide with components is visited', () => {
-  expect(guides.map(({ place }) => nameOf(place)).sort()).toEqual(Object.keys(visits).sort())
+  expect(guides.map(nameOf).sort()).toEqual(Object.keys(visits).sort())
 })
 
-for (const { place, text } of guides) {
-  test(`the components of ${nameOf(place)}.md work`, async ({ page }) => {
+for (const guide of guides) {
+  test(`the components of ${nameOf(guide)} work`, async ({ page }) => {
     const errors: Error[] = []
     page.on('pageerror', error => errors.push(error))
     let site: ProgramSite | undefined
     try {
-      await visits[nameOf(place)]!(page, async (elements, host, via = '') => {
+      await visits[nameOf(guide)]!(page, async (elements, host, via = '') => {
         await site?.stop()
-        site = await serveRendered(text.replace('ws://127.0.0.1:8787/signal', via), elements, host)
+        site = await serveRendered(guide.text.replace('ws://127.0.0.1:8787/signal', via), elements, host)
         await page.goto(site.url)
         await expect(page).toHaveTitle('done')
       })
