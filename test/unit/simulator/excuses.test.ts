@@ -10,9 +10,7 @@ import { History, type Outcome, type Values } from '../../../tools/runs/lifetime
 import { judge } from '../../../tools/runs/lifetime/oracle/verdict.ts'
 import { eventKinds } from '../../../tools/runs/lifetime/plan.ts'
 
-const promises = ['promises.md', 'exceptions.md']
-  .map(page => readFileSync(new URL(`../../../docs/concepts/${page}`, import.meta.url), 'utf8'))
-  .join('\n')
+const promises = readFileSync(new URL('../../../docs/start/promises.md', import.meta.url), 'utf8')
   .replace(/\[([^\]]+)\]\([^)]+\)/g, '$1')
   .replace(/\s+/g, ' ')
 

@@ -8,9 +8,9 @@ export interface Terms {
   readonly codes: readonly string[]
   /** It holds only in a run with one of these. Empty: ordinary use can lead to it. */
   readonly events: readonly string[]
-  /** From `docs/concepts/promises.md` or `docs/concepts/exceptions.md`, without link marks. */
+  /** From `docs/start/promises.md`, without link marks. */
   readonly sentence: string
-  /** From the same pages, if they say in another place what the excuse means for a merge. */
+  /** From the same page, if it says in another place what the excuse means for a merge. */
   readonly sentenceOnMerges?: string
 }
 
