@@ -46,7 +46,7 @@ export interface WriteOptions {
    * Makes a write safe to repeat when its outcome is unknown. Writes with the same idempotency key
    * take effect once, even after restarts and from other peers; repeats get the first result, even
    * if they write something else. 1 to 256 characters. The newest 65,536 committed keys are
-   * remembered (up to 4 MiB).
+   * remembered (up to 4 MiB). That of a refused write is not, so you can try again with it.
    */
   idempotencyKey?: string | undefined
   /** After it has fired, the write may still be committed: see `HarmonyError.maybeCommitted`. */

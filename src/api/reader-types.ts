@@ -23,7 +23,8 @@ export interface Entry<V = unknown> {
 /**
  * `start` is inclusive, `end` exclusive. `prefix` selects every key that begins with these parts,
  * including the prefix itself. `start` must not lie above `end`, and both must begin with the
- * prefix.
+ * prefix. A built-in object without these fields, such as a `Set`, an `IDBKeyRange` or a promise,
+ * fails with `INVALID_KEY`, so that it does not select every key by mistake.
  */
 export type Range = { prefix: Key } | { start?: Key; end?: Key } | { prefix: Key; start?: Key; end?: Key }
 

@@ -19,7 +19,7 @@ const examples = [...new Map(repeated.map(one => [one.text, one])).values()].map
 }))
 
 const setUp = readExamples('ts').find(
-  ({ place, text }) => place.startsWith('docs/reference/api.md') && text.includes('export const db'),
+  ({ place, text }) => place.startsWith('docs/keys/keys.md') && text.includes('export const db'),
 )!.text
 
 /** An example that opens no database gets that of the manual. A refused draft fails it. */

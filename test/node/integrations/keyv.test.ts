@@ -1,5 +1,5 @@
 /**
- * The store for Keyv in `docs/reference/level.md` works under Keyv itself. Keyv's own test suite
+ * The store for Keyv in `docs/keys/node.md` works under Keyv itself. Keyv's own test suite
  * would bring a native build of SQLite into every install.
  */
 // @vitest-environment-options { "isolated": "integrations/keyv" }

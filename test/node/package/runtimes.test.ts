@@ -21,7 +21,10 @@ import { findRuntime, runtimes } from './find-runtime.ts'
 const root = join(import.meta.dirname, '../../..')
 
 const inReadme = (kind: string) => readExamples(kind).find(({ place }) => place.startsWith('README.md'))!.text
-const samples = readExamples('ts').filter(({ place }) => /^(README|docs\/reference\/node)\.md/.test(place))
+/** Those of Level and Keyv need packages that the project lacks. */
+const samples = readExamples('ts').filter(
+  ({ place, text }) => /^(README|docs\/keys\/node)\.md/.test(place) && !/from '(harmonydb\/level|keyv)'/.test(text),
+)
 
 let project: TemporaryFolder
 let cli: string
