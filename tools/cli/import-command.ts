@@ -7,7 +7,8 @@
  * a note. A batch is written once, however often it is retried: it carries an idempotency key.
  * Memory is two batches, and a hash of each key.
  *
- * With `--collection`, the records are documents (`documents/`), and every problem is shown.
+ * With `--collection`, the records are documents (`documents/`), and every problem is shown. Of
+ * rows with the same id the first one stays there, and the others are refused.
  */
 import { randomUUID } from 'node:crypto'
 import { createReadStream } from 'node:fs'

@@ -1,4 +1,9 @@
-/** The command `shell`: JavaScript with an open database. */
+/**
+ * The command `shell`: JavaScript with an open database. Through a running peer it has no drafts,
+ * and `db.cluster` refuses `join`, `adopt`, `recover`, `invite` and `guests`. From a pipe, each
+ * statement runs once its line is complete, so a chain of calls whose lines begin with a dot needs
+ * parentheses.
+ */
 import { once } from 'node:events'
 import { homedir } from 'node:os'
 import { join } from 'node:path'

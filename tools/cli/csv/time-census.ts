@@ -1,6 +1,10 @@
 /**
  * Finds out what one time leaves open and its column shows: whether a number counts milliseconds,
  * and whether 01/02/2026 begins with the day. In JSON, a column is a field in all records.
+ *
+ * If no row shows the order, dots begin with the day, and slashes are refused. If the rows show
+ * both orders, dots are refused too. A number after the year 9999 may be microseconds, and is
+ * refused. One within 116 days of 1970's start may be seconds, and needs a column in milliseconds.
  */
 import type { DateOptions } from './dates.ts'
 

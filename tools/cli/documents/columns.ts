@@ -1,7 +1,12 @@
 /**
  * Gives a column of CSV one type, for documents and for the values of keys alike. It comes from the
  * first of these that knows it: `--type`, the schema, the stored documents, and with `--typed` the
- * cells. Otherwise it is text.
+ * cells. Otherwise it is text. Of the stored documents, the first and the last 50 count.
+ *
+ * An empty cell is left out if the schema allows that, and is otherwise `null` or `""`. `\N` and
+ * the texts of `--null` are `null`, or left out, or refuse the row. So are `NULL` and `null`,
+ * unless the field takes text. Only `--type NAME=string` keeps all of these as text. Among numbers,
+ * `005.10` is 5.1 with a note, because `09.50` may be a price.
  */
 import type { Census } from '../csv/census.ts'
 import { withNullMark } from '../csv/missing-cells.ts'
