@@ -37,6 +37,9 @@ export interface Lock<D = Database> {
   /**
    * As `db.transaction`, but it commits only while you hold the lock, at every isolation level.
    * With `timeoutMs: Infinity`, it waits until the lock is lost at most.
+   *
+   * Below `serializable`, each one locks the ticket, so they run one at a time, and the users of a
+   * host cannot run them.
    * @throws ABORTED if the lock is lost or released. Nothing has committed, unless the error says
    *   `maybeCommitted`.
    */

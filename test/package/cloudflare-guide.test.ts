@@ -1,4 +1,4 @@
-/** Follows docs/guides/cloudflare.md with the tutorial's game, in Chromium, on `wrangler dev`. */
+/** Follows docs/rooms/witness.md with the tutorial's game, in Chromium, on `wrangler dev`. */
 import { createSocket } from 'node:dgram'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { type Browser, chromium, type Page } from 'playwright-core'

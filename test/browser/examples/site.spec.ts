@@ -80,7 +80,7 @@ test('links within the API reference lead to their headings', () => {
 
 test('on a phone, no table needs sideways scrolling, and a cell names its column', async ({ page }) => {
   await page.setViewportSize({ width: 400, height: 800 })
-  await page.goto(`${site}/docs/reference/clusters.html`, { waitUntil: 'networkidle' })
+  await page.goto(`${site}/docs/rooms/rooms.html`, { waitUntil: 'networkidle' })
   const cell = page.locator('td', { hasText: '--secret-file' })
   expect(await cell.evaluate(one => getComputedStyle(one, '::before').content)).toContain('flag of serve:')
 

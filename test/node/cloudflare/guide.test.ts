@@ -1,4 +1,4 @@
-/** The workers and the table of docs/guides/cloudflare.md. The game is in test/package. */
+/** The workers and the table of docs/rooms/witness.md. The game is in test/package. */
 import { once } from 'node:events'
 import { expect, test } from 'vitest'
 import { WebSocket } from 'ws'
@@ -56,7 +56,7 @@ describeOnWorkerd('the guide', () => {
   test('its table has the limits that the worker knows', async () => {
     const cloud = await startCloud({ limits: { unknown: 1 } })
     const { refusal } = await cloud.json<{ refusal: string }>('/signal')
-    const inTable = sectionOf('Limits').match(/(?<=^\| `)\w+/gm)
+    const inTable = sectionOf('Limits on Cloudflare').match(/(?<=^\| `)\w+/gm)
     expect(inTable?.sort()).toEqual(refusal.match(/\w+(Max|Days)\b/g)?.sort())
   })
 })

@@ -7,6 +7,11 @@
  * controller reads `kind`, and transfers leadership. The departure ends when the leader confirms
  * it, when the configuration shows it, or after a few seconds. A closing tab has little time, and
  * the other members usually cope with a peer that vanishes.
+ *
+ * Departures in the same moment can cross. If the member that was to take the only vote has gone,
+ * the closing one keeps it, and so may one that has left. If a vote is given to a member that has
+ * just gone, or one of two is killed while the only vote moves, the room needs a majority of both
+ * the former and the new voters until the change is complete.
  */
 import { HarmonyError } from '../../../base/errors.ts'
 import type { ClusterId, PeerId } from '../../../base/ids.ts'
