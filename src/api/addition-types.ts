@@ -11,7 +11,11 @@ export interface Bounds {
   max?: number | bigint | undefined
 }
 
-/** The options of `db.add`. */
+/**
+ * The options of `db.add`.
+ *
+ * `ifVersion` is checked before the bounds.
+ */
 export interface AddOptions extends WriteOptions, Bounds {}
 
 /** An addition in a batch. */

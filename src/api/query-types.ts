@@ -157,6 +157,9 @@ interface Selecting<T> {
   where?: Where<T>
   /**
    * Sorts by these fields, and then by id. Missing values count as the smallest.
+   *
+   * An object or `NaN` counts as missing, and a list as its element that comes first. Ties follow
+   * the direction of the last field. Without an index that has the order, every match is read.
    * @example
    * ```ts
    * await db.collections.tasks.find({ orderBy: [{ due: 'desc' }, 'title'] })
@@ -193,6 +196,10 @@ type AnyRow<T, R> = [R] extends [never] ? T : T | { [F in keyof T]: F extends R 
  * You can also name an `index`, and get its order: `eq` has values for the first columns, and a
  * range (`gt`, `gte`, `lt`, `lte`, `startsWith`) may follow on the next one. A range never matches
  * a missing value; `eq: [null]` does. Without `index`, a range selects ids.
+ *
+ * A range whose lower bound lies above its upper one fails with `VALIDATION`. The matches of an
+ * `anyOf` are merged in the order of the remaining columns, and each combination costs a guest or a
+ * member with a login one request. `[]` has no entry in an index with a single column.
  */
 export type Query<T, Id, I, References = never> = Page<AnyRow<T, References>> &
   Selecting<T> &
@@ -203,7 +210,13 @@ export type Query<T, Id, I, References = never> = Page<AnyRow<T, References>> &
     | ByWords<T, I>
   )
 
-/** The references to follow. `Refs` has the type of the documents that each one names. */
+/**
+ * The references to follow. `Refs` has the type of the documents that each one names.
+ *
+ * `where` and `filter` see the ids. If a guest may read nothing of an included collection, the
+ * query fails with `FORBIDDEN`. A transaction that locks its reads also locks the included
+ * documents.
+ */
 export type Include<Refs> = { readonly [F in keyof Refs]?: boolean | undefined }
 
 /** Refuses names that are no references. */

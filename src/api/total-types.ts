@@ -11,7 +11,10 @@ export type Summable<T> = T extends unknown
 export interface TotalDefinition<By = string, Sum = string> {
   /** Documents with equal values in these fields are one group. Default: all are one. */
   readonly by?: readonly By[]
-  /** A field with safe integers or bigints. Without it, the total counts documents. */
+  /**
+   * A field with safe integers or bigints. Without it, the total counts documents. A missing value
+   * counts as 0, and so does a fraction that an app without this total has stored.
+   */
   readonly sum?: Sum
   /** A write that would take the total of a group below it fails with `BOUND`. */
   readonly min?: number | bigint

@@ -75,6 +75,15 @@ export const patch = <Expected = never, F extends object = never>(
 /**
  * Changes a text in `update`, and keeps what others have changed in it meanwhile. Where both have
  * changed the same words, both versions of those lines stay. A missing field gets `to`.
+ *
+ * Two changes of one line are merged if each of yours, with up to two words on either side, occurs
+ * exactly once in the old lines and in the stored ones. New lines at the same place follow the
+ * stored ones, and a changed line survives its deletion.
+ *
+ * The work is bounded. After dozens of changes in one long passage, or hundreds in all, both
+ * versions of more lines may stay. Texts that are too much to merge fail with `VALIDATION`. One of
+ * more than 250,000 characters or 5,000 lines fits if it still equals `from`, or if it has no
+ * carriage return and your changes lie far from the others.
  * @param from The text as you have read it.
  * @param to The text with your changes.
  * @example

@@ -16,7 +16,7 @@ const collections = {
     indexes: { text: { words: ['body'] } },
   }),
 }
-const recipe = /of any size\n.*?```ts page\n(.*?)```/s.exec(readManual()['docs/guides/relations.md']!)![1]!
+const recipe = /of any size\n.*?```ts page\n(.*?)```/s.exec(readManual()['docs/documents/relations.md']!)![1]!
 const startApp = new Function(`return async ({ db, projects, tasks }) => {
   ${asJavaScript(recipe)}
   return deleteProject

@@ -5,6 +5,11 @@
  *
  * K20 The result never depends on the choice. The ranges have an entry of each match, and what they
  *     do not decide exactly is tested on the documents.
+ *
+ * Each branch of an `or` is a read of its own, so at most 100 branches and values use indexes. A
+ * single column that may be a list serves neither an order nor `null`, because `[]` has no entry.
+ * On the screen of a guest who has drafts and may read the whole collection, `where` without
+ * `orderBy` loads all documents, so that any other query works offline.
  */
 
 import { concatBytes, equalBytes, keySuccessor, startsWith } from '../../../base/bytes.ts'

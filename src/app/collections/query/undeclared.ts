@@ -1,6 +1,9 @@
 /**
  * Refuses a field in `where` or `orderBy` that the schema provably lacks. It would count as missing
  * in every document, so `{ deletdAt: null }` would match them all.
+ *
+ * Any name passes where the schema may allow it: in a loose object, in a map, and in a document
+ * that the schema transforms as a whole.
  */
 
 import { HarmonyError } from '../../../base/errors.ts'

@@ -5,6 +5,11 @@
  *
  * K32 A host that declines an intent has written nothing, and never will. The page then computes
  *     the rows itself. So the errors of the schema and of the query are always those of the page.
+ *
+ * The page also computes these calls itself: transactions, upserts, calls with a function or a
+ * Blob, a write by query of a guest who may read only a part of the collection, an update that
+ * leaves out a new field with a default, an `updateMany` with a value that the schema draws, and
+ * all calls if the host has another version of the collection.
  */
 
 import type { DraftedWrite, StoredArgument } from '../../../kv/database/draft-format/types.ts'

@@ -8,6 +8,10 @@
  *
  * Three retry loops ask `failsBySize`: that of transactions, that of writes to collections, and
  * that of a host for its guests. Each gets different errors, so each describes its own failure.
+ *
+ * The caller's function does not see that error. A transaction from a peer's `begin` keeps its own
+ * error, because its caller decides whether to repeat it. A `signal` gives ABORTED as usual, so
+ * only `timeoutMs` reveals that a write is too large for its time.
  */
 import { detailsOf } from '../../../base/error-details.ts'
 import { type HarmonyError, isHarmonyError } from '../../../base/errors.ts'
