@@ -30,6 +30,9 @@ export interface LiveOptions {
   /**
    * Suspends the component until there is a result, so that the next `Suspense` shows its fallback.
    * Needs React 19.
+   *
+   * React shows a fallback for at least 0.3 seconds. To avoid that, await `ready` first, or use a
+   * transition.
    */
   readonly suspend?: boolean
   /**

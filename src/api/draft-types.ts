@@ -19,6 +19,7 @@ export interface DraftRefusal {
 export interface Draft<Returned = { result?: unknown }> {
   readonly id: string
   readonly mutator: string
+  /** An `upsert` has the `mutator` of an update, and here also its new document, `orInsert`. */
   readonly args: unknown
   /** `kept` and `sending` mean that the write is pending. The other two states are final. */
   readonly state: 'kept' | 'sending' | 'committed' | 'refused'
@@ -29,6 +30,11 @@ export interface Draft<Returned = { result?: unknown }> {
   /**
    * Set while a waiting draft fails on the data of this device, so that live results do not show
    * it. It is sent all the same, and may be committed, unless it is withdrawn.
+   *
+   * It is kept up to date while the page has a live query, or subscribes to `db.drafts` offline. It
+   * stays undefined if the mutator exists only on the host, uses another space, or reads data that
+   * a guest lacks. After an offline upgrade of the app, it misses the bounds of totals and renamed
+   * references until the device is online.
    */
   readonly wouldBeRefused: DraftRefusal | undefined
   /** Resolves once the draft is on this device's disk. */
@@ -44,6 +50,10 @@ export interface Draft<Returned = { result?: unknown }> {
   /**
    * Cancels a pending write, so that it will not take effect. Fails with `CONFLICT` if it was sent
    * already.
+   *
+   * That includes a draft that was made before the device noticed its broken connection. A large
+   * draft can be withdrawn until its last part has left this device, but not after a reload during
+   * the upload.
    */
   readonly withdraw: () => Promise<void>
 }

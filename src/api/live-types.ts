@@ -14,6 +14,10 @@ export interface Live<T> {
   /**
    * Resolves with the current result, which includes your drafts so far. It is the same promise
    * until the result changes or fails, or one of your writes waits to be shown.
+   *
+   * It rejects during a permanent error. In a live function or a mutator, it gives the result on
+   * the screen, and so it may for other callers while such a function waits for something other
+   * than its reads.
    */
   readonly ready: Promise<T>
   /**

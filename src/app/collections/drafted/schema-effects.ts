@@ -5,6 +5,11 @@
  * A draft's `change` mostly has the output of that schema, but not always (`output.ts`). The schema
  * is gone when the steps of a later migration translate the draft, and their functions may only get
  * its output. So the call notes where the two differ.
+ *
+ * It cannot tell with an asynchronous schema, a validator whose internals are unknown, a transform
+ * of a whole object, variants that disagree, or more than 4 kB of transformed values. Such an
+ * update is refused by a step's function if the device did not have the document, or if the page
+ * closed before the draft was kept.
  */
 
 import { encodeSchemaEffects } from '../../../kv/database/draft-format/encode.ts'

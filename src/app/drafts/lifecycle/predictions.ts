@@ -3,6 +3,9 @@
  * free number, and commit under another id than its preview showed. So an edit of the previewed
  * document carries a *prediction*: checksums of what the preview has inserted, which are compared
  * with the commit (D30). It is stored and sent in a field named `claim`.
+ *
+ * A document that the mutator has found can be mistaken for one that has moved, as after more than
+ * 64 inserts. Its edits are then refused needlessly.
  */
 import { crc32c } from '../../../base/checksum.ts'
 import { encodeText } from '../../../base/text.ts'

@@ -3,6 +3,9 @@
  * the *known rows* (`known-rows.ts`), and does not wait for the host. A *prefetch* does: it is a
  * copy of the result that reads beside the page, only to load what it touches. Then the page reads
  * the result again.
+ *
+ * An insert whose id is not cached assumes that the id is free. A query by the id of a pending
+ * document shows only drafts, if the field is a reference or the id has at least 16 characters.
  */
 
 import type { FramedPage } from '../../../kv/database/live/live-query-registry.ts'

@@ -4,6 +4,8 @@
  * and Vue at its next rendering. So components get these edits during the call. Only fields of
  * shown documents change, and `liveOne` gets a new document. The rows of lists, counts and sums
  * follow with the preview.
+ *
+ * A mutator's edits count only if it makes them with fields before its first `await`.
  */
 
 import type { Fields } from '../../../kv/database/layers/collection-layer.ts'

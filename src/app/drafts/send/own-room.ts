@@ -5,6 +5,9 @@
  * D33  A draft is refused if the device has been in its room, and has left that room's data behind.
  *      A merge from an independent copy of a room back into that room only adds (FORK10), and so do
  *      the copy's drafts. A draft whose id names no room runs in any.
+ *
+ * If a device has dropped its data for a join that then fails, its drafts wait until it joins or
+ * shares, or until it is written to after `leave`. They then run on the emptied store.
  */
 import { HarmonyError } from '../../../base/errors.ts'
 import type { StatusSnapshot } from '../../../kv/ports/ports.ts'
