@@ -23,11 +23,18 @@ export interface HarmonyPluginOptions {
   readonly witness?: boolean | undefined
   /**
    * The build gets a service worker that stores all its files, so the page loads without a network.
+   * The dev server has none. A page downloads a new version as it starts. Until then, an offline
+   * start gets the previous one, which cannot open a collection whose version was raised. Files on
+   * a CDN (`base`, `renderBuiltUrl`) are fetched with CORS, or else from the page's site. A missing
+   * file of `public/` is left out.
    */
   readonly serviceWorker?: boolean | undefined
 }
 
-/** The core is one chunk, which no app can split. Above 500 kB, Vite would advise splitting. */
+/**
+ * The core is one chunk, which no app can split. Above 500 kB, Vite would advise splitting. So this
+ * is the default of `build.chunkSizeWarningLimit`.
+ */
 const workerKBMax = 1200
 
 /**

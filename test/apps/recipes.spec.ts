@@ -1,4 +1,4 @@
-/** The apps of docs/guides/recipes.md and of the guides for frameworks, with the real libraries. */
+/** The apps of docs/hosts/frameworks.md and of the guide to testing, with the real libraries. */
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -127,7 +127,7 @@ test("Vitest tests the tutorial's components, and stores nothing @once", ({ reci
 
 test('a local-first page of Next.js opens its database only in the browser @once', async ({ recipe, newDevice }) => {
   test.slow()
-  recipe.follow('nextjs.md')
+  recipe.follow('A local-first page in Next.js')
   await startNext(recipe)
   const { page, line } = await newDevice()
   await add(page, 'bread')

@@ -1,6 +1,10 @@
 /**
  * `POST /rooms/R/calls/NAME`: the body is the argument as JSON, and so is the result. Cookies are
  * never read, so a page of any site may call: it can only use a token that it has.
+ *
+ * The body may have `messageBytes`, which for a visitor is always the limit of guests, and must
+ * arrive within ten seconds. A request never creates a room, and one user's calls run one after the
+ * other.
  */
 import type http from 'node:http'
 import {

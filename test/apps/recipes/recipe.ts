@@ -1,5 +1,5 @@
 /**
- * An app of a guide, such as docs/guides/recipes.md: its files and commands as they stand there,
+ * An app of a guide, such as docs/hosts/frameworks.md: its files and commands as they stand there,
  * with the packed package. Only `npm install` is replaced, by links to the pinned packages of this
  * folder.
  */
@@ -23,7 +23,7 @@ const npx = `npx() {
 /** @param heading One of the recipes, or the file name of a guide that is one app. */
 function blocksOf(heading: string): Example[] {
   if (heading.endsWith('.md')) return examplesIn(heading, readFileSync(`${root}docs/guides/${heading}`, 'utf8'))
-  const sections = readFileSync(`${root}docs/guides/recipes.md`, 'utf8').split(/^## /m)
+  const sections = readFileSync(`${root}docs/hosts/frameworks.md`, 'utf8').split(/^## /m)
   return examplesIn(heading, sections.find(text => text.startsWith(`${heading}\n`))!)
 }
 

@@ -11,7 +11,7 @@ type Claims = Readonly<Record<string, unknown>>
 /** What its token has besides `iat` and `exp`, and what the rules must see of that. */
 type User = readonly [title: string, token: Claims, seen: Claims]
 
-const guide = 'docs/guides/logins.md'
+const guide = 'docs/hosts/logins.md'
 const providers = exportsOf<Record<string, Provider>>(sampleOf(guide, 'Clerk, Supabase, Firebase and Auth0'))
 const signer = newSigner('one', 'rsa')
 const email = 'ada@example.com'
@@ -151,7 +151,7 @@ it("the guide's first rules give each of these users only their own orders", asy
 })
 
 it("the Supabase recipe admits each of its users to that user's room", async () => {
-  const fileOf = (name: string) => sampleOf('docs/guides/recipes.md', 'Svelte', `// ${name}`)
+  const fileOf = (name: string) => sampleOf('docs/hosts/frameworks.md', 'Svelte', `// ${name}`)
   const rules = exportsOf<{ default: { plugins: [unknown, Rules] } }>(fileOf('vite.config.js'), {
     '@sveltejs/vite-plugin-svelte': { svelte: () => undefined },
     'harmonydb/vite': { harmonydb: (options: { rules: Rules }) => options.rules },

@@ -1,13 +1,11 @@
-/** The rules that `docs/guides/permissions.md` prints hold for batches and for racing users. */
+/** The rules that `docs/hosts/rules.md` prints hold for batches and for racing users. */
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { testHost } from '../../../platform/node/hosting/entry.ts'
 import type { Rules, WriteRule } from '../../../src/hosting/sync/rules/rules.ts'
 import { exportsOf, sampleOf } from './guide-kit.ts'
 
-function rulesUnder(heading: string): Rules {
-  const [definitions] = sampleOf('docs/guides/permissions.md', heading).split('const test =')
-  return exportsOf<{ rules: Rules }>(`${definitions}\nexport { rules }`).rules
-}
+const rulesUnder = (heading: string): Rules =>
+  exportsOf<{ default: Rules }>(sampleOf('docs/hosts/rules.md', heading)).default
 
 /** After `meet`, the rule `name` holds back its first verdict until another run has one, too. */
 async function start(heading: string, name: string) {

@@ -6,6 +6,11 @@
  *
  * REPL6  A replica with commits that its host lacks is neither changed nor replaced until the app
  *        has decided, or a host proves that it has them.
+ *
+ * If a member has merged back the commit of an unanswered draft, that draft does not run again, and
+ * gets `COMMIT_UNKNOWN`. A merge also brings back lost timers, unless the room has since been
+ * restored or created again. An `error` event then says how many are lost. If the host's directory
+ * is empty, the room counts as deleted, and the replica conflicts with a new room of that name.
  */
 
 import { concatBytes, equalBytes, keySuccessor } from '../../../base/bytes.ts'

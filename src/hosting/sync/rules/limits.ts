@@ -25,6 +25,11 @@ export interface GuestLimits {
   readonly writesBurst: number
   /** Size of a value that a guest writes. */
   readonly valueBytes: number
+  /**
+   * What one guest changes in a day, on all hosts together (`server/changed-bytes.ts`). A member's
+   * unfinished uploads may take as much in a day, and twice `messageBytes` at a time. They count
+   * towards the size of the room, and take at most half of its free space.
+   */
   readonly bytesPerDay: number
   readonly watches: number
   /** Snapshots that one guest holds at a time, and for how long. */
@@ -33,10 +38,15 @@ export interface GuestLimits {
   /** Reads of a rule, and its time. */
   readonly ruleReads: number
   readonly ruleMs: number
-  /** How long rules, functions and schemas may compute for one guest, on average and in a burst. */
+  /**
+   * How long rules, functions and schemas may compute for one guest, on average and in a burst. The
+   * first `turnMs` of each write, or of each run of `read`, is free. Over the limit, a request
+   * waits up to three seconds before it fails.
+   */
   readonly busyMsPerSecond: number
   readonly busyMsBurst: number
   readonly links: number
+  /** One signed-in user's HTTP calls may take at most half of these. */
   readonly linksPerAddress: number
   readonly handshakesPerSecond: number
   /** Memory for the messages of all guests. */

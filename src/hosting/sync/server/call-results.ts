@@ -9,6 +9,10 @@
  *
  * The values are encoded like those of users. A row goes with its tab, or after 30 days
  * (`old-rows.ts`).
+ *
+ * Results count towards the size of the room. In a full room, a call with an idempotency key
+ * therefore fails with `QUOTA`, unless it deletes data. A repeated call must have the same
+ * argument, in which up to 64 KiB the order of fields does not matter.
  */
 
 import { sha256 } from '@noble/hashes/sha2.js'
