@@ -11,6 +11,9 @@
  *
  * A socket that lags too far is closed. Its buffer stays until the connection is gone, and only a
  * reset of the object frees it earlier. That is the last resort.
+ *
+ * The close code of a slow socket is 4413. The runtime's buffer is assumed to be free once it has
+ * reported the close.
  */
 import { decodePipeFrame, encodePipeFrame, frameOverheadBytes } from '../network/pipe-wire.ts'
 import type { Arrival } from '../network/server/connection.ts'

@@ -9,6 +9,10 @@
  *
  * For example, a commit arrives in three frames. The first makes the instance `changed`, and the
  * save follows the write.
+ *
+ * Cloudflare notices a replaced object at the start of an event and at an access to storage, but
+ * names no call. In workerd, `storage.get` first checks whether the storage is broken, so a read is
+ * confirmed by that call. Local workerd never replaces an object, so the test makes the call fail.
  */
 import type { MemoryLimits } from '../../src/hosting/witness/limits.ts'
 import { WitnessService } from '../../src/hosting/witness/service.ts'

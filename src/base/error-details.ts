@@ -1,6 +1,8 @@
 /**
  * What code needs to know about an error beyond its code. A message is for people, and may change.
  * Details are not public: they are a hidden property, which all copies of the package can read.
+ *
+ * An error inherits the details of a `cause` with the same code. They cross rpc, and reach guests.
  */
 
 /** A guest gets the details of each error whose message it gets. */

@@ -1,6 +1,9 @@
 /**
  * The one error type that users see. It is recognised by a brand, not by `instanceof`, which fails
  * across a worker boundary and between two copies of the package in one program.
+ *
+ * A loop that repeats a `final` error (`failureOf`) says why. One that reads its conditions again
+ * may repeat a CONFLICT, and one that outlives the closed host, room or tab may repeat CLOSED.
  */
 import { type Details, detailsOf, withDetails } from './error-details.ts'
 import { legacyDetails } from './error-text.ts'

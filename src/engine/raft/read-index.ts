@@ -30,7 +30,9 @@
  * heartbeat. If the sender and the leader are a majority, as among three voters, the leader answers
  * without a round. That majority is counted like a round's: in each half of the newest
  * configuration, and only among voters. It confirms this question alone, and gives no lease,
- * because a peer that asks promises nothing. docs/internals/raft.md has the cases.
+ * because a peer that asks promises nothing. docs/internals/raft.md has the proof.
+ * A witness never asks, so a round always runs where it votes. A follower that runs from an old
+ * copy may have forgotten a term, which Raft does not cover, with or without a round.
  *
  * This file keeps the questions and rounds. `leader.ts` sends the heartbeats and counts answers.
  */

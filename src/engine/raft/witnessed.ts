@@ -7,6 +7,9 @@
  *
  * WIT2  A device without a leader pulls from the witness, and then campaigns. It applies only up to
  *       a commit index that a leader has announced.
+ *
+ * A pull that replaces an entry may end the term. A leader whose entries the witness lacks may
+ * still count on the old entry, and its heartbeat would commit the new one.
  */
 import { type Index, index, type Term } from '../../base/ids.ts'
 import { isWitnessed } from './configuration.ts'

@@ -9,6 +9,9 @@
  *
  * Two kinds of files belong to no generation, because they outlast the data: `link`, and `merge-N`,
  * which has data that were set aside for a merge.
+ *
+ * The damaged pair also stays if the new member gives up its store for another room, because the
+ * other peers may be gone by then.
  */
 
 export interface StorePair {

@@ -17,6 +17,10 @@
  * turn in the group's metadata. So that checkpoint is the single step that makes the new state
  * valid. The old rows are then deleted in the background, and so are those of removed groups. What
  * a crash leaves of either is deleted after the next start.
+ *
+ * Group 0 has no second range, because its keys have no prefix. If it is alone, a snapshot replaces
+ * its tree. Otherwise its rows are deleted before the new ones are loaded. Meanwhile its reads
+ * wait, and no checkpoint is made.
  */
 import { assert } from '../../base/assert.ts'
 import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'

@@ -5,6 +5,9 @@
  * BLOB1  A value with gaps is never stored or sent: `filled` comes first.
  * BLOB2  Equal Blobs are decoded to one object, as long as that is in use. They cannot change, so
  *        callers can share it, and comparisons of results find it unchanged.
+ *
+ * Remembering the content of a decoded Blob takes twice the memory, but keeps updates, comparisons
+ * and exports synchronous.
  */
 
 import { copyBytes, equalBytes } from '../../base/bytes.ts'

@@ -2,6 +2,9 @@
  * Decodes values; `value-format.ts` describes the format. Returns a value or an error for any
  * bytes. Counts are checked against the remaining bytes before allocation, depth is limited, and no
  * property name can change a prototype.
+ *
+ * Only `getMany` and the pages of `toArray` ask for `shared` arrays. Iterations and `get` do not,
+ * because a caller who transfers a value's buffer would take its neighbours with it.
  */
 
 import { ByteReader } from '../../base/byte-codec.ts'

@@ -6,7 +6,7 @@ import { runHere, temporaryFolder } from '../cli-kit.ts'
 test("the manual's diagram has a partition, an election, and one leader in each term", async () => {
   const folder = temporaryFolder()
   onTestFinished(() => folder.remove())
-  const page = readFileSync(new URL('../../../docs/concepts/mechanisms.md', import.meta.url), 'utf8')
+  const page = readFileSync(new URL('../../../docs/internals/architecture.md', import.meta.url), 'utf8')
   const [, command] = /npx harmonydb (simulate .*--diagram) run\.html/.exec(page)!
   expect(await runHere([...command!.split(' '), folder.in('run.html')])).toMatchObject({ status: 0 })
 

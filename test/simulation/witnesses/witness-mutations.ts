@@ -1,4 +1,16 @@
-/** Breaks each rule and hard case of the witness (`docs/internals/witness.md`). */
+/**
+ * Breaks each rule of the witness (`docs/internals/witness.md`), and each of these hard cases:
+ *
+ *   case 1   the answer to a pull is late
+ *   case 2   an old copy of the witness repeats an election
+ *   case 3   two devices recover, or the staler one does
+ *   case 4   two servers, also with a copied directory
+ *   case 5   a device sleeps through a removal, expiry or deletion
+ *   case 6   a full witness must elect, read and shrink
+ *   case 7   a device in no configuration leads; a device pulls a higher level
+ *   case 8   two devices reach only the witness; the leader falls silent
+ *   case 9   a phone is on for 20 seconds at a time, and a snapshot takes 80
+ */
 import type { Mutation } from '../../support/mutated-bundle.ts'
 import type { NamedTests } from '../../support/mutated-tests.ts'
 

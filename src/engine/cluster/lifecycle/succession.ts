@@ -9,6 +9,10 @@
  * Servers come first, so that one browser's `recover` cannot stop three of them. A witness that
  * votes comes before servers. A peer whose own cluster has a witness leaves the decision to that
  * (WIT6), and to it no cluster counts as beaten.
+ *
+ * Only linked servers count, because a lost server that was remembered would keep its survivors
+ * from ever following a recovery. So a device may be forked while its own servers are down. It
+ * loses no data by that.
  */
 import type { ClusterId } from '../../../base/ids.ts'
 import type { Advert } from '../../mesh/types.ts'

@@ -1,6 +1,8 @@
 /**
  * Pure functions for resumable uploads: which parts of a large write to send ahead of it, and which
  * stored parts are abandoned.
+ *
+ * A leader deletes parts after a week, and the oldest beyond 64 MiB.
  */
 
 import { totalLength } from '../../../base/bytes.ts'

@@ -7,6 +7,10 @@
  * controller reads `kind`, and transfers leadership. The departure ends when the leader confirms
  * it, when the configuration shows it, or after a few seconds. A closing tab has little time, and
  * the other members usually cope with a peer that vanishes.
+ *
+ * The only voter is replaced in three steps: it promotes its successor, transfers leadership, and
+ * is demoted. Two voters are worse than one, so a departure waits longer while a change is under
+ * way.
  */
 import { HarmonyError } from '../../../base/errors.ts'
 import type { ClusterId, PeerId } from '../../../base/ids.ts'

@@ -4,6 +4,10 @@
  *
  * WIT6  A witness that lacks what a device knows as committed is lost, unless its log is a prefix
  *       of the device's (WIT10). No device replaces that log, or adopts its older state, by itself.
+ *
+ * A recovery raises the `generation` of the room's request for a witness only by one. So it
+ * replaces a tombstone from an old copy, and obeys a later one. It also replaces another cluster's
+ * log that had no vote when `recover` was called.
  */
 import { HarmonyError } from '../../../base/errors.ts'
 import type { ClusterId } from '../../../base/ids.ts'

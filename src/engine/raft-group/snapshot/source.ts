@@ -32,6 +32,9 @@
  *   too.
  *
  * `wire.ts` has the messages. See "Snapshots" in docs/internals/raft-group.md.
+ *
+ * Load prolongs the round trip, so a receiver asks for a wider window just when the leader is busy.
+ * That is why a connection counts as fast by its shortest round trip, if that is under 25 ms.
  */
 import { crc32c } from '../../../base/checksum.ts'
 import type { HarmonyError } from '../../../base/errors.ts'

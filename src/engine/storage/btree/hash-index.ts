@@ -14,6 +14,9 @@
  *
  * Hashing a key costs as much as a level of the tree. So while few lookups hit, as with random
  * reads of many keys, most of them skip the index.
+ *
+ * It has at most 8,192 slots. A table that grew with the data would leave the processor's cache,
+ * where a hint costs as much as two levels of the tree.
  */
 import { fnv1a } from '../../../base/fnv1a.ts'
 import type { PageId } from '../buffer-pool/page-source.ts'

@@ -12,6 +12,10 @@
  *
  * A chain may be larger than the cache, so a read must not restart from the beginning after each
  * page miss: a `ReadMemo` keeps the bytes read so far for one operation.
+ *
+ * A long value is deleted without being read. If its index pages are damaged, its pages stay
+ * allocated (except in IndexedDB, where the peer stops). Otherwise one damaged value would cost the
+ * whole database as soon as it is deleted.
  */
 import { viewOf } from '../../../base/bytes.ts'
 import type { HarmonyError } from '../../../base/errors.ts'

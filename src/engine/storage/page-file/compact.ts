@@ -3,6 +3,9 @@
  * makes that durable and frees their old extents, and the free end is truncated. It works in rounds
  * of bounded size, each a few milliseconds long and ended by one of the owner's checkpoints; the
  * store stays in use meanwhile. It stops when rounds no longer shorten the file.
+ *
+ * When callers keep the store busy again, compaction ends with its round, and continues in their
+ * next pause. Each round's checkpoint would write every page that they have changed.
  */
 import { repeat } from '../../../base/repeat.ts'
 import type { Completion, Done } from '../../../platform.ts'

@@ -6,6 +6,10 @@
  *   40  16  check value: tells a wrong key from damage
  *   56 200  encrypted, with bytes 0…11 as associated data: the format that the store would have
  *           without encryption (u32), and its bytes 16…140
+ *
+ * The salt is here so that it is copied with the pages. A file of its own would be lost when a
+ * build that knows nothing of it moves the store between OPFS and IndexedDB. Nonce and tag make
+ * each encrypted record or extent 40 bytes longer.
  */
 import * as advice from '../../../base/advice.ts'
 import { copyBytes, viewOf } from '../../../base/bytes.ts'

@@ -2,6 +2,8 @@
  * Records that a device was removed from its room, so that it is sent no more data even if it is
  * off now (SEAL3). The record is made twice: in a replicated row for the leaders, and on the
  * witness. `recordReturn` takes the device out of the row when it joins again.
+ *
+ * With the row alone, the device would pull later commits from the witness together with the news.
  */
 import * as advice from '../../../base/advice.ts'
 import { HarmonyError, isHarmonyError } from '../../../base/errors.ts'

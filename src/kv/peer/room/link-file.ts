@@ -11,6 +11,12 @@
  *   object      the link and its options. Without a link, a byte that encodes no value
  *
  * The list applies only to the link record that follows it.
+ *
+ * Its names are stored, and cannot change. `passages` are the changes of room that the device has
+ * begun, and `discards` its joins with `discard-local`. `sought` is the room that `serve` has yet
+ * to join. A program's join by name leaves no such record, because its next start may not ask for
+ * the room. `needsRoom` marks a database of `openRoom`. It outlasts the link, and the peer enforces
+ * it, so it holds for every tab, draft and job.
  */
 
 import type { LinkJoinOptions } from '../../../api/types.ts'
