@@ -12,6 +12,10 @@
  * the closing one keeps it, and so may one that has left. If a vote is given to a member that has
  * just gone, or one of two is killed while the only vote moves, the room needs a majority of both
  * the former and the new voters until the change is complete.
+ *
+ * The only voter is replaced in three steps: it promotes its successor, transfers leadership, and
+ * is demoted. Two voters are worse than one, so a departure waits longer while a change is under
+ * way.
  */
 import { HarmonyError } from '../../../base/errors.ts'
 import type { ClusterId, PeerId } from '../../../base/ids.ts'
