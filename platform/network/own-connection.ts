@@ -15,6 +15,9 @@
  *
  * Then both sides close the other slots. On the consensus lane everything after the mark is data.
  * Bulk data may arrive before the mark.
+ *
+ * In-band channels would not do: Node's library has one handler for them, and that belongs to the
+ * application.
  */
 
 import { backoffMs } from '../../src/base/backoff.ts'

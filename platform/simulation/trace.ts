@@ -1,13 +1,33 @@
 /**
  * The lines of `harmonydb simulate --trace`: the events of a consensus run in one total order, `n`
- * from 1. `docs/reference/simulator.md` documents them in a table, for users who validate
- * runs with their own tools. `test/simulation/simulator/trace.test.ts` is an example of such a
- * tool.
+ * from 1. Users rely on this format to validate runs with their own tools.
+ * `test/simulation/simulator/trace-validator.ts` is an example of such a tool.
  *
  * Peers are named p0, p1… if the trace knows them, and by id otherwise. Times are virtual. Messages
  * have lines of their own. Other changes of a peer are reported at the end of its event-loop turn:
  * one line for each part of its state that changed, in the order of `stateEvents`, all with the
  * same state.
+ *
+ * Each line has `n`, `ms` and `event`. `TraceEvent` lists the events with their fields. In `sent`
+ * and `received`, the state is that in the middle of a turn, which may not be on disk yet. The
+ * votes and acknowledgements in a message are on disk. A message has `type`, `from`, `to`, `term`,
+ * and:
+ *
+ *   preVote, vote              `lastIndex`, `lastTerm` of the candidate; `transfer`: the leader
+ *                              asked for it
+ *   preVoteReply, voteReply    `granted`
+ *   append                     `prevIndex`, `prevTerm`, `commit`, `entries`
+ *   appendReply                `ok`; `match`: the logs agree up to here; `rejected`, `hintIndex`,
+ *                              `hintTerm`: where the leader may try next
+ *   heartbeat, heartbeatReply  `context`: a round of reads, or 0; `commit`
+ *   readIndex, readIndexReply  `context`: the number of the request; `index` (0: ask again)
+ *   timeoutNow                 the receiver is to start an election at once
+ *   snapshot                   the receiver needs one: the leader's log starts after `index`
+ *   rest                       the cluster is idle, and heartbeats stop
+ *   restWithout                the same, while the members in `absent` are away
+ *   wake                       the cluster has work again
+ *
+ * The events `invoke`, `ok`, `fail` and `info` are the lines of `--history`, in the same order.
  */
 import type { Outcome } from './checkers/recorder.ts'
 /** A Raft message, with entries but without their data. */

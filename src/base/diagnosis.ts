@@ -1,4 +1,17 @@
-/** What `cluster.diagnose()` and `harmonydb doctor` report. */
+/**
+ * What `cluster.diagnose()` and `harmonydb doctor` report. The steps test this:
+ *
+ * - `address`: the device is online, the name resolves, and the port answers.
+ * - `tls`: the port speaks TLS, and the certificate is trusted.
+ * - `upgrade`: a WebSocket gets through the proxy, no limit refuses it, and frames pass both ways.
+ * - `relay`: the server relays.
+ * - `members`: another peer has announced itself in the room.
+ * - `secret`, `version`: the handshake with that peer succeeds.
+ * - `link`: what carries the link to each peer, and its round trip.
+ * - `udp`: the STUN server answers, and WebRTC reaches each peer.
+ * - `candidates`: which addresses WebRTC offers: `host` (its own), `srflx` (by STUN), `relay` (by
+ *   TURN).
+ */
 
 /** In the order in which a connection passes them. */
 export type DiagnosisStep =

@@ -9,6 +9,9 @@
  *
  * Most syncs cost one `stat` of the directory, whose change time covers all its names. A `stat` of
  * the log would cost more: Linux then updates its inode at the next write.
+ *
+ * A copy that is written over a file in place changes no name. To notice it, a log reads back some
+ * bytes of its earlier writes from time to time.
  */
 import fs from 'node:fs'
 import { basename } from 'node:path'

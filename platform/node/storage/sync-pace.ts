@@ -2,6 +2,9 @@
  * Chooses the thread that syncs a log. A quick device syncs a few pages faster than a round trip to
  * another thread takes, but a slow one must not block this thread. So syncs stay here while they
  * are quick, and move to another thread for a while when they are not.
+ *
+ * A sync on this thread starts with the next round of the event loop. If it started at once, many
+ * callers would split into two groups, each with a sync of its own.
  */
 
 /** Limit for a quick sync. Measured: 84 to 137 µs for a sync, 60 to 200 µs for the round trip. */

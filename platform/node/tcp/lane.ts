@@ -18,6 +18,10 @@
  * UP2  The lane keeps its order: messages that arrive over TCP wait for `moved`.
  * UP3  These texts are sent only to peers whose introduction says that they understand them.
  *      Browsers do not.
+ *
+ * The link keeps its handshake, because with a new link the peers would lose each other for a
+ * moment. TLS protects the connection, because that is faster than encrypting each message with
+ * `node:crypto`.
  */
 import { randomBytes } from 'node:crypto'
 import type { TLSSocket } from 'node:tls'

@@ -6,6 +6,9 @@
  *
  * HOST9  A rebuild deletes no room, and guesses no name: users could enter the wrong room. A room
  *       whose name is unknown or taken gets a placeholder, which a later rebuild can replace.
+ *
+ * The backup's rows are not rebuilt, because they describe the former prefix, whose backup has
+ * them. Neither are the notes of deletions, so a host that has missed one keeps that directory.
  */
 import type { Op } from '../../api/types.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'

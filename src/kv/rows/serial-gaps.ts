@@ -13,6 +13,10 @@
  *       gap. A lost or forgotten gap can therefore refuse a draft, but never repeat one.
  *
  *   gaps  { varint distance from the end of the gap before | varint length - 1 }
+ *
+ * Two copies that count on from the same serial, because their clocks are behind it, still refuse
+ * each other's drafts. One copy also acknowledges the outcomes of the other, so a lost answer can
+ * end as COMMIT_UNKNOWN.
  */
 
 import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'

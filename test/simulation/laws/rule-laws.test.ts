@@ -1,4 +1,10 @@
-/** The laws Batch and Index, on drawn rules: see docs/internals/laws.md. */
+/**
+ * The laws Batch and Index, on drawn rules: see docs/internals/laws.md.
+ *
+ * A guest or member writes several documents at once. By the model in `rules/`, the write commits
+ * exactly if each operation passes at the start, and after the earlier ones. The drawn rules have
+ * one schema, and use no keys, `change.all` or `read.after`.
+ */
 import { afterAll, describe, expect, test } from 'vitest'
 import { bundle, expectToApply, type Mutation, removeBundles } from '../../support/mutated-bundle.ts'
 import { isDeep, seedsOf } from '../../support/seeds.ts'

@@ -1,4 +1,25 @@
-/** The laws of pending writes over declared steps: see docs/internals/laws.md. */
+/**
+ * The laws of pending writes over declared steps.
+ *
+ * The model applies each draft in its author's version, and migrates the document afterwards. So
+ * each draft has exactly one right outcome. A case is one number, and is not shrunk.
+ *
+ * - Commutes: the screen of each release, and the stored documents, equal those of the model.
+ * - Spares: another user's value in a new or derived field stays, unless the draft gives all inputs
+ *   of that.
+ * - Accepts: a draft is refused only by `steps/table.ts`, for an invalid result, or because its
+ *   document is gone.
+ * - Told: a refusal has the right code, names its step, and keeps the draft's arguments.
+ * - Real: a step's function gets only arguments that it also gets in the model.
+ * - Skips: a document that skips releases equals one that has gone through each.
+ *
+ * No case has generated defaults, fallbacks, an asynchronous schema, or a step on a tag. No
+ * function reads a field whose default comes with a later release or with a new variant.
+ *
+ * Two rare kinds of cases are red, although nothing wrong is stored. In 2871029838, a derivation
+ * gets two written values in a combination that the model never has. In 2871031439, an update
+ * removes an input that its variant lacks, and commits, while the model expects a refusal.
+ */
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { bundle, type Mutation, removeBundles } from '../../support/mutated-bundle.ts'

@@ -1,6 +1,6 @@
 /**
  * An external tool. It knows only what `harmonydb simulate --trace` writes, as
- * docs/reference/simulator.md describes it, and uses none of HarmonyDB's code. It reports
+ * platform/simulation/trace.ts describes it, and uses none of HarmonyDB's code. It reports
  * which of these rules the lines contradict:
  *
  *   order            `n` counts from 1, and time does not go back

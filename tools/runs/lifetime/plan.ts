@@ -2,6 +2,17 @@
  * The plan of a lifetime run: a set-up, an app, and timed events. Each seed switches on a few kinds
  * of events, so that rare pairs meet. An event draws its details from its own `seed`, so leaving
  * one out shifts no other.
+ *
+ * No run reaches these cases:
+ *
+ * - A newcomer in a run that forks, imports or loses a store. Only the set-up `seats` has both.
+ * - A direct update of the former data during a join. Only a draft records what its user saw.
+ * - A copied voter. `device-copied` needs a host or a witness, and a room with a copy does not
+ *   move.
+ * - An import together with a merge, which would bring former data back.
+ * - A room by link that loses its majority. It loses one store at most, and none while it moves to
+ *   or from a witness. If a device is restored, the room does not move, and no device leaves.
+ * - The loss of all copies. If the witness loses data, the first device is not evicted.
  */
 import { seededRandom } from '../../../src/base/random.ts'
 import { type Change, changes } from './releases.ts'

@@ -1,7 +1,7 @@
 /**
  * The workload `lifetime`: sets up an app and its devices, plays the events of a plan, lets
- * everything settle, and gives the history to the oracle. `docs/internals/lifetime.md` has the
- * whole.
+ * everything settle, and gives the history to the oracle. See
+ * docs/internals/simulation.md#the-lifetime-of-an-app.
  */
 
 import { simulate } from '../../../platform/simulation/cluster.ts'

@@ -3,6 +3,10 @@
  * collection. Until then, reads migrate them, and no index is used. A document that cannot be
  * rewritten is *left* as it is, and the pass goes on. If a migrated document needs an entry of a
  * unique index that another one has, that entry is freed, or the index is given up.
+ *
+ * At its end, the pass sets `rewrittenTo` in the catalog, so that indexes are used and built again.
+ * If it has left documents, `isMigrating` stays, and totals stay incomplete. A peer trusts
+ * `rewrittenTo` only after a pass of its own, because its steps may have been corrected.
  */
 
 import { equalBytes } from '../../../base/bytes.ts'

@@ -5,6 +5,10 @@
  *
  * D38  The draft of a mutator that crosses a version with a rename, a conversion or a derivation
  *      runs only if that version keeps it. Otherwise it is refused before it runs.
+ *
+ * A draft that does not show its author's version counts as of version 1. That is the safe guess:
+ * it runs only if every version keeps its mutator. A guest's page only previews the refusal,
+ * because its host may still have the former version.
  */
 import type { HarmonyError } from '../../../base/errors.ts'
 import { invalid } from '../../../kv/options/options.ts'

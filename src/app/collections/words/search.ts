@@ -10,6 +10,14 @@
  * - A term with few entries offers all of them, which ends the search.
  * - A term that begins few words offers their next ids. The entries of one word are in the order of
  *   their ids, so these cover a stretch within the present word of the lead term.
+ *
+ * These searches grow with the collection:
+ *
+ * - All terms are common, but seldom in one document.
+ * - The lead term begins very many words, and the rarest term has many documents, but few among
+ *   those.
+ * - A late page of a short term, which passes the other words of documents that earlier pages had.
+ * - A search for symbols alone, which have no entries.
  */
 
 import { compareBytes, concatBytes, isInRange, keySuccessor } from '../../../base/bytes.ts'

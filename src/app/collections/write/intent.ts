@@ -5,6 +5,15 @@
  *
  * K32 A host that declines an intent has written nothing, and never will. The page then computes
  *     the rows itself. So the errors of the schema and of the query are always those of the page.
+ *
+ * These calls become intents:
+ *
+ * - An `update` with operators, at once, unless the document is known to have more than 16 KiB.
+ * - Any other `update` without a function, a `put` and a `delete`, after a conflict.
+ * - A write by query without functions, or one batch of it, at once, unless the catalog shows that
+ *   the user reads only a part of the collection.
+ *
+ * An upsert never does, because a host of 0.6 would run it as an update.
  */
 
 import type { DraftedWrite, StoredArgument } from '../../../kv/database/draft-format/types.ts'

@@ -5,6 +5,9 @@
  *
  * K14 Reading ahead changes no outcome. A write reads for itself what was not fetched, also if
  *     the fetch has failed, and uses nothing that was fetched before it was called or announced.
+ *
+ * The commit alone could check what a write reads. But EXISTS and UNIQUE belong to the call, and
+ * the transaction may go on after them.
  */
 import { isHarmonyError } from '../../../base/errors.ts'
 import type { TransactionAccess } from '../../../kv/database/layers/collection-layer.ts'

@@ -7,6 +7,10 @@
  * Every writer maintains an index that is `building`, so documents without entries only get fewer.
  * One scan is therefore enough. It keeps a hash of each value. A write never waits for the build,
  * which takes much longer.
+ *
+ * The commit of a new schema version adds its unique indexes as `building`, and a handle reads the
+ * outdated documents once (K13). One gap remains: older code may insert a value between that read
+ * and that commit.
  */
 import { type ByteRange, equalBytes, keySuccessor } from '../../../base/bytes.ts'
 import { fnv1a } from '../../../base/fnv1a.ts'

@@ -8,6 +8,10 @@
  *
  * D21  If the watermark has passed a new draft before any was sent, a lost outbox has left it
  *      there. The new drafts stay on the screen, and get serials above the watermark.
+ *
+ * That a draft is new is never stored, because a backup would copy that, too. Nothing is renumbered
+ * while a draft waits whose UUIDs a host derives from its serial, because later drafts may name
+ * them. The passed drafts are then refused.
  */
 import type { Outbox } from './outbox.ts'
 

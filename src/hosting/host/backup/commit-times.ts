@@ -5,6 +5,8 @@
  * Versions give the order of commits. Where their times step back, the clock was fast before that
  * step, or slow after it. The commits on the wrong side have no known time, and a moment among them
  * is refused.
+ *
+ * A slow clock goes unnoticed if it has dated more than `windowObjects` objects.
  */
 import { invalid } from '../../../kv/options/options.ts'
 import type { SavedCommit } from './changes.ts'

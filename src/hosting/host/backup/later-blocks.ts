@@ -7,6 +7,9 @@
  *
  * A block is never deleted, and its time only rises. So no replay is needed: the greatest time for
  * each user counts, in whatever order the objects are read, and also behind a gap.
+ *
+ * A crash right after the exchange loses the replaced room's last blocks, like any write of those
+ * moments.
  */
 import { isInRange } from '../../../base/bytes.ts'
 import { HarmonyError, messageOf } from '../../../base/errors.ts'

@@ -4,6 +4,9 @@
  * `write`, `invoke` and `call`, and leaves at most `About.writeWindow` of them unanswered:
  *
  *   head   41 | varint acknowledged | varint predecessor | bool repeated | varint maxWaitMs
+ *
+ * `maxWaitMs` is the time that pipelining has saved: one round trip for each earlier write of the
+ * burst. So concurrent writes pass a rate limit if they would one at a time.
  */
 import { type ByteReader, ByteWriter } from '../../../base/byte-codec.ts'
 import type { ErrorCode } from '../../../base/errors.ts'

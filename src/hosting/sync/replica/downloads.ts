@@ -4,6 +4,9 @@
  * them as they arrive, so that the download outlasts the page.
  *
  * PART5  Nothing of an answer is applied unless all its parts and deltas match their digests.
+ *
+ * A part has about 3 KiB. The device looks for it in an interrupted download, in its replica, and
+ * in its own last large writes. The host holds only its last offer, for two minutes.
  */
 import { concatAll, concatBytes, totalLength } from '../../../base/bytes.ts'
 import { applyDelta } from '../../../base/compression/delta.ts'

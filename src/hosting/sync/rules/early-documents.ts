@@ -5,6 +5,9 @@
  * A watch learns that a document has left a guest's scopes from the deletion of its index entry.
  * These documents may have no entry yet. To report every deletion instead would tell of the
  * documents of others (U12).
+ *
+ * Another host does not know these documents, and a commit can overtake the read. So each change of
+ * the catalog is also a `resync` for a guest who reads only a part of a collection.
  */
 import { keyText } from '../../../base/key-map.ts'
 

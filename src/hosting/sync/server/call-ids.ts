@@ -8,6 +8,9 @@
  * or after the call, and if it replaces no other: a guest can send the number of a draft again once
  * the host has forgotten it. Both are known after the call has run, which is repeated if they do
  * not hold.
+ *
+ * One gap remains: with such a forgotten number, a guest can create a document under the id of one
+ * that it has created before, and that was deleted since.
  */
 
 import { encodeId, prefixBytes } from '../../../app/collections/format/layout.ts'

@@ -5,6 +5,8 @@
  *
  * ORDER3  A write shares a commit only if it would have the same outcome in a commit of its own.
  *        Two direct writes (not queued drafts) of one key never share a version.
+ *
+ * A room with the limit `writesPerSecond` has no groups, because that limit counts commits.
  */
 
 import { assert } from '../../../base/assert.ts'

@@ -7,6 +7,9 @@
  *   60 000d 02 | visitor | run | last serial, in decimal   an `OutcomeRow`, encoded as a value
  *
  * These rows are deleted after 30 days, as results are (`old-rows.ts`).
+ *
+ * A refusal alone needs no commit. The exception is that of a repeated write, whose first attempt
+ * may still wait on a broken connection.
  */
 import { concatBytes } from '../../../base/bytes.ts'
 import { encodeText } from '../../../base/text.ts'

@@ -8,6 +8,12 @@
  *
  * Three retry loops ask `failsBySize`: that of transactions, that of writes to collections, and
  * that of a host for its guests. Each gets different errors, so each describes its own failure.
+ *
+ * A call that may have committed keeps its own error, because the app's batches would repeat its
+ * writes.
+ *
+ * `commitKeysMax` must stay far below 400,000 rows, the most that a member takes in one answer
+ * (`sync/protocol/compact-commits.ts`).
  */
 import { detailsOf } from '../../../base/error-details.ts'
 import { type HarmonyError, isHarmonyError } from '../../../base/errors.ts'

@@ -1,6 +1,23 @@
 /**
  * The part of a case that fast-check draws and shrinks. What depends on the schema or on the stored
  * documents is only a seed here. Each list of choices begins with the simplest one.
+ *
+ * The cases have these limits:
+ *
+ * - The host's rules allow everything. There are no references, totals, words or `fold`.
+ * - A fallback is drawn only for an enum, a list of them, or a list's element. No other user writes
+ *   while drafts with such values are pending.
+ * - Schemas are synchronous, strip unknown fields, and leave their own output alone.
+ * - A dotted name has the same type in all variants. Otherwise a draft may be completed by the one
+ *   variant that accepts its value, and then succeed where a direct call fails.
+ * - A default may differ from the shown one if a change switches the variant.
+ * - An older tab only sends drafts. It gets no mutator that replaces an object with a new field or
+ *   switches its variant, because it would keep that field.
+ * - Drafts stay pending because the test withholds the outbox's lock. No connection is cut.
+ * - The last release runs only on a lone device.
+ *
+ * A rare case breaks Effect, such as seed 8830069. Two elements have the same id, and an update
+ * both changes and swaps them. They are paired by position, so one gets the fallback.
  */
 import * as fc from 'fast-check'
 import type { Release } from '../model/app.ts'

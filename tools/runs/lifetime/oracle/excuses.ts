@@ -1,6 +1,31 @@
 /**
  * All that the oracle lets pass: errors, refusals, losses and wrong screens. An existing event
  * gains no excuse. `docs/internals/lifetime.md` says how the table is enforced.
+ *
+ * Only these two excuses were granted to existing events:
+ *
+ * - A witness fills up amid a committed import. The mend needs a new level.
+ * - A merge into a `full room` gives way to a draft that frees space, even if that draft is refused
+ *   later. Otherwise no draft could free space (`full-room.ts`).
+ *
+ * An event that puts storage back records a *loss*. The edits since the copy may be gone from the
+ * room, but a page may drop them only after its device was told. The only refusal that a loss
+ * excuses by itself is COMMIT_UNKNOWN.
+ *
+ * In these places the oracle is more lenient than the manual:
+ *
+ * - After `recover` or a wiped witness, no earlier commit has to survive. Once peers report a fork,
+ *   no later edit has to, because either side may yield. A move with `force` counts as both.
+ * - During `import-interrupted`, the screens of all peers may lag, also with a quorum.
+ * - From its `leave` until it has merged back, a device only has to show that it has data.
+ * - The error of a call is judged by its code and the events of the run, and not by its time.
+ * - In a run with a wrong clock, no job has to run, whichever clock has scheduled it.
+ * - The typists' text is judged only in the room, in the end. A word may stand there twice, or
+ *   although a user has deleted it.
+ * - `error` events are reports, and need no excuse.
+ *
+ * A run counts an excuse only if the oracle finds a new violation without it. If
+ * `HARMONYDB_TEST_COUNTS` names a file, `lifetime.test.ts` appends each seed's counts as JSON.
  */
 
 export interface Terms {

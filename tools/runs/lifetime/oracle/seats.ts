@@ -1,6 +1,20 @@
 /**
- * The law of seats: no two purchases of one seat are confirmed. `docs/internals/lifetime.md` states
- * its four excuses. Times are virtual milliseconds.
+ * The law of seats: no two purchases of one seat are confirmed. Times are virtual milliseconds.
+ *
+ * A *side* is a cluster that the app has asked for, by `share`, `bootstrap: true` or `recover`. Two
+ * sales are excused only in these cases:
+ *
+ * - `seat of a merge`: one was made outside all sides, by a device whose app has asked for `merge`.
+ * - `seat of a second room`: they were made in two rooms, because the app has passed `bootstrap:
+ *   true` again.
+ * - `seat of a recovery`: they were made on two sides of a recovery. The device of the losing side
+ *   had not met the other side at its call, and the recovering device had not shown that sale. A
+ *   side loses to those that stem from it. Of two branches, either may lose.
+ * - `seat of a restore`: one was made between the backup of the witness and its restore, and the
+ *   other afterwards. No device that shows the first was connected and undecided during the second,
+ *   or had reported the witness as `ok` before.
+ *
+ * The product gets `noticeMs` to notice another side or a restored witness.
  */
 import { Allowance } from './allowance.ts'
 import type { Excuse } from './excuses.ts'

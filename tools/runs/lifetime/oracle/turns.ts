@@ -1,6 +1,9 @@
 /**
  * Judges the turns at a lock. In the room's ticks, each turn has a greater token than the one
  * before it. So a former holder has not committed after its successor.
+ *
+ * That is not judged after a merge or a restore, because tokens grow only within one history. Any
+ * event other than typing excuses a lost lock, so `test/simulation/locks/` checks the finer laws.
  */
 import type { History } from './history.ts'
 

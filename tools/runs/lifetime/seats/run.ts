@@ -1,4 +1,10 @@
-/** The set-up `seats`: plays the scenes of a plan in a box office, and judges its sales. */
+/**
+ * The set-up `seats`: plays the scenes of a plan in a box office, and judges its sales.
+ *
+ * A run counts its *tries*: the purchases of sold seats that it has made in each case, such as
+ * after a failed join. `seats.test.ts` fails if its seeds leave a case without one. The set-up has
+ * no servers among its peers, no power failures and no call of `leave`.
+ */
 import { simulate } from '../../../../platform/simulation/cluster.ts'
 import { seededRandom } from '../../../../src/base/random.ts'
 import { Context } from '../context.ts'

@@ -14,6 +14,9 @@
  * The connection can end by itself: the user clears the site's data, another program deletes the
  * database, the browser's storage process dies, or its page enters the back/forward cache. Then
  * every call fails with STORAGE_LOST, and the owner has to reopen the database.
+ *
+ * In WebKit, a call of `commit()` can block a database for every later page, so the database's
+ * worker makes none. An outbox in an app's own worker lacks that precaution.
  */
 
 import { type DBSchema, type IDBPDatabase, type IDBPTransaction, openDB } from 'idb'
