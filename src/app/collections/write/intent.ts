@@ -10,6 +10,15 @@
  * Blob, a write by query of a guest who may read only a part of the collection, an update that
  * leaves out a new field with a default, an `updateMany` with a value that the schema draws, and
  * all calls if the host has another version of the collection.
+ *
+ * These calls become intents:
+ *
+ * - An `update` with operators, at once, unless the document is known to have more than 16 KiB.
+ * - Any other `update` without a function, a `put` and a `delete`, after a conflict.
+ * - A write by query without functions, or one batch of it, at once, unless the catalog shows that
+ *   the user reads only a part of the collection.
+ *
+ * An upsert never does, because a host of 0.6 would run it as an update.
  */
 
 import type { DraftedWrite, StoredArgument } from '../../../kv/database/draft-format/types.ts'

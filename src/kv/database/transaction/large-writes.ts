@@ -12,6 +12,12 @@
  * The caller's function does not see that error. A transaction from a peer's `begin` keeps its own
  * error, because its caller decides whether to repeat it. A `signal` gives ABORTED as usual, so
  * only `timeoutMs` reveals that a write is too large for its time.
+ *
+ * A call that may have committed keeps its own error, because the app's batches would repeat its
+ * writes.
+ *
+ * `commitKeysMax` must stay far below 400,000 rows, the most that a member takes in one answer
+ * (`sync/protocol/compact-commits.ts`).
  */
 import { detailsOf } from '../../../base/error-details.ts'
 import { type HarmonyError, isHarmonyError } from '../../../base/errors.ts'
