@@ -23,6 +23,9 @@ let unmountFloating: (() => void) | undefined
  * Adds a panel to your page in which you can inspect the database. It shows documents, keys, live
  * queries, drafts, timers, presence and the room. It does nothing in a production build, or without
  * a page. A floating panel replaces the one before, and goes when its database closes.
+ *
+ * While it is closed, the panel reads nothing. It shares neither styles nor keystrokes with your
+ * app, never renders stored text as HTML, and needs no exception in a Content Security Policy.
  * @returns Removes the panel.
  * @throws VALIDATION
  * @example

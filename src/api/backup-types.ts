@@ -24,7 +24,11 @@ interface NodeStream {
 /** The host's stream, also for Node's functions in a program with the types of the DOM. */
 export type ExportStream = ReadableStream<OwnBytes> & NodeStream
 
-/** The options of `db.export`. */
+/**
+ * The options of `db.export`. An export pauses writes briefly, so that it captures all spaces at
+ * one moment. With a weaker `consistency`, it does not pause them. During a merge, `local` gives
+ * the device's previous data, and `linearizable` the room's, which may lack some of those.
+ */
 export interface ExportOptions extends ReadOptions {
   /**
    * - `binary` (default): compact. An import finds any damage, and a file that was cut off.
@@ -47,11 +51,19 @@ export type ImportSource =
   | AsyncIterable<Uint8Array>
   | { stream(): ReadableStream<Uint8Array> | AsyncIterable<Uint8Array> }
 
-/** The options of `db.import`. */
+/**
+ * The options of `db.import`. While a prepared transaction is undecided, an import fails with a
+ * retryable `CONFLICT` before it changes anything. Of two large imports at a time, only one
+ * succeeds, unless they are for different spaces. While a large file is being stored in an empty
+ * database, `export` fails with a retryable `CONFLICT`.
+ */
 export interface ImportOptions {
   /**
    * Deletes everything that is there, all spaces included, once the whole file has been read and
-   * has no damage.
+   * has no damage. Meanwhile a stream waits in a temporary file or blob. With an `encryptionKey`,
+   * Node encrypts that file, and a browser uses memory. Timers are deleted too, but blocked guests
+   * stay blocked. Past versions of this database stay valid, so a watch gets the import as
+   * events.
    */
   replace?: boolean | undefined
   /** Called after each batch. */

@@ -106,7 +106,7 @@ test("Vitest tests the tutorial's components, and stores nothing @once", ({ reci
   for (const file of examplesIn('first-app', textOf('first-app')))
     if (/^(tsx?|jsonc) tutorial$/.test(file.kind)) recipe.write(pathOf(file), file.text)
   recipe.link('react', 'react-dom', 'zod', 'happy-dom')
-  recipe.follow('test-components.md')
+  recipe.follow('docs/operate/testing.md')
   recipe.write(
     'src/files.test.ts',
     `import { openDatabase } from 'harmonydb'
@@ -119,7 +119,7 @@ test("Vitest tests the tutorial's components, and stores nothing @once", ({ reci
     })`,
   )
   for (const dom of ['jsdom', 'happy-dom']) {
-    recipe.copy('test-components.md', 'vitest.config.ts', text => text.replace('jsdom', dom))
+    recipe.copy('docs/operate/testing.md', 'vitest.config.ts', text => text.replace('jsdom', dom))
     expect(recipe.finish({ NO_COLOR: '1', VITEST_MAX_WORKERS: '1' })).toMatch(/Tests +4 passed/)
   }
   expect(databasesIn(recipe)).toEqual([])

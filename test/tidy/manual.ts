@@ -84,7 +84,7 @@ export function lostPages(tree: Tree): Violation[] {
 
 /** What teaches: the manual, the demo, the examples, and the samples in doc comments. */
 const isLesson = /^(README\.md$|(docs|demo|examples|deploy)\/)/
-const isAboutOlderApps = /^docs\/(internals\/|reference\/(older-apps|upgrading)\.md$)/
+const isAboutOlderApps = /^docs\/(internals\/|operate\/upgrading\.md$)/
 const hasDocComments = /^(src|platform|integrations)\//
 
 /** Samples are copied, so none has an option that only older apps need, or that has no effect. */

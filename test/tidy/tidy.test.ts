@@ -567,7 +567,7 @@ const rules: readonly Rule[] = [
       files: {
         'demo/a.mjs': text,
         'docs/a.md': `Text\n\`\`\`ts file\n${text}\n\`\`\``,
-        'docs/reference/older-apps.md': `\`\`\`ts\n${text}\n\`\`\``,
+        'docs/operate/upgrading.md': `\`\`\`ts\n${text}\n\`\`\``,
         'examples/a.ts': 'createHost({ rules: defineRules({ strict: true }) }), collection({ migrations })',
         'src/a.ts': `/**\n * \`\`\`ts\n * ${text}\n * \`\`\`\n */\n${text}`,
       },

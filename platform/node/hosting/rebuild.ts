@@ -1,4 +1,8 @@
-/** Rebuilds the registry in the directory of a host that does not run. */
+/**
+ * Rebuilds the registry in the directory of a host that does not run.
+ *
+ * It is safe to repeat, and keeps a damaged registry as `register.damaged`.
+ */
 import { isHarmonyError } from '../../../src/base/errors.ts'
 import { HostKeys } from '../../../src/hosting/host/host-keys.ts'
 import { type RebuildOptions, type RebuiltRoom, rebuildRegistry } from '../../../src/hosting/host/rebuild-registry.ts'

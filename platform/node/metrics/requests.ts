@@ -1,4 +1,10 @@
-/** Writes the counts and durations of users' requests, for the metrics of `host` and `serve`. */
+/**
+ * Writes the counts and durations of users' requests, for the metrics of `host` and `serve`.
+ *
+ * `kind` is `connect`, `read`, `write` or `call`, and drafts and calls over HTTP count as `call`.
+ * `outcome` is `CLOSED` if the connection ended before the answer. Requests that wait for the next
+ * commit are left out, and so are reads that a member answers from its own copy.
+ */
 import { durationBounds, type RequestSeries } from '../../../src/base/request-counts.ts'
 import { counter, type MetricsText } from './text.ts'
 

@@ -17,6 +17,9 @@
  * A write asks for the base with a condition that always holds, and the base is just the timestamp
  * of its entry. So followers of every release apply it. A leader of 0.10 ignores the request.
  *
+ * With a correct clock, the new versions are greater than the lost ones, unless those come from a
+ * restore within the last minute.
+ *
  *   skips = varint count, each: varint after | varint before
  */
 import type { ByteReader, ByteWriter } from '../../base/byte-codec.ts'

@@ -6,6 +6,9 @@
  * DISK1  A host with a full disk is not ready. It is ready again by itself once there is space.
  * DISK2  In a cell, such a host wakes no room, and closes each that cannot write. So its users move
  *       to the other hosts. It catches up in those rooms before it is ready again.
+ *
+ * If the deletion of a room fails with QUOTA, the host finishes it once there is space. If the host
+ * restarts before that, the room has to be deleted again.
  */
 import { HarmonyError } from '../../base/errors.ts'
 import { probeBytes } from '../../engine/recovery/disk-space-probe.ts'

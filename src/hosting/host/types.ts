@@ -99,7 +99,7 @@ export interface RestoreRoomOptions {
   readonly as?: string | undefined
   /**
    * If a room has that name, the new one takes its place once it is complete, and that room is
-   * deleted. Default: EXISTS.
+   * deleted. Its invitations stay valid, unless `as` names it. Default: EXISTS.
    */
   readonly replace?: boolean | undefined
 }
@@ -109,7 +109,12 @@ export interface RestoredRoom extends RoomInfo {
   readonly restoredToMs: number
 }
 
-/** For a whole cell. */
+/**
+ * For a whole cell. The latest moment may differ between rooms by a second or two. A room that was
+ * too new to have a backup is left out and reported, and rooms that were created after `at` count
+ * as deleted. The same `at` fails with EXISTS once rooms have uploaded changes; to go back again,
+ * add a millisecond. Limits that were lowered since apply only to new rooms and data.
+ */
 export interface RestoreOptions {
   /** Default: the latest moment. */
   readonly at?: Moment | undefined
@@ -197,6 +202,7 @@ export interface Rooms {
   delete(name: string): Promise<boolean>
   /**
    * Restores a room from its backup as a new room, also if it was deleted. Its timers are paused.
+   * It gets the limits and labels of the old one. A fenced host restores a room only with `at`.
    * @throws ABSENT (no backup of that moment), EXISTS, CORRUPT (a gap: the message has the last
    *   moment that can be restored), UNAUTHORIZED, TIMEOUT (the bucket), VALIDATION.
    */

@@ -20,9 +20,10 @@ const npx = `npx() {
   esac
 }`
 
-/** @param heading One of the recipes, or the file name of a guide that is one app. */
+/** @param heading One of the recipes, or the path of a page whose recipe blocks are one app. */
 function blocksOf(heading: string): Example[] {
-  if (heading.endsWith('.md')) return examplesIn(heading, readFileSync(`${root}docs/guides/${heading}`, 'utf8'))
+  if (heading.endsWith('.md'))
+    return examplesIn(heading, readFileSync(`${root}${heading}`, 'utf8')).filter(({ kind }) => kind.endsWith('recipe'))
   const sections = readFileSync(`${root}docs/guides/recipes.md`, 'utf8').split(/^## /m)
   return examplesIn(heading, sections.find(text => text.startsWith(`${heading}\n`))!)
 }

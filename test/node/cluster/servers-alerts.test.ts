@@ -8,7 +8,7 @@ import { isDeep } from '../../support/seeds.ts'
 import { bundle, eventOf, runHere, temporaryFolder, Watched } from '../cli-kit.ts'
 
 const textOf = (path: string): string => readFileSync(join(import.meta.dirname, '../../..', path), 'utf8')
-const section = /^### Alerts for `serve`$(.*?)^##/ms.exec(textOf('docs/reference/operating.md'))![1]!
+const section = /^### Alerts for `serve`$(.*?)^##/ms.exec(textOf('docs/operate/operating.md'))![1]!
 
 /**
  * Starts three servers on empty disks, and runs the `init` that the header of the template shows.

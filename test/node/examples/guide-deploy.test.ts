@@ -1,10 +1,10 @@
-/** The rules that `docs/guides/deploy.md` prints store a user's documents, and keep others out. */
+/** The rules that `docs/operate/deploy.md` prints store a user's documents, and keep others out. */
 import { expect, onTestFinished, test } from 'vitest'
 import { testHost } from '../../../platform/node/hosting/entry.ts'
 import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
 import { exportsOf, sampleOf } from './guide-kit.ts'
 
-const sample = sampleOf('docs/guides/deploy.md', 'Deploy a host')
+const sample = sampleOf('docs/operate/deploy.md', 'Deploy a host')
 const { default: rules, roomOf } = exportsOf<{ default: Rules; roomOf(sub: string): string }>(sample)
 
 test.for(['user_2ada', 'auth0|64ada'])('%s has a private room', async sub => {

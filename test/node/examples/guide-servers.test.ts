@@ -11,7 +11,7 @@ import { examplesIn, root } from '../../manual/markdown.ts'
 import { bundle, runHere, type TemporaryFolder, temporaryFolder } from '../cli-kit.ts'
 import { sampleOf } from './guide-kit.ts'
 
-const page = 'docs/guides/three-servers.md'
+const page = 'docs/operate/deploy.md'
 
 const isFree = (port: number): Promise<boolean> =>
   new Promise(resolve => {
@@ -78,5 +78,6 @@ test.skipIf(process.platform === 'win32')('every step keeps the data and the vot
     expect(await on(1, 'get', 'sold'), heading).toMatchObject({ out: `${sold + 1}\n`, err: '' })
     expect((await on(1, 'members', '--json')).out.match(/"role": ?"voter"/g), heading).toHaveLength(voters)
   }
-  expect(followed).toEqual(examplesIn(page, readFileSync(`${root}${page}`, 'utf8')).map(({ text }) => text))
+  const [, section] = readFileSync(`${root}${page}`, 'utf8').split('\n## Run three servers\n')
+  expect(followed).toEqual(examplesIn(page, section!).map(({ text }) => text))
 })

@@ -80,7 +80,7 @@ describe('the command in', () => {
 test.each([
   ['nginx.conf', /^ {4}client_max_body_size (\d+)m;/gm],
   ['kubernetes.yaml', /body-size: (\d+)m$/gm],
-  ['../docs/guides/deploy.md', /client_max_body_size\s(\d+)m;/g],
+  ['../docs/operate/deploy.md', /client_max_body_size\s(\d+)m;/g],
 ])('%s admits the body of the largest transaction', (name, setting) => {
   const sizes = [...textOf(name).matchAll(setting)].map(([, mebibytes]) => Number(mebibytes) * 2 ** 20)
   expect(new Set(sizes)).toEqual(new Set([batchBytesMax]))

@@ -1,7 +1,7 @@
 /**
- * The procedures of `docs/reference/operating.md` and `docs/reference/host-backups.md`, step by
- * step. Each ends with a restore into an empty directory. The bucket is a mock, and with `--deep`
- * SeaweedFS.
+ * The procedures of `docs/operate/operating.md` and of "Back up a host" in
+ * `docs/operate/backup.md`, step by step. Each ends with a restore into an empty directory. The
+ * bucket is a mock, and with `--deep` SeaweedFS.
  */
 
 import fs, { cpSync, readFileSync } from 'node:fs'
@@ -201,7 +201,7 @@ procedure('Set it up: add a backup to rooms that exist, and move it', async oper
   }
 })
 
-procedure('Roles: keys that the bucket refuses are asked for again', async operator => {
+procedure('Set it up: keys that the bucket refuses are asked for again', async operator => {
   await operator.setUp(1)
   const { url, endpoint, ...keys } = operator.backup
   const expired = [{ ...keys, accessKeyId: 'expired' }]
@@ -235,7 +235,7 @@ procedure('When the bucket fails: writes go on, and are sent after a restart', a
   await operator.restartInTurn()
 })
 
-procedure('When the bucket has lost its objects: all rooms are saved again', async operator => {
+procedure('When the bucket fails: after a loss of objects, all rooms are saved again', async operator => {
   await operator.setUp(1)
   const folders = [registryFolder, ...(await operator.host.rooms.list()).map(({ id }) => roomFolder(id))]
   await operator.stop()
@@ -325,20 +325,15 @@ procedure('A full disk: delete a room, and the host is ready again', async opera
 test('each section of the pages has a procedure here, or has no steps', () => {
   // `deploy.test.ts` runs the files of the first, and `servers-alerts.test.ts` the second.
   const others = [
-    'Deploy',
+    'What a host needs',
     'Alerts for `serve`',
     'Alerts for a host',
-    'Retention',
-    'Settings that differ',
     'Costs',
-    'What is saved',
-    'When the clock was wrong',
     'Metrics',
     'Capacity and scaling',
   ]
-  const pages = ['operating', 'host-backups']
-    .map(name => readFileSync(new URL(`../../../docs/reference/${name}.md`, import.meta.url), 'utf8'))
-    .join('\n')
+  const textOf = (name: string) => readFileSync(new URL(`../../../docs/operate/${name}.md`, import.meta.url), 'utf8')
+  const pages = textOf('operating').concat(/^## Back up a host$(.*)/ms.exec(textOf('backup'))![1]!)
   const headings = [...pages.matchAll(/^##+ (.*)$/gm)].map(([, heading]) => heading)
   expect(headings.filter(heading => !covered.has(heading!) && !others.includes(heading!))).toEqual([])
 })

@@ -10,6 +10,12 @@ export interface Credentials {
   readonly expiration?: Date | undefined
 }
 
+/**
+ * Returns the keys for a bucket. The host reads no AWS profile, and contacts no metadata service,
+ * so pass a provider of the AWS SDK to use a role. It is called at least every five minutes, and
+ * when the bucket refuses the keys. If it throws or takes 15 seconds, the previous keys are used
+ * until they expire. `--backup-credentials` names a module whose default export is this function.
+ */
 export type CredentialProvider = () => Credentials | Promise<Credentials>
 
 const cachedMsMax = 5 * 60_000

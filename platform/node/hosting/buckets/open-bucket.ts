@@ -19,15 +19,25 @@ export interface BackupOptions {
   readonly accessKeyId?: string | undefined
   /** Default: `AWS_SECRET_ACCESS_KEY`. */
   readonly secretAccessKey?: string | undefined
-  /** Default: `AWS_SESSION_TOKEN`, if the keys are from the environment, too. */
+  /** Default: `AWS_SESSION_TOKEN`, if the keys are from the environment, too. It is not renewed. */
   readonly sessionToken?: string | undefined
   /** In place of fixed keys, for a role. It is called again before its result expires. */
   readonly credentials?: CredentialProvider | undefined
-  /** `virtual` puts the bucket into the host name. Default: `path` if there is an endpoint. */
+  /**
+   * `virtual` puts the bucket into the host name. Default: `path` if there is an endpoint, or a dot
+   * in the bucket's name.
+   */
   readonly addressing?: 'path' | 'virtual' | undefined
-  /** The time between two uploads of a room, from 100 ms to an hour. Default: 1,000. */
+  /**
+   * The time between two uploads of a room, from 100 ms to an hour. You can restore any moment
+   * within an uploaded interval, unless the room wrote more than 32 MiB in it. Default: 1,000.
+   */
   readonly intervalMs?: number | undefined
-  /** For how many days back every moment can be restored. Default: 30. */
+  /**
+   * For how many days back every moment can be restored. The backup of a deleted room is erased
+   * after that time. A lower value applies after a tenth of itself, even if it was passed only for
+   * a restore. Default: 30.
+   */
   readonly keepDays?: number | undefined
 }
 

@@ -5,6 +5,9 @@
  *
  * SAVE16  A host leaves uploads to the leaders only while all linked hosts name its bucket. The
  *       longest retention counts. A difference is reported once a minute.
+ *
+ * While the first keys of the hosts differ, a restore needs both. A backup that is moved leaves its
+ * old objects where they are.
  */
 import { invalid } from '../../../kv/options/options.ts'
 import type { Cancel, Clock } from '../../../platform.ts'

@@ -6,6 +6,10 @@
  * SAVE12  A chain that ends before its high-water mark has a gap. The registry has the marks of the
  *       rooms, and the owner records (`epochs.ts`) have that of the registry. A mark is written
  *       only after its upload.
+ *
+ * So a loss stays unnoticed if the mark is missing too. That concerns the last minute before the
+ * hosts were killed or all stopped, and everything after an older copy of the bucket. For the
+ * registry, the period can be longer if a host uploaded without a pause and woke no room.
  */
 import type { Op } from '../../../api/types.ts'
 import type { Cancel } from '../../../platform.ts'

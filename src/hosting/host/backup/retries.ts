@@ -1,6 +1,8 @@
 /**
  * Retries the reads of a restore while the backup's object store (the *bucket*) fails for a while,
  * as when it throttles.
+ *
+ * A cell's restore retries a request for up to five minutes, and that of one room for 30 seconds.
  */
 import { backoffMs } from '../../../base/backoff.ts'
 import { isHarmonyError } from '../../../base/errors.ts'
