@@ -22,8 +22,8 @@ const objects = {
 const introduction = `# API reference
 
 These pages are generated from the comments that your editor shows. The examples use [a database
-with the collection \`tasks\`](../docs/reference/api.md#the-database-of-the-examples).
-[API basics](../docs/reference/api.md) explains keys, values and consistency.`
+with the collection \`tasks\`](../docs/keys/keys.md#the-database-of-the-examples).
+[API basics](../docs/keys/keys.md) explains keys, values and consistency.`
 
 const objectsOf = ({ name, children }) =>
   Object.entries(objects[name] ?? {}).map(([text, names]) => ({

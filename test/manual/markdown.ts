@@ -32,7 +32,7 @@ import ts from 'typescript'
 export const root = fileURLToPath(new URL('../..', import.meta.url))
 
 export interface Example {
-  /** `docs/reference/watch.md:7`: the line of its fence. */
+  /** `docs/keys/watch.md:7`: the line of its fence. */
   readonly place: string
   /** `ts`, `ts tabs`, `sh serves`… */
   readonly kind: string

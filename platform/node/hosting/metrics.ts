@@ -1,6 +1,6 @@
 /**
  * The numbers of a host for Prometheus. They are sums: a label for each room would make ten
- * thousand series, and tell the names of the rooms. `docs/reference/operating.md` says what to
+ * thousand series, and tell the names of the rooms. `docs/operate/operating.md` says what to
  * alert on.
  */
 

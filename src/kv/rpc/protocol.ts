@@ -1,6 +1,6 @@
 /**
  * The messages between a core (a running peer) and one of its clients: a page, another tab or a
- * command. They all travel over one port. See docs/internals/rpc.md.
+ * command. They all travel over one port. See docs/internals/platforms.md#rpc.
  *
  * - Calls are batched: one message has many of them, or of their answers. Each answer is wrapped in
  *   an `Envelope`, because structured clone loses the class and fields of errors.

@@ -1,5 +1,5 @@
 /**
- * A booking page for everyone, written from docs/reference/guests.md, with its rules and its host.
+ * A booking page for everyone, written from docs/hosts/users.md, with its rules and its host.
  */
 import { execFileSync, spawn } from 'node:child_process'
 import { generateKeyPairSync, sign } from 'node:crypto'

@@ -1,4 +1,4 @@
-/** An app changes its schema by declared steps, as `docs/guides/change-schema.md` teaches. */
+/** An app changes its schema by declared steps, as `docs/documents/migrations.md` teaches. */
 import { expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
 import {

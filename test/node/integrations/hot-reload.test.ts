@@ -30,7 +30,7 @@ test('LOCKED shows lines that work after each reload', async () => {
   const { code, message } = await load(plain).catch(error => error)
   await first.db.close()
   expect(code).toBe('LOCKED')
-  expect(message).toMatch(/guides\/test-components\.md.*guides\/nextjs\.md/)
+  expect(message).toMatch(/testing\.md#test-components-with-vitest.*frameworks\.md#a-local-first-page-in-nextjs/)
 
   const shown = message.match(/^ {2}.*/gm).join('\n')
   onTestFinished(() => void Reflect.deleteProperty(globalThis, 'harmony'))

@@ -1,4 +1,4 @@
-/** Strict rules as `docs/guides/permissions.md` teaches them. */
+/** Strict rules as `docs/hosts/rules.md` teaches them. */
 import { expect, test } from 'vitest'
 import { z } from 'zod'
 import { collection, defineRules } from '../../../platform/node/entry.ts'

@@ -1,4 +1,4 @@
-/** Shows that the laws Effect, Selection and Cause can fail: see docs/internals/laws.md. */
+/** Shows that the laws Effect, Selection and Cause can fail: see docs/internals/simulation.md. */
 import * as fc from 'fast-check'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { bundle, expectToApply, type Mutation, removeBundles } from '../../support/mutated-bundle.ts'

@@ -1,4 +1,4 @@
-/** The laws of writes and queries, on drawn schemas: see docs/internals/laws.md. */
+/** The laws of writes and queries, on drawn schemas: see docs/internals/simulation.md. */
 
 import * as fc from 'fast-check'
 import { afterAll, beforeAll, expect, test } from 'vitest'

@@ -1,5 +1,5 @@
 /**
- * The laws Batch and Index, on drawn rules: see docs/internals/laws.md.
+ * The laws Batch and Index, on drawn rules: see docs/internals/simulation.md.
  *
  * A guest or member writes several documents at once. By the model in `rules/`, the write commits
  * exactly if each operation passes at the start, and after the earlier ones. The drawn rules have

@@ -1,4 +1,4 @@
-/** The seven promises of `docs/concepts/promises.md`, under all events. */
+/** The seven promises of `docs/start/promises.md`, under all events. */
 import { appendFileSync } from 'node:fs'
 import { setImmediate } from 'node:timers/promises'
 import { expect, it } from 'vitest'

@@ -1,6 +1,6 @@
 /**
  * `harmonydb/simulation` as an application uses it: whole databases, promises, virtual time. The
- * first test is the one in docs/guides/testing.md.
+ * first test is the one in docs/operate/testing.md.
  */
 import { expect, test } from 'vitest'
 import { type PeerOptions, type SimulatedPeer, simulate } from '../../../platform/simulation/entry.ts'

@@ -1,5 +1,5 @@
 /**
- * `useField` over a database, as `docs/guides/text-fields.md` teaches it. The components render
+ * `useField` over a database, as `docs/documents/text.md` teaches it. The components render
  * nothing, so the caret and input methods are left to the tests in browsers.
  */
 // @vitest-environment-options { "isolated": "integrations/field-hook" }

@@ -21,7 +21,7 @@
  *
  * This class caches what a peer knows of both, and `effects.ts` acts on it. The facts are in two
  * rows of space 0. No backup or merge carries the rows. See
- * also `docs/internals/sharing.md`.
+ * also `docs/internals/cluster.md#changing-rooms`.
  *
  *   60 000a 00   id128 cluster | id128 the device that has sealed it
  *   60 000a 01   id128 of each removed device, the latest last

@@ -20,7 +20,7 @@
  *
  * `btree/change.ts` decides what happens to the pages, this class which of them are latched, and
  * `latched-pages.ts` has the latches. Readers take none (`shared-reader.ts`). See also
- * docs/internals/threads.md.
+ * docs/internals/storage.md#threads.
  *
  * Why there is no deadlock
  * - Latches are taken from the root down, and a branch's only by a thread that holds its parent's.

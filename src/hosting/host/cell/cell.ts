@@ -10,7 +10,7 @@
  * compares the versions of its rooms with theirs, opens "chess", and gets the missing entries. Only
  * then does it report that it is ready for users.
  *
- * This class connects those parts (see docs/internals/cell.md), and keeps this host's state:
+ * This class connects those parts (see docs/internals/host.md#cells), and keeps this host's state:
  *
  *   starting ──▶ behind ◀── no mux is left ──── ready        any ──▶ ended
  *                  └── has what the linked hosts have ──▲

@@ -18,7 +18,7 @@
  *   reads in several spaces disagree    reads snapshots of one moment (`across-spaces.ts`)
  *
  * A large write that fails by its size gets no further attempt (`large-writes.ts`).
- * docs/internals/database.md has the reasons for these choices.
+ * docs/internals/transactions.md has the reasons for these choices.
  */
 
 import { unreachable } from '../../../base/assert.ts'

@@ -1,5 +1,5 @@
 /**
- * Judges a history by the seven promises (`docs/concepts/promises.md`). It imports nothing of the
+ * Judges a history by the seven promises (`docs/start/promises.md`). It imports nothing of the
  * product.
  *
  * Users do not see the order of all commits, only a part of it: an edit *precedes* the later ones
