@@ -31,6 +31,7 @@ import {
   wholeCores,
 } from './layers.ts'
 import { brokenLinks, legacySamples, lostPages, missingPages, missingSources, wideLines } from './manual.ts'
+import { longPages } from './page-sizes.ts'
 import { missingPaths } from './paths.ts'
 import { readTree, shown, type Tree, treeOf, type Violation } from './tree.ts'
 
@@ -548,6 +549,21 @@ const rules: readonly Rule[] = [
           'test/data.md': 'word '.repeat(21),
         },
         breaks: ['README.md:4', 'docs/a.md:2'],
+      },
+    ],
+  },
+  {
+    title: 'each page of the manual keeps its size',
+    check: longPages,
+    samples: [
+      {
+        files: {
+          'docs/README.md': 'word '.repeat(501),
+          'docs/keys/watch.md': 'word\n'.repeat(500),
+          'docs/new.md': '',
+          'README.md': 'word '.repeat(9000),
+        },
+        breaks: ['docs/README.md:1', 'docs/new.md:1'],
       },
     ],
   },

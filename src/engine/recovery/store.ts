@@ -38,7 +38,8 @@
  * superblock is torn, its other copy counts. The start does not read the whole tree, so a page that
  * was damaged later fails its checksum only when it is read.
  *
- * An empty directory becomes a new peer in a cluster of one. See docs/internals/storage.md#recovery.
+ * An empty directory becomes a new peer in a cluster of one. See
+ * docs/internals/storage.md#recovery.
  */
 
 import { viewOf } from '../../base/bytes.ts'

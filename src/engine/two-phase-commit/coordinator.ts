@@ -33,7 +33,8 @@
  * cannot reach a majority of the home.
  *
  * This class is a pure state machine: each reply returns the commands to send next, and
- * `cluster/spaces/coordinator-driver.ts` sends them. See docs/internals/transactions.md#two-phase-commit.
+ * `cluster/spaces/coordinator-driver.ts` sends them. See
+ * docs/internals/transactions.md#two-phase-commit.
  *
  * COORD1  The home is asked to commit only when every participant has prepared.
  * COORD2  Once the home was asked to commit, only its answer decides. No participant is aborted

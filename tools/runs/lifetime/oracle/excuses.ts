@@ -1,6 +1,7 @@
 /**
  * All that the oracle lets pass: errors, refusals, losses and wrong screens. An existing event
- * gains no excuse. `docs/internals/simulation.md#the-lifetime-of-an-app` says how the table is enforced.
+ * gains no excuse. `docs/internals/simulation.md#the-lifetime-of-an-app` says how the table is
+ * enforced.
  *
  * Only these two excuses were granted to existing events:
  *
