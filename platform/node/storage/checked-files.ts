@@ -11,7 +11,8 @@
  * the log would cost more: Linux then updates its inode at the next write.
  *
  * A copy that is written over a file in place changes no name. To notice it, a log reads back some
- * bytes of its earlier writes from time to time.
+ * bytes of its earlier writes from time to time. Until then, a busy peer may acknowledge writes for
+ * another 50 ms.
  */
 import fs from 'node:fs'
 import { basename } from 'node:path'

@@ -4,8 +4,9 @@
  *
  * A repeated title or header is skipped. In a file with one column, a second header needs a
  * byte-order mark, and is otherwise a row with a note. Another title is refused, because it might
- * be a row. A header with another order or other columns ends the import. The Ctrl-Z that `copy`
- * appends is ignored at the end of the file, kept in a quoted cell, and refused elsewhere.
+ * be a row. A header with another order or other columns ends the import. A line that only renames
+ * a column is a row, unless it has a byte-order mark. The Ctrl-Z that `copy` appends is ignored at
+ * the end of the file, kept in a quoted cell, and refused elsewhere.
  */
 import { endMark } from '../end-mark.ts'
 import { declaredSeparator, filledIn, isBlank, type Layout } from './layout.ts'
