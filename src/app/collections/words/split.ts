@@ -9,6 +9,9 @@
  * A word is a run of letters and digits. In scripts without spaces, every character begins a word:
  * of two characters if it is a Chinese one, otherwise of three. So a search finds any part of such
  * a text. Katakana count as hiragana. Each emoji is a word.
+ *
+ * An apostrophe or a hyphen is optional only in common patterns, so "cocacola" does not find
+ * "Coca-Cola".
  */
 import { foldedPoints } from './fold.ts'
 import { kinds, plainLetters } from './tables.ts'
