@@ -188,7 +188,8 @@ export function useCluster(db: { readonly cluster: ViewedCluster }): ClusterView
 /**
  * Returns who is online, and renders the component again when that changes. Each tab with a state
  * is one entry. The list is empty until it is known, and for a user who may not take part.
- * @param state This tab's state for as long as the component is mounted.
+ * @param state This tab's state for as long as the component is mounted. If several components pass
+ * one, the tab has that of the one that came last.
  * @example
  * ```tsx
  * import { usePresence } from 'harmonydb/react'

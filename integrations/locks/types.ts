@@ -18,7 +18,8 @@ export interface LockOptions {
   steal?: boolean | undefined
   /**
    * About the longest that this tab keeps others waiting if it dies, in milliseconds. From 1,000 to
-   * 86,400,000. Keep it above ten round trips. Default: 10,000.
+   * 86,400,000. Keep it above ten round trips: below about three, the request fails with `ABORTED`.
+   * Default: 10,000.
    */
   takeoverMs?: number | undefined
 }

@@ -7,7 +7,7 @@ export interface LockOption {
   /**
    * Locks what it reads exclusively until the transaction ends, then reads the newest data. Waits
    * for other transactions that hold a lock on it. A scan locks its whole range, even if `limit`
-   * ends it earlier.
+   * ends it earlier. If the tab crashes, its locks are released after three seconds.
    */
   forUpdate?: boolean | undefined
 }

@@ -24,7 +24,8 @@ export interface Presence {
   /**
    * Shows this tab to the others with a state, such as a name or a cursor. The value replaces the
    * previous one, and has at most 8 KiB. `null` takes the tab off the list. Call it as often as you
-   * like: only the newest state is sent.
+   * like: only the newest state is sent. A state that a server sets in `host.use` lasts until the
+   * room sleeps.
    * @throws INVALID_VALUE, TOO_LARGE, FORBIDDEN (the rules have no presence for guests), CLOSED
    * @example
    * ```ts

@@ -95,7 +95,8 @@ export interface Reader {
 
 /**
  * One write in a `batch`. With `ifVersion`, the whole batch fails with `CONFLICT` unless the key
- * has this version before the batch or, with `null`, does not exist.
+ * has this version before the batch or, with `null`, does not exist. The `version` of an entry that
+ * you spread into an operation sets no condition.
  */
 export type Op =
   | { type: 'put'; key: Key; value: unknown; ifVersion?: string | null }
