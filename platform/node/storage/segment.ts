@@ -22,6 +22,10 @@
  * Filling 16 MiB took 75 to 470 ms on a busy disk. So segments are prepared ahead of time in
  * another thread (`prepareSegment`), and only a log that fills up faster has to wait for its next
  * segment.
+ *
+ * To shrink a segment, a smaller file replaces it. It is not cut, because a segment that is shorter
+ * than its head says is damaged. Its head is not rewritten in place, because a torn head would cost
+ * the whole log.
  */
 import { join } from 'node:path'
 import { ByteReader, ByteWriter } from '../../../src/base/byte-codec.ts'

@@ -28,7 +28,7 @@
  *
  * A crash before the checkpoint is valid finds the previous one, and the log that it needs. This
  * file also schedules the compaction of the page file, which works through checkpoints. See
- * "Checkpoints and the log" in docs/internals/raft.md#state-machine.
+ * docs/internals/raft.md#checkpoints-and-the-log.
  *
  * CKPT1  A group's log is cut only up to an entry that the checkpoint includes.
  * CKPT2  The start of a group's log never moves back.

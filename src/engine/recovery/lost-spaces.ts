@@ -3,6 +3,8 @@
  * started their groups yet, or was not yet a member of them when the other peers were lost. Their
  * rows are removed from the list, so that their names can be used again. Otherwise each call to
  * them would wait for members that no longer exist.
+ *
+ * A transaction that such a space had to decide is rolled back in the others.
  */
 import { type GroupId, index, type Term, timestamp } from '../../base/ids.ts'
 import { membersOf } from '../raft/configuration.ts'

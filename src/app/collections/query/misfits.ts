@@ -6,6 +6,9 @@
  *
  * K22 What is remembered comes from committed data only, and holds for a span of versions. The
  *     collection's commits extend that span. A gap in them, or another catalog, ends it.
+ *
+ * Transactions and live functions do not use this memory, because the blank entries have to be
+ * among their reads.
  */
 import { equalBytes, keySuccessor } from '../../../base/bytes.ts'
 import { keyOfText, keyText } from '../../../base/key-map.ts'

@@ -10,6 +10,9 @@
  * single column that may be a list serves neither an order nor `null`, because `[]` has no entry.
  * On the screen of a guest who has drafts and may read the whole collection, `where` without
  * `orderBy` loads all documents, so that any other query works offline.
+ *
+ * An index with further columns lacks the order of the ids. With a limit, sorting the ids of its
+ * entries takes turns with a plain scan, so that a common value does not make a page slow.
  */
 
 import { concatBytes, equalBytes, keySuccessor, startsWith } from '../../../base/bytes.ts'

@@ -31,7 +31,7 @@
  *   write, it rests twice as long as the piece took, because the connection needs processor time
  *   too.
  *
- * `wire.ts` has the messages. See "Snapshots" in docs/internals/raft.md#state-machine.
+ * `wire.ts` has the messages. See docs/internals/raft.md#snapshots.
  *
  * Load prolongs the round trip, so a receiver asks for a wider window just when the leader is busy.
  * That is why a connection counts as fast by its shortest round trip, if that is under 25 ms.

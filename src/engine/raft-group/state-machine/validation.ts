@@ -27,7 +27,7 @@
  *
  * This is backward validation (Kung and Robinson, "On optimistic methods for concurrency control",
  * 1981), by versions instead of other transactions' write sets, so that no write sets have to be
- * kept. See "Validation" in docs/internals/raft.md#state-machine.
+ * kept. See docs/internals/raft.md#validation.
  *
  * Keys are looked up a few at a time, so that a small cache suffices. The state does not change in
  * between, because entries are applied one step at a time, and the installation of a snapshot waits

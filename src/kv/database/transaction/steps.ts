@@ -18,6 +18,9 @@
  *        that no code awaits. Its steps are not late, but it must not leave one open.
  *
  * A step that first awaits something else, such as a timer, cannot be seen.
+ *
+ * For STEP3, a retry waits for a fixed number of microtasks, and not until none is left. A writer
+ * in memory can commit many times before they run out, and would always win.
  */
 
 import type { Scan } from '../../../api/types.ts'
