@@ -58,7 +58,8 @@ export default defineRules({
         if (tx.who.claims.role !== 'payments') throw tx.abort('Only the payment provider reports payments.')
         if (await tx.get(['payment', payment])) return
         tx.put(['payment', payment], id)
-        if ((await tx.collections.bookings.get(id))?.state !== 'held') return payBack(tx, payment, id)
+        const state = (await tx.collections.bookings.get(id))?.state
+        if (state !== 'held') return payBack(tx, payment, id, state === 'paid')
         await mail(tx, await tx.collections.bookings.update(id, { state: 'paid' }), 'Your ticket')
       },
     },
@@ -85,12 +86,15 @@ async function hold(tx: Tx, { workshop, owner, mail }: SeatRequest) {
 }
 
 /** Refunds a payment for which no seat is held, and tells the customer. */
-async function payBack(tx: Tx, payment: string, booking: string) {
+async function payBack(tx: Tx, payment: string, booking: string, wasPaid: boolean) {
   tx.schedule('refund', { payment })
   const request = await tx.get<SeatRequest>(['request', booking])
   if (request === undefined) return
-  await tx.collections.refunds.insert({ ...request, id: payment })
-  await mail(tx, request, 'Your hold had ended, so you get your payment back')
+  await tx.collections.refunds.insert({ ...request, id: payment, wasPaid })
+  const news = wasPaid
+    ? 'You have paid twice, so you get one payment back'
+    : 'Your hold had ended, so you get your payment back'
+  await mail(tx, request, news)
 }
 
 /** Passes a seat that is not paid for to the first in the queue. */

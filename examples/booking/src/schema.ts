@@ -36,7 +36,11 @@ const waiting = collection({
 })
 
 /** Payments for which no seat was held. The `id` is that of the payment. */
-const refunds = collection({ schema: request, key: 'id', indexes: { byOwner: ['owner', 'workshop'] } })
+const refunds = collection({
+  schema: request.extend({ wasPaid: z.boolean() }),
+  key: 'id',
+  indexes: { byOwner: ['owner', 'workshop'] },
+})
 
 export const collections = { workshops, bookings, waiting, refunds }
 export type Workshop = Document<typeof workshops>

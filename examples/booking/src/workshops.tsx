@@ -109,7 +109,9 @@ function Offer({ db, isSignedIn, me, workshop }: Visit & { me: string; workshop:
       {choices()}
       {refunded?.map(payment => (
         <p key={payment.id} className="mine">
-          A payment of €{euros} came after your hold had ended, so you get it back.
+          {payment.wasPaid
+            ? `You have paid twice, so you get €${euros} back.`
+            : `A payment of €${euros} came after your hold had ended, so you get it back.`}
         </p>
       ))}
       {problem && <p role="alert">{explain(problem)}</p>}

@@ -26,6 +26,24 @@ test('the page and a mail say that a late payment is refunded', async ({ app, ne
   expectNothingUncaught(ada)
 })
 
+test('a second payment for a seat is not blamed on its hold', async ({ app, newDevice, newTab }) => {
+  await app.start('start', longHolds)
+  const ada = await newTab((await newDevice()).url)
+  await signIn(ada, 'ada@example.com')
+  await click(ada, '#wheel button.primary')
+  const checkout = await checkoutIn(ada)
+  await pay(ada, checkout)
+  await pay(ada, checkout)
+  await mine(ada, 'Your seat is booked', 'You have paid twice, so you get €45 back.')
+  await expect
+    .poll(async () => (await outbox(app)).sort())
+    .toEqual([
+      'Mail to ada@example.com: You have paid twice, so you get one payment back: First time at the wheel',
+      'Mail to ada@example.com: Your ticket: First time at the wheel',
+      expect.stringContaining('Refund of payment'),
+    ])
+})
+
 test('mails are remembered, and not repeated after a crash', async ({ app, newDevice, newTab }) => {
   // The server dies once, right after the service has accepted the ticket for the mugs.
   const rules = join(app.folder, 'server/rules.ts')
