@@ -8,7 +8,10 @@ import { columns, type Db } from './schema.ts'
 export function Flatmates({ db, me }: { db: Db; me: string }) {
   const { people } = db.collections
   const flatmates = useLive(people.live({ where: { role: { not: 'moved out' } } })) ?? []
-  const online = usePresence(db, 'here').map(({ who }) => who.id)
+  const here = usePresence(db, 'here')
+  // Without the host, nobody is known to be online or away, and nobody hears the bell.
+  const isConnected = useCluster(db).health === 'ok'
+  const online = isConnected ? here.map(({ who }) => who.id) : []
   const [problem, attempt] = useProblem(db)
   const [ringerId, setRingerId] = useState('')
   useEffect(() => db.presence.on('bell', (_, { who }) => setRingerId(who.id)), [db])
@@ -30,7 +33,8 @@ export function Flatmates({ db, me }: { db: Db; me: string }) {
           <span className="grow">
             <span className="name">{name}</span>
             <small>
-              {online.includes(id) ? 'online' : 'away'}, <OpenCards db={db} assignee={id} /> open
+              {isConnected && (online.includes(id) ? 'online, ' : 'away, ')}
+              <OpenCards db={db} assignee={id} /> open
             </small>
           </span>
           {isOwner && id !== me && (
@@ -51,7 +55,7 @@ export function Flatmates({ db, me }: { db: Db; me: string }) {
         </form>
       )}
       {problem && <p role="alert">{explain(problem)}</p>}
-      <button type="button" onClick={() => db.presence.send('bell')}>
+      <button type="button" disabled={!isConnected} onClick={() => db.presence.send('bell')}>
         Ring for dinner
       </button>
       {ringer && (

@@ -9,6 +9,8 @@ export interface Session {
   household: string
   /** The user has asked for a new board. */
   isNew?: boolean
+  /** The user has signed out, and the copy is not deleted yet. */
+  isEnding?: boolean
 }
 
 export const token = ({ name }: Session) => name
@@ -24,6 +26,8 @@ export function useSession() {
   const stored = useSyncExternalStore(subscribe, () => localStorage.getItem('session'))
   return useMemo((): Session | null => JSON.parse(stored ?? 'null'), [stored])
 }
+
+export const sessionNow = (): Session | null => JSON.parse(localStorage.getItem('session') ?? 'null')
 
 export function setSession(session: Session | null) {
   localStorage.setItem('session', JSON.stringify(session))

@@ -5,12 +5,12 @@
 import { type Draft, deleteDatabase, type HarmonyError, openDatabase } from 'harmonydb'
 import { mountDevtools } from 'harmonydb/devtools'
 import { useCluster, useDatabase, useLive } from 'harmonydb/react'
-import { type ReactNode, StrictMode, useEffect, useState } from 'react'
+import { type ReactNode, StrictMode, useEffect } from 'react'
 import { createRoot } from 'react-dom/client'
 import type rules from '../server/rules.ts'
 import { Board } from './board.tsx'
 import { Flatmates, Kitty } from './flatmates.tsx'
-import { idOf, type Session, SignIn, setSession, token, useSession } from './login.tsx'
+import { idOf, type Session, SignIn, sessionNow, setSession, token, useSession } from './login.tsx'
 import { collections, type Db } from './schema.ts'
 
 /**
@@ -19,34 +19,29 @@ import { collections, type Db } from './schema.ts'
  */
 const copyOf = ({ name, household }: Session) => `${name}@${household}`
 
+/** The session ends last, so no tab looks signed out while the copy is still there. */
+async function endSession(session: Session) {
+  setSession({ ...session, isEnding: true }) // first, so that no tab opens the copy again
+  try {
+    await deleteDatabase(copyOf(session))
+    localStorage.removeItem(copyOf(session))
+  } catch {
+    if (!confirm('The board could not be deleted from this device. Sign out anyway?')) return
+  }
+  if (sessionNow()?.isEnding) setSession(null)
+}
+
 function App() {
   const session = useSession()
-  const [deletion, setDeletion] = useState<{ copy: string; hasFailed: boolean }>()
-
-  async function deleteCopy(copy: string) {
-    setDeletion({ copy, hasFailed: false })
-    try {
-      await deleteDatabase(copy)
-      localStorage.removeItem(copy)
-      setDeletion(undefined)
-    } catch {
-      setDeletion({ copy, hasFailed: true })
-    }
-  }
-
-  if (deletion?.hasFailed)
+  if (!session) return <SignIn />
+  if (session.isEnding)
     return (
-      <Notice title="The board is still on this device" button="Try again" onClick={() => deleteCopy(deletion.copy)}>
-        You are signed out, but it could not be deleted. Close the other tabs of this app.
+      <Notice title="Signing out…" button="Try again" onClick={() => endSession(session)}>
+        The board is still on this device. If this takes long, close the other tabs of this app.
       </Notice>
     )
-  if (deletion) return <p role="status">Signing out…</p>
-  if (!session) return <SignIn />
-
   const signOut = (question: string | false) => {
-    if (question && !confirm(`${question} Sign out anyway?`)) return
-    setSession(null) // first, so that no tab opens the copy again
-    deleteCopy(copyOf(session))
+    if (!question || confirm(`${question} Sign out anyway?`)) endSession(session)
   }
   return <Entrance session={session} signOut={signOut} />
 }
@@ -188,6 +183,10 @@ const Notice = (props: { title: string; children: ReactNode; button: string; onC
     </button>
   </main>
 )
+
+// The tab that began a sign-out may have been closed too early.
+const lastSession = sessionNow()
+if (lastSession?.isEnding) endSession(lastSession)
 
 createRoot(document.querySelector('#root')!).render(
   <StrictMode>

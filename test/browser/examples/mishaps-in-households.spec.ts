@@ -111,6 +111,18 @@ test('a problem is a plain sentence, which goes when it is no longer true', asyn
   await shows(ada, '[role=alert]')
 })
 
+test('an offline page calls nobody online, and rings no bell', async ({ newDevice, newTab }) => {
+  const line = await newDevice()
+  const ada = await found(await newTab(line.url))
+  await shows(ada, '.person small', 'online, 0 open')
+  line.cut()
+  await status(ada, 'Offline, 0 to send')
+  await shows(ada, '.person small', '0 open')
+  await shows(ada, 'button:disabled', 'Ring for dinner')
+  await reconnect(line, ada)
+  await shows(ada, '.person small', 'online, 0 open')
+})
+
 test('a frozen server may still do the write, and the page says so', async ({ app, newDevice, newTab }) => {
   const ada = await found(await newTab((await newDevice()).url))
   await app.frozen(async () => {
@@ -118,4 +130,26 @@ test('a frozen server may still do the write, and the page says so', async ({ ap
     await shows(ada, '[role=alert]', expect.stringContaining('Check whether it worked'))
   })
   await shows(ada, '[role=alert]')
+})
+
+test('no tab looks signed out before the copy is gone, and the next visit deletes it', async ({
+  newDevice,
+  newTab,
+}) => {
+  const line = await newDevice()
+  const [first, second] = [await found(await newTab(line.url)), await newTab(line.url)]
+  await status(second, 'Online')
+  await isStored(first)
+  // The deletion gets no lock, so it has not begun when its tab is closed.
+  await first.run(() => void Object.assign(navigator.locks, { request: () => new Promise(() => {}) }))
+  await signOut(first)
+  for (const tab of [second, first]) await shows(tab, 'h1, h2', 'Signing out…')
+  for (const tab of [first, second]) await tab.close()
+
+  line.cut()
+  const next = await newTab(line.url)
+  await isSignedOut(next)
+  await signIn(next, 'Ada', 'Elm Street')
+  await shows(next, 'h2', 'No connection')
+  expectNothingUncaught(next)
 })
