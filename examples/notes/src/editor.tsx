@@ -1,7 +1,7 @@
 /** The editor of a note. Each change is a draft that keeps what other devices have changed. */
 import { arrayRemove, arrayUnion, type HarmonyError } from 'harmonydb'
 import { useField, useLive, useObjectUrl } from 'harmonydb/react'
-import { useRef, useState } from 'react'
+import { useEffect, useRef, useState } from 'react'
 import { Dialog } from './dialog.tsx'
 import { type Db, mutators, type Note } from './schema.ts'
 
@@ -30,6 +30,12 @@ export function Editor({ db, note, isNew, onClose }: { db: Db; note: Note; isNew
     if (tags) change({ tags: arrayUnion(...new Set(tags)) })
     setTypedTags('')
   }
+  // Until they are added, typed tags are only in this page, so the browser asks before it leaves.
+  useEffect(() => {
+    const ask = (event: Event) => event.preventDefault()
+    if (typedTags.trim()) addEventListener('beforeunload', ask)
+    return () => removeEventListener('beforeunload', ask)
+  }, [typedTags])
   const attach = (input: HTMLInputElement) => {
     try {
       change({})

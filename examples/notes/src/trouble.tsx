@@ -1,11 +1,17 @@
 /** The ways out when syncing has stopped. Only the user knows whether a device is off, or gone. */
 import { useCluster } from 'harmonydb/react'
-import { useState } from 'react'
-import { mergeNotes } from './merge.ts'
+import { useEffect, useState } from 'react'
+import { keepBothVersions, mergeNotes } from './merge.ts'
 import type { Db } from './schema.ts'
 
 export function Trouble({ db, isSplit, onSettled }: { db: Db; isSplit: boolean; onSettled: () => void }) {
-  const { witness, waitingFor, members } = useCluster(db)
+  const { health, merge, witness, waitingFor, members } = useCluster(db)
+  // A merge goes on after a reload. Its conflicts stay until they are copied, so a failure can wait.
+  const canWrite = health === 'ok' && merge === undefined && witness !== 'full'
+  useEffect(() => {
+    if (canWrite) keepBothVersions(db).catch(console.warn)
+  }, [db, canWrite])
+
   const [isBusy, setBusy] = useState(false)
   const isLost = witness === 'lost'
   // A witness is no member, so this holds only where the devices vote.

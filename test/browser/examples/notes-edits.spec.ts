@@ -151,32 +151,44 @@ test('the photos that two devices attach both stay, and each can be removed', as
   expectNothingUncaught(...tabs)
 })
 
-test('a note that a merge keeps twice has the photos of both devices', async ({ app, newDevice, newTab }) => {
-  await app.start('start', { WITNESS: 'off' })
-  const [laptop, phone] = [await newDevice(), await newDevice()]
-  const first = await newTab(laptop.url)
-  await write(first, 'Lisbon')
-  const mobile = await newTab(phone.url + (await linkOf(first)))
-  await mobile.press('Sync both')
-  await shows(mobile, 'dialog')
-  await status(mobile, 'Synced on 2 devices')
-  await first.close()
-  await continueOn(mobile)
-  const rename = async (tab: Tab, title: string, photo: string) => {
-    await edit(tab, 'Lisbon', async () => {
-      await attach(photo)(tab)
-      await type('Title', title)(tab)
-    })
-    await shows(tab, '.note:not(.waits) strong', title)
-  }
-  await rename(mobile, 'Lisboa', 'ferry.png')
-  const back = await newTab(laptop.url)
-  await rename(back, 'Porto', 'tram.png')
-  await back.press('Merge my notes')
-  for (const tab of [back, mobile])
-    for (const title of ['Lisboa', 'Porto']) await edit(tab, title, () => showsPhotos(tab, 'ferry.png', 'tram.png'))
-  expectNothingUncaught(first, mobile, back)
-})
+for (const [what, isReloaded] of [
+  ['a merge', false],
+  ['a merge with a reload', true],
+] as const)
+  test(`a note that ${what} keeps twice has the photos of both devices`, async ({ app, newDevice, newTab }) => {
+    await app.start('start', { WITNESS: 'off' })
+    const [laptop, phone] = [await newDevice(), await newDevice()]
+    const first = await newTab(laptop.url)
+    await write(first, 'Lisbon')
+    const mobile = await newTab(phone.url + (await linkOf(first)))
+    await mobile.press('Sync both')
+    await shows(mobile, 'dialog')
+    await status(mobile, 'Synced on 2 devices')
+    await first.close()
+    await continueOn(mobile)
+    const rename = async (tab: Tab, title: string, photo: string) => {
+      await edit(tab, 'Lisbon', async () => {
+        await attach(photo)(tab)
+        await type('Title', title)(tab)
+      })
+      await shows(tab, '.note:not(.waits) strong', title)
+    }
+    await rename(mobile, 'Lisboa', 'ferry.png')
+    const back = await newTab(laptop.url)
+    await rename(back, 'Porto', 'tram.png')
+    // Without this lock, the page cannot copy the conflicts before its reload.
+    if (isReloaded) await back.run(() => void navigator.locks.request('conflicts', () => new Promise(() => {})))
+    await back.press('Merge my notes')
+    if (isReloaded) {
+      await titles(back, 'Lisboa')
+      await back.reload()
+    }
+    for (const tab of [mobile, back]) {
+      await expect.poll(async () => (await tab.texts('.note strong')).sort()).toEqual(['Lisboa', 'Porto'])
+      for (const title of ['Lisboa', 'Porto']) await edit(tab, title, () => showsPhotos(tab, 'ferry.png', 'tram.png'))
+    }
+    expectNothingUncaught(first, mobile, back)
+  })
 
 const longer = 'Friday: tram\nSunday: ferry'
 
@@ -246,6 +258,16 @@ test.describe('on one device', () => {
     await type('Tags', 'late')(tab)
     await dismissEditor(tab)
     await shows(tab, '.note small', '#C# #work #home #F# #late')
+  })
+
+  test('the browser asks before it drops a tag that is only typed', async () => {
+    const mayLeave = () => tab.run(() => dispatchEvent(new Event('beforeunload', { cancelable: true })))
+    await open(tab, 'New note')
+    await type('Tags', 'travel')(tab)
+    await expect.poll(mayLeave).toBe(false)
+    await dismissEditor(tab)
+    await shows(tab, '.note:not(.waits) small', '#travel')
+    await expect.poll(mayLeave).toBe(true)
   })
 
   test('a new note that stays empty is not kept', async () => {
