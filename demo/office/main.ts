@@ -37,6 +37,7 @@ const acts = [
   { name: 'act-close', run: () => closeLeader(tills) },
 ] as const
 let isPlaying = false
+let hasEmptyingFailed = false
 
 function show(): void {
   for (const pane of panes) pane.update()
@@ -50,7 +51,10 @@ function show(): void {
   setText(total, sold === 0 ? none : `${many} sold. No server has seen ${sold === 1 ? 'it' : 'them'}.`)
   const ready = tills.filter(({ peer }) => peer.state === 'ready').length
   for (const { name } of acts) setAvailable(button(name), ready > 1 && !isPlaying)
-  setAvailable(button('empty'), sold > 0 && ready > 0)
+  setAvailable(button('empty'), sold > 0 && online.length > 0)
+  if (sold === 0) hasEmptyingFailed = false
+  const problem = hasEmptyingFailed ? 'No leader has confirmed your last “Empty the hall”.' : ''
+  setText(part('empty-note', HTMLElement), sold > 0 && online.length === 0 ? 'That needs a leader.' : problem)
 }
 
 async function play(run: () => void | Promise<void>): Promise<void> {
@@ -83,14 +87,21 @@ function guestName(): string {
 }
 
 for (const { name, run } of acts) onPress(button(name), () => void play(run))
-onPress(button('empty'), () => {
-  const till = tills.find(({ peer }) => peer.state === 'ready')
-  void till?.peer.db?.collections.sales.deleteMany({})
+onPress(button('empty'), async () => {
+  try {
+    await tills.find(({ peer }) => peer.isOnline)!.peer.db!.collections.sales.deleteMany({})
+    hasEmptyingFailed = false
+  } catch {
+    hasEmptyingFailed = true
+  }
+  show()
 })
 const careless = part('careless', HTMLInputElement)
 careless.addEventListener('change', () => {
   for (const till of tills) till.careless = careless.checked
 })
+// The link of another hall differs only behind the `#`, so the browser would not load the page again.
+addEventListener('hashchange', () => location.reload())
 // Leaving the page closes its databases, so a page from the back/forward cache opens them again.
 addEventListener('pageshow', event => {
   if (event.persisted) location.reload()

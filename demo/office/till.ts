@@ -53,6 +53,11 @@ export class Till {
     return { kind: 'refused', seat: seatOf(refused), reason: `${refused.reason}${when}` }
   }
 
+  /** The seats whose requests are not decided. A closed till has those of its last moment. */
+  get undecided(): readonly number[] {
+    return this.drafts.filter(({ state }) => state !== 'refused').map(seatOf)
+  }
+
   /** What is asked for here and not decided: `kept` once it is on this device's disk. */
   requestFor(seat: number): 'asked' | 'kept' | undefined {
     const draft = this.drafts.find(one => one.state !== 'refused' && seatOf(one) === seat)
@@ -65,7 +70,7 @@ export class Till {
     if (db === undefined || (state !== 'ready' && state !== 'unplugged') || this.requestFor(seat) !== undefined) return
     this.forget()
     const isOwn = this.holders.get(seat) === this.name
-    if (this.careless && state === 'ready' && !isOwn) return void this.grab(db, seat)
+    if (this.careless && this.peer.isOnline && !isOwn) return void this.grab(db, seat)
     const draft = db.mutate[isOwn ? 'giveBack' : 'buy']({ seat, buyer: this.name })
     if (state === 'unplugged') this.away.add(draft.id)
     const keep = (): void => {
@@ -113,7 +118,11 @@ export class Till {
   }
 
   private async grab(db: Hall, seat: number): Promise<void> {
-    await db.collections.sales.put({ seat, buyer: this.name })
+    try {
+      await db.collections.sales.put({ seat, buyer: this.name })
+    } catch {
+      return this.tell({ kind: 'refused', seat, reason: 'no leader has confirmed this sale' })
+    }
     this.tickets.add(seat)
     this.tell({ kind: 'sold', seat })
     this.see(this.holders)

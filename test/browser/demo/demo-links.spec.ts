@@ -22,4 +22,8 @@ for (const file of ['bank.html', 'witness.html', 'index.html'])
     }
     await page.getByRole('link', { name: 'start without a link' }).click()
     await expect(page.getByTestId('source')).toContainText('harmonydb')
+
+    // Pasted into the open page, a link changes only what is behind the `#`.
+    await page.goto(`${site.url}${file}#${link.slice(0, -5)}`)
+    await expect(page.getByRole('main')).toContainText('This link is damaged')
   })

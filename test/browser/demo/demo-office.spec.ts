@@ -98,6 +98,27 @@ test('without a majority, a chosen seat waits, and does not count as sold', asyn
   await agreed(page, 1)
 })
 
+test('without a majority, a sale without the check waits too, and the hall cannot be emptied', async ({ page }) => {
+  await page.goto(site.url)
+  await page.getByTestId('careless').check()
+  await ready(page, 3)
+  const ada = till(page, 'Ada')
+  await expect(ada.getByTestId('message')).toHaveText('Choose a seat.')
+  await ada.getByRole('button', { name: 'Seat 1, free' }).click()
+  await agreed(page, 1)
+  for (const name of ['Bob', 'Cleo']) await till(page, name).getByTestId('unplug').click()
+  await expect(ada.getByTestId('message')).toHaveText('No leader in reach. What you choose now waits.')
+  await ada.getByRole('button', { name: 'Seat 2, free' }).click()
+  await expect(ada.getByRole('button', { name: 'Seat 2, kept' })).toBeVisible()
+  await expect(page.getByTestId('empty')).toBeDisabled()
+  await expect(page.getByTestId('empty')).toHaveAccessibleDescription('That needs a leader.')
+  for (const name of ['Bob', 'Cleo']) await till(page, name).getByTestId('unplug').click()
+  await agreed(page, 2)
+  await page.getByTestId('empty').click()
+  await agreed(page, 0)
+  await expect(page.getByTestId('empty-note')).toBeEmpty()
+})
+
 test('a visitor who only looks sees a refusal, and a phone joins the hall by its link', async ({
   page,
   launchOptions,
