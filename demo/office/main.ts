@@ -17,6 +17,10 @@ const people = ['Ada', 'Bob', 'Cleo'] as const
 /** A visitor who has touched nothing by then sees the first play unasked. */
 const patienceMs = 6_000
 
+let isTouched = false
+for (const type of ['pointerdown', 'keydown'] as const)
+  addEventListener(type, () => (isTouched = true), { once: true, capture: true })
+
 const address = new URL(location.href)
 const room = await findRoom('hall', address)
 const names = room.isGuest ? [guestName()] : people
@@ -71,9 +75,6 @@ async function play(run: () => void | Promise<void>): Promise<void> {
 
 /** Plays the first act for a visitor who only looks, if the hall is new. */
 async function playUnasked(): Promise<void> {
-  let isTouched = false
-  for (const type of ['pointerdown', 'keydown'] as const)
-    addEventListener(type, () => (isTouched = true), { once: true, capture: true })
   while (tills.some(({ peer }) => peer.state === 'opening')) await pause(100)
   await pause(patienceMs)
   if (!isTouched && tills.every(({ holders }) => holders.size === 0)) await play(() => bothAtOnce(tills))

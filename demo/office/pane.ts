@@ -32,7 +32,7 @@ export function createPane(till: Till): Pane {
   const element = el(
     'section',
     { class: 'till', 'data-testid': 'till', 'data-name': name, 'aria-label': `${name}’s till` },
-    el('div', { class: 'till-head' }, el('h2', {}, personMark(name), name), badge, plug, close),
+    el('div', { class: 'till-head' }, el('h2', {}, personMark(name), titleOf(name)), badge, plug, close),
     hall,
     message,
   )
@@ -63,6 +63,11 @@ export function createPane(till: Till): Pane {
 
 const personMark = (name: string): HTMLElement =>
   el('span', { class: 'person', 'data-person': personOf(name), 'aria-hidden': 'true' }, name.slice(0, 1))
+
+function titleOf(name: string): HTMLElement {
+  const [word = '', number] = name.split(' ')
+  return el('span', {}, word, ...(number === undefined ? [] : [' ', el('small', {}, number)]))
+}
 
 /** The colour goes by the first word of a name, which a number may follow. */
 export const personOf = (name: string): string => name.split(' ', 1)[0]!.toLowerCase()

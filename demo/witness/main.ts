@@ -1,6 +1,6 @@
 /** The box office with a witness. Each till is a new device, and a closed one is gone for good. */
 import { isHarmonyError, type OpenOptions } from 'harmonydb'
-import { onPress, setAvailable } from '../../integrations/devtools/dom.ts'
+import { el, onPress, setAvailable } from '../../integrations/devtools/dom.ts'
 import type { Hall } from '../office/hall.ts'
 import { reachable } from '../office/invitation.ts'
 import { createPane } from '../office/pane.ts'
@@ -20,6 +20,7 @@ import { showStoredLog } from './stored-panel.ts'
 /** The first names that no till of this page has. The next one comes first. */
 const idle = ['Ada', 'Bob', 'Cleo']
 const peers = new Set<PagePeer<Hall>>()
+const tills = new Set<Till>()
 let watched: string | undefined
 
 const page = new URL(location.href)
@@ -70,6 +71,7 @@ function openTill(): void {
       if (pane.element.contains(document.activeElement)) button('open-till').focus()
       pane.element.remove()
       if (peers.delete(peer)) idle.push(firstName)
+      if (tills.delete(till)) showUndecided(till)
     }
     showButtons()
     updateSpectators()
@@ -77,8 +79,17 @@ function openTill(): void {
   const till: Till = new Till(peer, () => pane.update())
   const pane = createPane(till)
   peers.add(peer)
+  tills.add(till)
   part('tills', HTMLElement).append(pane.element)
   void peer.start()
+}
+
+/** A till keeps its requests in memory. One that it has sent already may still take place. */
+function showUndecided({ name, undecided }: Till): void {
+  if (undecided.length === 0) return
+  const seats = `${undecided.length === 1 ? 'seat' : 'seats'} ${new Intl.ListFormat('en').format(undecided.map(String))}`
+  const text = `${name}’s till closed without an answer for ${seats}. What it had not sent yet is lost.`
+  part('undecided', HTMLElement).append(el('p', {}, text))
 }
 
 function showButtons(): void {
@@ -93,6 +104,9 @@ onPress(button('close-all'), () => {
   for (const peer of peers) peer.kill()
 })
 addEventListener('hashchange', () => location.reload())
+addEventListener('beforeunload', event => {
+  if ([...tills].some(({ undecided }) => undecided.length > 0)) event.preventDefault()
+})
 // Leaving the page closes its databases.
 addEventListener('pageshow', event => {
   if (event.persisted) location.reload()

@@ -119,6 +119,17 @@ test('without a majority, a sale without the check waits too, and the hall canno
   await expect(page.getByTestId('empty-note')).toBeEmpty()
 })
 
+test('nothing is sold unasked to a visitor who has pressed a key while the tills opened', async ({ page }) => {
+  await page.clock.install()
+  await page.goto(site.url)
+  await page.keyboard.press('Shift')
+  await ready(page, 3)
+  await page.clock.runFor(7_000)
+  await till(page, 'Ada').getByRole('button', { name: 'Seat 1, free' }).click()
+  await expect(told(page, 'sold')).toHaveText(['Seat 1 is yours.'])
+  await agreed(page, 1)
+})
+
 test('a visitor who only looks sees a refusal, and a phone joins the hall by its link', async ({
   page,
   launchOptions,

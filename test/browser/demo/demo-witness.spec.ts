@@ -132,6 +132,49 @@ test('the first tills of two browsers are different buyers', async ({ page, brow
   }
 })
 
+test('a till does not drop a waiting request in silence', async ({ page }, info) => {
+  const site = await startSite(true, info.outputPath('witness'))
+  try {
+    await page.goto(`${site.url}witness.html`)
+    await sell(page, 12)
+    await page.getByTestId('close').click()
+    await page.getByTestId('open-till').click()
+    await sell(page, 13)
+    await expect(page.getByTestId('undecided')).toBeEmpty()
+    await page.getByTestId('unplug').click()
+    for (const number of [14, 15]) {
+      await seat(page, `${number}, free`).click()
+      await expect(seat(page, `${number}, (asked|kept)`)).toBeVisible()
+    }
+
+    const asked = page.waitForEvent('dialog')
+    await page.close({ runBeforeUnload: true })
+    await (await asked).dismiss()
+
+    await page.getByTestId('close').click()
+    await expect(page.getByTestId('undecided')).toHaveText(
+      /^Bob \d+’s till closed without an answer for seats 14 and 15/,
+    )
+    await page.screenshot({ path: info.outputPath('undecided.png'), fullPage: true })
+  } finally {
+    await site.stop()
+  }
+})
+
+test('on a narrow screen, the buttons of a till stay in one line', async ({ page }, info) => {
+  const site = await startSite(true, info.outputPath('witness'))
+  try {
+    await page.setViewportSize({ width: 360, height: 740 })
+    await page.goto(`${site.url}witness.html`)
+    await expect(page.getByTestId('leads')).toBeVisible()
+    const [plug, close] = await Promise.all(['unplug', 'close'].map(name => page.getByTestId(name).boundingBox()))
+    expect(close!.y).toBeLessThan(plug!.y + plug!.height / 2)
+    await page.screenshot({ path: info.outputPath('head.png') })
+  } finally {
+    await site.stop()
+  }
+})
+
 test('a till that is opened while the server is down names the download, and recovers', async ({ page }, info) => {
   let site = await startSite(true, info.outputPath('witness'))
   try {
