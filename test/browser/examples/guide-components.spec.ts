@@ -163,7 +163,7 @@ const visits: Record<string, (page: Page, show: Show) => Promise<void>> = {
   },
 
   async 'who-is-online'(page, show) {
-    await show(`<Online db={await open('board')} name={location.hash.slice(1) || 'Ada'} />`)
+    await show(`<Online db={await openForTest('board')} name={location.hash.slice(1) || 'Ada'} />`)
     const second = await page.context().newPage()
     await second.goto(`${page.url()}#Bob`)
     await expect.poll(async () => (await page.locator('span').allTextContents()).sort()).toEqual(['Ada', 'Bob'])
@@ -216,7 +216,7 @@ const visits: Record<string, (page: Page, show: Show) => Promise<void>> = {
   permissions: (page, show) =>
     withShop(async (host, token) => {
       const options = JSON.stringify({ name: 'shop', cluster: { host: '/db', room: 'shop', token } })
-      await show(`<Removed db={await open(${options})} name="shop" />`, host)
+      await show(`<Removed db={await openForTest(${options})} name="shop" />`, host)
       await expect(page.getByRole('alert')).toHaveCount(0)
       await host.use('shop', db => db.delete(['role', 'app:ada']))
       const stored = () => page.evaluate(`import('harmonydb').then(({ listDatabases }) => listDatabases())`)
@@ -303,7 +303,7 @@ async function serveRendered(text: string, elements: string, host: Host | undefi
   const contents = `${text}
     import { StrictMode } from 'react'
     import { createRoot } from 'react-dom/client'
-    import { openDatabase as open } from 'harmonydb'
+    import { openDatabase as openForTest } from 'harmonydb'
     if (typeof db !== 'undefined') globalThis.db = db
     createRoot(document.body.appendChild(document.createElement('main'))).render(<>${elements}</>)`
   const { outputFiles } = await build({

@@ -38,7 +38,7 @@ test('the site has the path, the search and the linked code', async ({ page }) =
   await expect(page.locator('aside h2')).toHaveText(all(read('docs/README.md'), /^## (.*)/gm))
   await page.getByRole('button', { name: 'Search' }).click()
   await page.getByRole('searchbox').fill('latch coupling')
-  await page.getByRole('link', { name: 'Storage > Threads' }).click()
+  await page.getByRole('link', { name: 'HarmonyDB > The engine' }).click()
   await page.getByRole('link', { name: 'latch-coupling.ts' }).click()
   await expect(page.locator('main h1')).toContainText('latch-coupling.ts')
   await expect(page.locator('main pre')).toContainText('export')
