@@ -26,7 +26,7 @@ export interface GuestLimits {
   /** Size of a value that a guest writes. */
   readonly valueBytes: number
   /**
-   * What one guest changes in a day, on all hosts together (`server/changed-bytes.ts`). A member's
+   * What one guest changes in a day, on all hosts together. A member's
    * unfinished uploads may take as much in a day, and twice `messageBytes` at a time. They count
    * towards the size of the room, and take at most half of its free space.
    */
