@@ -32,7 +32,9 @@ const comparisonsPerHunk = 8
 /**
  * The common end is matched before the common start. Lists that differ too much give one
  * hunk, from their first difference to their last.
- * @param slack This many items of the common start are matched with a later equal one, if possible.
+ * @param slack This many items of the common start are matched with a later equal one, if they
+ * are empty or the side repeats them. Others stay, or a side that has dropped the second of two
+ * alike passages would seem to have dropped the first.
  */
 export function hunksOf(
   base: readonly string[],
@@ -45,7 +47,8 @@ export function hunksOf(
   while (tail < shared && base[base.length - 1 - tail] === side[side.length - 1 - tail]) tail++
   while (head + tail < shared && base[head] === side[head]) head++
   const whole = { start: head, end: base.length - tail, items: side.slice(head, side.length - tail) }
-  head = Math.max(0, head - slack)
+  const mayMove = (item: string) => item === '' || whole.items.includes(item)
+  while (head > Math.max(0, whole.start - slack) && mayMove(base[head - 1]!)) head--
   if (head + tail === shared) return base.length === side.length ? [] : [whole]
   if (budget.left === 0) return [whole]
   // Most changed items are on one side only. Without them, the diff has little to search.

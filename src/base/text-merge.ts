@@ -8,16 +8,27 @@
  *   3  No word is made up or cut.
  *   4  The result depends on the three texts alone.
  *   5  Two texts that were typed on the empty last line stay whole, apart from an equal start.
+ *   6  If one side has written a passage anew, and the other's changes do not fit into it, both
+ *      versions of the passage stay whole.
  */
 import { charactersPerComparison, DiffBudget, type Hunk, hunksOf } from './hunks.ts'
 
 type Lines = readonly string[]
 
+interface Change extends Hunk {
+  readonly isMine: boolean
+}
+
+/** A change, or several that have written a passage anew, with the lines between them. */
+interface Passage extends Change {
+  readonly changes: readonly Change[]
+}
+
 /** Lines of the base whose hunks overlap. */
-interface Region {
+interface Region<H extends Change> {
   readonly start: number
   end: number
-  readonly hunks: (Hunk & { readonly isMine: boolean })[]
+  readonly hunks: H[]
 }
 
 const contextWords = 2
@@ -91,25 +102,71 @@ function mergeLines(from: string, to: string, stored: string, meter: MergeMeter 
   const [base, budget] = [linesOf(from), new DiffBudget()]
   // Lines that were typed on the empty last line are new, even if the base has equal ones.
   const slackOf = (text: string) => (base.at(-1) === '' && text.startsWith(from) ? 0 : slackLines)
-  const hunksIn = (text: string) => joinedAtEnd(base, hunksOf(base, linesOf(text), budget, slackOf(text)))
-  const regions = regionsOf(hunksIn(stored), hunksIn(to))
-  const merged = regions.map(({ start, end, hunks }): Hunk => {
-    if (hunks.length === 1) return hunks[0]!
-    const [upper, lower] = [hunks[0]!, hunks[1]!]
-    // The upper hunk may also edit the lines above the empty ones.
-    const edited = base.slice(start, end).findLastIndex(Boolean) + 1
-    if (hunks.length === 2 && lower.start < lower.end && lower.start >= start + edited)
-      return { start, end, items: bothTexts(upper.items, lower.items, edited) }
-    const side = (isMine: boolean): Lines => {
-      const own = hunks.filter(hunk => hunk.isMine === isMine)
-      return withHunks(base, own, start, end)
-    }
-    const items = mergeWords([base.slice(start, end), side(true), side(false)], budget) ?? bothVersions(hunks)
+  const passagesIn = (text: string, isMine: boolean) => {
+    const hunks = joinedAtEnd(base, hunksOf(base, linesOf(text), budget, slackOf(text)))
+    return passagesOf(
+      base,
+      hunks.map(hunk => ({ ...hunk, isMine })),
+    )
+  }
+  const regions = regionsOf([...passagesIn(stored, false), ...passagesIn(to, true)])
+  const merged = regions.flatMap(region => {
+    const { start, end, hunks } = region
+    const changes = hunks.flatMap(({ changes }) => changes)
+    const parts = regionsOf(changes).map(part => mergeRegion(base, part, budget))
+    if (parts.every(part => part !== undefined)) return parts
+    const isAnew = changes.length > hunks.length
+    const items = isAnew ? bothTexts(sideOf(base, region, false), sideOf(base, region, true), 0) : bothVersions(hunks)
     return { start, end, items }
   })
   if (meter) meter.comparisons += budget.spent
   return withHunks(base, merged, 0, base.length)
 }
+
+/** Undefined if the changes do not fit together. */
+function mergeRegion(base: Lines, region: Region<Change>, budget: DiffBudget): Hunk | undefined {
+  const { start, end, hunks } = region
+  if (hunks.length === 1) return hunks[0]!
+  const [upper, lower] = [hunks[0]!, hunks[1]!]
+  // The upper hunk may also edit the lines above the empty ones.
+  const edited = base.slice(start, end).findLastIndex(Boolean) + 1
+  if (hunks.length === 2 && lower.start < lower.end && lower.start >= start + edited)
+    return { start, end, items: bothTexts(upper.items, lower.items, edited) }
+  const items = mergeWords([base.slice(start, end), sideOf(base, region, true), sideOf(base, region, false)], budget)
+  return items && { start, end, items }
+}
+
+function sideOf(base: Lines, { start, end, hunks }: Region<Change>, isMine: boolean): Lines {
+  const own = hunks.filter(hunk => hunk.isMine === isMine)
+  return withHunks(base, own, start, end)
+}
+
+/**
+ * A new passage often shares a few lines with the one that it replaces, such as a blank line and a
+ * heading. A diff takes those for unchanged, so the other side could delete them, or write between
+ * them. Two changes belong to one passage if each replaces most of its words, and the lines between
+ * them have a blank one and no more words than either. Without a blank line, it may well be a list.
+ */
+function passagesOf(base: Lines, changes: readonly Change[]): Passage[] {
+  const replacesWithAtLeast = ({ start, end, items }: Change, count: number): boolean => {
+    const [old, words] = [new Set(wordsOf(base.slice(start, end))), wordsOf(items)]
+    return words.length >= Math.max(1, count) && 2 * [...new Set(words)].filter(word => old.has(word)).length < old.size
+  }
+  const belongTogether = (upper: Change, lower: Change): boolean => {
+    const shared = base.slice(upper.end, lower.start)
+    return shared.includes('') && [upper, lower].every(one => replacesWithAtLeast(one, wordsOf(shared).length))
+  }
+  const runs: Change[][] = []
+  for (const [at, change] of changes.entries())
+    if (at > 0 && belongTogether(changes[at - 1]!, change)) runs.at(-1)!.push(change)
+    else runs.push([change])
+  return runs.map(run => {
+    const [{ start, isMine }, { end }] = [run[0]!, run.at(-1)!]
+    return { start, end, isMine, items: withHunks(base, run, start, end), changes: run }
+  })
+}
+
+const wordsOf = (lines: Lines): readonly string[] => lines.join('\n').match(/\S+/g) ?? []
 
 /** A textarea drops each `\r`, which must not count as a change of every line. */
 const linesOf = (text: string): Lines => text.split(/\r?\n/)
@@ -127,8 +184,8 @@ function joinedAtEnd(base: Lines, hunks: readonly Hunk[]): readonly Hunk[] {
 }
 
 /**
- * What was typed on an empty line is no version of the other text, so a line that both have is
- * meant twice. Only an equal start counts once, such as the same title.
+ * What was typed on an empty line, or written anew, is no version of the other text, so a line that
+ * both have is meant twice. Only an equal start counts once, such as the same title.
  *
  * @param edited How many lines of `upper` replace lines of the base that were not empty.
  */
@@ -137,12 +194,11 @@ function bothTexts(upper: Lines, lower: Lines, edited: number): Lines {
   return own < 0 ? upper : upper.concat(lower.slice(own))
 }
 
-function regionsOf(theirs: readonly Hunk[], mine: readonly Hunk[]): Region[] {
-  const all = [...theirs, ...mine].map((hunk, i) => ({ ...hunk, isMine: i >= theirs.length }))
-  // At one place, insertions come first. The sort is stable, so theirs stay before mine.
-  all.sort((a, b) => a.start - b.start || Math.sign(a.end - a.start) - Math.sign(b.end - b.start))
-  const regions: Region[] = []
-  for (const hunk of all) {
+function regionsOf<H extends Change>(hunks: readonly H[]): Region<H>[] {
+  // At one place, insertions come first, and theirs before mine.
+  const rank = ({ start, end, isMine }: Change) => 2 * Math.sign(end - start) + Number(isMine)
+  const regions: Region<H>[] = []
+  for (const hunk of hunks.toSorted((a, b) => a.start - b.start || rank(a) - rank(b))) {
     const last = regions.at(-1)
     if (last !== undefined && hunk.start < last.end) {
       last.hunks.push(hunk)
@@ -158,7 +214,7 @@ function withHunks(base: Lines, hunks: readonly Hunk[], start: number, end: numb
 }
 
 /** Their new lines and mine. One that both have written counts once. */
-function bothVersions(hunks: Region['hunks']): Lines {
+function bothVersions(hunks: readonly Change[]): Lines {
   const theirs = new Map<string, number>()
   for (const { isMine, items } of hunks)
     for (const line of isMine ? [] : items) theirs.set(line, (theirs.get(line) ?? 0) + 1)

@@ -1,4 +1,4 @@
-/** The merge behind `editText`: its table in the reference, its five laws, and its budget. */
+/** The merge behind `editText`: its table in the reference, its six laws, and its budget. */
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { mergeText } from '../../../src/base/text-merge.ts'
@@ -29,6 +29,44 @@ it.each([
   ['such a text, above their new line', 'a\r\nb', 'A\nb', 'a\r\nnew\r\nb', 'A\nnew\nb'],
   ['a line that both have begun alike', 'a\n-', 'a\n- mine', 'a\n-\n-\nb', 'a\n-\n- mine\nb'],
   ['blank lines', 'a\n\n\nb', 'a\n\nmine\nb', 'a\ntheirs\n\nb', 'a\ntheirs\n\nmine\nb'],
+  [
+    'a passage that I have written anew',
+    'Monday\n\nAda\nran',
+    'Tuesday\n\nAda\nswam',
+    'Monday\n\nAda\nran far',
+    'Monday\n\nAda\nran far\nTuesday\n\nAda\nswam',
+  ],
+  [
+    'a passage that they have written anew',
+    'Monday\n\nAda\nran',
+    'Last Monday\n\nAda\nran far',
+    'Tuesday\n\nAda\nswam',
+    'Tuesday\n\nAda\nswam\nLast Monday\n\nAda\nran far',
+  ],
+  [
+    'such a passage, which I have deleted',
+    'Monday\n\nAda\nran\nend',
+    'end',
+    'Tuesday\n\nAda\nswam\nend',
+    'Tuesday\n\nAda\nswam\nend',
+  ],
+  ['a passage that both have written anew', 'a\n\nx\nb', 'c\n\nx\nd', 'e\n\nx\nf', 'e\n\nx\nf\nc\n\nx\nd'],
+  ['a list, which is no passage', 'milk\neggs\ntea', 'oats\neggs\ncocoa', 'milk\neggs\njam', 'oats\neggs\njam\ncocoa'],
+  ['such a passage, alike', 'a\n\nx\nb', 'c\n\nx\nd', 'c\n\nx\nd', 'c\n\nx\nd'],
+  [
+    'a line between two that I have replaced',
+    'milk\neggs\ntea',
+    'oats\neggs\ncocoa',
+    'milk\n6 eggs\ntea',
+    'oats\n6 eggs\ncocoa',
+  ],
+  [
+    'the first of two alike passages, if they have dropped the second',
+    'Monday\n\nAda\nran far\nTuesday\n\nAda\nswam',
+    'Monday\n\nAda\nran fast\nTuesday\n\nAda\nswam',
+    'Monday\n\nAda\nran',
+    'Monday\n\nAda\nran\nran fast',
+  ],
 ])('changes of %s, also at the end of a long text', (_, from, to, stored, result) => {
   for (const start of ['', 'a long text\n'.repeat(800)])
     expect(mergeText(start + from, start + to, start + stored)).toBe(start + result)
@@ -91,6 +129,26 @@ describe('the laws', () => {
         for (const text of [mine, theirs]) expect(result).toContain(text.trimEnd())
       }),
       { seed: 1, numRuns: 2000 },
+    )
+  })
+
+  it('a passage that was written anew stays whole where the other side has changed the old one', async () => {
+    const shared = fc.constantFrom([''], ['', 'Ada'], ['Ada', '', ''])
+    const passage = (name: string, lines: readonly string[]) =>
+      [`${name}1 ${name}2`, ...lines, `${name}3 ${name}4`].join('\n')
+    const changes = [
+      (old: string) => `${old} more`,
+      (old: string) => `first ${old}`,
+      () => '',
+      (old: string) => old.replaceAll('a', 'c'),
+    ]
+    await fc.assert(
+      fc.property(shared, fc.constantFrom(...changes), fc.boolean(), (lines, change, isMine) => {
+        const [from, anew] = [passage('a', lines), passage('b', lines)]
+        const result = isMine ? mergeText(from, anew, change(from)) : mergeText(from, change(from), anew)
+        expect(result).toContain(anew)
+      }),
+      { seed: 1, numRuns: 300 },
     )
   })
 
