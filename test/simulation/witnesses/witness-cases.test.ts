@@ -160,6 +160,24 @@ test.each(recoveries)('case 3: one of two recoveries $when wins a witness that w
   expect(await w.run(db.getMany(['note', 'laptop', 'phone']))).toEqual(['tea', 1, 1])
 })
 
+test.each(['leader', 'follower', 'follower of a closed leader'])(
+  'case 3: a %s can recover as soon as it is told to',
+  async role => {
+    const w = await witnessWorld(role)
+    const phone = await w.join('phone')
+    await w.run(w.laptop.db.put('note', 'tea'))
+    await w.ready(phone)
+    await w.cluster.advance(500)
+    if (role === 'follower of a closed leader') w.laptop.crash()
+    await w.restart(() => w.witness.process.disk.wipe())
+    const device = role === 'leader' ? w.laptop : phone
+    await w.until(device, { witness: 'lost' })
+    await w.run(device.db.cluster.recover(recovery))
+    await w.ready(device)
+    expect(await w.run(device.db.get('note'))).toBe('tea')
+  },
+)
+
 test('case 3: a device follows a recovery with its drafts, while no other is on', async () => {
   const w = await witnessWorld('drafts')
   const mutators = {
