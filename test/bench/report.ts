@@ -40,8 +40,11 @@ function figureOf({ case: name, opsPerSecond, p50Ms, bytes }: Line): string {
   return opsPerSecond >= 1000 ? `${(opsPerSecond / 1000).toFixed(1)}k/s` : `${Math.round(opsPerSecond)}/s`
 }
 
-const ratio = (line: Line, ours: Line): number =>
-  line.bytes !== undefined && ours.bytes !== undefined ? line.bytes / ours.bytes : ours.opsPerSecond / line.opsPerSecond
+/** Of the figures that are shown. The median of rates is not the inverse of that of durations. */
+function ratio(line: Line, ours: Line): number {
+  if (line.bytes !== undefined && ours.bytes !== undefined) return line.bytes / ours.bytes
+  return isStart(line.case) ? line.p50Ms / ours.p50Ms : ours.opsPerSecond / line.opsPerSecond
+}
 
 export function shownRatio(value: number | undefined): string {
   if (value === undefined) return '–'
