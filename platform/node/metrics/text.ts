@@ -1,6 +1,6 @@
 /** Writes numbers in the text format of Prometheus. Every name begins with `harmonydb_`. */
 
-export type Meaning = readonly [type: 'counter' | 'gauge' | 'histogram' | 'untyped', help: string]
+export type Meaning = readonly [type: 'counter' | 'gauge' | 'histogram', help: string]
 export const counter = (help: string): Meaning => ['counter', help]
 export const gauge = (help: string): Meaning => ['gauge', help]
 

@@ -12,10 +12,6 @@ export function addTimerCounts(
   text: MetricsText,
   timers: Readonly<Record<'jobs' | 'actions' | 'retries' | 'failed', number>>,
 ): void {
-  for (const name of ['jobs', 'actions', 'retries', 'failed'] as const) {
-    // Python's parser appends `_total` to a counter that lacks it, which would double the series.
-    // It gives both the same family name, so a map by that name keeps the later one.
-    text.add(`timers_${name}`, timers[name], ['untyped', `The former name of timers_${name}_total.`])
+  for (const name of ['jobs', 'actions', 'retries', 'failed'] as const)
     text.add(`timers_${name}_total`, timers[name], counter(meanings[name]))
-  }
 }

@@ -63,7 +63,7 @@ test('a host runs TypeScript, has metrics, lets watches outlast SIGTERM, and not
   const namesIn = (start: RegExp) => [...new Set(lines.flatMap(line => start.exec(line)?.[1] ?? []))]
   const sampled = namesIn(/^(\w+_duration_seconds|\w+)/)
   expect(namesIn(/^# HELP (\w+) \S/)).toEqual(sampled)
-  expect(namesIn(/^# TYPE (\w+) (gauge|counter|histogram|untyped)$/)).toEqual(sampled)
+  expect(namesIn(/^# TYPE (\w+) (gauge|counter|histogram)$/)).toEqual(sampled)
   expect(repeatedSeries(lines.join('\n'))).toEqual([])
   const headers = { 'x-forwarded-host': 'shop.example', 'x-forwarded-proto': 'https' }
   const proxied = await (await fetch(new URL('guest.json', host.url), { headers })).json()

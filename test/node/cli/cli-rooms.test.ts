@@ -253,7 +253,7 @@ test('metrics are described sums on a port of their own, and name no room', asyn
   expect(text).not.toContain('private')
   for (const line of linesOf(text).filter(line => !line.startsWith('#'))) {
     const [, name] = /^(\w+_duration_seconds|\w+)\w*(?:{.*})? [\d.e-]+$/.exec(line) ?? []
-    expect(text, line).toMatch(new RegExp(`# HELP ${name} .+\n# TYPE ${name} (gauge|counter|histogram|untyped)\n`))
+    expect(text, line).toMatch(new RegExp(`# HELP ${name} .+\n# TYPE ${name} (gauge|counter|histogram)\n`))
   }
 
   const second = { dir: folder.in('second'), key }

@@ -41,7 +41,7 @@ it('counts each request once, by its kind and outcome, in a histogram', async ()
   ])
   expect(text).toContain('_duration_seconds_bucket{kind="call",outcome="ok",le="0.025"} 0\n')
   expect(text).toContain('_duration_seconds_bucket{kind="call",outcome="ok",le="+Inf"} 1\n')
-  for (const zero of ['requests_total{kind="write",outcome="QUOTA"}', 'timers_failed_total', 'timers_failed'])
+  for (const zero of ['requests_total{kind="write",outcome="QUOTA"}', 'timers_failed_total'])
     expect(text).toContain(`\nharmonydb_${zero} 0\n`)
 })
 

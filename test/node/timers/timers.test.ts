@@ -81,7 +81,7 @@ test('serve runs what the call of a guest schedules, and tells of failures', asy
     await expect.poll(() => db.get(['seat']), patiently).toBe('free')
     const failure = await host.line(line => eventOf(line, 'timerFailed'), 'a failure')
     expect(failure).toMatchObject({ name: 'mail', tries: 1, message: expect.stringContaining('no mail today') })
-    await expect.poll(async () => (await fetch(metrics)).text(), patiently).toMatch(/^harmonydb_timers_jobs\w* 1$/m)
+    await expect.poll(async () => (await fetch(metrics)).text(), patiently).toMatch(/^harmonydb_timers_jobs_total 1$/m)
   } finally {
     await host.stop('SIGKILL')
   }
