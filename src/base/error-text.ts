@@ -1,19 +1,15 @@
 /**
- * The only file that reads the text of errors. It is for senders that give nothing else: former
- * releases, and platforms. All other code decides by codes and details (`error-details.ts`).
+ * The only file that reads the text of errors. It is for senders that give nothing else: the
+ * last release, and platforms. All other code decides by codes and details (`error-details.ts`).
  */
 import type { Details } from './error-details.ts'
 
 /**
- * The details of an error that has arrived without them. A host of 0.10 refuses in that form
- * before the handshake (`test/golden/guest-protocol.test.ts`).
+ * The details of an error that has arrived without them. A host of 0.10 refuses in that form if it
+ * meets a limit during the handshake (`test/golden/guest-protocol.test.ts`).
  */
-export function legacyDetails({ code, message }: { readonly code: string; readonly message: string }): Details {
-  if (code === 'TIMEOUT' || code === 'QUOTA') return { limit: /\(limit (\w+)\)/.exec(message)?.[1] }
-  if (code === 'FORBIDDEN') return { deniedUser: /^the rules give (.*) no access to this room$/s.exec(message)?.[1] }
-  const level = code === 'VERSION_MISMATCH' && /^this call needs level (\d+)/.exec(message)
-  return level ? { level: Number(level[1]) } : {}
-}
+export const legacyDetails = ({ code, message }: { readonly code: string; readonly message: string }): Details =>
+  code === 'TIMEOUT' || code === 'QUOTA' ? { limit: /\(limit (\w+)\)/.exec(message)?.[1] } : {}
 
 /** `fetch` throws a plain TypeError. These are its texts in Node, Chromium, Firefox and WebKit. */
 export const isFailedFetch = (message: unknown): boolean =>

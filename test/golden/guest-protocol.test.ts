@@ -190,10 +190,15 @@ describe('frames', () => {
 test.each([
   [overLimit('writesPerSecond', 'many'), { limit: 'writesPerSecond' }],
   [new LimitError('TIMEOUT', 'awakeMax', 'many'), { limit: 'awakeMax' }],
-  [new ForGuest(noAccess('token:a')), { deniedUser: 'token:a' }],
-  [levelRefusal(2, 'a peer is old'), { level: 2 }],
-])('a refusal has its details, and the sentence that tells them without: %s', (error, details) => {
+])('a refusal names its limit in its details, and in its sentence: %s', (error, details) => {
   const refused = refusedMessage(error, () => {})
   expect(refused).toMatchObject({ details })
   expect(refused.type === 'refused' && legacyDetails(refused)).toEqual(details)
+})
+
+test.each([
+  [new ForGuest(noAccess('token:a')), { deniedUser: 'token:a' }],
+  [levelRefusal(2, 'a peer is old'), { level: 2 }],
+])('a refusal has its details: %s', (error, details) => {
+  expect(refusedMessage(error, () => {})).toMatchObject({ details })
 })
