@@ -22,7 +22,7 @@ const draft = { serial: 1, id: 'a', mutator: 'book', args: new Uint8Array(0), re
 
 const outboxId = new Uint8Array(16)
 const batchOf = (one: typeof draft, isRepeated: boolean): Batch => ({
-  deliveries: [{ draft: one, isRepeated }],
+  deliveries: [{ draft: one, isRepeated, record: () => ({ hasMutator: true, writes: [], fields: true }) }],
   predecessor: 0,
   acknowledged: 0,
   attempted: isRepeated ? one.serial : 0,

@@ -27,9 +27,8 @@ export interface SharedIds {
    * - `content`: as little as D22 needs. So page and host agree even if neither knows the other's
    *   run, and never give one id to different documents.
    * - `input`: all of it, which needs no second run. For a mutator that the page does not have.
-   * - `position`: its number in the run. For drafts without a record. It derives only keys.
    */
-  readonly seeds: 'content' | 'input' | 'position'
+  readonly seeds: 'content' | 'input'
   replaces(drawn: unknown): boolean
   idOf(collection: string, seed: Seed): string
   /** Called once for each id before it is used. Default: true. */
@@ -126,7 +125,7 @@ class Seeds {
     const { shared, reserved, used } = this
     const { collection } = begun.write()
     const isKey = place === undefined
-    if (!shared.replaces(drawn) || (!isKey && shared.seeds === 'position')) return undefined
+    if (!shared.replaces(drawn)) return undefined
     for (const [seed, detail] of this.candidates(begun.write(), least, place, inherited)) {
       const value = shared.idOf(collection, seed)
       const isReserved = reserved.has(value) || reserved.has(`${collection} ${seed}`)
@@ -146,11 +145,11 @@ class Seeds {
       if (least <= details.group) yield [0, details.group]
       if (least <= details.texts) yield [`texts ${textsOf(write)}`, details.texts]
     }
-    const stem = seeds === 'position' ? '' : (place ?? `input ${textsOf(write)} ${write.input}`)
+    const stem = place ?? `input ${textsOf(write)} ${write.input}`
     for (const counter = `${write.collection} ${stem}`; ;) {
       const count = this.counts.get(counter) ?? 0
       this.counts.set(counter, count + 1)
-      yield [stem === '' ? count : `${stem} ${count}`]
+      yield [`${stem} ${count}`]
     }
   }
 }

@@ -87,7 +87,7 @@ export function deriveIds(
     else others.set(id, position)
     return true
   }
-  const seeds = record === undefined ? 'position' : record.hasMutator ? 'content' : 'input'
+  const seeds = record?.hasMutator ? 'content' : 'input'
   tx.defaults.earlier = record?.writes ?? []
   const holds = inheritance.begin(tx.defaults, { ...draftIds(user, request.run, request.serial, seeds), admits })
   return async () => {
