@@ -105,6 +105,12 @@ describe.for([thisBuild, lastRelease])('a guest of %s', build => {
     expect(sent()).not.toContain(secret)
   })
 
+  it('is refused a query outside its scope for good, although the migration never ends', async () => {
+    const { posts } = (await start(build, [bad], failing)).db.collections
+    expect(await posts.count({ where: { owner: ada } })).toBe(1)
+    await expect(posts.find()).rejects.toMatchObject({ code: 'FORBIDDEN' })
+  })
+
   it('neither sees nor counts a document that the working steps take from it', async () => {
     const steps: Steps = ({ convertField, deriveFields, dropField }) => [
       convertField('year', refuse),

@@ -119,18 +119,6 @@ const formatOf = ({ collections }: Catalog): Catalog['format'] =>
 export const levelOf = (catalog: Catalog): number =>
   formatOf(catalog) === 2 ? formatLevels.catalogFormat2 : formatLevels.catalog
 
-/**
- * For guests, which maintain nothing. It is always format 1, so that guests of every release read
- * it. What format 2 adds is in fields that earlier builds do not look at.
- */
-export function encodeForGuests(catalog: Catalog): Uint8Array {
-  const collections = catalog.collections.map(one => {
-    const later = one.indexes.filter(isTextual)
-    return later.length === 0 ? one : { ...one, indexes: one.indexes.filter(index => !isTextual(index)), later }
-  })
-  return encodeValue({ ...catalog, format: 1, collections })
-}
-
 const withEachIndex = <I>(catalog: Catalog, change: (index: StoredIndex) => readonly I[]) => ({
   ...catalog,
   collections: catalog.collections.map(one => ({ ...one, indexes: one.indexes.flatMap(change) })),
@@ -151,6 +139,7 @@ export function decodeCatalog(bytes: Uint8Array, from: number, to: number): Cata
   if (format === 1 || format === 2) {
     for (const collection of listIn(decoded.value, 'collections')) {
       const indexes = listIn(collection, 'indexes') as { unique: boolean }[]
+      // A host of 0.10 sends its guests the indexes of format 2 in this field.
       for (const index of listIn(collection, 'later')) indexes.push(index as StoredIndex)
       for (const index of indexes) if (typeof index?.unique === 'number') index.unique = uniqueIn(index)
     }

@@ -13,7 +13,7 @@ import {
   collectionIn,
   decodeCatalog,
   emptyCatalog,
-  encodeForGuests,
+  encodeCatalog,
   indexKeyOf,
   isComplete,
   levelOf,
@@ -177,7 +177,7 @@ export class HostDocuments {
       // Newer code has changed this collection, and builds its indexes itself.
       if (collection.version > definition.version) return true
       if (definition.declaredTotals?.some(total => !isComplete(collection, totalIn(collection, total)))) return false
-      return !definition.indexes.some(index => isPending(collection, index))
+      return !definition.indexes.some(index => collection.isMigrating || isIncomplete(collection, index))
     })
   }
 
@@ -253,12 +253,6 @@ const numbersOf = ({ collections }: Catalog): readonly (readonly [number, string
     ...indexes.map(index => [index.number, JSON.stringify([name, indexKeyOf(index)])] as const),
   ])
 
-/**
- * Whether queries can use the index later, and not yet. Guests of 0.4 await the whole migration.
- */
-export const isPending = (collection: StoredCollection, index: DeclaredIndex): boolean =>
-  collection.isMigrating || isIncomplete(collection, index)
-
 /** Whether the index will get further entries, for documents that are stored already. */
 export const isIncomplete = (collection: StoredCollection, index: DeclaredIndex): boolean =>
   ['absent', 'building', 'stale'].includes(indexStateIn(collection, index))
@@ -273,11 +267,8 @@ export function catalogFor(
   openIn?: (collection: StoredCollection) => Pick<StoredCollection, 'open' | 'alike'>,
 ): Uint8Array {
   const collections = definitions.flatMap(({ name }) => collectionIn(catalog, name) ?? [])
-  // Guests of earlier builds have to find the indexes that the rules open: the first ones that
-  // match, with `unique` as a boolean. They write no entries, so they need no copies (K11).
-  const shown = ({ indexes }: StoredCollection): readonly StoredIndex[] =>
-    indexes.filter(({ to }) => to === undefined).sort((a, b) => Number(!a.empties) - Number(!b.empties))
-  return encodeForGuests({
+  const shown = ({ indexes }: StoredCollection): readonly StoredIndex[] => indexes.filter(({ to }) => to === undefined)
+  return encodeCatalog({
     ...catalog,
     collections: collections.map(one => ({ ...one, indexes: shown(one), ...openIn?.(one) })),
   })
