@@ -218,7 +218,7 @@ export interface ErrorRecord {
   readonly maybeCommitted: boolean
   readonly issues?: readonly Issue[]
   readonly stack?: string
-  /** Releases up to 0.3 send none. */
+  /** A tab or a worker that is too old may refuse without them. */
   readonly details?: Details | undefined
 }
 

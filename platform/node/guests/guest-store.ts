@@ -5,8 +5,7 @@
  *   copy                   empty: the store around this folder has the replica of a member
  *   outbox-<hash>.*.log    an outbox (`file-outbox.ts`) for each room and user
  *   outbox-<hash>.sent     the note of that outbox (`guest-drafts.ts`), or the rooms of an address
- *                          and a user, or that the room of a guest link has moved. `deleteDatabase`
- *                          of 0.3 knows no other name for a note.
+ *                          and a user, or that the room of a guest link has moved
  *
  * The visitor is stored because the host remembers by visitor which drafts took effect.
  */

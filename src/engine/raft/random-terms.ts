@@ -23,7 +23,7 @@ const restoreElections = 4096
 
 /**
  * The term of a witness that was restored from a backup. A higher term is always safe, and its leap
- * tells the next leader of the restore, without a message that older releases would not know.
+ * tells the next leader of the restore.
  */
 export const termAfterRestore = (of: Term): Term => term((electionOf(of) + 2 * restoreElections) * epochs)
 

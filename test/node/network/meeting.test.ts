@@ -27,15 +27,15 @@ it('members join a room whose places on the server are taken by strangers', asyn
   expect(strangers.flatMap(({ received }) => received)).toEqual([])
 })
 
-it('members of earlier builds, which know only the name of the room, still find it', async () => {
+it('a member with signalling of its own meets the others under the public name', async () => {
   const { url } = await server({})
   const shared = { room: 'shop', secret: generateSecret() }
-  const old: Signaling = {
+  const own: Signaling = {
     connect: async (room, self, on) =>
       createNodeRendezvous({ url, clock, random }).connect(room, self as PeerId, { onMessage: on, onState() {} }),
   }
   const first = await peer({ ...shared, signaling: url, bootstrap: true })
-  const second = await peer({ ...shared, signaling: old, bootstrap: false })
+  const second = await peer({ ...shared, signaling: own, bootstrap: false })
   await first.put('a', 1)
   expect(await second.get('a')).toBe(1)
 })

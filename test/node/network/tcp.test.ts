@@ -223,10 +223,10 @@ describe('the move', () => {
     expect(numbers(a)).toEqual(Array.from({ length: a.received.length }, (_, n) => n))
   })
 
-  it('UP1, UP3: opens no port before trust, for an earlier build, or if it is switched off', async () => {
+  it('UP1, UP3: opens no port before trust, for a peer without TCP, or if it is switched off', async () => {
     const ports = vi.spyOn(tls, 'createServer')
     closing.push(() => ports.mockRestore())
-    const earlier = (made: Transport): Transport => ({
+    const asBrowser = (made: Transport): Transport => ({
       ...made,
       connect: (remote, initiator, events) =>
         made.connect(remote, initiator, {
@@ -235,7 +235,7 @@ describe('the move', () => {
         }),
     })
     const cases = [
-      { pair: await linked(earlier(transport()), earlier(transport())), trusts: true },
+      { pair: await linked(asBrowser(transport()), asBrowser(transport())), trusts: true },
       { pair: await linked(transport({ tcp: false }), transport()), trusts: true },
       { pair: await linked(transport(), transport({ tcp: false })), trusts: true },
       { pair: await linked(transport(), transport()), trusts: false },

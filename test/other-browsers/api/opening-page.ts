@@ -87,7 +87,7 @@ export function unblock(): void {
   for (const worker of frozen.splice(0)) worker.terminate()
 }
 
-/** Acts as a frozen tab of 0.2 that has this room's data. A join waits for that tab. */
+/** Acts as a frozen tab that has this room's data. A join waits for that tab. */
 export async function holdRoom(room: string, names: readonly string[]): Promise<void> {
   const hold = (lock: string) =>
     new Promise<void>(held => void navigator.locks.request(lock, { mode: 'shared' }, () => new Promise(() => held())))

@@ -1,5 +1,5 @@
 /**
- * Additions in a room: their cost, their bounds under faults, and their peers of older releases.
+ * Additions in a room: their cost, their bounds under faults, and peers of the last release.
  */
 import { afterAll, describe, expect, test } from 'vitest'
 import { lastRelease } from '../../released/fixture.ts'

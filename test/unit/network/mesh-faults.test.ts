@@ -131,7 +131,6 @@ describe('links that fail', () => {
     const [a, b] = room.pair()
     b.mesh.close()
     expect(room.world.runUntil(() => a.linked.size === 0, 100)).toBe(true)
-    // Releases up to 0.3 parse this text.
     expect(a.unlinked[0]!.reason).toBe('left: left the room')
     room.world.run(3000)
     expect(a.mesh.links()).toEqual([])

@@ -183,7 +183,7 @@ export function namesOfDraft(
   // An update leaves the other fields alone in any case.
   const declared = namesIn(names)([])
   const variants = hasVariants ? variantsOf(definition, given) : []
-  // Releases 0.4 and 0.5 do not read `variants`, so they get the names of all together.
+  // The stored format also has the names of all variants together.
   if (variants.length > 0) names = { ...names, ...joined(variants), variants }
   return { ...names, '[]': Object.keys(input).filter(name => declared?.has(name)) }
 }

@@ -5,7 +5,7 @@
  *
  * It has format 2 if it has a total, or an index with `words` or `fold`, and otherwise format 1.
  * Before a catalog is written, the room must have the format level that `levelOf` returns. An
- * *earlier build* is an older version of HarmonyDB that uses the same data.
+ * *earlier build* is a release up to 0.2, whose indexes a store may still have.
  */
 import { HarmonyError } from '../../../base/errors.ts'
 import { formatLevels } from '../../../base/levels.ts'
@@ -63,8 +63,7 @@ export interface StoredCollection {
   readonly isMigrating: boolean
   /**
    * If equal to `version`, a migration has passed all documents, and indexes are usable even if it
-   * has left some unmigrated. Builds before 0.5 ignore this field, and keep it when they raise
-   * `version`.
+   * has left some unmigrated.
    */
   readonly rewrittenTo?: number
   readonly indexes: readonly StoredIndex[]
@@ -104,8 +103,7 @@ const numberMax = 0xffff
 export const emptyCatalog: Catalog = { format: 1, next: firstNumber, collections: [] }
 
 /**
- * K11: an index with `empties` has 0 or 1 for `unique`. Earlier builds maintain it all the same,
- * but do not take it for the one that they declare, because they compare with `===`.
+ * K11: an index with `empties` has 0 or 1 for `unique`. That is part of the stored format.
  */
 export const encodeCatalog = (catalog: Catalog): Uint8Array =>
   encodeValue({

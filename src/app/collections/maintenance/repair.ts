@@ -1,14 +1,13 @@
 /**
- * Repairs compound indexes that an earlier build of HarmonyDB has written. A document with `[]` in
- * a column has an entry as if the value were missing. Earlier builds give it none, and they
- * maintain every index in the catalog, so queries would miss that document.
+ * Repairs the compound indexes that a release up to 0.2 has stored. A document with `[]` in a
+ * column has an entry as if the value were missing. Those releases gave it none in any index of the
+ * catalog, so queries would miss that document.
  *
- * K11 An earlier build never queries an index with such entries: it would leave them behind when it
- *     changes the documents. It does not recognize that index (`format/catalog.ts`), and builds a
- *     copy.
+ * K11 Those releases did not recognize an index with such entries (`format/catalog.ts`), and built
+ *     a copy.
  *
- * So an index of an earlier build is taken over and repaired once. A copy shows that such a build
- * has written since. The copy is removed, and the index is repaired again. Until then, queries
+ * So an index of such a release is taken over and repaired once. A copy shows that one of them has
+ * written since. The copy is removed, and the index is repaired again. Until then, queries
  * check each entry against its document.
  */
 import { equalBytes } from '../../../base/bytes.ts'

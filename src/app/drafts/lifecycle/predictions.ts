@@ -14,7 +14,7 @@ import type { Insert } from '../../../kv/database/transaction/defaults.ts'
 
 /**
  * The checksums of the documents that a run has inserted or put, in order. Each is followed by its
- * *mark*, which release 0.6 omits, and takes for a document of another collection.
+ * *mark*, which is missing in what release 0.6 has stored.
  */
 export type Inserted = readonly number[]
 

@@ -8,9 +8,6 @@
  * For a built-in draft, which has its version and its names in its argument:
  *
  *   127 | text handle
- *
- * Release 0.6 reads 127 as the length of a text that is not there, and finds no author. With one,
- * it would wait for ever, because it takes over only the mutators of a late author.
  */
 import { assert } from '../../../base/assert.ts'
 import { ByteReader, ByteWriter } from '../../../base/byte-codec.ts'

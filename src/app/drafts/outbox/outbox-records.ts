@@ -19,9 +19,8 @@
  *   type 7, shift: serial varint, and a varint that is added to all serials from that one on
  *
  * The code of a refusal is a record of type 3 before it, with the serial 0 and the text "SERIAL
- * CODE". Release 0.2 skips that, since no draft has this serial, but refuses an unknown type.
- * The author of a draft is such a record after it, with the text "0 SERIAL HEXADECIMAL". Releases
- * up to 0.5 skip that, too.
+ * CODE". No draft has this serial. The author of a draft is such a record after it, with the text
+ * "0 SERIAL HEXADECIMAL".
  *
  * A log may begin in the middle of a record, because a platform frees only whole pieces of it, and
  * a crash may leave a damaged record before a good one. So a reader looks for the next record at

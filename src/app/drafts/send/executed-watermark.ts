@@ -4,9 +4,8 @@
  * the id of the outbox, so that a draft and its watermark are committed together.
  *
  * The same key followed by 00 and 01 has the first and the last serial of the latest transaction
- * with several drafts. Releases up to 0.3 ignore these rows, which stay true when the watermark
- * moves on. So do the *gaps*, the skipped serials below it (`kv/rows/serial-gaps.ts`), which
- * release 0.4 ignores.
+ * with several drafts. These rows stay true when the watermark moves on. So do the *gaps*, the
+ * skipped serials below it (`kv/rows/serial-gaps.ts`).
  *
  * The key followed by 03 has a Map from serials to `Commit.inserted`, of the latest transaction
  * whose mutators have inserted documents. A sender that has lost the answer needs it (D30).

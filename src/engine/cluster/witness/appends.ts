@@ -22,10 +22,7 @@ import type { GroupEngine } from '../../storage/engine.ts'
 import { basesOf, longPuts, partKeysOf, readValues, type Values, writesIn } from '../traffic/bases.ts'
 import { type Base, pack } from '../traffic/packed.ts'
 
-/**
- * No command begins with this byte. A packed entry keeps the kind `command`, so that release 0.4
- * can read past it, up to the configuration that tells it that the room's level is too high.
- */
+/** A packed entry has the kind `command`, and begins with this byte, as no command does. */
 export const packedMark = 0xff
 /** A shorter value is sent whole, instead of waiting a round trip for its delta base. */
 export const awaitedBytesMin = 4096

@@ -14,14 +14,12 @@
  *           | u32 CRC-32C of the rows | rows
  *   rows    { bytes key | bytes stored value } to the end
  *
- * Without the last two fields an ask is for one piece.
- *
  * The metadata comes first, in as many parts as necessary. To request the rest of it, `after` is
  * not a key but 0x00 and the number of bytes received, in four bytes. The first rows come with the
  * last part of the metadata.
  *
- * A receiver that is installing a complete snapshot sends `after` 0x00 alone at intervals. It needs
- * no answer; the leader then keeps the snapshot and the log after it.
+ * A receiver that is installing a complete snapshot sends `after` 0x00 alone at intervals, without
+ * the last two fields. It needs no answer; the leader then keeps the snapshot and the log after it.
  *
  * Decoding never throws.
  */
@@ -38,7 +36,7 @@ export interface SnapshotAsk {
   /** 0: any snapshot. */
   readonly snapshot: number
   readonly after: Uint8Array | undefined
-  /** Absent: one piece. */
+  /** Absent in `stillNeeded`. */
   readonly window?: SnapshotWindow
 }
 

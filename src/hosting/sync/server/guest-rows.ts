@@ -62,10 +62,7 @@ export interface VisitorTab {
   readonly run: string
   /** The *watermark*: the serial number of the tab's last write that took effect. */
   readonly serial: number
-  /**
-   * The serials that were skipped, only for an outbox (`kv/rows/serial-gaps.ts`). A host of 0.4
-   * drops them with its next write.
-   */
+  /** The serials that were skipped, only for an outbox (`kv/rows/serial-gaps.ts`). */
   readonly gaps?: Uint8Array
   /** The version of that write; 0 if it is that of the row. */
   readonly at: number

@@ -118,7 +118,7 @@ it('a space is dropped only when no other one needs its decisions', () => {
   expect(apply.isDissolved).toBe(true)
 })
 
-it('without transactions across spaces, commands and metadata have the formats of earlier builds', () => {
+it('without transactions across spaces, commands and metadata keep their shorter formats', () => {
   const { apply, entry, write, rollBack } = machine()
   write({ ops: put(1) })
   write({ ops: put(2), phase: { type: 'prepare', id: 'x', holdMs: 1 } })

@@ -359,23 +359,18 @@ describe('a snapshot on a far line', () => {
     return counts
   }
   const sum = (counts: readonly number[]): number => counts.reduce((a, b) => a + b)
-  // Release 0.2 neither sends nor reads the window.
-  const released = (): number[] => turns({ ask: ({ snapshot, after }) => ({ snapshot, after }) })
-
-  it('has one piece on its way without a window', () => {
-    expect(new Set(released())).toEqual(new Set([1]))
-  })
+  const oneByOne = (): number[] => turns({ ask: ask => ({ ...ask, window: { pieces: 1, continues: false } }) })
 
   it('has several pieces on their way, each of them once', () => {
     const counts = turns()
     expect(counts.slice(0, 2)).toEqual([1, 4])
-    expect(sum(counts)).toBe(released().length)
+    expect(sum(counts)).toBe(oneByOne().length)
   })
 
   it('repeats only the pieces that were lost with a link, and does not wait for them', () => {
     const counts = turns({ linkBreaksIn: 2 })
     expect(counts).not.toContain(0)
-    expect(sum(counts)).toBe(released().length + 3)
+    expect(sum(counts)).toBe(oneByOne().length + 3)
   })
 })
 
