@@ -101,7 +101,8 @@ const careless = part('careless', HTMLInputElement)
 careless.addEventListener('change', () => {
   for (const till of tills) till.careless = careless.checked
 })
-// The link of another hall differs only behind the `#`, so the browser would not load the page again.
+// The link of another hall differs only behind the `#`, so the browser would not load the page
+// again.
 addEventListener('hashchange', () => location.reload())
 // Leaving the page closes its databases, so a page from the back/forward cache opens them again.
 addEventListener('pageshow', event => {

@@ -1,7 +1,7 @@
 /**
  * Holds each page of the manual to its size, so that the manual stays short enough to read.
- * CONTRIBUTING.md says where details go instead. A page may grow to keep its reasons: raise its size
- * then, as long as the sum fits.
+ * CONTRIBUTING.md says where details go instead. A page may grow to keep its reasons: raise its
+ * size then, as long as the sum fits.
  */
 import type { Tree, Violation } from './tree.ts'
 

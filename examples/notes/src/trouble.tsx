@@ -6,7 +6,8 @@ import type { Db } from './schema.ts'
 
 export function Trouble({ db, isSplit, onSettled }: { db: Db; isSplit: boolean; onSettled: () => void }) {
   const { health, merge, witness, waitingFor, members } = useCluster(db)
-  // A merge goes on after a reload. Its conflicts stay until they are copied, so a failure can wait.
+  // A merge goes on after a reload. Its conflicts stay until they are copied, so a failure can
+  // wait.
   const canWrite = health === 'ok' && merge === undefined && witness !== 'full'
   useEffect(() => {
     if (canWrite) keepBothVersions(db).catch(console.warn)
