@@ -57,7 +57,8 @@ async function writeDirectly(scene: Scene, newcomer: Newcomer, db: AppDatabase):
 async function goOn(scene: Scene, newcomer: Newcomer, isOver: () => boolean): Promise<void> {
   const { context, device, random } = scene
   const screens = new Map<AppDatabase, Live<readonly Fields[]>>()
-  for (; !isOver(); await context.sleep(anyMomentMs(random) / 2)) {
+  // A direct write is named after its millisecond, so two must not share one.
+  for (; !isOver(); await context.sleep(Math.max(1, anyMomentMs(random) / 2))) {
     const { db } = device
     if (db === undefined) continue
     if (!screens.has(db))
