@@ -11,7 +11,9 @@ export function Backup({ db }: { db: Db }) {
     setBusy('export')
     try {
       const hasPending = (await db.drafts.ready).some(draft => draft.state !== 'refused')
-      const href = URL.createObjectURL(await new Response(db.export()).blob())
+      // Only a local export does not wait for pending changes.
+      const file = db.export(hasPending ? { consistency: 'local' } : {})
+      const href = URL.createObjectURL(await new Response(file).blob())
       Object.assign(document.createElement('a'), { href, download: 'notes.backup' }).click()
       setTimeout(() => URL.revokeObjectURL(href), 60_000)
       setNews(hasPending ? 'The exported file lacks the changes that were not synced yet.' : '')

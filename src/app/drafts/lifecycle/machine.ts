@@ -139,6 +139,7 @@ export function mayTouch(
   { isOfApp, isSendable, target }: Lifecycle,
   { space, collection, document }: QueryWrite,
 ): boolean {
+  if (collection === undefined) return isOfApp || space === ''
   if (document !== undefined && document !== anyMutator) return target?.name === document
   return isOfApp ? isSendable : document === undefined && space === '' && target?.collection === collection
 }

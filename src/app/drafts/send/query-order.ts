@@ -1,10 +1,11 @@
 /**
  * Orders a write by query, such as `deleteMany`, among the drafts (K31). The user has chosen it on
  * a screen that shows the earlier drafts, so it waits for those that may touch its collection.
- * Later ones wait for the write.
+ * Later ones wait for the write. An export takes its snapshot in the same order.
  */
 
 import type { AmongDrafts } from '../../../kv/database/layers/collection-layer.ts'
+import type { BehindDrafts } from '../../../kv/database/layers/transfers.ts'
 import { isFullRoom } from '../../../kv/ports/full-room.ts'
 import type { Call } from '../lifecycle/call.ts'
 import { mayTouch } from '../lifecycle/machine.ts'
@@ -26,6 +27,18 @@ export class QueryOrder {
     this.lifecycle.dispatch({ type: 'query began', query })
     return {
       earlier: this.untilDecided(query),
+      admitLater: () => this.lifecycle.dispatch({ type: 'query ended', query }),
+    }
+  }
+
+  /** Orders an export, also in a full room. Undefined if no draft is pending. */
+  readonly enterExport = (space: string): BehindDrafts | undefined => {
+    const query = { space, collection: undefined }
+    const touching = this.lifecycle.state.undecided.all.filter(call => mayTouch(call, query))
+    if (touching.length === 0) return undefined
+    this.lifecycle.dispatch({ type: 'query began', query })
+    return {
+      earlier: Promise.allSettled(touching.map(({ committed }) => committed)),
       admitLater: () => this.lifecycle.dispatch({ type: 'query ended', query }),
     }
   }

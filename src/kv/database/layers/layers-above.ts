@@ -16,7 +16,7 @@ import type {
   DirectWrite,
   DirectWritePlace,
 } from './collection-layer.ts'
-import type { TransferLayer } from './transfers.ts'
+import type { BehindDrafts, TransferLayer } from './transfers.ts'
 
 export interface LayersAbove<C = unknown> {
   readonly transfers: TransferLayer
@@ -32,6 +32,8 @@ export interface LayersAbove<C = unknown> {
   readonly amongDrafts?: (space: string, collection: string) => AmongDrafts
   /** Orders any other write of documents among the `db.draft` drafts of the same documents. */
   readonly placeAmongDrafts?: (write: DirectWrite) => DirectWritePlace
+  /** Orders an export among the drafts that may touch its space. Undefined if none is pending. */
+  readonly exportAmongDrafts?: (space: string) => BehindDrafts | undefined
   /** If the database was opened with `offline`. */
   readonly fallback?: ReadFallback | undefined
   /** If set, the database continues an unfinished merge by itself, and reports errors here. */

@@ -23,6 +23,13 @@ export interface Exporting {
   readonly ranges?: readonly ByteRange[]
 }
 
+/** The position of an export in the order of the drafts. */
+export interface BehindDrafts {
+  /** Resolves when the earlier drafts are committed or refused. */
+  readonly earlier: Promise<unknown>
+  admitLater(): void
+}
+
 export interface Adding {
   readonly db: Database
   readonly core: Data & Merging
