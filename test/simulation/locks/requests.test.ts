@@ -126,6 +126,22 @@ describe('a request', () => {
     expect([paying.error?.maybeCommitted, await cluster.run(leader.db.get('paid'))]).toEqual([true, true])
   })
 
+  it('names the loss of its lock as the reason, if that ends a transaction without a time limit', async () => {
+    const { cluster, leader, ada, bob } = await room()
+    const pay = (lock: Lock<unknown>) =>
+      lock.transaction(
+        tx => {
+          tx.put('paid', true)
+          for (const { name } of [leader, bob]) cluster.cut(name, ada.name)
+        },
+        { timeoutMs: Infinity },
+      )
+    const paying = track(locksOf(ada.db).request('job', { takeoverMs: 3000 }, pay))
+    await cluster.advance(40_000)
+    expect(paying.error).toMatchObject({ code: 'ABORTED', maybeCommitted: true })
+    expect(paying.error?.message).toContain('the lock "job"')
+  })
+
   it('TICKET7 with steal leaves the waiters in their order, with rising tokens', async () => {
     const cluster = simulate(1)
     const peers = await cluster.peers(5, { onEvent() {}, cacheBytes: 1 << 20 })
