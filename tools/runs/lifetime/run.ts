@@ -191,6 +191,8 @@ class Life {
     await context.sleep(atMs)
     faults[kind] = (faults[kind] ?? 0) + 1
     context.history.events.add(kind)
+    const span = { kind, fromMs: context.nowMs, untilMs: Number.POSITIVE_INFINITY }
+    context.history.spans.push(span)
     const device = devices[target % devices.length]!
     if (witness !== undefined) this.useLedger(seed).catch(context.crash)
     await events[kind as AppEvent]({
@@ -204,6 +206,7 @@ class Life {
       forMs,
       random: seededRandom(seed),
     })
+    span.untilMs = context.nowMs
   }
 
   /** The read follows the commit at once, when another device is most likely to lack it. */

@@ -54,7 +54,7 @@ export function takeTurn(context: Context, { page, db, isEndedByApp }: Caller): 
       error => {
         if (!isHarmonyError(error)) return context.crash(error)
         const isLost = error.code === 'ABORTED'
-        turn.end = isLost ? { type: 'lost', events: [...history.events] } : { type: 'failed' }
+        turn.end = isLost ? { type: 'lost', atMs: context.nowMs } : { type: 'failed' }
         if (isLost) context.tell(`  turn ${number} has lost its lock: ${error.message}`)
         else if (!isEndedByApp(error)) context.failure('page', `turn ${number} of ${viewer.name}`)(error)
       },

@@ -23,6 +23,7 @@
  * - In a run with a wrong clock, no job has to run, whichever clock has scheduled it.
  * - The typists' text is judged only in the room, in the end. A word may stand there twice, or
  *   although a user has deleted it.
+ * - A lost lock is excused by an event of the last ten seconds, whichever device that has hit.
  * - `error` events are reports, and need no excuse.
  *
  * A run counts an excuse only if the oracle finds a new violation without it. If
@@ -267,6 +268,65 @@ export const excuses = {
     events: ['room-replaced', 'restore-left-over'],
     sentence:
       'A restore to a moment is refused if the backup lacks that moment, its clock was wrong, or a repetition would undo newer commits.',
+  },
+  'lost lock': {
+    codes: ['ABORTED'],
+    events: [
+      // The holder is frozen or cut off. A release can come with an outage.
+      'freeze',
+      'offline',
+      'slow-line',
+      'narrow-line',
+      'silent-line',
+      'tunnels',
+      'short-spells',
+      'release',
+      // Its storage fails, or its user may no longer write.
+      'full-quota',
+      'storage-error',
+      'sign-out',
+      'other-user',
+      'removal',
+      // The room's voter or server is away.
+      'close',
+      'kill',
+      'power-failure',
+      'host-restart',
+      'host-kill',
+      'witness-kill',
+      'never-together',
+      // The data are replaced.
+      'device-restored',
+      'recover',
+      'import-interrupted',
+      'large-import',
+      'directory-put-back',
+      'room-replaced',
+      'room-imported',
+      'witness-put-back',
+      'witness-wiped',
+      'new-link',
+      'move-interrupted',
+      'move-forced',
+      'leave-and-share',
+    ],
+    sentence:
+      'A holder loses its lock if it cannot confirm it for some seconds, if its storage fails, or if its data are replaced.',
+  },
+  'token of a merge': {
+    codes: [],
+    events: [
+      'device-restored',
+      'recover',
+      'witness-put-back',
+      'witness-wiped',
+      'directory-put-back',
+      'room-replaced',
+      'new-device',
+      'move-forced',
+      'leave-and-share',
+    ],
+    sentence: 'The tokens that a lock has given out before a merge do not compare with those of the room.',
   },
   'seat of a merge': {
     codes: [],

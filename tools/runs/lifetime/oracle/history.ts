@@ -286,7 +286,7 @@ export interface Turn {
   readonly viewer: Viewer
   /** Once the lock was granted. */
   token?: string
-  end?: { readonly type: 'done' | 'failed' } | { readonly type: 'lost'; readonly events: readonly string[] }
+  end?: { readonly type: 'done' | 'failed' } | { readonly type: 'lost'; readonly atMs: number }
 }
 
 /** What the room has in the end, and what the pages that report `ok` show then. */
@@ -319,6 +319,8 @@ export interface AudienceRecord {
 export class History {
   /** The kinds of the events that have begun. */
   readonly events = new Set<string>()
+  /** When each event began and ended. One that still runs has no finite end. */
+  readonly spans: { readonly kind: string; readonly fromMs: number; untilMs: number }[] = []
   /** The released changes whose version has `convertDocument`. */
   readonly conversions: string[] = []
   readonly derivations: Derivation[] = []

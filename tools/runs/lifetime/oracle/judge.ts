@@ -94,7 +94,7 @@ export class Judge implements Standing {
     const disorder = faultOfLedger(this.history, this.allowance)
     if (disorder !== undefined) yield `Strict serializability: ${disorder}`
     for (const fault of faultsOfPayments(this.history, this.allowance)) yield `Intent: ${fault}`
-    for (const fault of faultsOfTurns(this.history)) yield `Strict serializability: ${fault}`
+    for (const fault of faultsOfTurns(this.history, this.allowance)) yield `Strict serializability: ${fault}`
     for (const fault of faultsOfAudience(this.history)) yield `Intent: ${fault}`
     for (const what of stuck) yield `Progress: ${what}`
     yield* this.errors.violations()

@@ -1,22 +1,29 @@
 /**
- * Judges the turns at a lock. In the room's ticks, each turn has a greater token than the one
- * before it. So a former holder has not committed after its successor.
- *
- * That is not judged after a merge or a restore, because tokens grow only within one history. Any
- * event other than typing excuses a lost lock, so `test/simulation/locks/` checks the finer laws.
+ * Judges the turns at a lock. A holder keeps its lock unless an event has just taken it. In the
+ * room's ticks, each turn has a greater token than the one before it. So a former holder has not
+ * committed after its successor. `test/simulation/locks/` checks the finer laws.
  */
-import type { History } from './history.ts'
+import type { Allowance } from './allowance.ts'
+import { excuses } from './excuses.ts'
+import type { History, Turn } from './history.ts'
 
-export function* faultsOfTurns(history: History): Iterable<string> {
-  const { turns, end } = history
-  for (const [number, turn] of turns.entries())
-    if (turn.end?.type === 'lost' && turn.end.events.every(kind => kind === 'type'))
-      yield `turn ${number} of ${turn.viewer.name} has lost its lock, although nothing has happened`
-  // Tokens are comparable only within one history.
-  if (end?.ticks === undefined || !history.isSingle) return
-  for (const [at, later] of end.ticks.entries()) {
-    const earlier = end.ticks[at - 1] ?? later
-    if (earlier !== later && turns[earlier]!.token! >= turns[later]!.token!)
+/** The default `takeoverMs`. By then, a holder has noticed what an event has done to its lock. */
+const noticeMs = 10_000
+
+export function* faultsOfTurns(history: History, allowance: Allowance): Iterable<string> {
+  const { turns, end, spans, merging } = history
+  const causes: readonly string[] = excuses['lost lock'].events
+  const hasCause = (atMs: number): boolean =>
+    spans.some(({ kind, fromMs, untilMs }) => causes.includes(kind) && fromMs <= atMs && atMs <= untilMs + noticeMs)
+  for (const [number, { viewer, end }] of turns.entries())
+    if (end?.type === 'lost' && !(hasCause(end.atMs) && allowance.allows('lost lock', 'ABORTED')))
+      yield `turn ${number} of ${viewer.name} has lost its lock, although nothing has happened`
+  const mayBeOfOtherHistory = ({ viewer }: Turn): boolean => merging.has(viewer.device)
+  for (const [at, later] of (end?.ticks ?? []).entries()) {
+    const earlier = end!.ticks![at - 1] ?? later
+    const pair = [turns[earlier]!, turns[later]!] as const
+    if (earlier === later || pair[0].token! < pair[1].token!) continue
+    if (!(pair.some(mayBeOfOtherHistory) && allowance.allows('token of a merge')))
       return yield `turn ${later} has ticked after turn ${earlier}, but its token is not greater`
   }
 }
