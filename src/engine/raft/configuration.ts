@@ -18,7 +18,7 @@
  *
  * The leader appends the new configuration by itself, once the joint one is committed. So there is
  * no moment at which both the old voters and the new ones can decide alone. Only one change may be
- * pending at a time; docs/internals/raft.md explains the one exception.
+ * pending at a time; docs/internals/raft.md explains the exceptions.
  *
  * This file computes the next configuration, keeps their history along the log, and encodes them:
  *

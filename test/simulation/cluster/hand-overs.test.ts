@@ -141,6 +141,57 @@ describe('PILOT6 members that close one after another leave the vote with the la
   })
 })
 
+describe('a leader takes back a vote that it has given to a member that has just gone', () => {
+  const isJointAt = (peer: SimulatedPeer): boolean => insideOf(peer)!.progress().raft.configuration.outgoing.length > 0
+
+  /** Of three voters, one leaves. Another one and the learner go before the change reaches them. */
+  async function crossed() {
+    const { cluster, peers } = await roomOf(1, ['auto', 'auto', 'auto', 'auto'], 'tab')
+    const [leader, ...others] = peers
+    const closer = others.find(votes)!
+    const closing = closer.db.close()
+    await until(cluster, () => isJointAt(leader))
+    for (const peer of others) if (peer !== closer) peer.crash('kept')
+    return { cluster, leader, closer, closing }
+  }
+
+  it('and writes alone once the voter that closes has gone', async () => {
+    const { cluster, leader, closing } = await crossed()
+    await cluster.run(closing)
+    await cluster.run(leader.db.put('move', 2))
+    expect(votersAt(leader)).toHaveLength(1)
+  })
+
+  it('also if it closes, too', async () => {
+    const { cluster, leader, closer, closing } = await crossed()
+    await cluster.run(Promise.all([closing, leader.db.close()]))
+    expect([leader, closer].map(isJointAt)).toEqual([false, false])
+    for (const peer of [leader, closer]) await peer.open()
+    await cluster.run(Promise.all([leader.enter(), closer.enter()]))
+    await cluster.run(leader.db.put('move', 2))
+  })
+
+  it('also if it is the last one, so that the former voters suffice', async () => {
+    const { cluster, leader, closer } = await crossed()
+    closer.crash('kept')
+    await leader.close()
+    for (const peer of [leader, closer]) await peer.open()
+    await cluster.run(Promise.all([leader.enter(), closer.enter()]))
+    await cluster.run(leader.db.put('move', 2))
+  })
+
+  it('also if it is a Node peer, which only transfers leadership when it closes', async () => {
+    const { cluster, peers } = await roomOf(1, ['auto', 'auto', 'auto', 'auto'])
+    const [leader, ...others] = peers
+    const [leaver, ...gone] = [...others.filter(votes), ...others.filter(peer => !votes(peer))]
+    const leaving = leaver!.db.cluster.leave()
+    await until(cluster, () => isJointAt(leader))
+    for (const peer of gone) peer.crash('kept')
+    await cluster.run(Promise.all([leaving, leader.db.close()]))
+    expect(isJointAt(leader)).toBe(false)
+  })
+})
+
 describe('PILOT13 a learner', () => {
   it('gets no vote from a leader that came after it', async () => {
     const { cluster, peers } = await roomOf(1, ['auto', 'learner', 'auto', 'auto'])

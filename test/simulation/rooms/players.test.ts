@@ -13,3 +13,7 @@ it('players open, reload, close, leave and are killed in any order', async () =>
 it('a space follows the voters although all its leaders close', async () => {
   expect(await play(50)).toEqual([])
 })
+
+it.each([1845356413, 1845356694])('members that close in a row leave no joint configuration (%i)', async seed => {
+  expect(await play(seed)).toEqual([])
+})

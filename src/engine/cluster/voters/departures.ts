@@ -9,9 +9,9 @@
  * the other members usually cope with a peer that vanishes.
  *
  * Departures in the same moment can cross. If the member that was to take the only vote has gone,
- * the closing one keeps it, and so may one that has left. If a vote is given to a member that has
- * just gone, or one of two is killed while the only vote moves, the room needs a majority of both
- * the former and the new voters until the change is complete.
+ * the closing one keeps it, and so may one that has left. If votes are given to members that have
+ * just gone, the leader takes them back (`takeVoteBack` in `raft/leader.ts`). If it is killed before
+ * that, the room needs a majority of both the former and the new voters to complete the change.
  *
  * The only voter is replaced in three steps: it promotes its successor, transfers leadership, and
  * is demoted. Two voters are worse than one, so a departure waits longer while a change is under
@@ -21,7 +21,7 @@ import { HarmonyError } from '../../../base/errors.ts'
 import type { ClusterId, PeerId } from '../../../base/ids.ts'
 import type { Clock, Done } from '../../../platform.ts'
 import type { Advert } from '../../mesh/types.ts'
-import { isWitnessed, membersOf, votersOf } from '../../raft/configuration.ts'
+import { isJoint, isWitnessed, membersOf, votersOf } from '../../raft/configuration.ts'
 import type { RaftStatus } from '../../raft/types.ts'
 import type { Replica } from '../../raft-group/replica.ts'
 import { stretchedMs } from '../network/margin.ts'
@@ -53,6 +53,12 @@ export interface DeparturesDeps extends VotersDeps {
     need(kind: DepartureKind): boolean
   }
 }
+
+/**
+ * The leader is about to complete a joint configuration, or to take it back. A voter that went now
+ * would need majorities of both halves to be elected when it returns.
+ */
+const isAmidJoint = (status: RaftStatus): boolean => isJoint(status.configuration) && leaderOf(status) !== undefined
 
 export class Departures {
   private readonly deps: DeparturesDeps
@@ -102,6 +108,7 @@ export class Departures {
     const { voters, outgoing } = configuration
     // The witness tells the others at once when the leader's connection ends.
     if (isWitnessed(configuration) && kind !== 'remove') return true
+    if (isAmidJoint(status)) return false
     const members = membersOf(configuration)
     // Only a voter can take over leadership.
     const successors = kind === 'hand-over' ? voters : members
@@ -128,7 +135,11 @@ export class Departures {
   private patienceMs(kind: DepartureKind, status: RaftStatus): number {
     const { self, links } = this.deps
     const isLong = kind === 'demote' && (links.about(self)?.server === true || this.isChanging(status))
-    return stretchedMs(links, status.configuration.voters, isLong ? longPatienceMs : patienceMs[kind])
+    return stretchedMs(
+      links,
+      status.configuration.voters,
+      isLong || isAmidJoint(status) ? longPatienceMs : patienceMs[kind],
+    )
   }
 
   private finish(): void {
