@@ -326,6 +326,31 @@ describe.each(['peer', 'member', 'guest'] as const)('a %s', kind => {
       expect(await send()).toEqual(['EXISTS', 'ABSENT', 'ABSENT'])
     })
 
+    story(`D24 a put that undoes the delete of a known document goes on without its ${name}`, async given => {
+      const { open, stored } = given
+      await stored.insert({ id: 'a' })
+      const { db, send } = await open('ada', false)
+      await db.collections.items.find()
+      create(db)
+      for (const fields of [eggs, milk]) {
+        db.draft.items.delete('a')
+        db.draft.items.put({ id: 'a', ...fields })
+      }
+      await db.draft.items.update('a', two).kept
+      expect(await send()).toEqual(['EXISTS', 'ok', 'ok', 'ok', 'ok', 'ok'])
+      expect(await stored.get('a')).toMatchObject({ ...milk, ...two })
+    })
+
+    story(`D24 a put that undoes a delete in a burst is refused with its ${name}`, async ({ open, sleep, stored }) => {
+      const { db, send } = await open('ada', false)
+      create(db)
+      db.draft.items.delete('a')
+      await db.draft.items.put({ id: 'a' }).kept
+      await sleep()
+      await stored.insert({ id: 'a', ...eggs })
+      expect(await send()).toEqual(['EXISTS', 'ABSENT', 'ABSENT'])
+    })
+
     story(`D24 a delete means a withdrawn ${name} that is still shown`, async ({ open, sleep, stored }) => {
       const { db, items, send } = await open()
       db.live(['slow'], state => state.collections.items.find().then(() => sleep(700))).subscribe(() => {})

@@ -67,6 +67,12 @@ test.each([1661, 2560, 2668, 840010157])('the laws of steps hold for case %i, wh
   expect((await play(seed, builds, 0)).violation).toBeUndefined()
 })
 
+test.each([
+  ['a put follows the delete of a stored document, after a refused put', 186923340627],
+])('the laws of steps hold if %s', async (_, seed) => {
+  expect((await play(seed, builds)).violation).toBeUndefined()
+})
+
 /** In the bundle, `flaw` names the one that is active. */
 const has = (flaw: string): string => `(globalThis as { flaw?: string }).flaw === '${flaw}'`
 

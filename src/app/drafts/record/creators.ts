@@ -11,6 +11,9 @@
  * mutator whose argument names the id counts as a creator: a needless refusal loses less than a
  * write to another user's document.
  *
+ * A draft that follows a delete, such as an undo, means the same document as that delete. So a draft
+ * from before the delete is its creator only if it is the creator of the delete, too.
+ *
  * An upsert applies to the document with its id, whichever user has created that. So it is no
  * creator.
  *
@@ -52,6 +55,8 @@ export class Creators {
   private readonly lifecycle: Machine<Call>
   private readonly documents: DeviceDocuments
   private readonly deps: CreatorsDeps
+  /** For a draft that follows a delete: its likely creators from before that, until the check. */
+  private readonly inherited = new Map<Call, { readonly from: Call; readonly ids: readonly string[] }>()
   /** Takes the drafts whose creators are only likely. */
   readonly checks = new Passes<Call>(calls => this.correct([...calls]))
 
@@ -168,6 +173,23 @@ export class Creators {
     call.isOnShown = call.isOwn && this.shownCreator(target) !== undefined
     const isOpen = target.write !== 'insert' && (call.creators.length === 0 ? this.hasMutators : !origin?.isDeleted)
     if (isNew && isOpen && documents.hasCopy) call.creator = 'likely'
+    if (origin?.write === 'delete' && call.creators.length > 0) this.inherit(call, origin.draft)
+  }
+
+  /** Also for a draft of an earlier opening, which may have ended before the check. */
+  private inherit(call: Call, from: Call): void {
+    const waiting = this.lifecycle.state.undecided.all
+    const ids = waiting.slice(0, waiting.indexOf(from)).flatMap(({ id }) => (call.creators.includes(id) ? id : []))
+    if (ids.every(id => from.creator !== 'likely' && from.creators.includes(id))) return
+    this.inherited.set(call, { from, ids })
+    call.creator = 'likely'
+  }
+
+  /** The delete has been checked first, in this pass or in an earlier one. */
+  private keptOf(call: Call): readonly string[] | undefined {
+    const found = this.inherited.get(call)
+    this.inherited.delete(call)
+    return found && call.creators.filter(id => !found.ids.includes(id) || found.from.creators.includes(id))
   }
 
   /**
@@ -225,22 +247,23 @@ export class Creators {
     const mutators = inSerialOrder(lifecycle.state.ofApp)
     const named = calls.flatMap(({ creators }) => creators.flatMap(id => lifecycle.state.drafts.get(id) ?? []))
     const byId = new Map([...mutators, ...named.filter(({ isDecided }) => !isDecided)].map(call => [call.id, call]))
-    const targets = calls.map(call => call.target!)
+    const open = calls.filter(call => !this.inherited.has(call))
     // If the copy cannot be read, the likely creator stays.
-    const committed = await this.committedAmong(calls).catch(() => undefined)
+    const committed = await this.committedAmong(open).catch(() => undefined)
     // A mutator may create what the copy lacks, or delete what it has.
-    const unclear = calls.filter((call, i) => (call.creators.length === 0) === !committed?.has(targets[i]!))
+    const unclear = open.filter(call => (call.creators.length === 0) === !committed?.has(call.target!))
     if (unclear.length > 0 && mutators.length > 0) await deps.bases.runBefore(new Set(unclear))
     const foreign = calls.filter(({ isOwn }) => !isOwn)
     const bases = foreign.length > 0 ? await this.storedBases(foreign) : undefined
-    const saving = calls.map((call, i) => {
+    const saving = calls.map(call => {
       const at = waiting.indexOf(call)
       const earlier = partitionPoint(mutators, one => waiting.indexOf(one) < at)
       const before = mutators.slice(0, earlier)
-      const [target, likely] = [targets[i]!, call.creators]
+      const [target, likely] = [call.target!, call.creators]
       const isReplaced = before.length > 0 && likely.some(id => byId.get(id)?.created?.has(target.name))
       const isCommitted = committed?.has(target) && !call.isOnShown && !isReplaced
-      const found = isCommitted ? [] : likely.length > 0 ? likely : this.foundAmong(before, target)
+      const found =
+        this.keptOf(call) ?? (isCommitted ? [] : likely.length > 0 ? likely : this.foundAmong(before, target))
       const creators = bases?.get(call.id)?.creators ?? found
       const isForOthers = call.isOwn && creators.length > 0 && deps.outbox.openings !== undefined
       if ((creators.length === likely.length && !isForOthers) || call.isDecided) return undefined
