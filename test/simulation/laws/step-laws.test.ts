@@ -15,10 +15,6 @@
  *
  * No case has generated defaults, fallbacks, an asynchronous schema, or a step on a tag. No
  * function reads a field whose default comes with a later release or with a new variant.
- *
- * Two rare kinds of cases are red, although nothing wrong is stored. In 2871029838, a derivation
- * gets two written values in a combination that the model never has. In 2871031439, an update
- * removes an input that its variant lacks, and commits, while the model expects a refusal.
  */
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
@@ -69,6 +65,8 @@ test.each([1661, 2560, 2668, 840010157])('the laws of steps hold for case %i, wh
 
 test.each([
   ['a put follows the delete of a stored document, after a refused put', 186923340627],
+  ['an update with an input of a derivation is invalid in another field', 2871029838],
+  ['an update removes an input that its variant lacks', 2871031439],
 ])('the laws of steps hold if %s', async (_, seed) => {
   expect((await play(seed, builds)).violation).toBeUndefined()
 })

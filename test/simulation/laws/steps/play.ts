@@ -210,7 +210,8 @@ class Case {
       if (write === undefined || (write.method === 'insert' && id !== 'd')) continue
       this.lines.push(`pending: ${callText(write)}`)
       const draft = draftOf(this.page.db, structuredClone(write), 'draft')
-      this.pending.push({ write, release, id: draft.id, args: structuredClone(draft.args) })
+      const passesUndeclared = this.apps[release]!.library === 'arktype'
+      this.pending.push({ write, release, passesUndeclared, id: draft.id, args: structuredClone(draft.args) })
       // Without a screen, the drafts come in a burst.
       if (this.isWatched) await this.site.settle()
       this.compareScreen(release)

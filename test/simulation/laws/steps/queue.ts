@@ -2,7 +2,7 @@
 import { fieldsFor, type ObjectShape } from '../model/schema.ts'
 import { type Fields, isFields } from '../model/values.ts'
 import { attempt, Refusal, refuse } from '../model/verdict.ts'
-import { fits, idOf, migrated, type OnCall, type Release, stepsOf, type Write, written } from './model.ts'
+import { fits, idOf, migrated, type OnCall, pick, type Release, stepsOf, type Write, written } from './model.ts'
 import { reachOf } from './table.ts'
 
 /** A write in the last release, to a field that no author of a draft knows. */
@@ -21,6 +21,8 @@ export interface Stored {
 export interface Pending {
   readonly write: Write
   readonly release: number
+  /** Its author's validator is one that passes undeclared fields by default, as ArkType does. */
+  readonly passesUndeclared: boolean
 }
 
 export interface Expected {
@@ -43,6 +45,22 @@ export function withValue(
   return inner === undefined ? undefined : { ...(object as Fields), [name!]: inner }
 }
 
+/** The document after the change, but for the patches that give an absent union no variant. */
+function validPartOf(
+  shape: ObjectShape,
+  stored: Fields,
+  write: Extract<Write, { change: Fields }>,
+): Fields | undefined {
+  const resultOf = (change: Fields) => attempt(() => written(shape, stored, { ...write, change }))
+  const isInvalid = (name: string): boolean => {
+    const result = resultOf({ ...('kind' in write.change && pick(write.change, ['kind'])), [name]: write.change[name] })
+    return result instanceof Refusal && result.cause === 'the result is invalid'
+  }
+  const names = Object.keys(write.change).filter(name => !isInvalid(name))
+  const result = resultOf(pick(write.change, names))
+  return result instanceof Refusal ? undefined : result
+}
+
 export function expectedOf(
   releases: readonly Release[],
   stored: Stored,
@@ -57,10 +75,13 @@ export function expectedOf(
     return found && migrated(releases, found.document, found.release, release, onCall)
   }
   let { newer } = stored
-  function run({ write, release }: Pending): undefined {
+  function run({ write, release, passesUndeclared }: Pending): undefined {
     const [id, author] = [idOf(write), releases[release]!.shape]
     inRelease(id, to)
     const before = inRelease(id, release)
+    // The schema runs last, so the steps get the valid fields of a write that it then refuses.
+    const valid = before && 'change' in write && validPartOf(author, before, write)
+    if (valid) migrated(releases, valid, release, to, onCall)
     const document = written(author, before, write)
     const result = document && migrated(releases, document, release, to, onCall)
     const own = newer.filter(one => one.id === id)
@@ -68,7 +89,7 @@ export function expectedOf(
     const reached =
       before === undefined || write.method === 'delete'
         ? []
-        : reachOf(stepsOf(releases, release, to), author, before, write, edited)
+        : reachOf(stepsOf(releases, release, to), author, before, write, edited, passesUndeclared)
     if (result !== undefined && !fits(shape, result)) refuse('the result is invalid')
     if (document === undefined) documents.delete(id)
     else documents.set(id, { document, release })

@@ -28,8 +28,16 @@ function carried(step: PathStep, value: unknown, depth = 0): unknown {
   return step.kind === 'renameField' && name in value ? { ...others, [step.to]: moved } : others
 }
 
-/** The fields that a write sets or removes. A new variant removes those of the other one. */
-function changeOf(shape: ObjectShape, stored: Fields, write: Exclude<Write, { method: 'delete' }>): Fields {
+/**
+ * The fields that a write sets or removes. A new variant removes those of the other one. If a
+ * validator passes undeclared fields, a write that names its variant can also remove them itself.
+ */
+function changeOf(
+  shape: ObjectShape,
+  stored: Fields,
+  write: Exclude<Write, { method: 'delete' }>,
+  passesUndeclared: boolean,
+): Fields {
   const given = 'document' in write ? write.document : write.change
   const fields = fieldsFor(shape, { ...stored, ...given })!
   const isWhole = 'document' in write
@@ -37,7 +45,9 @@ function changeOf(shape: ObjectShape, stored: Fields, write: Exclude<Write, { me
     ({ name, presence }) => isWhole || (name in given && (given[name] !== undefined || presence !== 'constant')),
   )
   const isSwitched = 'kind' in given && given.kind !== stored.kind
-  const left = isWhole || isSwitched ? (shape.variants ?? []).flat().filter(one => !fields.includes(one)) : []
+  const isRemoved = (name: string): boolean =>
+    isWhole || isSwitched || (passesUndeclared && 'kind' in given && name in given && given[name] === undefined)
+  const left = (shape.variants ?? []).flat().filter(one => !fields.includes(one) && isRemoved(one.name))
   return Object.fromEntries([...left.map(({ name }) => [name]), ...named.map(({ name }) => [name, given[name]])])
 }
 
@@ -59,10 +69,11 @@ export function reachOf(
   stored: Fields,
   write: Exclude<Write, { method: 'delete' }>,
   edited: readonly string[],
+  passesUndeclared: boolean,
 ): string[] {
   // An addition refuses nothing, and gives a write no further field.
   const steps = all.filter(({ kind }) => kind !== 'addField')
-  let change = changeOf(shape, stored, write)
+  let change = changeOf(shape, stored, write, passesUndeclared)
   for (const [at, step] of steps.entries()) {
     if (step.kind !== 'deriveFields') change = carried(step, change) as Fields
     if (step.kind !== 'deriveFields' || !step.inputs.some(name => name in change)) continue
