@@ -11,8 +11,8 @@
  * mutator whose argument names the id counts as a creator: a needless refusal loses less than a
  * write to another user's document.
  *
- * A draft that follows a delete, such as an undo, means the same document as that delete. So a draft
- * from before the delete is its creator only if it is the creator of the delete, too.
+ * A draft that follows a delete, such as an undo, means the same document as that delete. So a
+ * draft from before the delete is its creator only if it is the creator of the delete, too.
  *
  * An upsert applies to the document with its id, whichever user has created that. So it is no
  * creator.

@@ -10,8 +10,8 @@
  *
  * Departures in the same moment can cross. If the member that was to take the only vote has gone,
  * the closing one keeps it, and so may one that has left. If votes are given to members that have
- * just gone, the leader takes them back (`takeVoteBack` in `raft/leader.ts`). If it is killed before
- * that, the room needs a majority of both the former and the new voters to complete the change.
+ * just gone, the leader takes them back (`takeVoteBack` in `raft/leader.ts`). If it is killed
+ * first, the room needs a majority of both the former and the new voters to complete the change.
  *
  * The only voter is replaced in three steps: it promotes its successor, transfers leadership, and
  * is demoted. Two voters are worse than one, so a departure waits longer while a change is under
