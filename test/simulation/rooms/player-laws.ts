@@ -55,6 +55,10 @@ export class Laws {
     return [...this.waiting.keys()]
   }
 
+  isWaiting(player: SimulatedPeer): boolean {
+    return [...this.waiting.values()].includes(player)
+  }
+
   /** Call it before a player stops. @param code With which its moves may end; none if it dies. */
   stops(player: SimulatedPeer, code?: 'CLOSED' | 'NOT_MEMBER'): void {
     for (const [move, mover] of this.waiting) {

@@ -177,6 +177,9 @@ class Table {
     this.laws.stops(peer, how === 'close' ? 'CLOSED' : 'NOT_MEMBER')
     const ending = how === 'close' ? peer.db.close() : peer.db.cluster.leave()
     await ending.catch(error => this.laws.require(false, `${peer.name} cannot ${how}: ${error}`))
+    // A waiting call fails in a task of its own, which a process that is killed now would not run.
+    if (how === 'close' && this.laws.isWaiting(peer))
+      await new Promise<void>(resolve => this.cluster.world.after(1, 'the end of a closed process', resolve))
     if (player.state !== during) return
     player.state = after
     if (how === 'close') peer.crash('kept')

@@ -17,3 +17,7 @@ it('a space follows the voters although all its leaders close', async () => {
 it.each([1845356413, 1845356694])('members that close in a row leave no joint configuration (%i)', async seed => {
   expect(await play(seed)).toEqual([])
 })
+
+it.each([1845356692, 1845356716, 1845356869])('a close ends the moves that wait for a quorum (%i)', async seed => {
+  expect(await play(seed)).toEqual([])
+})
