@@ -104,6 +104,20 @@ describe('the right of way', () => {
     expect(decided([...holding, lost, lost, lost])).toMatchObject([{ type: 'turn' }, { hasWay: false }])
   })
 
+  test.each([true, false])('PRIO2 a lock that does not help takes no pauses away (turns: %s)', isGranted => {
+    const pausesMs = (mayLock: boolean): number => {
+      let [event, past, sum]: [Event, Attempts, number] = [{ ...lost, mayLock }, noAttempts, 0]
+      for (;;) {
+        const [step, next] = nextStep(usual, { ...past, isSlow: !isGranted }, event)
+        if (step.type === 'reject') return sum
+        if ('pauseMs' in step) sum += step.pauseMs
+        event = step.type === 'turn' ? turn({ isPending: false }) : step.type === 'way' ? way : { ...lost, mayLock }
+        past = next
+      }
+    }
+    expect(pausesMs(true)).toBeGreaterThanOrEqual(0.9 * pausesMs(false))
+  })
+
   test('a holder never waits for a turn, or for a second lock', () => {
     const outcomes = fc.constantFrom('lost', 'gaveWay', 'outdated', 'void', 'repeated', 'cancelled')
     const flags = ['isContended', 'isChainable', 'mayLock', 'isOutraced', 'isGranted', 'isPending', 'hasHolder']

@@ -147,7 +147,7 @@ export type Step =
   /** No retry of the app's: the commit was not sent, and the same attempt is made again. */
   | ({ readonly type: 'outage'; readonly error: HarmonyError } & Start)
   | ({ readonly type: 'retry'; readonly pauseMs: number } & Start)
-  | { readonly type: 'turn'; readonly pauseMs: number }
+  | { readonly type: 'turn' | 'way'; readonly pauseMs: number }
   | { readonly type: 'way' }
 
 /** The last attempt cannot run again, so it must not lose by an old state (PRESUME2). */
@@ -194,6 +194,9 @@ function afterAttempt(policy: Policy, before: Attempts, end: AttemptEnd): [Step,
   const isDue = past.losses >= lossesMax
   const isHot = end.isContended || isDue || outcome === 'outdated' || outcome === 'void'
   const mayQueue = !end.isAcross && !past.isRepeated && (!past.isSlow || seen.retries % slowTurnEvery === 0)
+  // PRIO2. It makes up for the pauses that it has skipped under the lock.
+  if (seen.hasWay && end.isOutraced && past.losses > lossesMax)
+    return [{ type: mayQueue ? 'turn' : 'way', pauseMs: (lossesMax + 1) * pauseMs }, past]
   // An attempt that lost during its turn lost to another peer, or to a call without a turn.
   if (isConflict(outcome) && isHot && mayQueue)
     return [{ type: 'turn', pauseMs: past.hadTurn && outcome !== 'void' ? pauseMs : 0 }, past]
