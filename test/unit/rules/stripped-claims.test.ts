@@ -1,6 +1,8 @@
 /** ENTRY2: reading a claim throws if the token has it, and the schema's output does not. */
+import { isDeepStrictEqual } from 'node:util'
 import type { StandardSchemaV1 } from '@standard-schema/spec'
 import { type } from 'arktype'
+import { UnsecuredJWT } from 'jose'
 import * as v from 'valibot'
 import { describe, expect, test } from 'vitest'
 import { z } from 'zod'
@@ -57,13 +59,30 @@ describe('of each kind of schema', () => {
       expect([claims.other, claims.meta.other, claims.teams[0].banned]).toEqual([undefined, undefined, undefined])
     })
 
+    test('a test for a stripped claim throws, or does not find it', async () => {
+      const claims = await claimsOf(schema, token)
+      expect(() => 'banned' in claims).toThrow(stripped('banned'))
+      expect(() => 'banned' in claims.teams[1]).toThrow(stripped('teams[1].banned'))
+      expect(Object.hasOwn(claims, 'banned')).toBe(false)
+      expect(['meta' in claims, 'other' in claims, 'toString' in claims]).toEqual([true, false, true])
+    })
+
     test('the claims are plain data', async () => {
       const claims = await claimsOf(schema, { ...token, toJSON: 1, constructor: 1, ...JSON.parse('{ "then": 1 }') })
       for (const copy of [claims, { ...claims }, structuredClone(claims), JSON.parse(JSON.stringify(claims))])
         expect(copy).toEqual(declared)
+      expect(isDeepStrictEqual(claims, declared)).toBe(true)
+      expect(UnsecuredJWT.decode(new UnsecuredJWT(claims).encode()).payload).toEqual(declared)
       expect(encodeValue(claims)).toEqual(encodeValue(structuredClone(claims)))
     })
   })
+})
+
+test('a user does not pass for the variant of a union that has refused the claim', async () => {
+  const schema = z.union([z.object({ role: z.literal('admin') }), z.object({ sub: z.string() })])
+  expect('role' in (await claimsOf(schema, { sub: 'a', role: 'admin' }))).toBe(true)
+  const viewer = await claimsOf(schema, { sub: 'a', role: 'viewer' })
+  expect(() => 'role' in viewer).toThrow(stripped('role'))
 })
 
 test('no depth is too great', async () => {
@@ -136,6 +155,16 @@ test('an instance keeps its class, and an object may lack a prototype', async ()
   expect([claims.role, claims instanceof Account]).toEqual(['staff', true])
   expect(() => claims.banned).toThrow(stripped('banned'))
   expect(() => claims.meta.banned).toThrow(stripped('meta.banned'))
+})
+
+test('an instance that users share is guarded once for each claim', async () => {
+  const shared = new (class Account {})()
+  const schema = validating(() => shared)
+  for (const token of [{ banned: true }, { locked: true }]) await claimsOf(schema, token)
+  const guard: unknown = Object.getPrototypeOf(shared)
+  const claims = await claimsOf(schema, { banned: true, locked: true })
+  expect(Object.getPrototypeOf(claims) === guard).toBe(true)
+  expect(() => 'banned' in claims).toThrow(stripped('banned'))
 })
 
 test('what the schema passes on is unchanged, also with cycles', async () => {
