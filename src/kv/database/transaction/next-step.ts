@@ -31,6 +31,7 @@ import { BacklogError } from '../waiting-calls.ts'
 import { isConflict, type Outcome, type Reads } from './attempt.ts'
 import { type FailedAttempt, failedBySize, failsBySize } from './large-writes.ts'
 import type { Policy } from './policy.ts'
+import { lossesMax } from './right-of-way.ts'
 
 const pauseMsMax = 100
 /** Beyond the usual number of retries, as while a prepared transaction locks a key for hours. */
@@ -42,8 +43,6 @@ const longPauseMsMax = 1000
 const momentAfter = 3
 /** A transaction that was too slow for its turn waits for a new one once in this many retries. */
 const slowTurnEvery = 4
-/** A call asks for the right of way after this many losses, and then bears as many more. */
-const lossesMax = 2
 
 /** What a call has learnt from its attempts so far. */
 export interface Attempts {
