@@ -145,6 +145,13 @@ test('GRANT10 a guest that was told of a move gives nothing to a lost owner, als
   expect(lost.cluster.guests()).toMatchObject([{ connections: 1 }])
 })
 
+test('a guest that comes just after a move is told at the old door', async () => {
+  const { ada, open } = await startRoom()
+  const link = await ada.cluster.guestLink({ as: 'visitor' })
+  await ada.cluster.move()
+  await healthOf(await open('late', { link })).toBe('left')
+})
+
 test('a process exits by itself once it has closed its owner and its guests', async () => {
   const { index } = await bundle()
   const { status, out, err } = await runText(`
