@@ -65,12 +65,10 @@ export class LinkCalls implements GuestLinks {
     return (await this.keeper.until('the room')).links.list(this.core)
   }
 
-  /**
-   * @param given A text with a guest link, or an id that begins with `invite:` in a room with guest
-   * links.
-   */
+  /** @param given A text with a guest link, or an id in a room with guest links. */
   async revoke(given: string): Promise<void> {
-    const link = given.startsWith(idOfName('')) ? undefined : decodeGuestLink(linkAmid(given))
+    const isId = given.startsWith(idOfName('')) || !given.includes(guestLinkPrefix)
+    const link = isId ? undefined : decodeGuestLink(linkAmid(given))
     const id = link === undefined ? given : idOfName(link.name)
     const [row] = (await valuesOfRows(this.core, [linkRow(id)])) as [LinkRow | undefined]
     if (link !== undefined) {
@@ -80,7 +78,7 @@ export class LinkCalls implements GuestLinks {
       // An earlier link of this name has ended already, and the present one stays.
       return revokeGuest(this.core, id, { key: linkRow(id), holds: now => links.isTokenOf(link, now as LinkRow) })
     }
-    // The id may be that of an invitation, so it is blocked all the same.
+    // The id may be that of an invitation or a login, so it is blocked all the same.
     await revokeGuest(this.core, id)
     if (row === undefined)
       throw new HarmonyError('ABSENT', `no guest link has the id ${shown(id)}; guestLinks() lists them`)

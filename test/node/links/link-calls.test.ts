@@ -280,6 +280,22 @@ test('ABSENT for the link of another room, and for an unknown id, which is block
   await healthOf(await open('view', { link: own })).toBe('ok')
 })
 
+test('ABSENT for any id that no guest of a link can have, so no link outlives its revocation unnoticed', async () => {
+  const { ada } = await startRoom()
+  await ada.cluster.guestLink({ as: 'user', name: 'rita' })
+  await ada.cluster.guestLink({ as: 'visitor', name: 'poster' })
+  for (const id of ['user:rita', 'visitor:poster']) expect(await codeOf(ada.cluster.revoke(id))).toBe('ABSENT')
+  expect(await codeOf(ada.cluster.revoke(`visitor:${'0a'.repeat(16)}`))).toBe('done')
+})
+
+test("VALIDATION from revoke for a URL without a guest link, such as one with the room's own", async () => {
+  const { ada, full } = await startRoom()
+  const revokeUrl = () => codeOf(ada.cluster.revoke(`https://app.example/#${full}`))
+  expect(await revokeUrl()).toBe('VALIDATION')
+  await ada.cluster.guestLink({ as: 'reader' })
+  expect(await revokeUrl()).toBe('VALIDATION')
+})
+
 test('in a room without guest links, any id of an invitation can be revoked', async () => {
   const { ada } = await startRoom()
   expect(await codeOf(ada.cluster.revoke('invite:rita'))).toBe('done')

@@ -33,6 +33,9 @@ export const blockedRow = (id: string): Uint8Array => concatBytes(systemRows.blo
 
 export const isGuestId = (id: string): boolean => /^[^:]+:../s.test(id) && id.length <= idLengthMax
 
+/** A URL has the form of an id, but nobody would be blocked by it. */
+const isRevocable = (id: string): boolean => isGuestId(id) && !/^https?:\/\//.test(id)
+
 /** The row with the `ClockLead` of a guest's login: 60 0009 | name of the login. */
 export const leadRow = (id: string): Uint8Array =>
   concatBytes(systemRows.clockLeads.from, encodeText(id.slice(0, id.indexOf(':'))))
@@ -94,23 +97,23 @@ interface Condition {
 
 /**
  * Whether the argument of `revoke` means a guest link. Any URL that contains one does, because it
- * would otherwise be blocked as an id, and the link would stay valid. The id of a host's user never
- * does, whatever name that user has chosen.
+ * would otherwise be blocked as an id, and the link would stay valid. So does any id but that of a
+ * visitor, in a room with guest links. The id of a host's user never does, whatever name that user
+ * has chosen.
  */
 export async function namesGuestLink({ context: { guestLinks } }: Backend, given: unknown): Promise<boolean> {
   if (typeof given !== 'string') return false
-  if (given.startsWith('invite:')) return (await guestLinks?.hasAny()) === true
-  return (
-    given.includes(guestLinkPrefix) && (guestLinks !== undefined || !isGuestId(given) || /^https?:\/\//.test(given))
-  )
+  if (!given.startsWith('invite:') && given.includes(guestLinkPrefix))
+    return guestLinks !== undefined || !isRevocable(given)
+  return isRevocable(given) && !/^visitor:[0-9a-f]{32}$/.test(given) && (await guestLinks?.hasAny()) === true
 }
 
 /** @throws VALIDATION, and as a write. */
 export async function revokeGuest(core: Backend, id: string, condition?: Condition): Promise<void> {
   asPeer(core, 'block guests')
-  if (typeof id !== 'string' || !isGuestId(id))
+  if (typeof id !== 'string' || !isRevocable(id))
     throw invalid(
-      `a guest's id looks like "visitor:…", "invite:rita" or "shop:ada" (cluster.status().guest.id), not ${shown(id)}`,
+      `a guest's id looks like "visitor:…", "invite:rita" or "shop:ada" (cluster.status().guest.id), not ${shown(id)}. Only move ends the room's own link`,
     )
   await changeRow(
     core,
