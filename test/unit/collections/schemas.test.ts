@@ -254,6 +254,22 @@ describe.each(Object.entries(validators))('%s', (_, { bill, shop, strict, drawn 
     expect(await named()).toEqual(await named())
   })
 
+  it.each(['insert', 'put', 'insertMany', 'putMany'] as const)(
+    'K9: a repeated %s is refused if it cannot know the id that was generated',
+    async method => {
+      const write = (rows: ReturnType<typeof rowsOf>) =>
+        method === 'insert' || method === 'put'
+          ? rows[method]({ n: 1 }, { idempotencyKey: 'once' })
+          : rows[method]([{ n: 1 }], { idempotencyKey: 'once' })
+      const [before, afterReload] = [rowsOf(drawn), rowsOf(drawn)]
+      const first = await write(before)
+      for (let tries = 0; tries < 2; tries++)
+        await expect(write(afterReload)).rejects.toMatchObject({ code: 'EXISTS', retryable: false })
+      expect(await before.deleteMany({ where: { n: 1 } })).toMatchObject({ count: 1 })
+      expect(await write(before)).toEqual(first)
+    },
+  )
+
   it('arguments are taken at the call', async () => {
     const db = dbOf(shop)
     const { rows } = db.collections

@@ -1,7 +1,8 @@
 /**
  * Remembers the defaults that the schema has filled in for the latest calls outside transactions,
  * by their idempotency keys. A repeated `insert` then gets the same generated id as its first
- * attempt (K9).
+ * attempt (K9). After a reload, or in another database, that id is unknown, and the call is
+ * refused.
  */
 import { type FilledDefaults, TransactionDefaults } from '../../../kv/database/transaction/defaults.ts'
 
@@ -16,6 +17,8 @@ export class CallDefaults {
   private readonly ended = new Map<string, readonly FilledDefaults[]>()
   /** The sum of the lengths in `ended`. */
   private documents = 0
+  /** The running calls whose idempotency keys had been used. */
+  private readonly repeated = new WeakSet<TransactionDefaults>()
 
   begin(key: string): TransactionDefaults {
     const defaults = new TransactionDefaults()
@@ -23,6 +26,21 @@ export class CallDefaults {
     this.forget(key)
     this.running.set(key, defaults)
     return defaults
+  }
+
+  onRepeated(key: string): void {
+    const defaults = this.running.get(key)
+    if (defaults !== undefined) this.repeated.add(defaults)
+  }
+
+  /** What a call has generated anew, although an earlier one has taken effect in its place. */
+  unstored(defaults: TransactionDefaults): readonly FilledDefaults[] {
+    return this.repeated.has(defaults) && defaults.earlier.length === 0 ? defaults.made() : []
+  }
+
+  /** Ends a call whose defaults no later one may get. */
+  discard(key: string, defaults: TransactionDefaults): void {
+    if (this.running.get(key) === defaults) this.running.delete(key)
   }
 
   /** Releases the documents of the call, and keeps what the schema has filled in. */

@@ -64,9 +64,9 @@ export function settledNamed(
   })
 }
 
-function written({ additions, tag }: WriteRequest, at: Timestamp, { sum: value, isRepeated }: Answered): CoreWritten {
+function written({ additions }: WriteRequest, at: Timestamp, { sum: value, isRepeated }: Answered): CoreWritten {
   const version = versionOf(at)
-  if (isRepeated && tag !== undefined) return { version, isRepeated }
+  if (isRepeated) return { version, isRepeated }
   return value === undefined || additions?.length !== 1 ? { version } : { value, version }
 }
 
