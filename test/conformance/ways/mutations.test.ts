@@ -19,7 +19,7 @@ const faults: readonly Fault[] = [
     mutations: [
       {
         file: 'src/kv/ports/methods.ts',
-        edits: [['[packWrite(write), write.isOrdered]', '[packWrite({ ...write, ranges: [] }), write.isOrdered]']],
+        edits: [['write => [packWrite(write), ', 'write => [packWrite({ ...write, ranges: [] }), ']],
       },
     ],
     way: 'control channel',

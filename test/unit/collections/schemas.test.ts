@@ -265,7 +265,7 @@ describe.each(Object.entries(validators))('%s', (_, { bill, shop, strict, drawn 
       const first = await write(before)
       for (let tries = 0; tries < 2; tries++)
         await expect(write(afterReload)).rejects.toMatchObject({ code: 'EXISTS', retryable: false })
-      expect(await before.deleteMany({ where: { n: 1 } })).toMatchObject({ count: 1 })
+      expect(await before.deleteMany({ filter: ({ n }) => n === 1 })).toMatchObject({ count: 1 })
       expect(await write(before)).toEqual(first)
     },
   )
