@@ -6,9 +6,9 @@
  * flight (D45), and a *creator* is a draft that creates the document of later ones.
  *
  * D44  Only a field that is behind is folded: the device is cut off, or a guest's window holds its
- *      drafts with `editText`. The successor overwrites the others, and no pending draft lies
- *      between them. Creators stay. A successor whose preview fails replaces only drafts that fail,
- *      too. One that can get no preview replaces all.
+ *      drafts with `editText`. The successor overwrites the others, and no pending draft,
+ *      export or write by query lies between them. Creators stay. A successor whose preview fails
+ *      replaces only drafts that fail, too. One that can get no preview replaces all.
  *      Plain values that were typed while connected stay: a rule may refuse only a later one.
  *
  *   state     meaning                                         next
@@ -128,6 +128,10 @@ export class Folds {
   /** @param next The draft just after `call`: the successor, or one that it replaces. */
   private mayReplace(heir: Call, call: Call, next: Call): boolean {
     if (call.keystroke?.run !== heir.keystroke!.run || !overwrites(next, call)) return false
+    // An export or a write by query between them waits for the one, and holds back the other (K31).
+    const { queries } = this.driver.state
+    if (next.after.some(one => one.document === undefined && queries.has(one) && !call.after.includes(one)))
+      return false
     if (call.texts.length === 0 && !call.keystroke.wasCutOff) return false
     if (heir.wouldBeRefused !== undefined && call.wouldBeRefused === undefined) return false
     return call.target!.write === 'update' || !this.draftsOfDocument(call).some(one => one.creators.includes(call.id))

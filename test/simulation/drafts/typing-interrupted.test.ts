@@ -78,3 +78,15 @@ test('D47 a field hears that a key was typed while connected, even if its previe
     await disconnect()
     expect(tab.previews.map(({ isCutOff }) => isCutOff)).toEqual([false, true])
   }))
+
+test('D44 a later key does not replace one that an export waits for', () =>
+  play(async ({ open, disconnect, reconnect }) => {
+    const tab = await open()
+    await disconnect()
+    await tab.type(['R'], { keyMs: 500 })
+    const exporting = new Response(tab.db.export()).blob().catch((error: unknown) => error)
+    await tab.type(['Ry', 'Rye'], { keyMs: 500 })
+    expect(tab.pending()).toEqual(['R', 'Rye'])
+    await reconnect()
+    await exporting
+  }))
