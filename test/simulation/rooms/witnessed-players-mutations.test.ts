@@ -28,7 +28,7 @@ const mutations: Record<string, Mutation & { readonly seed: number }> = {
   'the search for a database that has moved': {
     seed: 2,
     file,
-    edits: [['platform.find(join.room, former, options.storage)', 'undefined']],
+    edits: [['platform.find(join.room, movedRoomsOf(join.link), options.storage)', 'undefined']],
   },
   LINKED5: { seed: 7, file, edits: [['await peer.setWitness(true, true)', '']] },
 }
