@@ -151,10 +151,14 @@ describe('or', () => {
     await run(Promise.all([move(), look()]))
   })
 
-  it.each([{ owner: 'bob' }, { done: true }, { owner: undefined }])('is refused with the branch %j', async branch => {
+  it.each([
+    [{ owner: 'bob' }, 'FORBIDDEN'],
+    [{ done: true }, 'FORBIDDEN'],
+    [{ owner: undefined }, 'VALIDATION'],
+  ])('is refused with the branch %o', async (branch, code) => {
     const { tasks, run } = await planScene(setting)
     const found = tasks.find({ where: { or: [{ owner: 'ada' }, branch] } } as object)
-    await expect(run(found)).rejects.toMatchObject({ code: 'FORBIDDEN' })
+    await expect(run(found)).rejects.toMatchObject({ code })
   })
 })
 

@@ -1,5 +1,5 @@
 /** Backups that are restored while the application goes on, and from another version of it. */
-import { afterEach, beforeEach, expect, it } from 'vitest'
+import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest'
 import { z } from 'zod'
 import type { CollectionDefinitions } from '../../../src/api/collection-types.ts'
 import type { Database } from '../../../src/api/types.ts'
@@ -109,9 +109,11 @@ it('a collection that another tab creates at the last moment is not overwritten'
   expect(await db.collections.notes.find()).toEqual([mine])
 })
 
-it('of two imports at a time, one stores its file', async () => {
+it('of two imports at a time, one stores its file, also within one millisecond', async () => {
   const file = await saved('binary')
-  const { db } = await open({ notes })
+  const { core, db } = await open({ notes })
+  const wall = vi.spyOn(core.clock, 'wall').mockReturnValue(Date.now())
+  onTestFinished(() => wall.mockRestore())
   const outcomes = await Promise.allSettled([0, 1].map(() => db.import(slowly(file, async () => {}))))
   expect(outcomes.map(({ status }) => status).sort()).toEqual(['fulfilled', 'rejected'])
   expect(await db.collections.notes.count()).toBe(count)

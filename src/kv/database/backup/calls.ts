@@ -100,7 +100,7 @@ function openOrFallBack(
 
 export async function importInto(
   transfers: TransferLayer,
-  target: Pick<Importing, 'space' | 'ended' | 'spool' | 'declared' | 'requireLevel'> & {
+  target: Pick<Importing, 'space' | 'ended' | 'spool' | 'random' | 'declared' | 'requireLevel'> & {
     readonly core: Data
     readonly whole: Backend | undefined
   },

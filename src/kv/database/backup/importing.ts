@@ -1,6 +1,7 @@
 /** What one call of `import` works on: its destination, its options, and its platform. */
 import type { AbortSignalLike, ImportProgress } from '../../../api/types.ts'
 import type { HarmonyError } from '../../../base/errors.ts'
+import type { Random } from '../../../platform.ts'
 import type { CrossSpace, Data, Preparing, Spaces, Witnessing } from '../../ports/ports.ts'
 import type { DeclaredCollection } from '../layers/collection-layer.ts'
 import type { RequireLevel } from '../writes/require-level.ts'
@@ -27,6 +28,7 @@ export interface Importing {
   readonly signal: AbortSignalLike | undefined
   readonly onProgress: ((progress: ImportProgress) => void) | undefined
   readonly spool: OpenSpool | undefined
+  readonly random: Random | undefined
   /** The error for all further calls; undefined while the database is open. */
   readonly ended: () => HarmonyError | undefined
 }
