@@ -4,6 +4,10 @@
  * Later ones wait for the write. An export takes its snapshot in the same order.
  */
 
+import { HarmonyError } from '../../../base/errors.ts'
+import { endsWithin } from '../../../kv/clocks/pause.ts'
+import { timeoutClock } from '../../../kv/clocks/timeout-clock.ts'
+import { unlessAborted } from '../../../kv/database/abort.ts'
 import type { AmongDrafts } from '../../../kv/database/layers/collection-layer.ts'
 import type { BehindDrafts } from '../../../kv/database/layers/transfers.ts'
 import { isFullRoom } from '../../../kv/ports/full-room.ts'
@@ -31,14 +35,26 @@ export class QueryOrder {
     }
   }
 
-  /** Orders an export, also in a full room. Undefined if no draft is pending. */
+  /**
+   * Orders an export, also in a full room. The user has asked for the file on a screen that shows
+   * the drafts, and may delete them next. Undefined if no draft is pending.
+   */
   readonly enterExport = (space: string): BehindDrafts | undefined => {
     const query = { space, collection: undefined }
     const touching = this.lifecycle.state.undecided.all.filter(call => mayTouch(call, query))
     if (touching.length === 0) return undefined
     this.lifecycle.dispatch({ type: 'query began', query })
+    const earlier = Promise.allSettled(touching.map(({ committed }) => committed))
     return {
-      earlier: Promise.allSettled(touching.map(({ committed }) => committed)),
+      async untilDecided(core, timeoutMs, signal) {
+        const waiting = unlessAborted(earlier, signal, false)
+        if (!(await endsWithin(timeoutClock(core.clock), timeoutMs, waiting)))
+          throw new HarmonyError(
+            core.statusSnapshot().cluster.health === 'no-quorum' ? 'NO_QUORUM' : 'TIMEOUT',
+            "the export would lack pending drafts, which were not committed within timeoutMs; try again when they are sent, or pass consistency: 'local' for a file without them",
+          )
+        await waiting
+      },
       admitLater: () => this.lifecycle.dispatch({ type: 'query ended', query }),
     }
   }

@@ -3,17 +3,15 @@
  * when it is first used.
  */
 
-import type { AbortSignalLike, ExportOptions, ExportStream, ImportOptions } from '../../../api/types.ts'
-import { HarmonyError, isHarmonyError } from '../../../base/errors.ts'
-import { endsWithin } from '../../clocks/pause.ts'
-import { timeoutClock } from '../../clocks/timeout-clock.ts'
+import type { ExportOptions, ExportStream, ImportOptions } from '../../../api/types.ts'
+import { isHarmonyError } from '../../../base/errors.ts'
 import { exportNames, importNames, optionsOf } from '../../options/option-names.ts'
 import { flag, invalid, oneOf, readOptions, shown, signalOf } from '../../options/options.ts'
 import { asPeer } from '../../ports/peers-only.ts'
 import type { Backend, CoreReadOptions, Data } from '../../ports/ports.ts'
 import { unlessAborted } from '../abort.ts'
 import type { LayersAbove } from '../layers/layers-above.ts'
-import type { BehindDrafts, TransferLayer } from '../layers/transfers.ts'
+import type { TransferLayer } from '../layers/transfers.ts'
 import type { ReadFallback } from '../reads/reader.ts'
 import type { Importing, ImportingDatabase } from './importing.ts'
 import { type Chunked, streamOf } from './stream-of.ts'
@@ -44,31 +42,12 @@ export function exportFrom(
   const begin = (): Promise<Chunked> =>
     given.consistency === undefined && fallback ? openOrFallBack(core, fallback, named, open) : open(named)
   const drafts = given.consistency === 'local' ? undefined : exportAmongDrafts?.(space)
-  const opening = drafts === undefined ? begin() : untilDecided(core, drafts, named.timeoutMs, signal).then(begin)
+  const opening = drafts === undefined ? begin() : drafts.untilDecided(core, named.timeoutMs, signal).then(begin)
   const wanted = unlessAborted(opening, signal, false)
   if (drafts !== undefined) wanted.then(drafts.admitLater, drafts.admitLater)
   // The snapshot of a cancelled export may still arrive.
   wanted.catch(() => opening.then(chunks => chunks.end())).catch(() => {})
   return streamOf(wanted) as ExportStream
-}
-
-/**
- * The user has asked for the file on a screen that shows the drafts, and may delete them next.
- * @throws NO_QUORUM, TIMEOUT, ABORTED
- */
-async function untilDecided(
-  core: Data,
-  { earlier }: BehindDrafts,
-  timeoutMs: number,
-  signal: AbortSignalLike | undefined,
-): Promise<void> {
-  const waiting = unlessAborted(earlier, signal, false)
-  if (!(await endsWithin(timeoutClock(core.clock), timeoutMs, waiting)))
-    throw new HarmonyError(
-      core.statusSnapshot().cluster.health === 'no-quorum' ? 'NO_QUORUM' : 'TIMEOUT',
-      "the export would lack pending drafts, which were not committed within timeoutMs; try again when they are sent, or pass consistency: 'local' for a file without them",
-    )
-  await waiting
 }
 
 /**

@@ -25,8 +25,11 @@ export interface Exporting {
 
 /** The position of an export in the order of the drafts. */
 export interface BehindDrafts {
-  /** Resolves when the earlier drafts are committed or refused. */
-  readonly earlier: Promise<unknown>
+  /**
+   * Resolves when the earlier drafts are committed or refused.
+   * @throws NO_QUORUM, TIMEOUT, ABORTED
+   */
+  untilDecided(core: Data, timeoutMs: number, signal: AbortSignalLike | undefined): Promise<void>
   admitLater(): void
 }
 
