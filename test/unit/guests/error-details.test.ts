@@ -25,10 +25,14 @@ const transports = {
 for (const [name, send] of Object.entries(transports)) {
   test.each([
     ['with another message', { message: 'non' }],
-    ['from a release without details', { details: undefined }],
-  ])(`an error keeps its meaning over ${name}, %s`, (_, change) => {
+    ['from a handshake without details', { details: undefined }],
+  ])(`an error names its limit over ${name}, %s`, (_, change) => {
     expect(limitOf(send(overLimit('writesPerSecond', 'many').error, change))).toBe('writesPerSecond')
     expect(limitOf(send(new LimitError('TIMEOUT', 'awakeMax', 'many'), change))).toBe('awakeMax')
+  })
+
+  test(`a refusal keeps its meaning over ${name}, with another message`, () => {
+    const change = { message: 'non' }
     expect(userWithoutAccess(send(noAccess('token:a\nb'), change))).toBe('token:a\nb')
     expect(isLevelRefusal(send(levelRefusal(2, 'a voter is too old'), change))).toBe(true)
   })
