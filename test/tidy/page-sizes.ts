@@ -69,7 +69,7 @@ const wordsMax: Readonly<Record<string, number>> = {
   'rooms/witness': 2450,
   'start/choose': 1550,
   'start/from-dexie': 650,
-  'start/promises': 2600,
+  'start/promises': 2650,
   'tutorials/first-app': 1900,
   'tutorials/game': 1950,
   'tutorials/logins-and-rules': 1500,
