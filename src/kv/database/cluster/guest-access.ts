@@ -33,7 +33,7 @@ export const blockedRow = (id: string): Uint8Array => concatBytes(systemRows.blo
 
 export const isGuestId = (id: string): boolean => /^[^:]+:../s.test(id) && id.length <= idLengthMax
 
-/** A URL has the form of an id, but nobody would be blocked by it. */
+/** A URL has the form of an id, but blocking it would stop no guest. */
 const isRevocable = (id: string): boolean => isGuestId(id) && !/^https?:\/\//.test(id)
 
 /** The row with the `ClockLead` of a guest's login: 60 0009 | name of the login. */

@@ -3,7 +3,7 @@
  * gains no excuse. `docs/internals/simulation.md#the-lifetime-of-an-app` says how the table is
  * enforced.
  *
- * Only these two excuses were granted to existing events:
+ * Apart from the two rows for locks, only these excuses were granted to existing events:
  *
  * - A witness fills up amid a committed import. The mend needs a new level.
  * - A merge into a `full room` gives way to a draft that frees space, even if that draft is refused
