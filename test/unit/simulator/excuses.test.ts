@@ -59,7 +59,7 @@ it('no event gains an excuse, and no excuse gains a code', () => {
     'expired export: SNAPSHOT_TOO_OLD',
     'fenced backup: LOCKED directory-put-back second-host',
     'refused restore: ABSENT VALIDATION EXISTS room-replaced restore-left-over',
-    'lost lock: ABORTED freeze offline slow-line narrow-line silent-line tunnels short-spells release full-quota storage-error sign-out other-user removal close kill power-failure host-restart host-kill witness-kill never-together device-restored recover import-interrupted large-import directory-put-back room-replaced room-imported witness-put-back witness-wiped new-link move-interrupted move-forced leave-and-share',
+    'lost lock: ABORTED freeze offline slow-line narrow-line silent-line tunnels short-spells release full-quota storage-error sign-out other-user removal close kill power-failure host-restart host-kill host-disk-full witness-kill never-together device-restored recover import-interrupted large-import directory-put-back room-replaced room-imported witness-put-back witness-wiped new-link move-interrupted move-forced leave-and-share',
     'token of a merge: device-restored recover witness-put-back witness-wiped directory-put-back room-replaced new-device move-forced leave-and-share',
     'seat of a merge: late-device failed-join recovery two-recoveries witness-restored',
     'seat of a second room: late-device',

@@ -29,6 +29,8 @@ export class Context {
   /** The latest release, and the one that a reloaded page gets. They differ after a rollback. */
   newest: Release = []
   published: Release = []
+  /** The release that all hosts have. It follows the published one after a delay. */
+  deployed: Release = []
   /** The latest link of a room of peers. */
   link: string | undefined
   /** The former links of a room with a witness, which moves without `force` have sealed. */

@@ -16,6 +16,8 @@ export interface Listener {
 
 /** In bytes a millisecond. Links between peers then need no queue. */
 const fast = 10_000
+/** A message that waits this long behind others can cost a holder its lock. */
+const jamMs = 2000
 
 export class Line {
   /** `offline`: the device knows that it has no network. `silent`: it does not. */
@@ -96,12 +98,16 @@ export class Line {
 
   /** Returns a function that sends a message, and says when its last byte will have left. */
   private direction(receiver: Clock, isOpen: () => boolean): (bytes: number, arrive: () => void) => number {
-    const { world } = this.context.cluster
+    const { cluster, history } = this.context
+    const { world } = cluster
     let freeMs = 0
     let arrivalMs = 0
     return (bytes, arrive) => {
       // No message of a stream follows one that was lost.
       if (this.state !== 'up') arrivalMs = Number.POSITIVE_INFINITY
+      // The event has ended long ago, but the line is still narrow.
+      if (freeMs - world.nowMs > jamMs)
+        history.spans.push({ kind: 'narrow-line', fromMs: world.nowMs, untilMs: freeMs })
       freeMs = Math.max(freeMs, world.nowMs) + bytes / this.shape.bytesPerMs
       arrivalMs = Math.max(arrivalMs + 0.001, freeMs + this.shape.roundTripMs / 2)
       if (Number.isFinite(arrivalMs))

@@ -243,8 +243,9 @@ export class Page {
     if (code !== 'FORBIDDEN') return undefined
     if (context.removed.has(viewer.user!)) return 'removed user'
     // After a rollback, the rules may lack a collection that the page still has.
-    const isWithdrawn = viewer.release.includes('adds a collection') && !context.published.includes('adds a collection')
-    return isWithdrawn ? 'older schema' : undefined
+    const hasIt = (release: Release): boolean => release.includes('adds a collection')
+    const mayLackIt = !hasIt(context.published) || (events.has('release-rolled-back') && !hasIt(context.deployed))
+    return hasIt(viewer.release) && mayLackIt ? 'older schema' : undefined
   }
 
   private noteWait(): void {

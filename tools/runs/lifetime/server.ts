@@ -105,6 +105,7 @@ export class Server {
     this.release = release
     this.rulesVersion++
     await this.restartAll()
+    this.context.deployed = release
   }
 
   /** The first host must refuse to start, which ends the rollback. It gets its former rules. */

@@ -287,12 +287,13 @@ export const excuses = {
       'sign-out',
       'other-user',
       'removal',
-      // The room's voter or server is away.
+      // The room's voter or server is away, or cannot store anything.
       'close',
       'kill',
       'power-failure',
       'host-restart',
       'host-kill',
+      'host-disk-full',
       'witness-kill',
       'never-together',
       // The data are replaced.

@@ -319,7 +319,10 @@ export interface AudienceRecord {
 export class History {
   /** The kinds of the events that have begun. */
   readonly events = new Set<string>()
-  /** When each event began and ended. One that still runs has no finite end. */
+  /**
+   * When each event began and ended. One that still runs has no finite end. A narrow line counts
+   * again whenever it is jammed.
+   */
   readonly spans: { readonly kind: string; readonly fromMs: number; untilMs: number }[] = []
   /** The released changes whose version has `convertDocument`. */
   readonly conversions: string[] = []
