@@ -47,6 +47,7 @@ const runs: Readonly<Record<string, Run>> = {
   guests: { suite: 'guests', flags: {}, minutes: 2 },
   sync: { suite: 'sync', flags: { rounds: '1' }, minutes: 6 },
   traffic: { suite: 'traffic', flags: {}, minutes: 2 },
+  witnesses: { suite: 'witnesses', flags: {}, minutes: 2 },
   host: { suite: 'host', flags: { rounds: '1', records: '1000' }, minutes: 8 },
   endurance: { suite: 'endurance', flags: { cases: 'return,dead-follower' }, minutes: 2 },
 }
