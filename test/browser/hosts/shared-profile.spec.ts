@@ -193,3 +193,26 @@ for (const [access, query] of [
     expect(await inPage(forgotten, read('ada'))).toBe('diary of ada')
     expect(await seenIn(forgotten)).toEqual(['diary of ada', 'of ada'])
   })
+
+test('an opening that fails amid a takeover reports its own error, and no deletion', async ({ context }) => {
+  await using site = await startSite(context, 'member')
+  await site.signIn('ada')
+  const holder = await site.open('user=token:ada')
+  expect(await outcomeOf(holder)).toBe('token:ada')
+  site.disconnect()
+
+  // The next tab's worker never answers, so its takeover is still under way when it gives up.
+  await context.addInitScript(() => {
+    globalThis.Worker = class extends Worker {
+      constructor() {
+        super(URL.createObjectURL(new Blob([])))
+      }
+    }
+  })
+  const late = await site.open('slow')
+  const isLinked = async () => (await navigator.locks.query()).pending!.some(({ name }) => name!.includes('client/'))
+  await expect.poll(() => late.evaluate(isLinked)).toBe(true)
+  await late.evaluate(() => new Promise(requestAnimationFrame))
+  await holder.close()
+  expect(await outcomeOf(late)).toMatch(/^TIMEOUT: .*cluster\.user/)
+})
