@@ -75,7 +75,9 @@ export class Tutorial {
 
   async serve([command, ...others]: readonly string[]): Promise<Terminal> {
     assert(command !== undefined && others.length === 0, 'a step starts one server')
-    const server = this.start(command.replace(/--port \d+/, '--host 127.0.0.1 --port 0'))
+    // Vite takes a killed predecessor for alive until the system has reaped that process.
+    const forVite = command.includes('npx vite') ? ' --bypass-lock' : ''
+    const server = this.start(command.replace(/--port \d+/, `--host 127.0.0.1 --port 0${forVite}`))
     this.port = Number(await server.printed(/\/\/127\.0\.0\.1:(\d+)\D/))
     return server
   }
