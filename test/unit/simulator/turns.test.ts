@@ -31,14 +31,16 @@ it('it reports two holders with one token', () =>
   expect(faultsOf(historyOf([{ token: '01' }, { token: '01' }], [0, 1]))).toContain('its token is not greater'))
 
 it('it reports a lost lock unless an event that can take it has just run', () => {
-  function lostBeside(kind: string, fromMs: number, untilMs: number): string {
+  function lostBeside(kind: string, fromMs: number, untilMs: number, where: { device?: string } = {}): string {
     const history = historyOf([{ end: { type: 'lost', atMs: 20_000 } }], [])
     history.events.add(kind)
-    history.spans.push({ kind, fromMs, untilMs })
+    history.spans.push({ kind, fromMs, untilMs, ...where })
     return faultsOf(history)
   }
   expect(lostBeside('offline', 14_000, 19_000)).toBe('')
+  expect(lostBeside('narrow-line', 14_000, 19_000, { device: 'ada' })).toBe('')
   for (const fault of [
+    lostBeside('narrow-line', 14_000, 19_000, { device: 'bob' }),
     lostBeside('type', 14_000, 19_000),
     lostBeside('wrong-clock', 14_000, 25_000),
     lostBeside('offline', 1000, 9000),

@@ -9,7 +9,7 @@ import type { Installation } from './items.ts'
 import type { Excuse } from './oracle/excuses.ts'
 import { type Edit, type Failure, History, type Loss } from './oracle/history.ts'
 import type { LifetimePlan, Trait } from './plan.ts'
-import type { Release } from './releases.ts'
+import type { Change, Release } from './releases.ts'
 
 class NoAnswer extends Error {}
 
@@ -31,6 +31,8 @@ export class Context {
   published: Release = []
   /** The release that all hosts have. It follows the published one after a delay. */
   deployed: Release = []
+  /** The changes that a rollback has ever withdrawn. */
+  readonly rolledBack = new Set<Change>()
   /** The latest link of a room of peers. */
   link: string | undefined
   /** The former links of a room with a witness, which moves without `force` have sealed. */

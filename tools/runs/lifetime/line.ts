@@ -107,7 +107,7 @@ export class Line {
       if (this.state !== 'up') arrivalMs = Number.POSITIVE_INFINITY
       // The event has ended long ago, but the line is still narrow.
       if (freeMs - world.nowMs > jamMs)
-        history.spans.push({ kind: 'narrow-line', fromMs: world.nowMs, untilMs: freeMs })
+        history.spans.push({ kind: 'narrow-line', device: this.device, fromMs: world.nowMs, untilMs: freeMs })
       freeMs = Math.max(freeMs, world.nowMs) + bytes / this.shape.bytesPerMs
       arrivalMs = Math.max(arrivalMs + 0.001, freeMs + this.shape.roundTripMs / 2)
       if (Number.isFinite(arrivalMs))

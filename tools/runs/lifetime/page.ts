@@ -244,7 +244,8 @@ export class Page {
     if (context.removed.has(viewer.user!)) return 'removed user'
     // After a rollback, the rules may lack a collection that the page still has.
     const hasIt = (release: Release): boolean => release.includes('adds a collection')
-    const mayLackIt = !hasIt(context.published) || (events.has('release-rolled-back') && !hasIt(context.deployed))
+    const mayLackIt =
+      !hasIt(context.published) || (context.rolledBack.has('adds a collection') && !hasIt(context.deployed))
     return hasIt(viewer.release) && mayLackIt ? 'older schema' : undefined
   }
 

@@ -87,6 +87,7 @@ function rollBack(scene: Scene): Promise<void> | undefined {
   const last = context.published.at(-1)
   if (last === undefined || needsVersion(last)) return undefined
   context.tell(`the release that ${last} is rolled back`)
+  context.rolledBack.add(last)
   grant(scene, 'older schema', writesAddition(last))
   return publish(scene, context.published.slice(0, -1))
 }

@@ -321,9 +321,9 @@ export class History {
   readonly events = new Set<string>()
   /**
    * When each event began and ended. One that still runs has no finite end. A narrow line counts
-   * again whenever it is jammed.
+   * again whenever it is jammed, but only for its `device`.
    */
-  readonly spans: { readonly kind: string; readonly fromMs: number; untilMs: number }[] = []
+  readonly spans: { readonly kind: string; readonly device?: string; readonly fromMs: number; untilMs: number }[] = []
   /** The released changes whose version has `convertDocument`. */
   readonly conversions: string[] = []
   readonly derivations: Derivation[] = []

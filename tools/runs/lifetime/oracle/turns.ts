@@ -13,10 +13,13 @@ const noticeMs = 10_000
 export function* faultsOfTurns(history: History, allowance: Allowance): Iterable<string> {
   const { turns, end, spans, merging } = history
   const causes: readonly string[] = excuses['lost lock'].events
-  const hasCause = (atMs: number): boolean =>
-    spans.some(({ kind, fromMs, untilMs }) => causes.includes(kind) && fromMs <= atMs && atMs <= untilMs + noticeMs)
+  const hasCause = (holder: string, atMs: number): boolean =>
+    spans.some(
+      ({ kind, device = holder, fromMs, untilMs }) =>
+        causes.includes(kind) && device === holder && fromMs <= atMs && atMs <= untilMs + noticeMs,
+    )
   for (const [number, { viewer, end }] of turns.entries())
-    if (end?.type === 'lost' && !(hasCause(end.atMs) && allowance.allows('lost lock', 'ABORTED')))
+    if (end?.type === 'lost' && !(hasCause(viewer.device, end.atMs) && allowance.allows('lost lock', 'ABORTED')))
       yield `turn ${number} of ${viewer.name} has lost its lock, although nothing has happened`
   const mayBeOfOtherHistory = ({ viewer }: Turn): boolean => merging.has(viewer.device)
   for (const [at, later] of (end?.ticks ?? []).entries()) {
