@@ -30,6 +30,11 @@ const runs: Readonly<Record<string, Run>> = {
     flags: { rounds: '3', seconds: '1', engines: embedded, cases: transactionCaseNames.join(',') },
     minutes: 2,
   },
+  'transactions-single': {
+    suite: 'transactions',
+    flags: { rounds: '7', seconds: '1', engines: embedded, cases: 'increment-1,transfer-1' },
+    minutes: 2,
+  },
   queries: { suite: 'queries', flags: {}, minutes: 1 },
   'storage-browser': { suite: 'storage-browser', flags: {}, minutes: 8 },
   replication: { suite: 'replication', flags: { seconds: '1' }, minutes: 10 },
