@@ -101,8 +101,9 @@ describeOnWorkerd('the memory of an object', () => {
 })
 
 describeOnWorkerd('a sender above its rate', () => {
-  async function sendOverPipes(pipes: number, bytesEach: number): Promise<RawClient> {
-    const cloud = await startCloud({ limits: { relayBytesPerSecondMax: 4 * mebibyte } })
+  /** At this rate next to nothing is paid during a test, so the machine's speed does not matter. */
+  async function sendOverPipes(pipes: number, bytesEach: number): Promise<{ sender: RawClient; reader: RawClient }> {
+    const cloud = await startCloud({ limits: { relayBytesPerSecondMax: 16 } })
     const [sender, reader] = [await RawClient.connect(cloud, 'rate'), await RawClient.connect(cloud, 'rate')]
     await sender.openTo(reader, pipes)
     let frames = 0
@@ -116,16 +117,27 @@ describeOnWorkerd('a sender above its rate', () => {
           timeout: 60_000,
         })
     }
-    return sender
+    await sender.served()
+    return { sender, reader }
   }
 
   test('stays if each of its pipes keeps to its window, as a leader with many followers does', async () => {
-    const sender = await sendOverPipes(16, windowBytesMax)
+    const { sender } = await sendOverPipes(16, windowBytesMax)
+    expect(sender.closeCode).toBeUndefined()
+  })
+
+  test('stays if most of those pipes end while it still owes for them', async () => {
+    const { sender } = await sendOverPipes(16, windowBytesMax)
+    for (let at = 1; at < 16; at++) sender.send({ type: 'close', pipe: 2 * at + 1, reason: '' })
+    sender.write(1, fragment)
     await sender.served()
     expect(sender.closeCode).toBeUndefined()
   })
 
-  test('is closed if it ignores its window', async () => {
-    expect((await sendOverPipes(1, 256 * mebibyte)).closeCode).toBe(closeCodes.tooMuch)
+  test('is closed if it ignores its window, as soon as it owes four windows', async () => {
+    const { sender, reader } = await sendOverPipes(1, 16 * windowBytesMax)
+    expect(sender.closeCode).toBe(closeCodes.tooMuch)
+    await reader.served()
+    expect((reader.got('data').length * fragment.length) / windowBytesMax).toBeCloseTo(4, 0)
   })
 })
