@@ -37,6 +37,20 @@ export function killWorker(): number {
   return running.length
 }
 
+/** The page cannot read the answer to its first call. */
+export function garbleNextWorker(): void {
+  const Counted = globalThis.Worker
+  globalThis.Worker = class extends Counted {
+    constructor(...given: ConstructorParameters<typeof Worker>) {
+      super(...given)
+      globalThis.Worker = Counted
+    }
+    override postMessage(): void {
+      setTimeout(() => this.dispatchEvent(new MessageEvent('messageerror')))
+    }
+  }
+}
+
 const ownWorker = () =>
   new Worker(new URL('../../../platform/browser/worker/entry.ts', import.meta.url), { type: 'module' })
 

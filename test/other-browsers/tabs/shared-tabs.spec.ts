@@ -104,6 +104,19 @@ test('a client takes over after the site has gone @everywhere', async ({ launch,
   }
 })
 
+test('a takeover whose worker sends an unreadable message is tried again @everywhere', async ({ newTab, sources }) => {
+  const first = await newTab(sources)
+  const [holder, client] = [sharedPage(first), sharedPage(await newTab(sources))]
+  await holder.start()
+  await client.start()
+  await client.put('note', 1)
+  await client.garbleNextWorker()
+  await first.close()
+  expect(await client.get('note')).toBe(1)
+  expect(await client.eventsOf('deleted')).toEqual([])
+  expect(await client.eventsOf('error')).toEqual([expect.stringMatching(/^CLOSED: .*could not be read/)])
+})
+
 test('a database in memory is not shared', async ({ newTab, sources }) => {
   const page = sharedPage(await newTab(sources))
   expect(await page.start({ storage: 'memory' })).not.toBe(await page.start({ storage: 'memory' }))
