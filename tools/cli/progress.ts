@@ -9,7 +9,7 @@ export class ProgressLine {
   private readonly output: Output
   private readonly begunMs = performance.now()
   private readonly terminal = process.stderr.isTTY === true
-  private shownMs = performance.now()
+  private shownMs = this.begunMs
   private drawn = false
 
   /**
@@ -50,6 +50,11 @@ export class ProgressLine {
   note(text: string): void {
     this.end()
     this.output.note(text)
+  }
+
+  /** Announces a last step that cannot be counted, if any progress was shown before. */
+  announce(step: string): void {
+    if (this.shownMs > this.begunMs) this.note(step)
   }
 
   /** Erases the progress line. */
