@@ -47,7 +47,13 @@ const cards = collection({
   references: { author: 'people' },
 })
 
-export const collections = { tasks, lines, people, cards }
+const tickets = collection({
+  schema: z.object({ id: z.string().default(() => crypto.randomUUID()), owner: z.string() }),
+  key: 'id',
+  indexes: { byOwner: ['owner'] },
+})
+
+export const collections = { tasks, lines, people, cards, tickets }
 export type Task = Document<typeof tasks>
 export type Line = Document<typeof lines>
 export type AppTransaction = Transaction<typeof collections>
@@ -109,7 +115,7 @@ export const tasksApp: OpenedApp = {
   mutators,
   scopes: [
     { tasks: { byOwner: [owner] }, lines: { byOwner: [owner], totals: { stock: true } } },
-    { people: { byTeam: [owner] } },
+    { people: { byTeam: [owner] }, tickets: { byOwner: [owner] } },
     { cards: { byBoard: ['todo'] } },
     { cards: { byBoard: ['doing'] } },
   ],

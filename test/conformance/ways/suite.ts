@@ -31,6 +31,7 @@ import { burstInOrder, cancelledBeforeItsTurn, joinsInOrder, sharesInOrder } fro
 import { presenceRules } from './presence.ts'
 import { queryRules } from './queries.ts'
 import { randomCalls } from './random-calls.ts'
+import { repetitionRules } from './repetitions.ts'
 import { roomLockRules } from './room-locks.ts'
 import { totalRules } from './totals.ts'
 import { updateRules } from './updates.ts'
@@ -353,9 +354,26 @@ const rules: readonly WayRule[] = [
   { title: 'WAY1 Blobs are values, and writes keep their order', run: blobsInKeys },
   { title: 'WAY6 a Blob stays the same object while its document changes', run: blobsInDocuments },
   { title: 'WAY7 a Blob in a draft is shown, and committed', needs: 'drafts', run: blobsInDrafts },
+  {
+    title: 'WAY7 an export has the drafts that were made before it',
+    needs: 'drafts',
+    async run(way) {
+      const { db } = way
+      const drafts = [
+        db.mutate.add(taskOf('a', 0, 'by a mutator')),
+        db.draft.tasks.insert(taskOf('b', 0, 'by a draft')),
+      ]
+      const exported = (async () => new Response(db.export({ format: 'jsonl' })).text())()
+      const code = lacksOf(way).export
+      if (code === undefined) expect(await exported).toMatch(/by a mutator.*by a draft/s)
+      else expect(await failure(exported)).toMatchObject({ code })
+      await Promise.all(drafts.map(({ committed }) => committed))
+    },
+  },
   ...operatorRules,
   ...updateRules,
   ...upsertRules,
+  ...repetitionRules,
   ...totalRules,
   ...manyRules,
   ...argumentRules,
