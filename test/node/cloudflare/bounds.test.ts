@@ -134,6 +134,16 @@ describeOnWorkerd('a sender above its rate', () => {
     expect(sender.closeCode).toBeUndefined()
   })
 
+  test('stays if those pipes end while their windows are on the way', async () => {
+    const { sender, reader } = await sendOverPipes(16, 0)
+    for (let at = 1; at < 16; at++) reader.send({ type: 'close', pipe: 2 * at + 2, reason: '' })
+    await expect.poll(() => sender.got('close')).toHaveLength(15)
+    for (let sent = 0; sent < windowBytesMax; sent += fragment.length)
+      for (let at = 0; at < 16; at++) sender.write(2 * at + 1, fragment)
+    await sender.served()
+    expect(sender.closeCode).toBeUndefined()
+  })
+
   test('is closed if it ignores its window, as soon as it owes four windows', async () => {
     const { sender, reader } = await sendOverPipes(1, 16 * windowBytesMax)
     expect(sender.closeCode).toBe(closeCodes.tooMuch)
