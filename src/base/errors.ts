@@ -218,24 +218,14 @@ export interface ErrorRecord {
   readonly maybeCommitted: boolean
   readonly issues?: readonly Issue[]
   readonly stack?: string
-  /** Only a text, such as the mark of a deletion. Other causes may not be cloneable. */
-  readonly cause?: string
   /** A tab or a worker that is too old may refuse without them. */
   readonly details?: Details | undefined
 }
 
 export function errorToRecord(error: HarmonyError): ErrorRecord {
-  const { code, message, retryable, maybeCommitted, issues, stack, cause } = error
+  const { code, message, retryable, maybeCommitted, issues, stack } = error
   const details = detailsOf(error)
-  const record = {
-    code,
-    message,
-    retryable,
-    maybeCommitted,
-    details,
-    ...(stack === undefined ? {} : { stack }),
-    ...(typeof cause === 'string' && { cause }),
-  }
+  const record = { code, message, retryable, maybeCommitted, details, ...(stack === undefined ? {} : { stack }) }
   return issues.length === 0 ? record : { ...record, issues }
 }
 
