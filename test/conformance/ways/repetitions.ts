@@ -7,6 +7,8 @@ import type { Way } from './ways.ts'
 const buy = async (db: App): Promise<string> =>
   (await db.collections.tickets.insert({ owner }, { idempotencyKey: 'order 1' })).document.id
 
+const userOf = (db: App) => db.cluster.status().guest?.id
+
 const storedIds = async (db: App): Promise<string[]> => (await db.collections.tickets.find(mine)).map(({ id }) => id)
 
 export const repetitionRules = [
@@ -18,12 +20,12 @@ export const repetitionRules = [
     },
   },
   {
-    title: 'K9 an insert that repeats that of another database stores nothing, but a guest has keys of its own',
+    title: 'K9 an insert that repeats that of another database stores nothing, unless the user is another',
     async run({ db, elsewhere }: Way) {
       const first = await buy(elsewhere)
       const second = await resultOrError(buy(db))
       const stored = await storedIds(db)
-      if (db.cluster.status().guest !== undefined) expect(stored).toEqual([first, second].toSorted())
+      if (userOf(db) !== userOf(elsewhere)) expect(stored).toEqual([first, second].toSorted())
       else if (db === elsewhere) expect([second, stored]).toEqual([first, [first]])
       else expect([second, stored]).toMatchObject([{ code: 'EXISTS' }, [first]])
     },

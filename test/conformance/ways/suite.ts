@@ -70,6 +70,12 @@ const race =
     expect(found).toEqual([0, 1])
   }
 
+async function exportedText(db: App): Promise<string> {
+  const chunks: BlobPart[] = []
+  for await (const chunk of db.export({ format: 'jsonl' })) chunks.push(chunk)
+  return new Blob(chunks).text()
+}
+
 const place = (n: number): Key => ['k', n]
 
 const rules: readonly WayRule[] = [
@@ -363,7 +369,7 @@ const rules: readonly WayRule[] = [
         db.mutate.add(taskOf('a', 0, 'by a mutator')),
         db.draft.tasks.insert(taskOf('b', 0, 'by a draft')),
       ]
-      const exported = (async () => new Response(db.export({ format: 'jsonl' })).text())()
+      const exported = exportedText(db)
       const code = lacksOf(way).export
       if (code === undefined) expect(await exported).toMatch(/by a mutator.*by a draft/s)
       else expect(await failure(exported)).toMatchObject({ code })

@@ -87,6 +87,14 @@ describe.each(pairs)('first %s, then %s', (firstName, secondName) => {
     expect(site.errors).toEqual([])
   })
 
+  test('a guest of the other build repeats a write with its idempotency key', async () => {
+    const { listener } = await startFirstHost()
+    const { cards } = (await site.user(second, 'guest', listener)).collections
+    const insert = () => cards.insert({ id: 'once', title: 'Once', list: 'new', price: 1 }, { idempotencyKey: 'once' })
+    const inserted = await insert()
+    expect(await insert()).toEqual(inserted)
+  })
+
   test('a member changes its build offline, with waiting drafts, and changes back', async () => {
     const { host, listener } = await startFirstHost()
     const before = await site.user(first, 'ada', listener)

@@ -38,7 +38,7 @@ test('PRIO2 a function that takes locks does not wait for its own right of way',
   expect([runs, await cluster.run(host.db.get('n'))]).toEqual([3, 21])
 })
 
-test.each([true, false])('K9 an insert is refused if it is repeated after a reload (may read: %s)', async mayRead => {
+test.each([true, false])('K9 an insert is refused if it is repeated in another tab (may read: %s)', async mayRead => {
   const { cluster, world } = await served({
     authenticate: () => ({ sub: 'ada', expiresMs: 1e15 }),
     read: () => (mayRead ? [{ notes: true }] : []),
@@ -47,9 +47,10 @@ test.each([true, false])('K9 an insert is refused if it is repeated after a relo
   const open = async () => (await cluster.run(world.guest(collections, () => 'token'))).db.collections.notes
   const insert = (notes: Awaited<ReturnType<typeof open>>, idempotencyKey = 'once') =>
     cluster.run(notes.insert({ text: 'tea' }, { idempotencyKey }))
-  const before = await open()
+  const [before, beside] = [await open(), await open()]
   const first = await insert(before)
   expect(await insert(before)).toEqual(first)
+  await expect(insert(beside)).rejects.toMatchObject({ code: 'EXISTS' })
   const afterReload = await open()
   await expect(insert(afterReload)).rejects.toMatchObject({ code: 'EXISTS' })
   await insert(afterReload, 'another')
