@@ -69,3 +69,22 @@ test('K9 a repeated insert is also refused after a retry that was not sent', asy
   await cluster.advance(8000)
   await expect(insert()).rejects.toMatchObject({ code: 'EXISTS' })
 })
+
+test('K9 overlapping inserts share their id, and are all refused if they repeat another database', async () => {
+  const cluster = simulate('repeats')
+  const [first, , other] = await cluster.peers(3, { collections })
+  async function insertAtOnce(peer: typeof first, calls: number): Promise<string[]> {
+    const insert = () =>
+      peer!.db.collections.notes.insert({ text: 'tea' }, { idempotencyKey: 'once' }).then(
+        ({ document }) => document.id,
+        error => error.code,
+      )
+    return cluster.run(Promise.all(Array.from({ length: calls }, insert)))
+  }
+  const ids = await insertAtOnce(first, 3)
+  const { id } = (await cluster.run(first!.db.collections.notes.find()))[0]!
+  expect(ids).toEqual([id, id, id])
+  expect(await insertAtOnce(other, 3)).toEqual(['EXISTS', 'EXISTS', 'EXISTS'])
+  expect(await insertAtOnce(other, 1)).toEqual(['EXISTS'])
+  expect(await insertAtOnce(first, 2)).toEqual([id, id])
+})

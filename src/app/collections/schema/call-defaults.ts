@@ -10,6 +10,12 @@ const callsKept = 256
 /** Twice as many documents as one call can have. */
 const documentsKept = 20_000
 
+/** Shared by calls with one key that overlap in time, because each inherits from the one before. */
+interface Origin {
+  /** False if their first write was a repetition, and none remembered the call that it repeats. */
+  isKnown?: boolean
+}
+
 export class CallDefaults {
   /** The defaults of running calls, which still refer to their documents. */
   private readonly running = new Map<string, TransactionDefaults>()
@@ -19,23 +25,29 @@ export class CallDefaults {
   private documents = 0
   /** The running calls whose idempotency keys had been used. */
   private readonly repeated = new WeakSet<TransactionDefaults>()
+  private readonly origins = new WeakMap<TransactionDefaults, Origin>()
 
   begin(key: string): TransactionDefaults {
     const defaults = new TransactionDefaults()
-    defaults.earlier = this.running.get(key)?.made() ?? this.ended.get(key) ?? []
+    const before = this.running.get(key)
+    defaults.earlier = before?.made() ?? this.ended.get(key) ?? []
+    this.origins.set(defaults, before ? this.origins.get(before)! : this.ended.has(key) ? { isKnown: true } : {})
     this.forget(key)
     this.running.set(key, defaults)
     return defaults
   }
 
-  onRepeated(key: string): void {
+  onWritten(key: string, isRepeated: boolean): void {
     const defaults = this.running.get(key)
-    if (defaults !== undefined) this.repeated.add(defaults)
+    if (defaults === undefined) return
+    this.origins.get(defaults)!.isKnown ??= !isRepeated
+    if (isRepeated) this.repeated.add(defaults)
   }
 
   /** What a call has generated anew, although an earlier one has taken effect in its place. */
   unstored(defaults: TransactionDefaults): readonly FilledDefaults[] {
-    return this.repeated.has(defaults) && defaults.earlier.length === 0 ? defaults.made() : []
+    const hasOwn = this.repeated.has(defaults) && defaults.earlier.length === 0
+    return hasOwn || this.origins.get(defaults)!.isKnown === false ? defaults.made() : []
   }
 
   /** Ends a call whose defaults no later one may get. */
