@@ -5,6 +5,12 @@ import { type App, taskOf } from './app.ts'
 
 const key = ['k', 1]
 
+export async function exportedText(db: App): Promise<string> {
+  const chunks: BlobPart[] = []
+  for await (const chunk of db.export({ format: 'jsonl' })) chunks.push(chunk)
+  return new Blob(chunks).text()
+}
+
 export const abilities = {
   async 'all keys'(db) {
     await db.put(key, 1)
@@ -76,9 +82,7 @@ export const abilities = {
   },
   async export(db) {
     await db.put(key, 'exported')
-    let text = ''
-    for await (const bytes of db.export({ format: 'jsonl' })) text += new TextDecoder().decode(bytes)
-    expect(text).toContain('exported')
+    expect(await exportedText(db)).toContain('exported')
   },
   async import(db) {
     await db.import(new Response('{"key":["k",1],"value":"imported"}\n').body!)

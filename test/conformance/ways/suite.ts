@@ -19,7 +19,7 @@
 import { expect } from 'vitest'
 import type { Key, OpenTransaction } from '../../../src/api/types.ts'
 import { outsideScope } from '../../../src/base/async-context.ts'
-import { type Ability, abilities } from './abilities.ts'
+import { type Ability, abilities, exportedText } from './abilities.ts'
 import { additionRules } from './additions.ts'
 import { type App, type AppTransaction, type collections, mine, owner, type Task, taskOf } from './app.ts'
 import { argumentRules } from './arguments.ts'
@@ -69,12 +69,6 @@ const race =
     })
     expect(found).toEqual([0, 1])
   }
-
-async function exportedText(db: App): Promise<string> {
-  const chunks: BlobPart[] = []
-  for await (const chunk of db.export({ format: 'jsonl' })) chunks.push(chunk)
-  return new Blob(chunks).text()
-}
 
 const place = (n: number): Key => ['k', n]
 
