@@ -8,13 +8,13 @@ import type * as node from '../../platform/node/entry.ts'
 import type { TcpProxy } from '../support/tcp-proxy.ts'
 import { type Album, album, albumRules, firstNotes, type Operators } from './album.ts'
 import type { Build } from './app.ts'
-import { Site, storedPorts, untilWitnessIs, type WitnessBuild } from './board-site.ts'
+import { type RoomBuild, Site, storedPorts, untilWitnessIs, type WitnessBuild } from './board-site.ts'
 import type { HostBuild } from './builds.ts'
 import type { MarketBuild } from './market.ts'
 
 export type AlbumFixture = Exclude<keyof typeof storedPorts, 'node' | 'browser' | 'rooms' | 'objects'>
 
-type AlbumBuild = Build & HostBuild & WitnessBuild & Operators & MarketBuild & Pick<typeof node, 'editText'>
+type AlbumBuild = Build & HostBuild & RoomBuild & WitnessBuild & Operators & MarketBuild & Pick<typeof node, 'editText'>
 
 export class AlbumSite extends Site {
   readonly build: AlbumBuild
@@ -24,6 +24,11 @@ export class AlbumSite extends Site {
     super(folder)
     this.build = build
     this.port = storedPorts[fixture]
+  }
+
+  /** The address of the witness's signalling server. */
+  get via(): string {
+    return `ws://127.0.0.1:${this.port}/signal`
   }
 
   async startWitness(name = 'witness'): Promise<TcpProxy> {
@@ -50,7 +55,7 @@ export class AlbumSite extends Site {
   async found(name: string, { notes = firstNotes, witness = true } = {}): Promise<{ db: Album; link: string }> {
     const db = await this.openPeer(name)
     await db.collections.notes.insertMany(notes)
-    const link = await db.cluster.share({ via: `ws://127.0.0.1:${this.port}/signal`, witness })
+    const link = await db.cluster.share({ via: this.via, witness })
     if (witness) await untilWitnessIs(db, 'ok')
     return { db, link }
   }

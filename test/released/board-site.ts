@@ -41,6 +41,9 @@ export const storedPorts = {
   rooms: 21_313,
   objects: 21_314,
   replicas: 21_315,
+  retries: 21_316,
+  links: 21_317,
+  restores: 21_318,
 }
 
 export interface Listener {
@@ -149,11 +152,14 @@ export class Site {
     return this.device(build, name, { cluster: { host: url, room: 'home', token: () => name }, ...options })
   }
 
-  /** A device with `openRoom`. Its folder gets a subfolder for each room. */
-  async room(
+  /**
+   * A device with `openRoom`. Its folder gets a subfolder for each room.
+   * @typeParam App For `options` with other collections and mutators.
+   */
+  async room<App = Board>(
     { openRoom }: RoomBuild,
     name: string,
-    options: Pick<node.RoomOptions, 'link' | 'via' | 'witness' | 'create'>,
+    options: Pick<node.RoomOptions, 'link' | 'via' | 'witness' | 'create' | 'rules'>,
   ) {
     const db = await openRoom({
       storage: { dir: join(this.folder, name) },
@@ -162,7 +168,7 @@ export class Site {
       ...(options as object),
     })
     this.closers.push(() => db.close())
-    return db as unknown as Board & { readonly name: string }
+    return db as unknown as NoInfer<App> & { readonly name: string }
   }
 
   async close(): Promise<void> {

@@ -46,7 +46,13 @@ export async function backupOf(db: Album): Promise<StoredImports['file']> {
   return new Uint8Array(await new Response(db.export()).arrayBuffer())
 }
 
-async function copyAmidImport(site: AlbumSite, db: Album, file: StoredImports['file'], names: string[]): Promise<void> {
+export async function copyAmidImport(
+  site: AlbumSite,
+  db: Album,
+  file: StoredImports['file'],
+  names: string[],
+  replace = true,
+): Promise<void> {
   const moments: string[] = []
   const copy = (moment: string): void => {
     if (moments.includes(moment)) return
@@ -58,10 +64,10 @@ async function copyAmidImport(site: AlbumSite, db: Album, file: StoredImports['f
   }
   const firstRows = db.watch({ prefix: ['row'] }).next()
   const copying = firstRows.then(() => {
-    copy('replacing')
+    copy(replace ? 'replacing' : 'writing')
     return db.cluster.status().lastIndex
   })
-  const [copiedAt] = await Promise.all([copying, db.import(new Blob([file]), { replace: true, onProgress })])
+  const [copiedAt] = await Promise.all([copying, db.import(new Blob([file]), { replace, onProgress })])
   if (moments[0] !== 'staged' || copiedAt >= db.cluster.status().lastIndex)
     throw new Error(`the import into ${names[0]} has ended before its stores were copied`)
 }

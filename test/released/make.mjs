@@ -32,6 +32,9 @@
  *   *-rooms.br     such a room in a browser profile (`make-tabs.ts`)
  *   tickets.br     held locks and their waiters at a kill (`make-tickets.ts`)
  *   objects.br     the rows of a witness and a ledger in Durable Objects (`make-objects.ts`)
+ *   retries.br     idempotency keys of `kiosk.ts`, at a peer and at a host (`make-retries.ts`)
+ *   links.br       its guest links, their owner, and their guests (`make-links.ts`)
+ *   restores.br    imports without `replace`, and a text backup with its frame (`make-restores.ts`)
  *   manual.br      the pages of the manual, with their samples and promises
  *   package.br     the code for Node, without comments and indentation
  *   locks.br       the same for `harmonydb/locks`
@@ -92,6 +95,9 @@ async function makeAll() {
     order: async folder => writePeers('order', (await import('./make-order.ts')).makeOrder, folder),
     votes: async folder => writePeers('votes', (await import('./make-votes.ts')).makeVotes, folder),
     rooms: async folder => writePeers('rooms', (await import('./make-rooms.ts')).makeRooms, folder),
+    retries: async folder => writeAlbum('retries', (await import('./make-retries.ts')).makeRetries, folder),
+    links: async folder => writeAlbum('links', (await import('./make-links.ts')).makeLinks, folder),
+    restores: async folder => writeAlbum('restores', (await import('./make-restores.ts')).makeRestores, folder),
     tickets: writeTickets,
     objects: writeObjects,
     'indexeddb-rooms': writeRoomTabs,

@@ -1,8 +1,9 @@
-/** An import with `replace` that a release has left unfinished is still all or nothing. */
+/** An import that a release has left unfinished is still all or nothing. */
 // @vitest-environment-options { "isolated": "releases/stored-imports" }
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { openNodeCore } from '../../../platform/node/open.ts'
+import { parseVersion } from '../../../src/engine/raft-group/versioned.ts'
 import { readDefaults } from '../../../src/kv/options/options.ts'
 import { decodeHead, type Head, headRow } from '../../../src/kv/replacement/rows.ts'
 import { onlyOf } from '../../../src/kv/rows/own-row.ts'
@@ -10,6 +11,7 @@ import { type Album, firstNotes } from '../../released/album.ts'
 import type { AlbumSite } from '../../released/album-site.ts'
 import { type Files, releasesWith } from '../../released/fixture.ts'
 import { importedNotes, importedRows, type StoredImports } from '../../released/make-imports.ts'
+import type { StoredRestores } from '../../released/make-restores.ts'
 import { expectCommitted, putBack } from './stored-album.ts'
 
 /** How far the import has come. The copy does not enter its room, so it cannot go on. */
@@ -81,5 +83,41 @@ describe.each(releasesWith('imports'))('an import of release %s', release => {
     expect((await headOf(site, 'replacing/laptop'))?.phase).toBe('writing')
     await site.startWitness('replacing/witness')
     await expectWholeFile(await site.openPeer(name))
+  })
+})
+
+describe.each(releasesWith('restores'))('an import without replace of release %s', release => {
+  test('a staged file is discarded, and the empty database takes the import again', async () => {
+    const { site, files, file } = putBack<StoredRestores>(release, 'restores')
+    expect(keysIn(files, 'staged/restored')).toBeGreaterThan(importedRows / 2)
+    const db = await site.openPeer('staged/restored')
+    expect(await rowsOf(db)).toEqual([])
+    await db.import(new Blob([file]))
+    await expectWholeFile(db)
+  })
+
+  test('a committed import is finished', async () => {
+    const { site, files } = putBack<StoredRestores>(release, 'restores')
+    const written = keysIn(files, 'writing/restored') - importedRows
+    expect(written).toBeGreaterThan(0)
+    expect(written).toBeLessThan(importedRows)
+    await expectWholeFile(await site.openPeer('writing/restored'))
+  })
+
+  test('versions that have leapt go on from there', async () => {
+    const { site, version } = putBack<StoredRestores>(release, 'restores')
+    expect(parseVersion(version)).toBeGreaterThan(2 ** 32)
+    const db = await site.openPeer('restored')
+    const next = await db.put('last', false, { ifVersion: version })
+    expect(parseVersion(next.version)).toBeGreaterThan(parseVersion(version)!)
+  })
+
+  test('a text backup is imported only with its last line', async () => {
+    const { site, text } = putBack<StoredRestores>(release, 'restores')
+    const db = await site.openPeer('copy')
+    const cut = text.replace(/.*\n$/, '')
+    await expect(db.import(new Blob([cut]))).rejects.toMatchObject({ code: 'CORRUPT' })
+    await db.import(new Blob([text]))
+    await expectCommitted(db, firstNotes)
   })
 })
