@@ -90,6 +90,7 @@ export async function makeOrder(build: Build, folder: string): Promise<StoredOrd
   }
   const embedded = await record('embedded', site => site.startAlone('a'))
   const room = await record('room', async site => {
+    await site.create('a')
     const servers = await site.startReady('a', 'b', 'c')
     return servers.find(db => db.cluster.status().role === 'follower')!
   })

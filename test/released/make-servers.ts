@@ -38,6 +38,11 @@ export class ServerSite extends Site {
     return this.peer<Database>(this.build, name, { ...withoutApp, cluster })
   }
 
+  /** Creates the room in this server's store, because declared servers create none. */
+  async create(name: string): Promise<void> {
+    await (await this.start(name, { role: 'server', bootstrap: true })).close()
+  }
+
   /** An embedded database. */
   startAlone(name: string): Promise<Database> {
     return this.peer<Database>(this.build, name, withoutApp)
@@ -62,7 +67,7 @@ export async function makeServers(build: Build, folder: string): Promise<StoredS
 }
 
 async function makeRoom(site: ServerSite, copyTo: (moment: string) => void): Promise<string | undefined> {
-  await (await site.start('a', { role: 'server', bootstrap: true })).close()
+  await site.create('a')
   const [a, b, c] = (await site.startReady('a', 'b', 'c')) as [Database, Database, Database]
   const { clusterId } = a.cluster.status()
   await a.put('sold', 1)
