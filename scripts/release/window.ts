@@ -10,7 +10,7 @@ import { isAbove } from './versions.ts'
 const levelsPath = 'src/base/levels.ts'
 
 /** `package` and `browser` stay, because the tests of a refusal run them. */
-const ofLastRelease = ['types', 'manual', 'simulation', 'locks']
+const ofLastRelease = ['types', 'manual', 'simulation', 'locks', 'cloudflare']
 
 export const folderOf = (name: string): string => `test/released/${name}`
 

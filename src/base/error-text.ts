@@ -1,15 +1,7 @@
 /**
- * The only file that reads the text of errors. It is for senders that give nothing else: the
- * last release, and platforms. All other code decides by codes and details (`error-details.ts`).
+ * The only file that reads the text of errors. It is for platforms, which give nothing else. All
+ * other code decides by codes and details (`error-details.ts`).
  */
-import type { Details } from './error-details.ts'
-
-/**
- * The details of an error that has arrived without them. A host of 0.10 refuses in that form if it
- * meets a limit during the handshake (`test/golden/guest-protocol.test.ts`).
- */
-export const legacyDetails = ({ code, message }: { readonly code: string; readonly message: string }): Details =>
-  code === 'TIMEOUT' || code === 'QUOTA' ? { limit: /\(limit (\w+)\)/.exec(message)?.[1] } : {}
 
 /** `fetch` throws a plain TypeError. These are its texts in Node, Chromium, Firefox and WebKit. */
 export const isFailedFetch = (message: unknown): boolean =>

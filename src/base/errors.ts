@@ -6,7 +6,6 @@
  * may repeat a CONFLICT, and one that outlives the closed host, room or tab may repeat CLOSED.
  */
 import { type Details, detailsOf, withDetails } from './error-details.ts'
-import { legacyDetails } from './error-text.ts'
 
 export const errorCodes = [
   'CONFLICT',
@@ -231,7 +230,7 @@ export function errorToRecord(error: HarmonyError): ErrorRecord {
 
 /** An error that another thread, tab or platform has sent. */
 export const receivedError = (sent: Pick<ErrorRecord, 'code' | 'message' | 'details'> & ErrorDetails): HarmonyError =>
-  withDetails(new HarmonyError(sent.code, sent.message, sent), sent.details ?? legacyDetails(sent))
+  withDetails(new HarmonyError(sent.code, sent.message, sent), sent.details ?? {})
 
 export function errorFromRecord(record: ErrorRecord): HarmonyError {
   const error = receivedError(record)

@@ -1,11 +1,10 @@
 /**
  * What the pages and hosts of the last release rely on. The encoders of releases wrote the files in
- * `guests/`, so they never change. `0.10.txt` has a whole handshake.
+ * `guests/`, so they never change. `0.11.txt` has a whole handshake.
  */
 import { readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
 import { ByteReader } from '../../src/base/byte-codec.ts'
-import { legacyDetails } from '../../src/base/error-text.ts'
 import { hexDecode, hexEncode } from '../../src/base/hex.ts'
 import { buildLevel, levelRefusal } from '../../src/base/levels.ts'
 import { commonVersion, ownVersions } from '../../src/engine/mesh/guest-handshake.ts'
@@ -73,8 +72,8 @@ test('each type of request has a sample', () => {
   expect(new Set(sampled)).toEqual(new Set(Object.keys(requestTypes)))
 })
 
-describe('beside release 0.10', () => {
-  const sample = (side: string): Uint8Array => hexDecode(samplesIn('0.10', side)[0]!)!
+describe('beside release 0.11', () => {
+  const sample = (side: string): Uint8Array => hexDecode(samplesIn('0.11', side)[0]!)!
   /** All fields of the object that begins at this byte, also those that this build ignores. */
   const fieldsAt = (bytes: Uint8Array, at: number) => decodeValue(new ByteReader(bytes, at).bytes())
 
@@ -86,22 +85,24 @@ describe('beside release 0.10', () => {
     expect(shares).toEqual([false, true, true, true, false])
   })
 
-  test('its handshake options are understood, and this build asks for all that it asks for', () => {
+  test('its handshake options are understood, and this build sends the one that its host demands', () => {
     const [bytes, token] = [sample('handshake'), Uint8Array.of(7, 8)]
     const requested = { create: true, roomId: 'i', compress: true }
-    expect(handshakeOptionsIn(bytes)).toEqual({ requested: { ...requested, compact: true }, token })
-    expect(fieldsAt(withHandshakeOptions(requested, token), 0)).toEqual(fieldsAt(bytes, 0))
+    expect(handshakeOptionsIn(bytes)).toEqual({ requested, token })
+    expect(fieldsAt(withHandshakeOptions(requested, token), 0)).toMatchObject({
+      value: { ...requested, compact: true },
+    })
   })
 
-  test('its welcome is understood, and this build offers all that it offers', () => {
+  test('its welcome is understood, and this build sends the field that its client demands', () => {
     const bytes = sample('host welcome')
     const ofMember = { access: 'member', history: 'h', registration: 'r', compact: true }
     const about = { room: 'r', roomId: 'i', peer: 'p', presence: true, writeWindow: 500, ...ofMember }
-    expect(decodeHostMessage(bytes)).toEqual({ ...welcome, about: { ...about, intents: true } })
+    expect(decodeHostMessage(bytes)).toEqual({ ...welcome, about })
     const own = encodeHostMessage({ ...welcome, about })
     const headBytes = samplesIn('0.3', 'host welcome')[0]!.length / 2
     expect(own.subarray(0, headBytes)).toEqual(bytes.subarray(0, headBytes))
-    expect(fieldsAt(own, headBytes)).toEqual(fieldsAt(bytes, headBytes))
+    expect(fieldsAt(own, headBytes)).toMatchObject({ value: { ...about, intents: true } })
   })
 
   test('a gap keeps its bytes', () => {
@@ -111,12 +112,9 @@ describe('beside release 0.10', () => {
   })
 })
 
-test.each(['0.3', 'negotiated', 'live', 'compact', 'intents'])(
-  'a welcome in %s is decoded, so that its host can be admitted or refused clearly',
-  file => {
-    for (const hex of samplesIn(file, 'host welcome')) expect(decodeHostMessage(hexDecode(hex)!)).toMatchObject(welcome)
-  },
-)
+test.each(['0.3', 'negotiated', 'live', 'compact', 'intents'])('a welcome in %s is decoded', file => {
+  for (const hex of samplesIn(file, 'host welcome')) expect(decodeHostMessage(hexDecode(hex)!)).toMatchObject(welcome)
+})
 
 test.each(['host rows', 'host changes'])('the former answer "%s" is not taken for another', side => {
   expect(samplesIn('0.3', side).map(hex => decodeHostMessage(hexDecode(hex)!))).toEqual([undefined])
@@ -190,10 +188,8 @@ describe('frames', () => {
 test.each([
   [overLimit('writesPerSecond', 'many'), { limit: 'writesPerSecond' }],
   [new LimitError('TIMEOUT', 'awakeMax', 'many'), { limit: 'awakeMax' }],
-])('a refusal names its limit in its details, and in its sentence: %s', (error, details) => {
-  const refused = refusedMessage(error, () => {})
-  expect(refused).toMatchObject({ details })
-  expect(refused.type === 'refused' && legacyDetails(refused)).toEqual(details)
+])('a refusal names its limit in its details: %s', (error, details) => {
+  expect(refusedMessage(error, () => {})).toMatchObject({ details })
 })
 
 test.each([

@@ -53,11 +53,17 @@ export type SimulationBuild = typeof simulation
 /** `harmonydb/simulation`, from 0.8 on. */
 export const simulationOf = (release: string): Promise<SimulationBuild> => importFrom(release, 'simulation', 'index.js')
 
-/** The fixture has the files of the folder of that name in `dist/`. */
-function importFrom<Module>(release: string, fixture: string, file: string): Promise<Module> {
+/** The path of `harmonydb/cloudflare`. */
+export const workerOf = (release: string): string => unpack(release, 'cloudflare', 'index.js')
+
+const importFrom = <Module>(release: string, fixture: string, file: string): Promise<Module> =>
+  import(pathToFileURL(unpack(release, fixture, file)).href)
+
+/** Returns the file's path. The fixture has the files of the folder of that name in `dist/`. */
+function unpack(release: string, fixture: string, file: string): string {
   const folder = join(dirname(entriesOf(release).index), '..', fixture)
   if (!existsSync(folder)) putFiles(folder, readFixture<Files>(release, fixture))
-  return import(pathToFileURL(join(folder, file)).href)
+  return join(folder, file)
 }
 
 export type Host = Watched & Listening & { readonly guest: string }
@@ -65,10 +71,10 @@ export type Host = Watched & Listening & { readonly guest: string }
 const roomArgs = ['--dir', 'data', '--room', room.room]
 const inProject = (project: string) => ({ cwd: project, env: { HARMONYDB_SECRET: room.secret } })
 
-/** Creates the room in the project's database. Up to 0.10, `serve` does that itself. */
+/** Creates the room in the project's database. */
 export async function createRoom(cli: string, project: string): Promise<void> {
   const { status, err } = await run(cli, ['init', ...roomArgs], inProject(project))
-  if (status !== 0 && !err.includes('unknown command')) throw new Error(err)
+  if (status !== 0) throw new Error(err)
 }
 
 /**

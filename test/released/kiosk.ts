@@ -35,7 +35,10 @@ export const linkRules: node.Rules = {
     sold: { prefix: ['sold'], allow: () => true },
     orders: { collection: 'orders', allow: () => true },
   },
-  calls: { sign: { args: z.string(), run: sign }, claims: { args: null, run: tx => ({ ...tx.who.claims }) } },
+  calls: {
+    sign: { args: z.string(), run: sign },
+    claims: { args: null, run: (tx: Pick<node.Transaction, 'who'>) => ({ ...tx.who.claims }) },
+  },
 }
 
 /** A token is the name of its user. */

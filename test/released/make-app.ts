@@ -102,7 +102,7 @@ async function writeAppCode(project: string): Promise<void> {
 }
 
 /** Whether the project `host` of this release has rules without `strict`, which a host refuses. */
-export const lacksStrict = (release: string): boolean => releases.indexOf(release) <= releases.indexOf('0.10')
+const lacksStrict = (release: string): boolean => releases.indexOf(release) <= releases.indexOf('0.10')
 
 /** Gives the project `host` of a release the ported rules, if it needs them. Its data stay. */
 export async function portRules(release: string, project: string): Promise<void> {

@@ -38,6 +38,7 @@
  *   manual.br      the pages of the manual, with their samples and promises
  *   package.br     the code for Node, without comments and indentation
  *   locks.br       the same for `harmonydb/locks`
+ *   cloudflare.br  the same for `harmonydb/cloudflare`
  *   simulation.br  the same for the simulator, which imports most of its code from `package.br`
  *   browser.br     the code for browsers
  *   types.br       the types of the package
@@ -102,6 +103,7 @@ async function makeAll() {
     objects: writeObjects,
     'indexeddb-rooms': writeRoomTabs,
     locks: async () => writeFixture(join(target, 'locks'), await codeIn('locks')),
+    cloudflare: async () => writeFixture(join(target, 'cloudflare'), await codeIn('cloudflare')),
     manual: writeManual,
     'indexeddb-tabs': writeTabs,
     simulation: async () => writeFixture(join(target, 'simulation'), await codeIn('simulation')),

@@ -14,7 +14,7 @@ import type { IncomingMessage } from 'node:http'
 import type { WebSocket } from 'ws'
 import { ByteReader, ByteWriter } from '../../../src/base/byte-codec.ts'
 import { errorCodes, messageOf } from '../../../src/base/errors.ts'
-import { oldestLevel, outdatedText, untoldLevel } from '../../../src/base/levels.ts'
+import { oldestLevel, outdatedText } from '../../../src/base/levels.ts'
 import {
   decodeValue,
   encodeValue,
@@ -35,7 +35,7 @@ export const levelHeader = 'harmonydb-level'
 
 /** Undefined if this build works beside the sender's. */
 export function levelRefusalOf({ headers }: IncomingMessage, sender: 'command' | 'peer'): HarmonyError | undefined {
-  if (Number(headers[levelHeader] ?? untoldLevel) >= oldestLevel) return undefined
+  if (Number(headers[levelHeader] ?? 0) >= oldestLevel) return undefined
   const message =
     sender === 'command'
       ? `${outdatedText('this command')}: use the command of the running peer's version`

@@ -8,27 +8,20 @@ import type { Group } from './group.ts'
 import { roomPhaseIn, type State } from './lifecycle/machine.ts'
 import type { Links } from './network/links.ts'
 import type { PeerStatus, PeerSummary } from './peer-types.ts'
-import type { Standing } from './peer-view.ts'
 import type { Directory } from './spaces/space-list.ts'
 import type { Spaces } from './spaces/spaces.ts'
 import { type About, essentialVoters, serversOf } from './voters/voting.ts'
 import type { WitnessClient } from './witness/client.ts'
 
 /**
- * The lifecycle machine has reported a conflict with a cluster that has not given way since, or a
- * member of one that has lost the room stays linked: release 0.10 goes on writing then. A rival
- * alone is no conflict: an empty peer joins it, and a witness makes the devices of one follow.
+ * The lifecycle machine has reported a conflict with a cluster that has not given way since. A
+ * rival alone is no conflict: an empty peer joins it, and a witness makes the devices of one
+ * follow.
  */
 export function isInConflict(
   { phase }: State,
-  {
-    cluster,
-    links,
-    witness,
-    standing,
-  }: { cluster: ClusterId; links: Links; witness: WitnessClient; standing: Standing },
+  { cluster, links, witness }: { cluster: ClusterId; links: Links; witness: WitnessClient },
 ): boolean {
-  for (const said of links.adverts.values()) if (said.hasData && standing.hasLost(said)) return true
   const reported = roomPhaseIn(phase)?.visit.reported
   if (reported === undefined || reported.length === 0 || !links.open) return false
   const isThere = (other: string): boolean => other === witness.view?.log?.cluster || links.isInRoom(other as ClusterId)

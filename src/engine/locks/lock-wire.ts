@@ -30,7 +30,7 @@ export type LockMessage =
       readonly isAcross: boolean
       readonly startOrder: number
       readonly spans: readonly Span[]
-      /** As in `LockParameters`. Both follow the group, where a leader of 0.10 ignores them. */
+      /** As in `LockParameters`. Both follow the group. */
       readonly isWay?: boolean | undefined
       readonly session?: string | undefined
     }

@@ -15,7 +15,7 @@
  *       So the leader begins its epoch with an empty command, whose version counts as skipped too.
  *
  * A write asks for the base with a condition that always holds, and the base is just the timestamp
- * of its entry. So followers of every release apply it. A leader of 0.10 ignores the request.
+ * of its entry. So followers apply it like any other.
  *
  * With a correct clock, the new versions are greater than the lost ones, unless those come from a
  * restore within the last minute.

@@ -8,8 +8,11 @@
  * A device begins with `hello`. The witness sends `state` first, whenever the room changes for all
  * devices, and before each `pulled` and each batch of `raft`.
  *
- * Two values of ordinary fields say more, in a way that release 0.10 tolerates on either side: a
- * pull with `lostSerial`, and a state whose `leader` is the id of the log itself (`isHeld`).
+ * Two values of ordinary fields say more: a pull with `lostSerial`, and a state whose `leader` is
+ * the id of the log itself (`isHeld`).
+ *
+ * A witness demands exactly its own `version` in a hello, and no further bytes. So a device may say
+ * more only if the level in the server's offer shows that its witness reads that.
  */
 import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
 import type { Index, PeerId, Term } from '../../base/ids.ts'

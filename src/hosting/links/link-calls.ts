@@ -56,7 +56,7 @@ export class LinkCalls implements GuestLinks {
     keeper.keep(kind)
     const service = await keeper.until('the signalling server', one => one.hasDoor(kind) !== undefined)
     if (service.hasDoor(kind) === false)
-      throw new HarmonyError('VERSION_MISMATCH', 'guest links need a signalling server of 0.11 or later that relays')
+      throw new HarmonyError('VERSION_MISMATCH', 'guest links need a signalling server that relays')
     const row = await this.store(terms)
     return (await keeper.until('the room')).links.linkOf(terms.name, row)
   }

@@ -82,7 +82,7 @@ export interface JoinedRoom {
   readonly leaves: number
 }
 
-/** No join has succeeded. A holder of 0.10 ignores this form, because it has no `leaves`. */
+/** No join has succeeded. */
 export interface BoundRoom {
   readonly binding: Binding
   /** How often the database has left a room. A later leave ends the binding. */
@@ -121,8 +121,7 @@ export interface OpenedPeer {
   readonly mirror: StatusSnapshot
   readonly about: unknown
   readonly room: KnownRoom | undefined
-  /** Undefined from a holder of 0.10. */
-  readonly epochs?: Epochs | undefined
+  readonly epochs: Epochs
 }
 
 /**

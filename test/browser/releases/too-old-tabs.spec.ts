@@ -8,7 +8,7 @@ const call = callsTo<typeof import('./too-old-page.ts')>('./releases/too-old-pag
 
 let server: PageServer
 test.beforeAll(async () => {
-  server = await serveReleasedTab('0.8')
+  server = await serveReleasedTab('0.10')
 })
 test.afterAll(() => server.stop())
 
@@ -25,18 +25,18 @@ async function expectDismissed(old: Page): Promise<void> {
   expect(await call(old, 'put', 'late', 1)).toBe('VERSION_MISMATCH')
 }
 
-test('a holder of 0.8 and its client close, and a tab of this build takes over with their data', async ({
+test('a holder of 0.10 and its client close, and a tab of this build takes over with their data', async ({
   context,
 }) => {
   const olds = [await start(context, 'released'), await start(context, 'released')]
-  await call(olds[1]!, 'put', 'key', 'of 0.8')
+  await call(olds[1]!, 'put', 'key', 'of 0.10')
   const fresh = await start(context, 'current')
   for (const old of olds) await expectDismissed(old)
   expect(await call(fresh, 'outdated')).toMatchObject([{ side: 'other', message: expect.stringContaining('reload') }])
-  expect([await call(fresh, 'get', 'key'), await call(fresh, 'get', 'late')]).toEqual(['of 0.8', undefined])
+  expect([await call(fresh, 'get', 'key'), await call(fresh, 'get', 'late')]).toEqual(['of 0.10', undefined])
 })
 
-test('a holder of 0.8 whose page is busy is reported once', async ({ context }) => {
+test('a holder of 0.10 whose page is busy is reported once', async ({ context }) => {
   const old = await start(context, 'released')
   const fresh = await context.newPage()
   await fresh.goto(server.url)
@@ -52,7 +52,7 @@ test('a holder of 0.8 whose page is busy is reported once', async ({ context }) 
   expect(await call(fresh, 'outdated')).toHaveLength(1)
 })
 
-test('a client of 0.8 closes once it holds, and the open tab of this build goes on', async ({ context }) => {
+test('a client of 0.10 closes once it holds, and the open tab of this build goes on', async ({ context }) => {
   // A holder with a worker leaves its script to its clients. The old tab would run that one if its
   // own took over 150 ms to load, and its peer would then be of this build.
   const holder = await start(context, 'current', false)

@@ -39,6 +39,8 @@ type Write = (db: Handle) => unknown
 export interface Case {
   /** The first release that has these calls. Default: 0.3. */
   readonly since?: string
+  /** The last release that takes these calls. Later ones throw, and store no draft. */
+  readonly until?: string
   readonly form?: 'union'
   /** The page has read nothing. */
   readonly isBlind?: true
@@ -67,7 +69,7 @@ export const cases: Readonly<Record<string, Case>> = {
   'blind delete': { isBlind: true, writes: [call('delete', 'd0')] },
   'removed field': { writes: [update({ due: undefined })] },
   'removed field with a default': { writes: [update({ likes: undefined })] },
-  'undeclared field': { writes: [update({ likes: 4, typo: 1 })] },
+  'undeclared field': { until: '0.10', writes: [update({ likes: 4, typo: 1 })] },
   'trimmed and coerced values': { writes: [update({ title: ' Walk ', due: '2020-01-01' })] },
   'transformed value': { writes: [update({ cents: 2 })] },
   'nested defaults': { writes: [update({ place: { city: 'Bern' }, items: [{ text: 'Map' }] })] },
@@ -110,5 +112,9 @@ export const cases: Readonly<Record<string, Case>> = {
   'upsert with editText': { since: '0.8', writes: [call('upsert', 'd0', { title: editText('Hike', 'Hike up') })] },
 }
 
+const isInOrder = (a: string, b: string): boolean => a.localeCompare(b, 'en', { numeric: true }) <= 0
+
 export const casesOf = (release: string): [string, Case][] =>
-  Object.entries(cases).filter(([, { since = '0.3' }]) => since.localeCompare(release, 'en', { numeric: true }) <= 0)
+  Object.entries(cases).filter(
+    ([, { since = '0.3', until = release }]) => isInOrder(since, release) && isInOrder(release, until),
+  )

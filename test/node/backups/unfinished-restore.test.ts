@@ -5,7 +5,6 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { openDatabase } from '../../../platform/node/entry.ts'
-import { lastRelease } from '../../released/fixture.ts'
 import { secret } from '../../support/room-secret.ts'
 import { load } from '../any-build.ts'
 import { bundle, eventOf, initRoom, runHere, startServe, temporaryFolder, type Watched } from '../cli-kit.ts'
@@ -22,9 +21,10 @@ beforeAll(async () => {
   writeFileSync(whole, Buffer.from(await new Response(db.export()).arrayBuffer()))
 })
 
+/** Only releases up to 0.10 leave a part of a cut file behind. */
 async function restorePart(name: string, space?: string): Promise<void> {
   const bytes = readFileSync(whole)
-  const db = await (await load(lastRelease)).openDatabase({ name, storage: { dir: folder.in(name) } })
+  const db = await (await load('0.10')).openDatabase({ name, storage: { dir: folder.in(name) } })
   const importing = (space === undefined ? db : db.space(space)).import(
     new Blob([bytes.subarray(0, bytes.length * 0.7)]),
   )

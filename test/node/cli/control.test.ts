@@ -36,14 +36,15 @@ it('an idle command keeps its connection as long as it answers', async () => {
   client.terminate()
 })
 
-it('LEVEL9: a command that is too old is told so, and one of 0.10, which tells no level, is served', async () => {
+it('LEVEL9: a command that is too old or tells no level is told so, and one of the last release is served', async () => {
   const { url } = await serve()
   const headers = { authorization: 'Bearer token' }
-  const old = new WebSocket(url, { headers: { ...headers, [levelHeader]: oldestLevel - 1 } })
-  const [, response] = await once(old, 'unexpected-response')
   const refusal = { code: 'VERSION_MISMATCH', message: expect.stringContaining('this command is older') }
-  expect(decodeRefusal(await text(response))).toMatchObject(refusal)
-  const last = new WebSocket(url, { headers })
+  for (const level of [{ [levelHeader]: oldestLevel - 1 }, {}]) {
+    const [, response] = await once(new WebSocket(url, { headers: { ...headers, ...level } }), 'unexpected-response')
+    expect(decodeRefusal(await text(response))).toMatchObject(refusal)
+  }
+  const last = new WebSocket(url, { headers: { ...headers, [levelHeader]: oldestLevel } })
   onTestFinished(() => last.terminate())
   const [upgrade] = await once(last, 'upgrade')
   expect(upgrade.headers[levelHeader]).toBe(`${buildLevel}`)

@@ -1,9 +1,11 @@
 /** One object: bad frames, reads, expiry and deletion. */
+
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { expect, test } from 'vitest'
 import { WebSocket } from 'ws'
 import { closeCodes } from '../../../platform/network/signal-wire.ts'
+import { buildLevel } from '../../../src/base/levels.ts'
 import { RawClient } from './raw-client.ts'
 import { countsOf, source, storedIn } from './watched-worker.ts'
 import { describeOnWorkerd, startCloud } from './workerd.ts'
@@ -155,7 +157,7 @@ describeOnWorkerd('the object of a room', () => {
     const cloud = await startCloud({ source: withRoutes, limits: { connectionsPerRoomMax: 3 } })
     await cloud.json('/refuse-writes?r')
     for (let attempts = 0; attempts < 3; attempts++) {
-      const socket = new WebSocket(`${cloud.via}?room=r&id=${'a'.repeat(32)}&v=2`)
+      const socket = new WebSocket(`${cloud.via}?room=r&id=${'a'.repeat(32)}&v=2&level=${buildLevel}`)
       await expect(once(socket, 'open')).rejects.toThrow('500')
     }
     expect(await cloud.json('/sockets?r')).toBe(0)

@@ -1,8 +1,10 @@
 /** A client of the signalling server that sends single frames, and keeps all that it gets. */
+
 import { once } from 'node:events'
 import { vi } from 'vitest'
 import { WebSocket } from 'ws'
 import { decodePipeFrame, encodePipeFrame, type PipeFrame } from '../../../platform/network/pipe-wire.ts'
+import { buildLevel } from '../../../src/base/levels.ts'
 
 interface Server {
   readonly via: string
@@ -24,7 +26,7 @@ export class RawClient {
 
   private constructor({ via, headers = {} }: Server, room: string, id: string) {
     this.id = id
-    this.socket = new WebSocket(`${via}?room=${room}&id=${this.id}&v=2&pipes=1`, { headers })
+    this.socket = new WebSocket(`${via}?room=${room}&id=${this.id}&v=2&level=${buildLevel}&pipes=1`, { headers })
     this.socket.on('error', () => {})
     this.socket.on('close', code => (this.closeCode = code))
     this.socket.on('message', (data: Buffer, isBinary) => {

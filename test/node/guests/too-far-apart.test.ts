@@ -47,8 +47,8 @@ async function hosted() {
   return { host, authenticate }
 }
 
-/** Greets with these versions and options, and with a token. Returns the host's last word. */
-async function greet(address: string, versions: typeof ownVersions, options: object): Promise<HostMessage> {
+/** Greets with these versions, and with a token. Returns the host's last word. */
+async function greet(address: string, versions: typeof ownVersions): Promise<HostMessage> {
   const guest = await RawGuest.in(address, 'connected')
   onTestFinished(() => guest.end())
   const visitor = makeIdentity(new Uint8Array(32).fill(7))
@@ -58,7 +58,7 @@ async function greet(address: string, versions: typeof ownVersions, options: obj
   await guest.until(() => guest.received.length === 1)
   const first = guest.received[0]!
   if (first.type !== 'hello') return first
-  const signed = new ByteWriter().bytes(encodeValue(options)).raw(encodeText('token')).finish()
+  const signed = new ByteWriter().bytes(encodeValue({})).raw(encodeText('token')).finish()
   const proof = proveGuest(visitor, guestTranscript(hello, first.hello), signed)
   guest.send(concatBytes(Uint8Array.of(proofWithOptionsType), proof))
   await guest.until(() => guest.received.length === 2)
@@ -66,40 +66,37 @@ async function greet(address: string, versions: typeof ownVersions, options: obj
 }
 
 test.each([
-  ['of 0.2', { version: 1, versionMin: 1 }, {}],
-  ['of 0.3', { version: 2, versionMin: 1 }, {}],
-  ['of 0.4', { version: 2, versionMin: 1 }, { details: true, pipelining: true, chunks: true }],
-  ['two releases ahead', { version: version + 2, versionMin: versionMin + 2 }, { compact: true }],
-])('a host refuses a page %s, without details and without a look at its token', async (_, versions, options) => {
+  ['two releases behind', { version: version - 2, versionMin: versionMin - 2 }],
+  ['two releases ahead', { version: version + 2, versionMin: versionMin + 2 }],
+])('a host refuses a page %s, without details and without a look at its token', async (_, versions) => {
   const { host, authenticate } = await hosted()
-  expect(await greet(host.address, versions, options)).toEqual({ type: 'refused', ...refusal })
+  expect(await greet(host.address, versions)).toEqual({ type: 'refused', ...refusal })
   expect(authenticate).not.toHaveBeenCalled()
 })
 
 test.each([-1, 1])('a host admits a page that is %i release away', async away => {
   const { host, authenticate } = await hosted()
   const versions = { version: version + away, versionMin: versionMin + away }
-  expect(await greet(host.address, versions, { compact: true })).toMatchObject({ type: 'welcome' })
+  expect(await greet(host.address, versions)).toMatchObject({ type: 'welcome' })
   expect(authenticate).toHaveBeenCalledOnce()
 })
 
 /** Replaces a message of the real host. Undefined: it passes. */
 type Disguise = (message: HostMessage) => Uint8Array | undefined
 
-const disguises: Readonly<Record<string, Disguise>> = {
-  'refuses the page': () => encodeHostMessage({ type: 'refused', ...refusal }),
-  'is two releases ahead': message => {
+const releasesAway =
+  (away: number): Disguise =>
+  message => {
     if (message.type !== 'hello') return undefined
-    const versions = { version: version + 2, versionMin: versionMin + 2 }
+    const versions = { version: version + away, versionMin: versionMin + away }
     const hello = encodeHostHello({ ...versions, peer: '0'.repeat(32) as never, nonce: new Uint8Array(32) })
     return encodeHostMessage({ ...message, hello })
-  },
-  'runs 0.5': message => {
-    if (message.type !== 'welcome') return undefined
-    const head = new ByteWriter().u8(2).text(message.id).bytes(encodeValue({}))
-    for (const number of [message.version, message.rules, message.rights, message.messageBytes]) head.varint(number)
-    return head.bytes(encodeValue({ writeWindow: 8, chunks: true, live: true, records: true })).finish()
-  },
+  }
+
+const disguises: Readonly<Record<string, Disguise>> = {
+  'refuses the page': () => encodeHostMessage({ type: 'refused', ...refusal }),
+  'is two releases ahead': releasesAway(2),
+  'is two releases behind': releasesAway(-2),
 }
 
 /** A proxy in front of a host, and a page behind it. */

@@ -1,4 +1,4 @@
-/** A host with `convertDocument` serves its own pages, and those of 0.10 that have `migrate`. */
+/** A host with `convertDocument` serves its own pages, and those of the last release. */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -9,23 +9,22 @@ import { Site } from '../../released/board-site.ts'
 import { lastRelease } from '../../released/fixture.ts'
 import { current, load, thisBuild } from '../any-build.ts'
 
-const { collection, convertDocument, dropField } = current
+const { collection } = current
 
 const id = z.string()
 const former = z.object({ id, euros: z.number() })
 const schema = z.object({ id, cents: z.number(), note: z.string().optional() })
-/** It passes `euros` on, which `migrate` lost to the schema. */
+/** It passes `euros` on, which the schema lacks. */
 const toCents = (old: z.infer<typeof former>) => ({ ...old, cents: old.euros * 100 })
 
 const first = { prices: collection({ schema: former, key: 'id' }) }
 const unversioned = { schema, key: 'id', indexes: { cents: ['cents'] } } as const
-const second = (drops: boolean) => ({
+const second = (drops: boolean, { convertDocument, dropField } = current) => ({
   prices: collection({
     ...unversioned,
     migrations: { 2: [convertDocument(toCents), ...(drops ? [dropField('euros')] : [])] },
   }),
 })
-const secondWithMigrate = { prices: { ...unversioned, version: 2, migrate: toCents } }
 type App = Database<ReturnType<typeof second>>
 
 const cases = [thisBuild, lastRelease].flatMap(build =>
@@ -64,7 +63,7 @@ describe.for(cases)('a $access of $build, if the host drops the former field: $d
     await old.close()
 
     const host = await deploy(2, second(drops))
-    const db = await open<App>(build === thisBuild ? second(drops) : secondWithMigrate)
+    const db = await open<App>(second(drops, harmony))
     await expect.poll(() => db.drafts.current?.filter(({ state }) => state !== 'refused')).toEqual([])
     expect(db.drafts.current).toEqual([])
     const { prices } = db.collections

@@ -3,13 +3,10 @@ import { realpathSync } from 'node:fs'
 import { createServer } from 'vite'
 import { expect, onTestFinished, test } from 'vitest'
 import { harmonydb } from '../../../integrations/vite/entry.ts'
-import { refusal } from '../../support/refusal.ts'
+import { lastRelease } from '../../released/fixture.ts'
 import { load } from '../any-build.ts'
 import { bundle, temporaryFolder, Watched } from '../cli-kit.ts'
-import { errorsOf, healthOf, mutators, startRoom } from './link-kit.ts'
-
-/** The last one without doors. */
-const release = '0.10'
+import { healthOf, mutators, startRoom } from './link-kit.ts'
 
 async function playAt(via: string): Promise<void> {
   const { ada, open } = await startRoom({ via })
@@ -40,19 +37,16 @@ test("Vite's plugin has doors", async () => {
   await playAt(`${(await vite.listen()).resolvedUrls!.local[0]!.replace('http', 'ws')}signal`)
 })
 
-test(`a signalling server of ${release} gives VERSION_MISMATCH, and no link is made`, async () => {
-  const server = await (await load(release)).startSignalingServer({ port: 0 })
+test('a signalling server of the last release has doors', async () => {
+  const server = await (await load(lastRelease)).startSignalingServer({ port: 0 })
   onTestFinished(() => server.close())
-  const { ada } = await startRoom({ via: `${server.url}/signal` })
-  await expect(ada.cluster.guestLink({ as: 'reader' })).rejects.toMatchObject(refusal('VERSION_MISMATCH', '0.11'))
-  await ada.put('title', 'The room goes on')
-  expect([await ada.cluster.guestLinks(), errorsOf(ada)]).toEqual([[], []])
+  await playAt(`${server.url}/signal`)
 })
 
-test(`a peer of ${release} works beside guest links, and commits for their holders as the leader`, async () => {
+test('a peer of the last release commits for the holders of guest links as the leader', async () => {
   const { ada, full, folder, open } = await startRoom()
   const link = await ada.cluster.guestLink({ as: 'user', name: 'rita' })
-  await using old = await (await load(release)).openDatabase({ name: 'old', storage: { dir: folder.in('old') } })
+  await using old = await (await load(lastRelease)).openDatabase({ name: 'old', storage: { dir: folder.in('old') } })
   await old.cluster.join(full, { role: 'server' })
   await expect.poll(() => old.cluster.status().role).toBe('leader')
   const view = await open('view', { link: await ada.cluster.guestLink({ as: 'reader' }) })
@@ -61,7 +55,6 @@ test(`a peer of ${release} works beside guest links, and commits for their holde
   await old.put('title', 'Replay')
   expect(await view.get('title')).toBe('Replay')
   expect(await old.scan().toArray()).toMatchObject([{ value: 'invite:rita' }, { value: 'Replay' }])
-  // It knows only ids, and blocks them as it would an invitation.
   await old.cluster.revoke('invite:rita')
   await healthOf(rita).toBe('left')
   expect(await ada.cluster.guestLinks()).toMatchObject([{ id: 'invite:reader' }])

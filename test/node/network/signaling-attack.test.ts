@@ -3,13 +3,14 @@ import net from 'node:net'
 import { afterEach, describe, expect, it } from 'vitest'
 import { frameBytesMax } from '../../../platform/network/signal-wire.ts'
 import { startSignalingServer } from '../../../platform/node/signaling/server.ts'
+import { buildLevel } from '../../../src/base/levels.ts'
 import { sleep, until } from '../../support/waiting.ts'
 import { idA, idB, idC } from '../network-kit.ts'
 import { closeAll, member, open, raw, server, toClose, upgradeStatus } from './signaling-kit.ts'
 
 afterEach(closeAll)
 
-const handshake = `GET /signal?room=r&id=${idA}&v=2 HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n`
+const handshake = `GET /signal?room=r&id=${idA}&v=2&level=${buildLevel} HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n`
 
 describe('server, under attack', () => {
   const good = async (url: string): Promise<void> => {

@@ -15,8 +15,8 @@ import {
   untilElected,
 } from '../../released/app-content.ts'
 import { startHost } from '../../released/builds.ts'
-import { type Files, lastRelease, putFiles, readFixture, releasesWith } from '../../released/fixture.ts'
-import { lacksStrict, localSignaling, openAlone, openMember, portRules, tokenOf } from '../../released/make-app.ts'
+import { type Files, putFiles, readFixture, releasesWith } from '../../released/fixture.ts'
+import { localSignaling, openAlone, openMember, portRules, tokenOf } from '../../released/make-app.ts'
 import { finish } from '../../released/unfinished.ts'
 import { bundle, runHere, type TemporaryFolder, temporaryFolder } from '../cli-kit.ts'
 
@@ -100,8 +100,7 @@ describe.each(releasesWith('app'))('an application of release %s', release => {
 
   test('a host admits guests under its ported rules, and a blocked guest stays blocked', async () => {
     // The refusal must leave the directory usable. One release shows that.
-    if (release === lastRelease && lacksStrict(release))
-      await expect(startHost(await bundle(), folder.in('host'))).rejects.toThrow('strict: true')
+    if (release === '0.10') await expect(startHost(await bundle(), folder.in('host'))).rejects.toThrow('strict: true')
     await portRules(release, folder.in('host'))
     const host = await startHost(await bundle(), folder.in('host'))
     onTestFinished(async () => void (await host.stop('SIGKILL')))

@@ -1,20 +1,16 @@
 /**
- * Pages and hosts with the real code of 0.4 beside this build. The page is refused, keeps its
+ * Pages and hosts with the real code of 0.10 beside this build. The page is refused, keeps its
  * pending drafts, and commits each once as soon as both ends are up to date.
  */
 import { cpSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import type { DatabaseEvent, Rules } from '../../../platform/node/entry.ts'
-import { type Board, board, rules } from '../../released/board.ts'
+import type { DatabaseEvent } from '../../../platform/node/entry.ts'
+import type { Board } from '../../released/board.ts'
 import { decideEdits, leaveEdits, sentDifferences } from '../../released/board-content.ts'
 import { Site } from '../../released/board-site.ts'
 import { current, load } from '../any-build.ts'
 import { temporaryFolder } from '../cli-kit.ts'
-
-const { strict, visitors, members, ...shared } = rules
-/** The rules before their port. Release 0.4 knows no `strict`. */
-const formerRules = { ...shared, version: 1, calls: board.mutators } as unknown as Rules
 
 const refusal = { code: 'VERSION_MISMATCH', message: expect.stringContaining('more than one release') }
 const pendingIn = ({ drafts }: Board) => drafts.current!.filter(({ state }) => state !== 'refused')
@@ -25,12 +21,12 @@ describe.each(['guest', 'member'])('a %s', name => {
     const folder = temporaryFolder()
     const site = new Site(folder.path)
     onTestFinished(() => site.close().finally(() => folder.remove()))
-    const old = await load('0.4')
+    const old = await load('0.10')
     const listener = await site.listen()
     const line = await site.line(listener, 0)
     const events: DatabaseEvent[] = []
     const onEvent = (event: DatabaseEvent): void => void events.push(event)
-    const startOldHost = () => site.host(old, 'host', { rules: formerRules }, listener)
+    const startOldHost = () => site.host(old, 'host', {}, listener)
     const oldHost = await startOldHost()
     await oldHost.rooms.create('home')
     return {
@@ -46,7 +42,7 @@ describe.each(['guest', 'member'])('a %s', name => {
     }
   }
 
-  test('of 0.4 is refused by this host, and its drafts commit once after a reload', async () => {
+  test('of 0.10 is refused by this host, and its drafts commit once after a reload', async () => {
     const { site, old, line, oldHost, startNewHost, open, errors } = await start()
     const page = await open(old)
     await decideEdits(page, name)
@@ -72,7 +68,7 @@ describe.each(['guest', 'member'])('a %s', name => {
     expect(site.errors).toEqual([])
   })
 
-  test('of this build does not open at a host of 0.4, and keeps the drafts of its former code', async () => {
+  test('of this build does not open at a host of 0.10, and keeps the drafts of its former code', async () => {
     const { old, oldHost, startOldHost, startNewHost, open, outdated } = await start()
     const before = await open(old)
     await decideEdits(before, name)
@@ -90,7 +86,7 @@ describe.each(['guest', 'member'])('a %s', name => {
     expect(await sentDifferences(await open(current), name)).toEqual([])
   })
 
-  test('of this build that is open emits `outdated` at a host of 0.4, and its drafts wait', async () => {
+  test('of this build that is open emits `outdated` at a host of 0.10, and its drafts wait', async () => {
     const { site, oldHost, startOldHost, startNewHost, open, outdated } = await start()
     await oldHost.close()
     cpSync(join(site.folder, 'host'), join(site.folder, 'updated'), { recursive: true })

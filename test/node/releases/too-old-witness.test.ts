@@ -1,28 +1,38 @@
-/** A witness tells no level, so one of 0.4 is found only by the request that it does not know. */
-import { expect, onTestFinished, test } from 'vitest'
-import { Site, untilWitnessIs } from '../../released/board-site.ts'
+/** LEVEL9 between a device and its witness, with the real code of a release that is too old. */
+import { expect } from 'vitest'
+import type { DatabaseEvent } from '../../../platform/node/entry.ts'
+import { untilWitnessIs } from '../../released/board-site.ts'
+import { patiently } from '../../support/patiently.ts'
 import { current, load } from '../any-build.ts'
-import { temporaryFolder } from '../cli-kit.ts'
+import { test } from '../site-kit.ts'
 
-test('a room on a witness of 0.4 does not move until that server is updated', async () => {
-  const folder = temporaryFolder()
-  const site = new Site(folder.path)
-  onTestFinished(() => site.close().then(() => folder.remove()))
-  const old = await site.witness(await load('0.4'), 'witness', 0)
-  const laptop = await site.peer(current, 'laptop')
-  await laptop.put('note', 'milk')
-  const link = await laptop.cluster.share({ via: old.url, witness: true })
-  await untilWitnessIs(laptop, 'ok')
-  await expect(laptop.cluster.move()).rejects.toMatchObject({
-    code: 'VERSION_MISMATCH',
-    message: expect.stringContaining('too old to seal it'),
-  })
-  expect(await laptop.cluster.share()).toBe(link)
+test.for(['device', 'server'])(
+  'a %s of 0.10 is refused, and the room goes on after its update',
+  async (kept, { site }) => {
+    const old = await load('0.10')
+    const first = await site.witness(old, 'witness', 0)
+    const before = await site.peer(old, 'laptop')
+    await before.put('note', 'milk')
+    const link = await before.cluster.share({ via: first.url, witness: true })
+    await untilWitnessIs(before, 'ok')
+    await before.close()
+    await first.close()
 
-  await old.close()
-  await site.witness(current, 'witness', old.port)
-  await untilWitnessIs(laptop, 'ok')
-  const phone = await site.peer(current, 'phone')
-  await phone.cluster.join(await laptop.cluster.move())
-  expect(await phone.get('note')).toBe('milk')
-})
+    const events: DatabaseEvent[] = []
+    const onEvent = (event: DatabaseEvent): void => void events.push(event)
+    const server = await site.witness(kept === 'server' ? old : current, 'witness', first.port)
+    const refused = await site.peer(kept === 'device' ? old : current, 'laptop', { onEvent })
+    const told = () => JSON.stringify(events.filter(({ type }) => type === 'signaling'))
+    await expect.poll(told, patiently).toMatch(/older than (HarmonyDB )?0\.11.*update/)
+    await expect(refused.put('note', 'lost', { timeoutMs: 200 })).rejects.toMatchObject({ maybeCommitted: false })
+    expect(await refused.get('note', { consistency: 'local' })).toBe('milk')
+    await refused.close()
+    await server.close()
+
+    await site.witness(current, 'witness', first.port)
+    await untilWitnessIs(await site.peer(current, 'laptop'), 'ok')
+    const phone = await site.peer(current, 'phone')
+    await phone.cluster.join(link)
+    expect(await phone.get('note')).toBe('milk')
+  },
+)

@@ -1,10 +1,12 @@
 /** The pipe to a witness over real sockets. The test holds the witness's end. */
+
 import { once } from 'node:events'
 import { afterEach, expect, it } from 'vitest'
 import { WebSocket } from 'ws'
 import { encodePipeFrame, type PipeFrame } from '../../../platform/network/pipe-wire.ts'
 import { createNodeRendezvous } from '../../../platform/node/signaling/client.ts'
 import { startSignalingServer } from '../../../platform/node/signaling/server.ts'
+import { buildLevel } from '../../../src/base/levels.ts'
 import { type Pipe, pipeLowWaterBytes, type WitnessOffer } from '../../../src/platform.ts'
 import { until } from '../../support/waiting.ts'
 import { closeAll, server, toClose } from '../network/signaling-kit.ts'
@@ -113,7 +115,7 @@ it('OFFER2: a pipe ends with the next one, with either end, and with its connect
 
 it('PIPE3: a client that acknowledges without reading stalls the witness, and fills no queue', async () => {
   const { url, ends, stats } = await witnessServer()
-  const socket = new WebSocket(`${url}/signal?room=r&id=${idA}&v=2`)
+  const socket = new WebSocket(`${url}/signal?room=r&id=${idA}&v=2&level=${buildLevel}`)
   toClose.push(() => socket.terminate())
   await once(socket, 'open')
   socket.pause()

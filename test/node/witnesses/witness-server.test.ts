@@ -22,7 +22,6 @@ import { helloOf } from '../../../src/engine/witness/access.ts'
 import { Channel } from '../../../src/engine/witness/channel.ts'
 import { answerCodec, chunkBytes, requestCodec } from '../../../src/engine/witness/wire.ts'
 import type { WitnessOffer } from '../../../src/platform.ts'
-import { lastRelease } from '../../released/fixture.ts'
 import { patiently } from '../../support/patiently.ts'
 import { until } from '../../support/waiting.ts'
 import { load } from '../any-build.ts'
@@ -321,7 +320,7 @@ describe('the command line', () => {
     truncateSync(file, 3_500_000)
     expect((await witness('restore', file)).err).toContain('CORRUPT')
     expect(files()).toEqual([])
-    const half = await (await load(lastRelease)).openDatabase({ name: 'witness', storage: { dir } })
+    const half = await (await load('0.10')).openDatabase({ name: 'witness', storage: { dir } })
     await expect(half.import(new Blob([readFileSync(file)]).stream())).rejects.toMatchObject({ code: 'CORRUPT' })
     await half.close()
     await expect(start()).rejects.toThrow('unfinished restore')

@@ -2,7 +2,6 @@
 import { deleteDatabase, isHarmonyError, listDatabases, openDatabase } from '../../../platform/browser/page/entry.ts'
 import type { DatabaseEvent, Mutator, OpenOptions } from '../../../src/api/types.ts'
 import { buildLevel } from '../../../src/base/levels.ts'
-import { protocolVersion } from '../../../src/kv/rpc/protocol.ts'
 import { patchedWorker } from '../../browser/patched-worker.ts'
 import { sleep } from '../../support/waiting.ts'
 
@@ -256,7 +255,7 @@ export function loseMessages(): void {
 export function seekAsNewerBuild(): void {
   new BroadcastChannel('harmonydb:tabs:notes').postMessage({
     type: 'seeking',
-    protocol: protocolVersion + 1,
+    protocol: 17,
     level: buildLevel + 2,
     oldest: buildLevel + 1,
   })

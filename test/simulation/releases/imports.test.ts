@@ -24,7 +24,7 @@ test.each(['this build', 'the last release'])('reaches every peer, and a late on
   expect(first.status.role).toBe('leader')
   await cluster.run(importer.db.import(file()))
   const { version } = await cluster.run(first.db.put('filler', new Uint8Array(20_000)))
-  expect(Number.parseInt(version, 16) > 2 ** 48).toBe(leader === 'this build')
+  expect(Number.parseInt(version, 16)).toBeGreaterThan(2 ** 48)
   // The last release opens a checkpoint with the skipped versions, too.
   await importer.close()
   await importer.start(released)

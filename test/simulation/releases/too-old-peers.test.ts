@@ -1,4 +1,4 @@
-/** LEVEL9 between peers, with the real code of releases that this build no longer works beside. */
+/** LEVEL9 between peers, with the real code of a release that this build no longer works beside. */
 import { afterAll, describe, expect, test } from 'vitest'
 import { oldestRelease } from '../../../src/base/levels.ts'
 import { lastRelease } from '../../released/fixture.ts'
@@ -16,7 +16,9 @@ test('the oldest release that this build works beside is the last one, without i
   expect(lastRelease.split('.', 2).join('.')).toBe(oldestRelease)
 })
 
-describe.each(['0.4', '0.8', '0.9'])('a peer of %s', release => {
+const release = '0.10'
+
+describe(`a peer of ${release}`, () => {
   /** A server and a member of that release, of which the server is then updated. */
   async function halfUpdated(seed: number) {
     const [room, old] = [new MixedRoom(seed), await releasedBuild(release)]
@@ -92,7 +94,6 @@ describe.each(['0.4', '0.8', '0.9'])('a peer of %s', release => {
     const [room, old] = [new MixedRoom(6), await releasedBuild(release)]
     const [a, b, c] = await room.start([old, old, old], { role: 'server' })
     const update = async (device: Device): Promise<void> => {
-      // A server of 0.4 that closes would give its vote away.
       device.crash()
       await device.open(thisBuild)
       device.enter().catch(() => {})

@@ -348,7 +348,7 @@ describe('the removal of devices that are off', () => {
     server.send = request => (request.type === 'dismiss' ? undefined : send(request))
     await w.remove()
     expect(w.errors).toMatchObject([
-      { device: 'laptop', code: 'VERSION_MISMATCH', message: expect.stringContaining('cluster.move') },
+      { device: 'laptop', code: 'TIMEOUT', message: expect.stringContaining('cluster.move') },
     ])
   })
 })

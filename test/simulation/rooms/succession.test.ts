@@ -3,9 +3,8 @@ import { expect, test } from 'vitest'
 import { coreOf } from '../../../platform/simulation/cluster.ts'
 import { simulate } from '../../../platform/simulation/entry.ts'
 import { joinOnOpen } from '../../../src/kv/database/cluster/joins.ts'
-import { lastRelease } from '../../released/fixture.ts'
 import { advanceUntil } from '../../support/virtual-time.ts'
-import { MixedRoom, releasedBuild, thisBuild } from '../releases/mixed-builds.ts'
+import { MixedRoom, thisBuild } from '../releases/mixed-builds.ts'
 
 const decisions = ['merge', 'discard-local'] as const
 const merging = { onConflict: 'merge' } as const
@@ -140,11 +139,10 @@ test.each([false, true])('ROOM17 leave and a join undo a recovery (the sides hav
   expect([await room.seatsOf(bob), await room.sell(ada, 4)]).toEqual(['ada,ada', 'sold'])
 })
 
-/** The first device has the only vote, and is off. The second has recovered the room. */
-async function recoveredFrom(build: typeof thisBuild, options = {}) {
+test('ROOM17 a device that recovers the room does not stop its server', async () => {
   const room = new MixedRoom(1)
   const { cluster } = room
-  const first = await room.device(options).start(build)
+  const first = await room.device({ role: 'server' }).start(thisBuild)
   await cluster.run(first.db.put('side', 'old'))
   const second = await room.device().start(thisBuild)
   await cluster.advance(2000)
@@ -152,25 +150,10 @@ async function recoveredFrom(build: typeof thisBuild, options = {}) {
   await room.until('no quorum', () => second.status.health === 'no-quorum')
   await cluster.run(second.db.cluster.recover({ confirmDataLoss: true }))
   await cluster.run(second.db.put('side', 'new'))
-  await first.start(build)
+  await first.start(thisBuild)
   await cluster.advance(4000)
-  return { room, cluster, first, second }
-}
-
-test('ROOM17 a device that recovers the room does not stop its server', async () => {
-  const { cluster, first, second } = await recoveredFrom(thisBuild, { role: 'server' })
   await cluster.run(first.db.put('side', 'server'))
   await expect(cluster.run(second.db.put('side', 'device'))).rejects.toMatchObject({ code: 'NO_QUORUM' })
   await cluster.run(second.enter({ onConflict: 'discard-local' }))
   expect(await cluster.run(second.db.get('side'))).toBe('server')
-})
-
-test('ROOM17 the last release goes on writing: the winner shows that, and newcomers ignore it', async () => {
-  const { room, cluster, first, second } = await recoveredFrom(await releasedBuild(lastRelease))
-  expect(second.status).toMatchObject({ health: 'ok', roomConflict: true })
-  await cluster.run(second.enter({ onConflict: 'discard-local' }))
-  const newcomer = await room.device().start(thisBuild)
-  expect(await cluster.run(newcomer.db.get('side'))).toBe('new')
-  first.crash()
-  await room.until('the conflict is over', () => second.status.roomConflict === undefined)
 })

@@ -7,7 +7,6 @@ import { acknowledgement, isPush, kindOf, type RpcPort } from '../../../src/kv/r
 import { ReconnectingClient } from '../../../src/kv/rpc/reconnect.ts'
 import { serveClient } from '../../../src/kv/rpc/service.ts'
 import { MemoryCore, testClock } from '../../conformance/memory-core.ts'
-import { refusal } from '../../support/refusal.ts'
 
 const ops = [{ type: 'put', key: Uint8Array.of(0x51), value: Uint8Array.of(1, 1) }] as const
 const write = { ops, checks: [], idempotencyKey: undefined, timeoutMs: 60_000 }
@@ -19,12 +18,10 @@ interface Holder {
   readonly isUnacknowledged?: boolean
   /** Its status tells of no commit, as the status of a real core does only later. */
   readonly isStatusLate?: boolean
-  /** Its messages have no field `epochs`. */
-  readonly isOf010?: boolean
 }
 
 /** A core behind a port. The next commit after `beginEpoch` is the first of a new epoch. */
-function holder({ isUnacknowledged, isStatusLate, isOf010 }: Holder = {}) {
+function holder({ isUnacknowledged, isStatusLate }: Holder = {}) {
   const memory = new MemoryCore()
   const epochs = [epoch(1)]
   const pushed: (Epochs | undefined)[] = []
@@ -51,19 +48,13 @@ function holder({ isUnacknowledged, isStatusLate, isOf010 }: Holder = {}) {
   near.postMessage = data => (isUnacknowledged && kindOf(data) === acknowledgement.harmonydb ? undefined : send(data))
   far.postMessage = data => {
     if (isPush(data)) pushed.push(data.epochs)
-    answer(isOf010 ? withoutEpochs(data) : data)
+    answer(data)
   }
   serveClient(core, far as unknown as RpcPort)
   const beginEpoch = (first: number): void => {
     next = first
   }
   return { port: near as unknown as RpcPort, pushed, named, beginEpoch }
-}
-
-function withoutEpochs(data: unknown): unknown {
-  if (Object(data) !== data || Object.getPrototypeOf(data) !== Object.prototype) return data
-  const fields = Object.entries(data as object).filter(([name]) => name !== 'epochs')
-  return Object.fromEntries(fields.map(([name, value]) => [name, withoutEpochs(value)]))
 }
 
 const connect = async (port: RpcPort) => (await connectCore(port, { request: {}, clock: testClock })).core
@@ -99,21 +90,13 @@ test('epochs are pushed only when they have changed, and other pushes leave them
   expect(core.epochs?.()).toEqual([epoch(1), epoch(9)])
 })
 
-test("beside a holder of 0.10, a tab has no epochs, and refuses a guest's presence but not its own", async () => {
+test("a tab has the epochs of each holder, and passes on the name of a guest's presence", async () => {
   const tab = new ReconnectingClient(testClock)
   onTestFinished(() => tab.core.close())
-  const present = (who?: string) => tab.core.presence!('tab', update, who as never)
-  const [first, old, last] = [holder(), holder({ isOf010: true }), holder()]
-  await tab.attach(first.port, { request: {} })
-  await present('invite:rita')
-
-  await tab.attach(old.port, { request: {} })
-  expect(tab.core.epochs?.()).toBeUndefined()
-  await expect(present('invite:rita')).rejects.toMatchObject(refusal('FORBIDDEN', 'reload that tab'))
-  await present()
-
-  await tab.attach(last.port, { request: {} })
-  expect(tab.core.epochs?.()).toEqual([epoch(1)])
-  await present('invite:rita')
-  expect([first, old, last].map(({ named }) => named)).toEqual([['invite:rita'], [undefined], ['invite:rita']])
+  for (const { port, named } of [holder(), holder()]) {
+    await tab.attach(port, { request: {} })
+    expect(tab.core.epochs?.()).toEqual([epoch(1)])
+    for (const who of ['invite:rita', undefined]) await tab.core.presence!('tab', update, who as never)
+    expect(named).toEqual(['invite:rita', undefined])
+  }
 })

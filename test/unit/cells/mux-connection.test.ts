@@ -205,10 +205,6 @@ describe('the frames of a multiplexed connection', () => {
     expect(decodeBatch(Uint8Array.of(99, 2, 0, 0, 11, 3, 1, 0, 5))).toEqual([disk])
   })
 
-  it('MUX9: give away a host of 0.4, which names no backup', () => {
-    expect(decodeBatch(Uint8Array.of(11, 1, 1))).toMatchObject([{ type: 'disk', isOutdated: true }])
-  })
-
   it('are decoded from any bytes without an exception', async () => {
     const whole = encode(...frames)
     expect(decodeBatch(whole.subarray(0, -1))).toBeUndefined()

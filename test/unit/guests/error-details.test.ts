@@ -23,10 +23,8 @@ const transports = {
 }
 
 for (const [name, send] of Object.entries(transports)) {
-  test.each([
-    ['with another message', { message: 'non' }],
-    ['from a handshake without details', { details: undefined }],
-  ])(`an error names its limit over ${name}, %s`, (_, change) => {
+  test(`an error names its limit over ${name}, with another message`, () => {
+    const change = { message: 'non' }
     expect(limitOf(send(overLimit('writesPerSecond', 'many').error, change))).toBe('writesPerSecond')
     expect(limitOf(send(new LimitError('TIMEOUT', 'awakeMax', 'many'), change))).toBe('awakeMax')
   })

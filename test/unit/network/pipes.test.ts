@@ -44,9 +44,9 @@ describe('frames', () => {
     }
   })
 
-  it('an offer of 0.10 has no level, and counts as level 4', () => {
+  it('an offer without a level counts as level 0', () => {
     const told = encodePipeFrame({ type: 'offer', ...offer })
-    expect(decodePipeFrame(told.subarray(0, -2))).toEqual({ type: 'offer', ...offer, level: 4 })
+    expect(decodePipeFrame(told.subarray(0, -2))).toEqual({ type: 'offer', ...offer, level: 0 })
   })
 
   it('of any bytes are decoded or skipped', async () => {

@@ -56,7 +56,6 @@
  *      its creator fails. Its id may be that of another user's document by now. The outbox stores
  *      the refusals of dependents first, so that no crash lets one run.
  * D25  A draft that another tab has stored under its lock is not sent until that lock is released.
- *      A tab of 0.10 also takes the lock while its login is pending, and may then refuse its drafts.
  * D30  A built-in draft is refused if the commit of its creator has inserted another document in
  *      the place of the previewed one (`predictions.ts`).
  * D31  Without a host, the handle that has made a draft runs it, because it may have newer code or

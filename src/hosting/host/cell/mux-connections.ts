@@ -15,8 +15,6 @@
  *       list connects, so the higher address dials too, to learn the list. It is accepted in place
  *       of the address that its own list lacks, unless a host is linked at that address.
  * MUX9  A host that is too old is refused in the handshake (LEVEL9), and both hosts report it.
- *       Hosts of 0.4 to 0.8 greet as 0.10 does. Their frame `disk` or `peer` gives them away,
- *       before any room is linked. From then on, that process is refused in the handshake, too.
  */
 
 import { assert } from '../../../base/assert.ts'
@@ -107,8 +105,8 @@ export class MuxConnections {
   /** For each address the attempt that runs, or the pause before the next. */
   private readonly dials = new Map<string, Greeting | Cancel>()
   private readonly strangers = new Set<Greeting>()
-  /** MUX9: for each address, the run of the last process there that was too old. */
-  private readonly outdated = new Map<string, string>()
+  /** MUX9: the addresses at which the last process was too old. */
+  private readonly outdated = new Set<string>()
   private readonly told = new Set<string>()
   /** MUX8: the linked host that this one does not list, and the address whose place it has. */
   private moved: { readonly address: string; readonly replaces: string } | undefined
@@ -176,7 +174,7 @@ export class MuxConnections {
       greeting.socket.send(seals.seal(nothing))
       if (self !== undefined && answer.run === run) return greeting.fail(`it leads to this host, which is ${self}`)
       this.dials.delete(to)
-      if (self !== undefined) return this.link(to, answer, greeting, seals)
+      if (self !== undefined) return this.link(to, greeting, seals)
       greeting.finish()
       if (answer.run !== run) this.others.add(to)
       const left = answer.run === run ? [to] : deps.addresses.filter(address => !this.others.has(address))
@@ -189,7 +187,7 @@ export class MuxConnections {
     const { keys, random, addresses } = this.deps
     const invitation = keys.map(psk => respond({ prologue, psk }, bytes)).find(one => one !== undefined)
     const hello = invitation && decodeHello(invitation.payload)
-    const isRefusal = hello !== undefined && this.isTooOld(hello)
+    const isRefusal = hello !== undefined && hello.level < oldestLevel
     const reply = encodeAnswer({ isRefusal, level: buildLevel, run: this.run, addresses })
     const answered = hello && invitation?.answer(randomBytes(random, noiseKeyBytes), reply)
     if (hello === undefined || answered === undefined) return greeting.fail('')
@@ -200,21 +198,17 @@ export class MuxConnections {
       if (seals.open(proof) === undefined) return greeting.fail('')
       this.strangers.delete(greeting)
       if (this.admits(hello) && hello.from !== '' && hello.run !== this.run)
-        this.link(hello.from, hello, greeting, seals, this.replacedBy(hello))
+        this.link(hello.from, greeting, seals, this.replacedBy(hello))
       else greeting.finish()
       // A host that has just started waits for no pause of this one.
       if (hello.run !== this.run && this.self === hello.to) this.dialAll()
     })
   }
 
-  private isTooOld({ level, run }: Pick<Answer, 'level' | 'run'>): boolean {
-    return level < oldestLevel || [...this.outdated.values()].includes(run)
-  }
-
   /** MUX9. Whether the host at this address is too old. If so, this is reported. */
-  private refuses(address: string, sender: Pick<Answer, 'level' | 'run'>): boolean {
-    if (!this.isTooOld(sender)) return false
-    this.outdated.set(address, sender.run)
+  private refuses(address: string, { level }: Answer): boolean {
+    if (level >= oldestLevel) return false
+    this.outdated.add(address)
     this.reportOnce('VERSION_MISMATCH', `${outdatedText(`the host ${address}`)}: ${updateAdvice('that')}`)
     return true
   }
@@ -252,22 +246,13 @@ export class MuxConnections {
     this.told.add(message)
   }
 
-  private link(
-    address: string,
-    { run }: Pick<Answer, 'run'>,
-    greeting: Greeting,
-    seals: Seals,
-    replaces?: string,
-  ): void {
+  private link(address: string, greeting: Greeting, seals: Seals, replaces?: string): void {
     const { deps } = this
     this.linked.get(address)?.end('it has connected again')
     if (this.moved?.replaces === address) this.linked.get(this.moved.address)?.end(`${address} has connected`)
     if (replaces !== undefined) this.moved = { address, replaces }
     const mux = new MuxConnection(address, greeting.socket, seals, deps.clock, {
-      onNews: (_, news) => {
-        if ('isOutdated' in news && this.refuses(address, { level: 0, run })) mux.end('it is too old')
-        else deps.onNews(mux, news)
-      },
+      onNews: deps.onNews,
       onData: deps.onData,
       onEnd: (_, reason) => {
         this.linked.delete(address)

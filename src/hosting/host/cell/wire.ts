@@ -4,7 +4,7 @@
  *   hello, answer   the payloads of the Noise handshake (`mux-connections.ts`)
  *     hello         u8 1 | id128 run | text from ('': not known yet) | text to | end
  *     answer        u8 (1, or 2: the dialling host is too old) | id128 run | end
- *     end           u8 count | count × text address | after 0.10: u16 level of the build
+ *     end           u8 count | count × text address | u16 level of the build
  *   batch           frames, each: u8 type | bytes body. A host skips a type that it does not know,
  *                   and the rest of a body.
  *     1 ping        f64 the sender's clock
@@ -15,7 +15,7 @@
  *     6 use         id128 room | text name | u8 (0 idle, 1 recent, 2 held). The room is awake.
  *     7 peer        id128 room | varint channel | id128 peer | id128 cluster | bool isMember
  *                   | bool hasData | u16 level | u16 levelMax | varint count | count × id128 linked
- *                   | varint `peerFeatures`
+ *                   | varint `featuresFor011`
  *     8 noPeer      id128 room
  *     9 closed      id128 room | text name | varint version | bool isSleep | f64 wakeAtMs
  *                   | bool isUnsent
@@ -24,16 +24,12 @@
  */
 import { ByteReader, ByteWriter } from '../../../base/byte-codec.ts'
 import { clusterId, type PeerId, peerId } from '../../../base/ids.ts'
-import { untoldLevel } from '../../../base/levels.ts'
 import type { Advert } from '../../../engine/mesh/types.ts'
 import type { ToldSettings } from '../backup/cell-settings.ts'
 import type { Use } from '../ports.ts'
 
-/**
- * Hosts of 0.10 read two abilities from these bits. They tell no level in their greeting, so these
- * bits are also what tells them from hosts up to 0.8.
- */
-const peerFeatures = 8 | 64
+/** A host of 0.11 ends the connection at a frame `peer` without these bits. */
+const featuresFor011 = 8 | 64
 
 export interface Hello {
   /** The sender's `buildLevel`. */
@@ -47,7 +43,6 @@ export interface Hello {
 }
 
 export interface Answer extends Pick<Hello, 'level' | 'run' | 'addresses'> {
-  /** Hosts up to 0.10 report this as another version of the protocol. */
   readonly isRefusal: boolean
 }
 
@@ -67,8 +62,6 @@ export interface PeerNews {
   readonly peer: PeerId
   readonly advert: Advert
   readonly linked: readonly PeerId[]
-  /** The sender lacks `peerFeatures`. */
-  readonly isOutdated?: true
 }
 
 const uses = ['idle', 'recent', 'held'] as const
@@ -94,7 +87,7 @@ export type News =
   | { readonly type: 'noPeer'; readonly room: string }
   | Closed
   | { readonly type: 'versions'; readonly isLast: boolean; readonly rooms: readonly (readonly [string, number])[] }
-  | { readonly type: 'disk'; readonly hasRooms: boolean; readonly backup: ToldSettings; readonly isOutdated?: true }
+  | { readonly type: 'disk'; readonly hasRooms: boolean; readonly backup: ToldSettings }
 
 export type Frame =
   | News
@@ -133,11 +126,11 @@ function writeEnd(writer: ByteWriter, { addresses, level }: End): Uint8Array {
   return writer.u16(level).finish()
 }
 
-/** A host of 0.3 sends none of it. It gets the level 0, and so a clear refusal. */
+/** A host that tells no level gets 0, and so a clear refusal. */
 function readEnd(reader: ByteReader): End {
   if (reader.remaining === 0) return { addresses: [], level: 0 }
   const addresses = Array.from({ length: reader.u8() }, () => reader.text(textBytesMax))
-  return { addresses, level: reader.remaining > 0 ? reader.u16() : untoldLevel }
+  return { addresses, level: reader.remaining > 0 ? reader.u16() : 0 }
 }
 
 const head = new ByteWriter()
@@ -171,7 +164,7 @@ function writeHead(writer: ByteWriter, frame: Frame): ByteWriter {
       writer.bool(status === 'member').bool(hasData)
       writer.u16(level).u16(levelMax).varint(frame.linked.length)
       for (const id of frame.linked) writer.id128(id)
-      return writer.varint(peerFeatures)
+      return writer.varint(featuresFor011)
     }
     case 'noPeer':
       return writer.id128(frame.room)
@@ -232,7 +225,6 @@ function readFrame(type: Frame['type'], reader: ByteReader): Frame {
           levelMax: reader.u16(),
         },
         linked: Array.from({ length: reader.count(16) }, () => peerId(reader.id128())),
-        ...((reader.remaining === 0 || (reader.varint() & peerFeatures) !== peerFeatures) && { isOutdated: true }),
       }
     case 'noPeer':
       return { type, room: reader.id128() }
@@ -253,8 +245,6 @@ function readFrame(type: Frame['type'], reader: ByteReader): Frame {
         rooms: Array.from({ length: reader.count(17) }, () => [reader.id128(), reader.varint()] as const),
       }
     case 'disk':
-      // That of 0.4 has one byte.
-      if (reader.remaining === 1) return { type, hasRooms: reader.bool(), backup: 'none', isOutdated: true }
       return { type, hasRooms: reader.bool(), backup: readBackup(reader) }
   }
 }

@@ -14,7 +14,7 @@ import { hasWitnessVote } from '../../../engine/raft/configuration.ts'
 import { removedDevicesMax } from '../../../engine/witness/wire.ts'
 import { pause } from '../../clocks/pause.ts'
 import { changeIds, type Rows } from './rows.ts'
-import { lookEveryMs, patienceMs, unansweredPipesMax } from './seal.ts'
+import { lookEveryMs, patienceMs } from './seal.ts'
 
 /** @returns An error if the witness has not recorded the removal, and still serves that device. */
 export async function recordRemoval(
@@ -37,11 +37,13 @@ export async function recordRemoval(
     if (report === undefined) continue
     if (asked.has(report)) {
       if (server!.revocation?.removed.includes(device)) return undefined
-    } else if (asked.add(report).size > unansweredPipesMax) break
-    else server!.send({ type: 'dismiss', device, isRemoved: true })
+    } else {
+      asked.add(report)
+      server!.send({ type: 'dismiss', device, isRemoved: true })
+    }
   }
-  const message = `the witness has not recorded the removal of ${device}, which may read once more before it leaves: ${advice.updateWitness}`
-  return new HarmonyError('VERSION_MISMATCH', message)
+  const message = `the witness has not recorded the removal of ${device}, which may read once more before it leaves: ${advice.shutOutDevice}`
+  return new HarmonyError('TIMEOUT', message)
 }
 
 export async function recordReturn({ peer: { id } }: Lifecycle, rows: Rows): Promise<void> {

@@ -35,11 +35,6 @@ import { changeIds, type Rows } from './rows.ts'
 export const lookEveryMs = 20
 /** How long a seal may go without a sign of progress. */
 export const patienceMs = 10_000
-/**
- * A server of 0.4 closes the connection at a request that it does not know. After this many
- * connections without an answer, the server is taken to be that old.
- */
-export const unansweredPipesMax = 2
 /** A few heartbeats, which tell the followers that the seal is committed. */
 const spreadMs = 500
 const retryMs = 250
@@ -59,7 +54,7 @@ interface SealOptions {
 /**
  * @param options A later call may change them. Undefined: the move was given up.
  * @returns False only with `force`: the room is not sealed, or this peer lacks a part of its log.
- * @throws ROOM_CONFLICT, NO_QUORUM, VERSION_MISMATCH, ABORTED, CLOSED
+ * @throws ROOM_CONFLICT, NO_QUORUM, ABORTED, CLOSED
  */
 export async function seal(lifecycle: Lifecycle, rows: Rows, options: () => SealOptions | undefined): Promise<boolean> {
   const { clientClock: clock } = lifecycle
@@ -108,8 +103,7 @@ function stepOnWitness(peer: Peer, force: boolean, asked: Set<object>): Step {
   if (by !== undefined && by !== peer.id && !force) return new HarmonyError('ROOM_CONFLICT', roomHasMoved)
   const { log } = report.state
   if (by === undefined && (isChecked || force) && !asked.has(report)) {
-    if (asked.add(report).size > unansweredPipesMax)
-      return notSealed('VERSION_MISMATCH', 'the server of its witness is too old to seal it, and needs an update')
+    asked.add(report)
     server.send({ type: 'seal' })
   }
   if (asked.has(report) && server.revocation === undefined) return undefined
