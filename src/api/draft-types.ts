@@ -41,8 +41,10 @@ export interface Draft<Returned = { result?: unknown }> {
   readonly kept: Promise<void>
   /**
    * Resolves once the draft is committed. Rejects with `REFUSED`, and the error that refused it as
-   * its cause, or with `CLOSED`: then it is sent after the next start. If a host has run the draft,
-   * `result` is what its function has returned.
+   * its cause, or with `CLOSED`: then it is sent after the next start.
+   *
+   * `result` is a copy of what the committed run of the mutator has returned. It is absent if it
+   * has over 16 KiB or cannot be encoded, or if this tab cannot learn what that run has returned.
    */
   readonly committed: Promise<Committed & Returned>
   /** Removes a refused draft from `Database.drafts`. */

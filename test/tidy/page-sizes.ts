@@ -17,7 +17,7 @@ const wordsMax: Readonly<Record<string, number>> = {
   'documents/live-queries': 1000,
   'documents/migrations': 2400,
   'documents/numbers': 1000,
-  'documents/offline': 2850,
+  'documents/offline': 2950,
   'documents/queries': 1950,
   'documents/relations': 1000,
   'documents/text': 1150,

@@ -96,6 +96,15 @@ export const mutators = {
     tx.add(['k', 'a'], n)
     void (tx as OpenTransaction<typeof collections>).commit()
   },
+  /** Stores its receipt under this name. No two runs have the same one. */
+  async order(tx: AppTransaction, name: string) {
+    const receipt = { number: ((await tx.get<number>(['k', 'a'])) ?? 0) + 1, run: crypto.randomUUID() }
+    tx.put(['k', 'a'], receipt.number)
+    tx.put(['k', name], receipt)
+    return receipt
+  },
+  echo: (_: AppTransaction, { value }: { value: unknown }) => value,
+  blob: (_: AppTransaction, text: string) => new Blob([text], { type: 'text/plain' }),
   remove: (tx: AppTransaction, id: string) => tx.collections.tasks.delete(id),
 }
 

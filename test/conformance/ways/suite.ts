@@ -10,7 +10,8 @@
  *  WAY5  Calls on one document take effect in the order in which they were made.
  *  WAY6  A live result shows only states that there have been, and ends at the newest. It shows
  *        a write, a draft or an import that was awaited.
- *  WAY7  A draft takes effect once, in order, or is refused with its reason.
+ *  WAY7  A draft takes effect once, in order, or is refused with its reason. Its result is that of
+ *        the run that has committed.
  *  WAY8  What a way does not offer is refused with the listed code. All else works.
  *  WAY9  Any sequence of calls has the results of a plain model (`random-calls.ts`).
  *  WAY10 A lock of `harmonydb/locks` has one holder, and a former holder cannot commit.
@@ -32,6 +33,7 @@ import { presenceRules } from './presence.ts'
 import { queryRules } from './queries.ts'
 import { randomCalls } from './random-calls.ts'
 import { repetitionRules } from './repetitions.ts'
+import { resultRules } from './results.ts'
 import { roomLockRules } from './room-locks.ts'
 import { totalRules } from './totals.ts'
 import { updateRules } from './updates.ts'
@@ -374,6 +376,7 @@ const rules: readonly WayRule[] = [
   ...updateRules,
   ...upsertRules,
   ...repetitionRules,
+  ...resultRules,
   ...totalRules,
   ...manyRules,
   ...argumentRules,

@@ -8,11 +8,13 @@
  * skipped serials below it (`kv/rows/serial-gaps.ts`).
  *
  * The key followed by 03 has a Map from serials to `Commit.inserted`, of the latest transaction
- * whose mutators have inserted documents. A sender that has lost the answer needs it (D30).
+ * whose mutators have inserted documents. A sender that has lost the answer needs it (D30). It also
+ * needs the key followed by 04: the checksum of the results of the latest transaction that had
+ * some (`run-results.ts`). Release 0.11 neither reads nor writes that row.
  */
 
 import { type ByteRange, equalBytes, keySuccessor } from '../../../base/bytes.ts'
-import { HarmonyError } from '../../../base/errors.ts'
+import { HarmonyError, isHarmonyError } from '../../../base/errors.ts'
 import { hexEncode } from '../../../base/hex.ts'
 import { systemRows } from '../../../engine/raft-group/system-rows.ts'
 import { versionOf } from '../../../engine/raft-group/versioned.ts'
@@ -49,6 +51,7 @@ export class ExecutedWatermark {
   private readonly batchKeys: readonly [Uint8Array, Uint8Array]
   private readonly gapsKey: Uint8Array
   private readonly insertedKey: Uint8Array
+  private readonly checksumKey: Uint8Array
   /** The rows that `nextWatermark` takes. */
   private readonly keys: readonly Uint8Array[]
   /** The highest watermark that a read of the newest state has found. Undefined before any read. */
@@ -60,6 +63,7 @@ export class ExecutedWatermark {
     this.batchKeys = [Uint8Array.of(...this.key, 0), Uint8Array.of(...this.key, 1)]
     this.gapsKey = Uint8Array.of(...this.key, gapsSuffix)
     this.insertedKey = Uint8Array.of(...this.key, 3)
+    this.checksumKey = Uint8Array.of(...this.key, 4)
     this.keys = core.isPeer ? [this.key, this.gapsKey] : [this.key]
   }
 
@@ -78,9 +82,11 @@ export class ExecutedWatermark {
     return { found, isCommitted: (serial: number) => ends.includes(serial) || (from <= serial && serial <= to) }
   }
 
-  async insertedIn(tx: CoreTransaction): Promise<Map<number, Inserted>> {
-    const { value } = nextRow(new EntryReader(await tx.entriesOf([this.insertedKey], readDefaults, undefined)))
-    return value instanceof Map ? value : new Map()
+  /** Reads what the latest commits have recorded for a sender that has lost their answer. */
+  async recordsIn(tx: CoreTransaction): Promise<{ inserted: Map<number, Inserted>; checksum: unknown }> {
+    const rows = new EntryReader(await tx.entriesOf([this.insertedKey, this.checksumKey], readDefaults, undefined))
+    const [inserted, checksum] = [nextRow(rows).value, nextRow(rows).value]
+    return { inserted: inserted instanceof Map ? inserted : new Map(), checksum }
   }
 
   /** Records that the transaction commits all drafts from `first` to `last`. */
@@ -100,6 +106,15 @@ export class ExecutedWatermark {
     if (first === last) return
     put(this.batchKeys[0], first)
     put(this.batchKeys[1], last)
+  }
+
+  /** Records the checksum of the transaction's results, unless that would make it too large. */
+  putChecksum(tx: CoreTransaction, checksum: number): void {
+    try {
+      tx.change({ type: 'put', key: this.checksumKey, value: encodeValue(checksum) })
+    } catch (error) {
+      if (!isHarmonyError(error, 'TOO_LARGE')) throw error
+    }
   }
 
   /** Reads the newest state, and returns `reached`. */
