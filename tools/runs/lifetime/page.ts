@@ -298,7 +298,10 @@ export class Page {
     if (this.followed.has(id)) return
     this.followed.add(id)
     committed.then(
-      () => this.decide(made.edit, { type: 'committed', atMs: context.nowMs }),
+      ({ result }) => {
+        if (result !== undefined) made.edit.results = [...(made.edit.results ?? []), result]
+        this.decide(made.edit, { type: 'committed', atMs: context.nowMs })
+      },
       // A refusal counts only if it is listed.
       () => {},
     )

@@ -50,6 +50,8 @@ export interface Edit {
   keptMs?: number
   /** The first that its user has heard. */
   outcome?: Outcome
+  /** The results that pages have got for its draft. */
+  results?: readonly unknown[]
   /** Its refusal is a conflict of a merge, which its device lists in the end. */
   isConflict?: boolean
   /** What the events so far have granted it. */

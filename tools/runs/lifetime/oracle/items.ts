@@ -39,7 +39,17 @@ export class ItemJudge {
         if (details !== shown) yield `${described(edit)} was shown with ${shown}, and then with ${details}`
       }
     }
-    if (end !== undefined) yield* this.faultsOfEnd(end)
+    if (end !== undefined) yield* [...this.faultsOfEnd(end), ...this.faultsOfResults(end)]
+  }
+
+  /** The mutator `stock` returns the names of its items, which differ from run to run. */
+  private *faultsOfResults({ stocked }: End): Iterable<string> {
+    for (const edit of this.history.edits) {
+      if (edit.results === undefined || this.standing.mayBeLost(edit)) continue
+      const names = `${stocked.filter(name => this.makerOf(name) === edit)}`
+      const wrong = edit.results.find(result => `${result}` !== names)
+      if (wrong !== undefined) yield `${described(edit)} has the result [${wrong}], but has stored [${names}]`
+    }
   }
 
   private *faultsOfEnd({ items, stocked }: End): Iterable<string> {
