@@ -3,7 +3,7 @@
  * is a mistake that an editor underlines.
  */
 import { z } from 'zod'
-import { collection, openDatabase } from '../../../platform/node/entry.ts'
+import { collection, type Database, openDatabase } from '../../../platform/node/entry.ts'
 
 const seats = collection({
   schema: z.object({ id: z.string(), holder: z.string().optional(), row: z.number() }),
@@ -22,6 +22,7 @@ export const openHall = (dir: string) =>
         if (found?.holder !== undefined) throw new Error(`taken by ${found.holder}`)
         await tx.collections.seats.put({ id: seat, holder: by, row: 1 })
       },
+      count: async tx => ({ taken: await tx.collections.seats.count() }),
       clear: async tx => {
         for (const { id } of await tx.collections.seats.find({ index: 'byRow', eq: [1] }))
           await tx.collections.seats.delete(id)
@@ -43,3 +44,15 @@ export function mistakes(db: Hall): void {
   // @ts-expect-error: it takes no argument
   db.mutate.clear(1)
 }
+
+export async function results(db: Hall): Promise<unknown> {
+  const { result } = await db.mutate.count().committed
+  // @ts-expect-error: it may be absent
+  result.taken
+  // @ts-expect-error: it is a number
+  result?.taken satisfies string | undefined
+  return result?.taken satisfies number | undefined
+}
+
+/** A type that names no results takes any. */
+export const withoutResults = (db: Hall): Database<{ seats: typeof seats }, { count: unknown }> => db
