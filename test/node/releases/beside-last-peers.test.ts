@@ -10,7 +10,7 @@ import { type App, app, type Build, room } from '../../released/app.ts'
 import { appDifferences, changeDocuments, fillApp } from '../../released/app-content.ts'
 import { buildOf, type Entries, entriesOf, type Host, startHost } from '../../released/builds.ts'
 import { type Files, lastRelease, putFiles, readFixture } from '../../released/fixture.ts'
-import { localSignaling, portRules, tokenOf } from '../../released/make-app.ts'
+import { localSignaling, tokenOf } from '../../released/make-app.ts'
 import { isDeep } from '../../support/seeds.ts'
 import { bundle, type TemporaryFolder, temporaryFolder } from '../cli-kit.ts'
 
@@ -162,13 +162,12 @@ describe('with the host of this build, the last release', () => {
   }
   const visit = async ({ guest }: Host, token?: string): Promise<App> => {
     const cluster = token === undefined ? { guest } : { guest, token: () => token }
-    return (await buildOf(lastRelease)).openDatabase({ name: 'guest', cluster, ...app })
+    return (await buildOf(lastRelease)).openDatabase({ name: 'guest', storage: 'memory', cluster, ...app })
   }
 
   beforeEach(async () => {
     const files = Object.entries(readFixture<Files>(lastRelease, 'app')).filter(([path]) => path.startsWith('host/'))
     putFiles(folder.path, Object.fromEntries(files))
-    await portRules(lastRelease, folder.in('host'))
   })
 
   test('is a guest: keys, transactions, documents, watches, live results and calls', async () => {
