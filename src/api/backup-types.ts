@@ -37,6 +37,11 @@ export interface ExportOptions extends ReadOptions {
    *   the file is whole.
    */
   format?: 'binary' | 'jsonl' | undefined
+  /**
+   * `false` leaves out the idempotency keys and their results, as for a file that 0.11 has to read.
+   * After a restore of such a file, a repeated call takes effect again. Default: `true`.
+   */
+  idempotencyKeys?: boolean | undefined
 }
 
 /** `bytes` of the stream were read, and `entries` of the file are stored. */

@@ -44,9 +44,10 @@ export interface WriteOptions {
   ifVersion?: string | null
   /**
    * Makes a write safe to repeat when its outcome is unknown. Writes with the same idempotency key
-   * take effect once, even after restarts and from other peers; repeats get the first result, even
-   * if they write something else. 1 to 256 characters. The newest 65,536 committed keys are
-   * remembered (up to 4 MiB). That of a refused write is not, so you can try again with it.
+   * take effect once, and a repetition returns the first result, also on another peer, and after a
+   * restart, a restore or a merge. 1 to 256 characters. A key is remembered for at least a day, and
+   * the newest 65,536 for longer. That of a refused write is not, so you can try again with it.
+   * With another kind of call, or other keys or ids, it fails with `VALIDATION`.
    */
   idempotencyKey?: string | undefined
   /** After it has fired, the write may still be committed: see `HarmonyError.maybeCommitted`. */

@@ -22,8 +22,9 @@ import { lastKey } from '../../kv/ports/entries.ts'
 import type { CorePage, CoreReadOptions, Data } from '../../kv/ports/ports.ts'
 import { releaseStates, type SavedState, takeStates } from '../../kv/ports/space-snapshots.ts'
 import { headRow } from '../../kv/replacement/rows.ts'
-import { dataRanges, savedRanges, underImport } from '../../kv/rows/backup-rows.ts'
+import { dataRanges, savedRanges, savedWithoutKeys, underImport } from '../../kv/rows/backup-rows.ts'
 import { onlyOf } from '../../kv/rows/own-row.ts'
+import { isKeyedRow, keyedRanges } from '../../kv/rows/result-rows.ts'
 import { PieceWriter } from './format.ts'
 import { LineWriter } from './text.ts'
 import { firstLine, lastLine } from './text-frame.ts'
@@ -72,7 +73,7 @@ async function assertNotImporting({ core, snapshot }: SavedState, read: CoreRead
 async function* piecesOf(saving: Saving): AsyncGenerator<Uint8Array> {
   const { core, states } = saving
   const cluster = clusterId(core.statusSnapshot().cluster.clusterId)
-  const writer = new PieceWriter()
+  const writer = new PieceWriter(await hasKeys(saving))
   const spaces = states.map(({ name, snapshot }) => ({ name, version: parseVersion(snapshot.version) ?? timestamp(0) }))
   const savedAtMs = Math.max(0, Math.floor(core.clock.wall()))
   yield writer.write({ kind: 'head', cluster, savedAtMs, spaces })
@@ -82,6 +83,21 @@ async function* piecesOf(saving: Saving): AsyncGenerator<Uint8Array> {
     yield writer.write({ kind: 'entries', place, entries })
   }
   yield writer.write({ kind: 'end', entries: count })
+}
+
+/** Every release restores a host's backup, which has its own ranges, with any rows. */
+async function hasKeys({ states, read, ranges, withKeys }: Saving): Promise<boolean> {
+  if (ranges !== undefined || !withKeys) return false
+  const { to } = keyedRanges.at(-1)!
+  for (const { core, snapshot } of states) {
+    const first = { ...read, snapshot: snapshot.name, to, limit: 1, reverse: false, keysOnly: true }
+    for (const { from } of keyedRanges) {
+      const row = onlyOf((await core.scan({ ...first, from, continuation: undefined })).entries)
+      if (row === undefined) break
+      if (isKeyedRow(row.key())) return true
+    }
+  }
+  return false
 }
 
 async function* textOf(saving: Saving): AsyncGenerator<Uint8Array> {
@@ -98,7 +114,8 @@ interface SavedPage extends Pick<CorePage, 'entries'> {
   readonly place: number
 }
 
-async function* pagesOf({ states, read, signal, ranges = savedRanges }: Saving): AsyncGenerator<SavedPage> {
+async function* pagesOf(saving: Saving): AsyncGenerator<SavedPage> {
+  const { states, read, signal, withKeys, ranges = withKeys ? savedRanges : savedWithoutKeys } = saving
   let touchedMs = states[0]?.core.clock.now() ?? 0
   for (const [place, { core, snapshot }] of states.entries()) {
     const assertWanted = (): void => {

@@ -1,12 +1,15 @@
 /**
  * Writes and reads the binary format of an export: a sequence of *pieces*, each with a checksum.
  *
- *   file     "HarmoBak" | u8 format (1) | pieces
+ *   file     "HarmoBak" | u8 format | pieces
  *   piece    u32 length of the content | u32 CRC-32C | content
  *   content  u8 1 | id128 cluster | varint milliseconds since 1970 | varint count, that many
  *                   { bytes name | varint version }        the head: first
  *            u8 2 | varint place | varint count | entries (`kv/ports/entries.ts`)
  *            u8 3 | varint entries of the whole file       the end: last
+ *
+ * The format is 2 if the file has idempotency keys, whose rows 0.11 would take for damage.
+ * Otherwise it is 1, which every release reads.
  *
  * The head lists the spaces in the file; the empty name is the database itself. `place` counts from
  * 0 in this list. All entries of a space follow each other, in the order of their keys.
@@ -23,7 +26,7 @@ import { type ClusterId, clusterId, type Timestamp, timestamp } from '../../base
 import { isPacked, type PackedEntries } from '../../kv/ports/entries.ts'
 import type { Input } from './streams.ts'
 
-const format = 1
+const formats = { plain: 1, withKeys: 2 } as const
 export const magic = Uint8Array.from('HarmoBak', letter => letter.charCodeAt(0))
 const frameBytes = 8
 /** More than a page of a scan: a value of 16 MiB after 1 MiB of others. */
@@ -50,14 +53,19 @@ export type Piece =
 const kinds: readonly Piece['kind'][] = ['head', 'entries', 'end']
 
 export class PieceWriter {
+  private readonly format: number
   private crc = 0
+
+  constructor(hasKeys = false) {
+    this.format = hasKeys ? formats.withKeys : formats.plain
+  }
 
   /** Returns the bytes of a piece. Those of the head begin the file. */
   write(piece: Piece): Uint8Array {
     const start = piece.kind === 'head' ? magic.length + 1 : 0
     const writer = new ByteWriter(piece.kind === 'entries' ? piece.entries.bytes.length + 64 : 1024)
     if (start > 0) {
-      writer.raw(magic).u8(format)
+      writer.raw(magic).u8(this.format)
       this.crc = crc32c(writer.peek())
     }
     writer.u32(0).u32(0)
@@ -100,7 +108,7 @@ export class PieceReader {
     if (start.length <= magic.length || !equalBytes(start.subarray(0, magic.length), magic)) throw cut()
     this.crc = crc32c(start)
     const content = await this.content()
-    if (start[magic.length] !== format)
+    if (!Object.values<number>(formats).includes(start[magic.length]!))
       throw new HarmonyError('VERSION_MISMATCH', 'a newer version of HarmonyDB wrote this file; upgrade to read it')
     const piece = decoded(content)
     if (piece.kind !== 'head') throw damaged('it has no head')

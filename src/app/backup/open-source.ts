@@ -2,6 +2,7 @@
  * Opens the file of an import. Its first bytes tell whether it is gzip, text (`text.ts`) or binary
  * (`format.ts`). The entries of a binary file are checked here, and turned into batches of writes.
  */
+
 import { equalBytes, isInRange } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { decodeKey } from '../../kv/encoding/key.ts'
@@ -9,6 +10,7 @@ import { decodeValue } from '../../kv/encoding/value-decode.ts'
 import { EntryReader, type PackedEntries } from '../../kv/ports/entries.ts'
 import type { CoreOp } from '../../kv/ports/ports.ts'
 import { isSaved, isUsers } from '../../kv/rows/backup-rows.ts'
+import { withCallVersion } from '../../kv/rows/result-rows.ts'
 import { scheduledRows, timerAt, timerIdOf } from '../../kv/rows/timer-rows.ts'
 import { damaged, type Head, magic, PieceReader } from './format.ts'
 import type { Batch, Source } from './source.ts'
@@ -95,7 +97,7 @@ function opsOf(entries: PackedEntries): readonly CoreOp[] {
     const isSound = isSaved(key) && (value === undefined || (value.ok && decodeKey(key, 0, key.length, true).ok))
     const isNoTimer = isInRange(key, scheduledRows) && !(timerIdOf(key) && timerAt(reader))
     if (!isSound || isNoTimer) throw damaged('it has an entry that cannot be stored')
-    ops.push({ type: 'put', key, value: bytes.subarray(valueFrom, valueTo) })
+    ops.push({ type: 'put', key, value: withCallVersion(key, bytes.subarray(valueFrom, valueTo), reader.timestamp()) })
   }
   return ops
 }

@@ -156,6 +156,7 @@ export class HostedRoom implements AwakeRoom {
       importSource: deps.platform.importSource,
       ...(deps.platform.spool && { spool: deps.platform.spool }),
     })
+    local.limitBytes = () => this.limits.bytes
     local.onDamaged = error => {
       // Once for each wake, and not for each read.
       local.onDamaged = undefined

@@ -128,6 +128,9 @@ export class RoomCore implements Core {
   presence(...args: Of<'presence'>) {
     return this.local.presence(...args)
   }
+  hasMerge() {
+    return this.local.hasMerge()
+  }
   statusSnapshot() {
     return this.local.statusSnapshot()
   }

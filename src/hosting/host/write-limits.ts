@@ -19,9 +19,9 @@ import type { LocalCore } from '../../kv/peer/local-core.ts'
 import { EntryReader } from '../../kv/ports/entries.ts'
 import type { CoreOp } from '../../kv/ports/ports.ts'
 import { decodeHead, isHead } from '../../kv/replacement/rows.ts'
+import { isKeyedRow } from '../../kv/rows/result-rows.ts'
 import { scheduledRows } from '../../kv/rows/timer-rows.ts'
 import { LimitError } from '../sync/protocol/errors.ts'
-import { isKeyResult } from '../sync/server/call-results.ts'
 import { isScheduling, TimerLimit } from './timer-limit.ts'
 import type { RoomLimits } from './types.ts'
 
@@ -53,7 +53,7 @@ const isBookkeeping = (op: CoreOp): boolean =>
 function dataOf(ops: readonly CoreOp[]): readonly CoreOp[] {
   const data = ops.filter(op => !isBookkeeping(op))
   if (data.length === ops.length || data.some(({ type }) => type === 'delete')) return data
-  return [...data, ...ops.filter(({ type, key }) => type === 'put' && isKeyResult(key))]
+  return [...data, ...ops.filter(({ type, key }) => type === 'put' && isKeyedRow(key))]
 }
 
 const bytesOf = (op: CoreOp): number => (op.type === 'put' ? op.key.length + op.value.length + headBytes : 0)

@@ -15,6 +15,7 @@ import type { CoreReadOptions, Data } from '../ports/ports.ts'
 import type { SavedState } from '../ports/space-snapshots.ts'
 import { catalogRow } from '../rows/backup-rows.ts'
 import { rawRows } from '../rows/own-row.ts'
+import { withCallVersion } from '../rows/result-rows.ts'
 import { scheduledRows } from '../rows/timer-rows.ts'
 import type { Item, MergeBatch } from './batch.ts'
 import { commitIn, type History } from './branch.ts'
@@ -154,7 +155,8 @@ async function* itemsIn(
     for (let n = 0, entry = new EntryReader(page.entries); entry.next(); n++) {
       const key = keys[n]!
       const note = notes?.[n] && decodeOrigin(notes[n]!.value, notes[n]!.at)
-      const value = entry.bytes.slice(entry.valueFrom, entry.valueTo)
+      const stored = entry.bytes.slice(entry.valueFrom, entry.valueTo)
+      const value = name === '' ? withCallVersion(key, stored, entry.timestamp()) : stored
       if (items.length === batchItemsMax || (items.length > 0 && bytes + value.length > batchBytesMax)) {
         yield items
         items = []

@@ -11,6 +11,7 @@ import { HarmonyError } from '../../base/errors.ts'
 import { isInRanges, rangeOf, rangesFor, systemRows, systemTag, userKeys } from '../../engine/raft-group/system-rows.ts'
 import type { EntryReader } from '../ports/entries.ts'
 import type { CoreOp } from '../ports/ports.ts'
+import { isKeyedRow } from './result-rows.ts'
 
 export const documents: ByteRange = rangeOf(systemRows.documents)
 
@@ -18,6 +19,7 @@ export const documents: ByteRange = rangeOf(systemRows.documents)
 export const dataRanges = rangesFor('data')
 export const replacedRanges = rangesFor('replaced')
 export const savedRanges = rangesFor('exported')
+export const savedWithoutKeys = savedRanges.filter(({ from }) => !isKeyedRow(from!))
 
 /** Whether an import replaces this key. Every read asks, so user keys have a fast path. */
 export const isReplaced = (key: Uint8Array): boolean =>

@@ -28,7 +28,7 @@ import { tableOf } from '../../../src/engine/raft-group/state-machine/prepared.t
 import { StoredValues } from '../../../src/engine/raft-group/versioned.ts'
 import { HostKeys } from '../../../src/hosting/host/host-keys.ts'
 import { markerOf } from '../../../src/hosting/host/marker.ts'
-import { keyResultRow, type StoredResult, tabResultRow } from '../../../src/hosting/sync/server/call-results.ts'
+import { type StoredResult, tabResultRow } from '../../../src/hosting/sync/server/call-results.ts'
 import {
   afterWrite,
   newVisitor,
@@ -40,6 +40,7 @@ import { blockedRow } from '../../../src/kv/database/cluster/guest-access.ts'
 import { newBlob } from '../../../src/kv/encoding/blobs.ts'
 import { encodeKey } from '../../../src/kv/encoding/key.ts'
 import { encodeValue } from '../../../src/kv/encoding/value-encode.ts'
+import { guestResultRow } from '../../../src/kv/rows/guest-result-rows.ts'
 import { pausedRow, type TimerRow, timerRow } from '../../../src/kv/rows/timer-rows.ts'
 
 const id = (digit: string): string => digit.repeat(32)
@@ -174,7 +175,7 @@ export const samples: { readonly [Format in keyof typeof formatLevels]: readonly
     encodeValue(afterWrite(newVisitor, 0, { run: 'r', serial: 1, at: 0 }, 20_000, 50)),
   ],
   callResultRow: [
-    ...[tabResultRow('v', 'r'), keyResultRow('shop:ada', 'once')],
+    ...[tabResultRow('v', 'r'), guestResultRow({ user: 'shop:ada', idempotencyKey: 'once', of: 'call' })],
     encodeValue({ day: 20_000, call: new Uint8Array(16), result: encodeValue(1) } satisfies StoredResult),
   ],
 }

@@ -7,6 +7,7 @@ import { openNodeSocket } from '../../../platform/node/guests/socket.ts'
 import { nodeClock, nodeRandom } from '../../../platform/node/host.ts'
 import type { Database } from '../../../src/api/types.ts'
 import { createDatabase } from '../../../src/app/assembly/create-database.ts'
+import type { ByteRange } from '../../../src/base/bytes.ts'
 import { type ErrorCode, errorCodes, HarmonyError } from '../../../src/base/errors.ts'
 import { openGuestCore } from '../../../src/hosting/sync/client/guest-core.ts'
 import type { HostLink } from '../../../src/hosting/sync/client/host-link.ts'
@@ -16,6 +17,7 @@ import { usedKeyRows, visitorRows } from '../../../src/hosting/sync/server/guest
 import { OldRows } from '../../../src/hosting/sync/server/old-rows.ts'
 import type { CoreTransaction } from '../../../src/kv/database/transaction/transaction.ts'
 import { readDefaults } from '../../../src/kv/options/options.ts'
+import { guestResultRows } from '../../../src/kv/rows/result-rows.ts'
 import { strict } from '../../support/open-rules.ts'
 import { sleep } from '../../support/waiting.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
@@ -197,13 +199,14 @@ describe('writes of guests', () => {
       const rows = new OldRows(Object.create(host.core, { clock: { value: { ...nodeClock, wall } } }), () => {})
       await rows.start()
       rows.close()
-      const range = { from: visitorRows.from, to: usedKeyRows.to, reverse: false, keysOnly: true, limit: 100 }
-      return (await host.core.scan({ ...readDefaults, ...range, continuation: undefined })).entries.count
+      const scan = { ...readDefaults, reverse: false, keysOnly: true, limit: 100, continuation: undefined }
+      const count = async (range: ByteRange) => (await host.core.scan({ ...scan, ...range })).entries.count
+      return (await count({ from: visitorRows.from, to: usedKeyRows.to })) + (await count(guestResultRows))
     }
-    // The visitor, the rules, and the key.
-    expect(await sweep(29)).toBe(3)
+    // The visitor, the rules, the key, and its result.
+    expect(await sweep(29)).toBe(4)
     // A clock that is wrong for some days deletes nothing, however often that happens.
-    for (const days of [40, 46, 0, 50, -40, 32]) expect(await sweep(days)).toBe(3)
+    for (const days of [40, 46, 0, 50, -40, 32]) expect(await sweep(days)).toBe(4)
     expect(await sweep(39)).toBe(1)
     await expect(write(losingNext(old), 2)).rejects.toMatchObject({ code: 'COMMIT_UNKNOWN' })
     await write(old, 3)

@@ -247,3 +247,24 @@ test('OWN3: a user who signs out during a merge has the rest, with its indexes a
   await db.collections.lines.insert({ id: 200, rank: -1 })
   expect((await db.collections.lines.find({ index: 'rank' })).map(({ id }) => id)).toEqual([102, 101, 100, 200])
 })
+
+test("ONCE2: the device's idempotency keys become those of its user", async () => {
+  host = await startHost(rules)
+  const pay = (db: App) =>
+    db.transaction(
+      async tx => {
+        const paid = ((await tx.get<number>('paid')) ?? 0) + 25
+        tx.put('paid', paid)
+        return paid
+      },
+      { idempotencyKey: 'order 1' },
+    )
+  const name = (db: App) => db.put('name', 'Ada', { idempotencyKey: 'name' })
+  let first: unknown
+  await fill(async db => {
+    first = [await pay(db), await name(db)]
+  })
+  await using db = await enter('ada', 'merge')
+  expect([await pay(db), await name(db)]).toEqual(first)
+  expect([await host.db.get('paid'), await conflictsOf(db)]).toEqual([25, []])
+})

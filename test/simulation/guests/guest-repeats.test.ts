@@ -38,39 +38,42 @@ test('PRIO2 a function that takes locks does not wait for its own right of way',
   expect([runs, await cluster.run(host.db.get('n'))]).toEqual([3, 21])
 })
 
-test.each([true, false])('K9 an insert is refused if it is repeated in another tab (may read: %s)', async mayRead => {
-  const { cluster, world } = await served({
-    authenticate: () => ({ sub: 'ada', expiresMs: 1e15 }),
-    read: () => (mayRead ? [{ notes: true }] : []),
-    write: { notes: { collection: 'notes', allow: () => true } },
-  })
-  const open = async () => (await cluster.run(world.guest(collections, () => 'token'))).db.collections.notes
-  const insert = (notes: Awaited<ReturnType<typeof open>>, idempotencyKey = 'once') =>
-    cluster.run(notes.insert({ text: 'tea' }, { idempotencyKey }))
-  const [before, beside] = [await open(), await open()]
-  const first = await insert(before)
-  expect(await insert(before)).toEqual(first)
-  await expect(insert(beside)).rejects.toMatchObject({ code: 'EXISTS' })
-  const afterReload = await open()
-  await expect(insert(afterReload)).rejects.toMatchObject({ code: 'EXISTS' })
-  await insert(afterReload, 'another')
-})
+test.each([true, false])(
+  'ONCE2 an insert that is repeated in another tab has its first result (may read: %s)',
+  async mayRead => {
+    const { cluster, world } = await served({
+      authenticate: () => ({ sub: 'ada', expiresMs: 1e15 }),
+      read: () => (mayRead ? [{ notes: true }] : []),
+      write: { notes: { collection: 'notes', allow: () => true } },
+    })
+    const open = async () => (await cluster.run(world.guest(collections, () => 'token'))).db.collections.notes
+    const insert = (notes: Awaited<ReturnType<typeof open>>, idempotencyKey = 'once') =>
+      cluster.run(notes.insert({ text: 'tea' }, { idempotencyKey }))
+    const [before, beside] = [await open(), await open()]
+    const first = await insert(before)
+    expect(await insert(before)).toEqual(first)
+    expect(await insert(beside)).toEqual(first)
+    const afterReload = await open()
+    expect(await insert(afterReload)).toEqual(first)
+    expect(await insert(afterReload, 'another')).not.toEqual(first)
+  },
+)
 
-test('K9 a repeated insert is also refused after a retry that was not sent', async () => {
+test('ONCE2 a repeated insert also has its first result after a retry that was not sent', async () => {
   const cluster = simulate('repeats')
   const [first, , other] = await cluster.peers(3, { collections })
   const insert = (peer = other) =>
     cluster.run(peer!.db.collections.notes.insert({ text: 'tea' }, { idempotencyKey: 'once' }))
-  await insert(first)
+  const inserted = await insert(first)
   cluster.isolate(other!.name)
   await cluster.advance(8000)
   await expect(insert()).rejects.toMatchObject({ code: 'NO_QUORUM', maybeCommitted: false })
   cluster.heal()
   await cluster.advance(8000)
-  await expect(insert()).rejects.toMatchObject({ code: 'EXISTS' })
+  expect(await insert()).toEqual(inserted)
 })
 
-test('K9 overlapping inserts share their id, and are all refused if they repeat another database', async () => {
+test('ONCE2 overlapping inserts share their id, also with those of another database', async () => {
   const cluster = simulate('repeats')
   const [first, , other] = await cluster.peers(3, { collections })
   async function insertAtOnce(peer: typeof first, calls: number): Promise<string[]> {
@@ -84,7 +87,7 @@ test('K9 overlapping inserts share their id, and are all refused if they repeat 
   const ids = await insertAtOnce(first, 3)
   const { id } = (await cluster.run(first!.db.collections.notes.find()))[0]!
   expect(ids).toEqual([id, id, id])
-  expect(await insertAtOnce(other, 3)).toEqual(['EXISTS', 'EXISTS', 'EXISTS'])
-  expect(await insertAtOnce(other, 1)).toEqual(['EXISTS'])
+  expect(await insertAtOnce(other, 3)).toEqual([id, id, id])
+  expect(await insertAtOnce(other, 1)).toEqual([id])
   expect(await insertAtOnce(first, 2)).toEqual([id, id])
 })

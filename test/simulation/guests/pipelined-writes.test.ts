@@ -355,7 +355,8 @@ describe('ORDER3', () => {
   it('an idempotency key counts within a group', () =>
     play(async ({ page, room }) => {
       const db = await page('page').open()
-      await Promise.all(['a', 'b'].map(key => db.put(key, 1, { idempotencyKey: 'once' })))
+      const puts = await Promise.allSettled(['a', 'b'].map(key => db.put(key, 1, { idempotencyKey: 'once' })))
+      expect(puts).toMatchObject([{ status: 'fulfilled' }, { reason: { code: 'VALIDATION' } }])
       expect(await room().getMany(['a', 'b'])).toEqual([1, undefined])
     }))
 

@@ -25,7 +25,7 @@ export const additionMutations: readonly (NamedMutation & { readonly scene: stri
   {
     name: 'the forecast includes repetitions',
     file: forecast,
-    edits: [['this.idempotencyKeys.has(idempotencyKey) || machine.hasUsed(idempotencyKey)', 'false']],
+    edits: [['this.idempotencyKeys.has(idempotencyKey) || machine.usedAt(idempotencyKey)', 'false']],
     scene: 'ADD6',
   },
   {

@@ -85,7 +85,14 @@ const noting = (runs: boolean[]) => (seen: boolean) => {
   return seen
 }
 
-const sell = (db: Database) => db.put('sold', true, { idempotencyKey: 'sale' })
+const sell = (db: Database) =>
+  db.transaction(
+    tx => {
+      tx.put('sold', true)
+      return true
+    },
+    { idempotencyKey: 'sale' },
+  )
 
 function scenesOf(way: Way): [string, () => Promise<void>][] {
   async function runsAtReplacedLeader(end: (typeof ends)[string]): Promise<boolean[]> {

@@ -141,13 +141,8 @@ export const transactionMutations: readonly TransactionMutation[] = [
   },
   {
     name: 'a repeated transaction with an idempotency key is executed again',
-    file: 'src/engine/raft-group/state-machine/apply.ts',
-    edits: [
-      [
-        "if (bySerial !== undefined || idempotencyKey === undefined || phase?.type === 'decideAtHome') return bySerial",
-        'if (bySerial !== undefined || idempotencyKey !== "") return bySerial',
-      ],
-    ],
+    file: 'src/kv/database/keyed-call.ts',
+    edits: [['checks: [...request.checks, { key, at: absent }],', 'idempotencyKey: undefined,']],
     workload: 'list-append',
     isolation: 'snapshot',
   },
@@ -229,8 +224,8 @@ export const transactionMutations: readonly TransactionMutation[] = [
   },
   {
     name: 'the home does not keep the idempotency key of a transaction across spaces',
-    file: 'src/engine/cluster/clients/commit-requests.ts',
-    edits: [['ops, idempotencyKey, phase: {', 'ops, idempotencyKey: idempotencyKey && undefined, phase: {']],
+    file: 'src/kv/database/transaction/across-spaces.ts',
+    edits: [['keyed.write(atHome, commit)', 'commit({ ...atHome, idempotencyKey: undefined })']],
     workload: 'spaces-once',
     isolation: 'serializable',
   },

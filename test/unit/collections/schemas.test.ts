@@ -255,7 +255,7 @@ describe.each(Object.entries(validators))('%s', (_, { bill, shop, strict, drawn 
   })
 
   it.each(['insert', 'put', 'insertMany', 'putMany'] as const)(
-    'K9: a repeated %s is refused if it cannot know the id that was generated',
+    'K9: a repeated %s returns the generated id, also after a reload and a deletion',
     async method => {
       const write = (rows: ReturnType<typeof rowsOf>) =>
         method === 'insert' || method === 'put'
@@ -263,8 +263,7 @@ describe.each(Object.entries(validators))('%s', (_, { bill, shop, strict, drawn 
           : rows[method]([{ n: 1 }], { idempotencyKey: 'once' })
       const [before, afterReload] = [rowsOf(drawn), rowsOf(drawn)]
       const first = await write(before)
-      for (let tries = 0; tries < 2; tries++)
-        await expect(write(afterReload)).rejects.toMatchObject({ code: 'EXISTS', retryable: false })
+      for (let tries = 0; tries < 2; tries++) expect(await write(afterReload)).toEqual(first)
       expect(await before.deleteMany({ filter: ({ n }) => n === 1 })).toMatchObject({ count: 1 })
       expect(await write(before)).toEqual(first)
     },

@@ -9,13 +9,13 @@ import { collection } from '../../../src/app/collections/define.ts'
 import { decodeCatalog, type StoredCollection } from '../../../src/app/collections/format/catalog.ts'
 import { catalogKey, encodeId, entryKeys, prefixOf, rowsOf } from '../../../src/app/collections/format/layout.ts'
 import { collectionLayer } from '../../../src/app/collections/layer.ts'
-import { pagesOf } from '../../../src/app/collections/maintenance/background.ts'
 import { concatBytes } from '../../../src/base/bytes.ts'
 import { convertDocument } from '../../../src/index.ts'
 import { encodeValue } from '../../../src/kv/encoding/value-encode.ts'
 import { readDefaults } from '../../../src/kv/options/options.ts'
 import type { LocalCore } from '../../../src/kv/peer/local-core.ts'
 import { EntryReader } from '../../../src/kv/ports/entries.ts'
+import { pagesOf } from '../../../src/kv/ports/pages.ts'
 import type { Core, CoreOp, CoreScan } from '../../../src/kv/ports/ports.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 import { codeOf } from '../../support/outcomes.ts'
@@ -67,7 +67,7 @@ describe('K11: empty arrays in a compound index', () => {
   }
   async function entriesIn(number: number): Promise<number> {
     let count = 0
-    for await (const page of pagesOf(core, rowsOf(number), 1000, true)) count += page.count
+    for await (const page of pagesOf(core, rowsOf(number), 1000, { keysOnly: true })) count += page.count
     return count
   }
 

@@ -3,35 +3,20 @@
  * Such a task reads page by page while others write. So its writes are conditional, and report a
  * conflict as `false`. They also fail if the database's history was replaced since the read.
  */
-import { type ByteRange, keySuccessor } from '../../../base/bytes.ts'
+
 import { isHarmonyError } from '../../../base/errors.ts'
 import type { Addition } from '../../../engine/raft-group/additions/addition.ts'
 import type { WriteCheck } from '../../../engine/raft-group/state-machine/command.ts'
 import type { RequireLevel } from '../../../kv/database/writes/require-level.ts'
 import { readDefaults } from '../../../kv/options/options.ts'
-import { EntryReader, keysOf, lastKey, type PackedEntries } from '../../../kv/ports/entries.ts'
+import { EntryReader, keysOf } from '../../../kv/ports/entries.ts'
+import { pagesOf } from '../../../kv/ports/pages.ts'
 import type { CoreOp, Data } from '../../../kv/ports/ports.ts'
 import { type Catalog, encodeCatalog, levelOf, type StoredIndex } from '../format/catalog.ts'
 import type { CatalogMemory, KnownCatalog } from '../format/known-catalog.ts'
 import { catalogKey, rowsOf } from '../format/layout.ts'
 
 const deletedAtOnce = 2000
-
-/** The rows of a range. Each page shows the newest state at its time. */
-export async function* pagesOf(
-  core: Data,
-  { from: start, to }: ByteRange,
-  limit: number,
-  keysOnly = false,
-): AsyncGenerator<PackedEntries, undefined, undefined> {
-  for (let from = start; ;) {
-    const range = { from, to, reverse: false, keysOnly, limit }
-    const { entries, done } = await core.scan({ ...readDefaults, ...range, continuation: undefined, once: true })
-    yield entries
-    if (done) return undefined
-    from = keySuccessor(lastKey(entries))
-  }
-}
 
 export class Background {
   readonly core: Data
@@ -99,7 +84,7 @@ export class Background {
    * the catalog is this one. Returns false if it is not: another peer may be building it already.
    */
   async clear({ number }: Pick<StoredIndex, 'number'>, { at }: KnownCatalog): Promise<boolean> {
-    for await (const page of pagesOf(this.core, rowsOf(number), deletedAtOnce, true)) {
+    for await (const page of pagesOf(this.core, rowsOf(number), deletedAtOnce, { keysOnly: true })) {
       const ops = keysOf(page).map((key): CoreOp => ({ type: 'delete', key }))
       if (ops.length > 0 && !(await this.write(ops, [{ key: catalogKey, at }]))) return false
     }

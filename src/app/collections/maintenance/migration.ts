@@ -13,6 +13,7 @@ import { equalBytes } from '../../../base/bytes.ts'
 import { type ErrorCode, type HarmonyError, isHarmonyError } from '../../../base/errors.ts'
 import type { WriteCheck } from '../../../engine/raft-group/state-machine/command.ts'
 import { EntryReader } from '../../../kv/ports/entries.ts'
+import { pagesOf } from '../../../kv/ports/pages.ts'
 import type { CoreOp } from '../../../kv/ports/ports.ts'
 import {
   collectionIn,
@@ -32,7 +33,7 @@ import { loadTextRules } from '../words/loaded.ts'
 import type { UniqueEntry } from '../write/change.ts'
 import { uniqueIndexesOf } from '../write/reserved-values.ts'
 import { rewriteIn, type WriteTarget } from '../write/write.ts'
-import { type Background, pagesOf } from './background.ts'
+import type { Background } from './background.ts'
 
 const documentsAtOnce = 64
 /**

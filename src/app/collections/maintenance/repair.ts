@@ -13,6 +13,7 @@
 import { equalBytes } from '../../../base/bytes.ts'
 import type { WriteCheck } from '../../../engine/raft-group/state-machine/command.ts'
 import { EntryReader } from '../../../kv/ports/entries.ts'
+import { pagesOf } from '../../../kv/ports/pages.ts'
 import type { CoreOp } from '../../../kv/ports/ports.ts'
 import {
   collectionIn,
@@ -26,7 +27,7 @@ import {
 import type { KnownCatalog } from '../format/known-catalog.ts'
 import { catalogKey, entryKeys, hasMissingColumn, isEmptyArray, keyIn, prefixBytes, rowsOf } from '../format/layout.ts'
 import { storedFields } from '../format/stored-document.ts'
-import { type Background, pagesOf } from './background.ts'
+import type { Background } from './background.ts'
 
 const rowsAtOnce = 500
 

@@ -31,6 +31,7 @@ import { isFullRoom } from '../../../kv/ports/full-room.ts'
 import type { MergeConflicts } from '../../../kv/ports/ports.ts'
 import { isUsers } from '../../../kv/rows/backup-rows.ts'
 import { nextRow } from '../../../kv/rows/own-row.ts'
+import { isResultRow } from '../../../kv/rows/result-rows.ts'
 import { type TimerRow, timerIdOf } from '../../../kv/rows/timer-rows.ts'
 import type { StoredCollection } from '../format/catalog.ts'
 import { storedFields } from '../format/stored-document.ts'
@@ -72,13 +73,14 @@ export async function addBatch(adding: Adding): Promise<void> {
       const key = watermarkRow(id)
       const ops = [{ type: 'put', key, value: encodeWatermark({ ...watermark, ...change }) } as const]
       const checks = [{ key, at: nextRow(new EntryReader(stored)).at }]
-      assertSameRoom(merge!)
+      if (merge !== undefined) assertSameRoom(merge)
       await core.write({ ops, checks, lineage: timeline, idempotencyKey: undefined, timeoutMs })
     }
     await withSpace(merge, async () => {
       // Rows that the device has deleted may be in the way of each round through the queue.
       const isNextRound = merge !== undefined && batch.source > 0 && batch.source >= watermark.sweptFor
-      if (batch.items.length > 0 && !isNextRound) return addIn(home, adding, batch, watermark, merge)
+      if (batch.items.length > 0 && !isNextRound)
+        return addIn(home, adding, batch, watermark, merge, () => advance({ next: batch.next }))
       // Deletions take any number of transactions.
       await tx.rollback()
       if (isNextRound) {
@@ -99,6 +101,7 @@ async function addIn(
   batch: PlacedBatch,
   watermark: Watermark,
   merge: ForkedMerge | undefined,
+  skip: () => Promise<void>,
 ): Promise<void> {
   const { db, core, id } = adding
   const part = partOf(home, db, batch)
@@ -124,7 +127,11 @@ async function addIn(
     value: encodeWatermark({ ...watermark, next: batch.next, addedAt }),
   })
   if (merge !== undefined) assertSameRoom(merge)
-  await home.commit().catch(error => setBack(rejectedBy(error, batch, outcomes, watermark.addedAt, adding.givesWay)))
+  await home.commit().catch(error => {
+    // STAGE9. These keys exceed even the reserve. Their writes follow, and are given up, too.
+    if (isFullRoom(error) && adding.givesWay && isOfKeys(batch)) return skip()
+    return setBack(rejectedBy(error, batch, outcomes, watermark.addedAt, adding.givesWay))
+  })
 }
 
 /**
@@ -152,6 +159,9 @@ function rejectedBy(
 /** Watermarks and receipts never become conflicts: the app could not write them again. */
 const isOfApp = ({ collection, items }: MergeBatch): boolean =>
   collection.length > 0 || items.every(({ key }) => isUsers(key) || timerIdOf(key) !== undefined)
+
+const isOfKeys = ({ collection, items }: MergeBatch): boolean =>
+  collection.length === 0 && items.every(({ key }) => isResultRow(key))
 
 /** @param item An item with a refusal. */
 export function conflictOf(core: MergeConflicts, batch: MergeBatch, { key, value, refusal }: Item): MergeConflict {

@@ -51,6 +51,7 @@ export interface QueuedWrite extends Write, WriteRequest {
   serial: number
   ops: Write['ops']
   checks: Write['checks']
+  idempotencyKey: Write['idempotencyKey']
   isWhole: boolean
   readonly isOrdered: boolean
   /** Rises with each call, in whichever session. */
@@ -340,7 +341,9 @@ export class WriteQueue {
     if (by !== undefined) return { outcome: { type: 'held', by } }
     const error = write.guard?.admit()
     if (error !== undefined) return { error }
-    write.checks = write.guard?.checks ?? write.checks
+    const { checks, idempotencyKey } = write.guard ?? write
+    write.checks = checks
+    write.idempotencyKey = idempotencyKey
     write.isWhole = true
     write.obstacle = 'window'
     this.ready.push(write)

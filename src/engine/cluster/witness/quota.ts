@@ -35,6 +35,9 @@ const bytesBesideDeletes = 512
 /** The rows that a merge must write even in a full room (STAGE9). A device has few of them. */
 const watermarkRows = [systemRows.draftWatermarks, systemRows.mergeWatermarks, systemRows.blockedGuests]
 
+const keyedRows = [systemRows.keyedResults, systemRows.guestResults]
+const rowsOfMerges = [...watermarkRows, systemRows.keyedResults]
+
 const usedBy = ({ log }: Usage): number => log.snapshotBytes + log.entryBytes
 
 const plainBytes = ({ log, dataBytes }: Usage): number => Math.max(log.snapshotBytes, dataBytes)
@@ -76,9 +79,15 @@ export function isSnapshotDue(usage: Usage, isApplied: boolean): boolean {
 
 export interface Cost {
   readonly bytes: number
-  /** `mixed`: it deletes and writes a little, makes the data smaller, or has only watermarks. */
-  readonly kind: 'delete' | 'mixed' | 'put'
+  /**
+   * - `mixed`: it deletes and writes a little, makes the data smaller, or has only watermarks.
+   * - `keys`: it has only idempotency keys and watermarks, as in a merge, which may have many.
+   */
+  readonly kind: 'delete' | 'mixed' | 'keys' | 'put'
 }
+
+/** The share of the reserve that each kind leaves to others. */
+const reserveKept = { delete: 0, mixed: 1 / 2, keys: 3 / 4, put: 1 / 2 } as const
 
 export function costOf({ writes }: WritesCommand): Cost {
   let bytes = entryCostBytes
@@ -86,9 +95,16 @@ export function costOf({ writes }: WritesCommand): Cost {
   for (const write of writes) {
     const ops = roughOps(write)
     const sizes = { put: 0, delete: 0 }
-    for (const op of ops) sizes[op.type] += op.key.length + (op.type === 'put' ? op.value.length + 12 : 4)
-    const isLarge = sizes.put > (sizes.delete && bytesBesideDeletes + 4 * sizes.delete)
-    if (isLarge && !ops.every(({ key }) => isInRanges(key, watermarkRows))) kind = 'put'
+    let keyedBytes = 0
+    for (const op of ops) {
+      const size = op.key.length + (op.type === 'put' ? op.value.length + 12 : 4)
+      sizes[op.type] += size
+      if (op.type === 'put' && isInRanges(op.key, keyedRows)) keyedBytes += size
+    }
+    // The row of an idempotency key must not keep a deletion from making room.
+    const isLarge = sizes.put - (sizes.delete && keyedBytes) > (sizes.delete && bytesBesideDeletes + 4 * sizes.delete)
+    if (isLarge && !ops.every(({ key }) => isInRanges(key, rowsOfMerges))) kind = 'put'
+    else if (isLarge && keyedBytes > 0 && kind !== 'put') kind = 'keys'
     else if (kind === 'delete' && write.ops.some(({ type }) => type === 'put')) kind = 'mixed'
     // The uploaded parts of this write were counted already.
     const parts = ops.filter(({ type, key }) => type === 'delete' && isPartKey(key))
@@ -114,7 +130,7 @@ export function admission(usage: Usage, { bytes, kind }: Cost, unconfirmedBytes:
   const unused = Math.max(0, allowedBytes - usedBy(usage))
   const free = isSettled ? freeBytes(usage) : Math.min(unused, freeBytes(usage))
   const reserve = reserveOf(Math.max(allowedBytes, usedBy(usage)))
-  const kept = kind === 'delete' ? 0 : reserve / 2
+  const kept = reserve * reserveKept[kind]
   const space = unused + reserveBytes - kept
   if (bytes + unconfirmedBytes <= (kind === 'put' ? Math.min(free, space) : space)) return 'take'
   // The write may also be the repetition of one that is about to be applied.

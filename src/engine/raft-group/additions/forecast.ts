@@ -264,7 +264,7 @@ export class Forecast {
   private passes(write: Write): boolean {
     const { machine } = this
     const { idempotencyKey, phase, additions } = write
-    if (idempotencyKey !== undefined && (this.idempotencyKeys.has(idempotencyKey) || machine.hasUsed(idempotencyKey)))
+    if (idempotencyKey !== undefined && (this.idempotencyKeys.has(idempotencyKey) || machine.usedAt(idempotencyKey)))
       return false
     const isDecision = phase?.type === 'decide' || (phase?.type === 'decideAtHome' && phase.commit?.held !== undefined)
     if (machine.prepared.size === 0 || isDecision) return true

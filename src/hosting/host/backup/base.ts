@@ -11,6 +11,7 @@ import { concatBytes } from '../../../base/bytes.ts'
 import { readDefaults } from '../../../kv/options/options.ts'
 import { EntryReader } from '../../../kv/ports/entries.ts'
 import type { CoreOp, CoreSnapshot, Data } from '../../../kv/ports/ports.ts'
+import { withCallVersion } from '../../../kv/rows/result-rows.ts'
 import { roomRanges } from './changes.ts'
 import type { EncryptedObjectStore } from './encrypted-object-store.ts'
 import type { Base } from './names.ts'
@@ -69,8 +70,10 @@ export async function* rowsOfBase(objectStore: EncryptedObjectStore, base: Base)
   for (let piece = await reader.next(); piece.kind !== 'end'; piece = await reader.next()) {
     const entries = new EntryReader(piece.entries)
     const ops: CoreOp[] = []
-    while (entries.next())
-      ops.push({ type: 'put', key: entries.key(), value: entries.bytes.subarray(entries.valueFrom, entries.valueTo) })
+    while (entries.next()) {
+      const [key, value] = [entries.key(), entries.bytes.subarray(entries.valueFrom, entries.valueTo)]
+      ops.push({ type: 'put', key, value: withCallVersion(key, value, entries.timestamp()) })
+    }
     yield ops
   }
 }

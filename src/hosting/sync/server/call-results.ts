@@ -1,11 +1,12 @@
 /**
- * Stores the results of calls to the app's server functions (USER5). A result is stored in the
- * commit of its call, so a repeated call gets it from any host. Below, `visitor` is the id of a
- * device, and `run` that of one of its tabs or outboxes (queues of offline writes).
+ * Stores the results of calls to the app's server functions (USER5), and of users' writes with an
+ * idempotency key (ONCE1). A result is stored in the commit of its call, so a repeated call gets it
+ * from any host. Below, `visitor` is the id of a device, and `run` that of one of its tabs or
+ * outboxes (queues of offline writes).
  *
  *   60 000d 00 | visitor | run       the last call of a tab or an outbox that returned something
- *   60 000d 01 | who.id | 00 | key   a call with an idempotency key. The version of the row is
- *                                    that of the call.
+ *   60 000d 01 | who.id | …          a call or a write with an idempotency key
+ *                                    (`kv/rows/guest-result-rows.ts`). Each user has their own.
  *
  * The values are encoded like those of users. A row goes with its tab, or after 30 days
  * (`old-rows.ts`).
@@ -17,7 +18,7 @@
 
 import { sha256 } from '@noble/hashes/sha2.js'
 import { ByteWriter } from '../../../base/byte-codec.ts'
-import { concatBytes, equalBytes, startsWith } from '../../../base/bytes.ts'
+import { concatBytes, equalBytes } from '../../../base/bytes.ts'
 import { HarmonyError } from '../../../base/errors.ts'
 import { encodeText } from '../../../base/text.ts'
 import { rangeOf, systemRows } from '../../../engine/raft-group/system-rows.ts'
@@ -26,27 +27,29 @@ import { decodeValue } from '../../../kv/encoding/value-decode.ts'
 import { encodeValue } from '../../../kv/encoding/value-encode.ts'
 import { readDefaults } from '../../../kv/options/options.ts'
 import { EntryReader } from '../../../kv/ports/entries.ts'
+import type { HostedCall } from '../../../kv/ports/ports.ts'
+import { guestResultRow } from '../../../kv/rows/guest-result-rows.ts'
 import { nextRow } from '../../../kv/rows/own-row.ts'
+import { resultBytesMax } from '../../../kv/rows/result-rows.ts'
 import { ForGuest } from '../protocol/errors.ts'
-import type { CallRequest } from '../protocol/requests.ts'
+import type { CallRequest, WriteRequest } from '../protocol/requests.ts'
+import { besideResult, usedKeyRow } from './guest-rows.ts'
 
 export const resultRows = rangeOf(systemRows.callResults)
 const prefix = resultRows.from
 
 export const tabResultRow = (visitor: string, run: string): Uint8Array =>
   concatBytes(prefix, Uint8Array.of(0), encodeText(visitor + run))
-const keyResults = concatBytes(prefix, Uint8Array.of(1))
-export const isKeyResult = (key: Uint8Array): boolean => startsWith(key, keyResults)
-export const keyResultRow = (id: string, key: string): Uint8Array =>
-  concatBytes(keyResults, encodeText(id), Uint8Array.of(0), encodeText(key))
 
 export interface StoredResult {
   /** Days since 1970. */
   readonly day: number
-  /** Tells this call from another one under the same row. */
+  /** Tells this call from another one under the same row. For a write: the client's record. */
   readonly call: Uint8Array
   /** Encoded as a value. Empty: the call has returned nothing. */
   readonly result: Uint8Array
+  /** The version of the call, if the row has another. */
+  readonly at?: number
 }
 
 export interface Outcome {
@@ -81,7 +84,8 @@ export class CallResult {
   constructor({ name, args, run, serial, direct }: CallRequest, user: string, visitor: string) {
     const key = direct?.idempotencyKey
     this.hasKey = key !== undefined
-    this.row = key === undefined ? tabResultRow(visitor, run) : keyResultRow(user, key)
+    this.row =
+      key === undefined ? tabResultRow(visitor, run) : guestResultRow({ idempotencyKey: key, user, of: 'call' })
     this.digest = () => {
       const writer = new ByteWriter(256).text(user).text(name)
       return sha256((this.hasKey ? writer.bytes(comparable(args)) : writer.varint(serial)).peek()).slice(0, digestBytes)
@@ -119,5 +123,40 @@ export class CallResult {
       key: this.row,
       value: encodeValue({ day, call: this.digest(), result } satisfies StoredResult),
     })
+  }
+}
+
+const nothing = new Uint8Array()
+
+/** The row of one write with an idempotency key. */
+export class WriteResult {
+  readonly row: Uint8Array
+  readonly usedRow: Uint8Array
+  private readonly record: Uint8Array
+
+  constructor({ record = nothing }: WriteRequest, idempotencyKey: string, user: string) {
+    this.row = guestResultRow({ idempotencyKey, user, of: 'write' })
+    this.usedRow = usedKeyRow(user, idempotencyKey)
+    this.record = record
+  }
+
+  /** Undefined for a client of 0.11, and for a key that a client has drawn for itself. */
+  static callIn({ call, result, at }: StoredResult): HostedCall | undefined {
+    return call.length === 0 ? undefined : { record: call, at, result: result.length === 0 ? undefined : result }
+  }
+
+  /** @param result That of an intent. Other writes have theirs in the record. */
+  bytesOf(result: Uint8Array): number {
+    return this.row.length + this.record.length + this.kept(result).length
+  }
+
+  store(tx: CoreTransaction, result: Uint8Array, day: number): void {
+    const value = encodeValue({ day, call: this.record, result: this.kept(result) } satisfies StoredResult)
+    tx.change({ type: 'put', key: this.row, value })
+    tx.change({ type: 'put', key: this.usedRow, value: encodeValue(besideResult(day)) })
+  }
+
+  private kept(result: Uint8Array): Uint8Array {
+    return this.record.length > 0 && result.length <= resultBytesMax ? result : nothing
   }
 }

@@ -9,7 +9,8 @@
  *                                 version of the newest write of all visitors whose rows are gone
  *   60 0004 | who.id              this guest is blocked (`kv/database/cluster/guest-access.ts`)
  *   60 0006 | who.id | 00 | key   an `idempotencyKey` that this guest has used, and the day. The
- *                                 version of the row is that of the write.
+ *                                 version of the row is that of the write. Hosts of 0.11 know only
+ *                                 this row, and later ones write it for them (`besideResult`).
  *   60 0009 | name of a login     how far its clock is ahead (`blocked-guests.ts`)
  *
  * The values are encoded like those of users. A write of a guest checks and changes these rows
@@ -28,6 +29,14 @@ export const visitorRow = (visitor: string): Uint8Array => concatBytes(systemRow
 export const rulesRow = systemRows.rules.from
 export const usedKeyRow = (id: string, key: string): Uint8Array =>
   concatBytes(systemRows.usedKeys.from, encodeText(id), Uint8Array.of(0), encodeText(key))
+
+/**
+ * The value of such a row that stands beside the key's result (`call-results.ts`). An import
+ * removes only the result, so this row must not count by itself. Half a day marks it, because a
+ * host of 0.11 takes any number.
+ */
+export const besideResult = (day: number): number => day + 0.5
+export const standsAlone = (value: unknown): boolean => Number.isInteger(value)
 
 /** Rules and blocked guests: each host watches them. */
 export const watchedRows = { from: rulesRow, to: systemRows.blockedGuests.to }

@@ -11,7 +11,6 @@
  *   60 000d 03   `{ day }` of the notice.
  */
 
-import { pagesOf } from '../../../app/collections/maintenance/background.ts'
 import { type ByteRange, equalBytes } from '../../../base/bytes.ts'
 import { isHarmonyError } from '../../../base/errors.ts'
 import type { Timestamp } from '../../../base/ids.ts'
@@ -20,6 +19,7 @@ import { decodeValue } from '../../../kv/encoding/value-decode.ts'
 import { encodeValue } from '../../../kv/encoding/value-encode.ts'
 import { readDefaults } from '../../../kv/options/options.ts'
 import { EntryReader } from '../../../kv/ports/entries.ts'
+import { pagesOf } from '../../../kv/ports/pages.ts'
 import type { CoreOp, Data } from '../../../kv/ports/ports.ts'
 import { onlyOf } from '../../../kv/rows/own-row.ts'
 import type { Cancel } from '../../../platform.ts'

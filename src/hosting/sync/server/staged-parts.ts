@@ -12,7 +12,6 @@
  *        most `bytesPerDay` a day, and leaves as much of the room's `bytes` free as it takes.
  */
 
-import { pagesOf } from '../../../app/collections/maintenance/background.ts'
 import { concatBytes, totalLength } from '../../../base/bytes.ts'
 import { isHarmonyError } from '../../../base/errors.ts'
 import { type Timestamp, timestamp } from '../../../base/ids.ts'
@@ -21,6 +20,7 @@ import { decodeText, encodeText } from '../../../base/text.ts'
 import { encodeValue } from '../../../kv/encoding/value-encode.ts'
 import { readDefaults } from '../../../kv/options/options.ts'
 import { EntryReader, keysOf } from '../../../kv/ports/entries.ts'
+import { pagesOf } from '../../../kv/ports/pages.ts'
 import type { CoreOp, Data } from '../../../kv/ports/ports.ts'
 import { nextRow } from '../../../kv/rows/own-row.ts'
 import type { ListedPart } from '../protocol/payload.ts'
@@ -116,7 +116,7 @@ export class StagedParts {
 
   /** Deletes the parts that are more than a week old. @throws The errors of reads. */
   async expire(today: number): Promise<void> {
-    for await (const page of pagesOf(this.deps.core, listings, listingsAtOnce, true))
+    for await (const page of pagesOf(this.deps.core, listings, listingsAtOnce, { keysOnly: true }))
       for (const key of keysOf(page))
         await this.delete(
           decodeText(key.subarray(listings.from.length)) ?? '',

@@ -31,13 +31,15 @@ export function exportFrom(
 ): ExportStream {
   const given = optionsOf(options, exportNames)
   const format = oneOf(given.format ?? 'binary', formats, 'format')
+  // A guest's or a member's export has only what that user may read.
+  const withKeys = flag(given.idempotencyKeys ?? true, 'idempotencyKeys') && core.isPeer === true
   const exports = given.consistency === 'linearizable' ? 'room' : 'device'
   const named: CoreReadOptions = { ...readOptions(given), exports }
   const signal = signalOf(given)
   // The snapshot is requested at once, so that it does not depend on how long the code loads.
   const open = (read: CoreReadOptions): Promise<Chunked> =>
     Promise.all([core.snapshot({ ...read, isWhole: true }), transfers.loadExport()]).then(
-      ([snapshot, { chunksOfExport }]) => chunksOfExport({ core, whole, snapshot, read, format, signal }),
+      ([snapshot, { chunksOfExport }]) => chunksOfExport({ core, whole, snapshot, read, format, withKeys, signal }),
     )
   const begin = (): Promise<Chunked> =>
     given.consistency === undefined && fallback ? openOrFallBack(core, fallback, named, open) : open(named)

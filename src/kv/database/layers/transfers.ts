@@ -19,7 +19,9 @@ export interface Exporting {
   readonly read: CoreReadOptions
   readonly format: ExportOptions['format']
   readonly signal: AbortSignalLike | undefined
-  /** Which rows are saved. Default: `savedRanges`. */
+  /** Whether the rows of idempotency keys are saved. Default: false. */
+  readonly withKeys?: boolean
+  /** Which rows are saved, in place of those of an export. */
   readonly ranges?: readonly ByteRange[]
 }
 

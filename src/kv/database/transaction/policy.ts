@@ -57,6 +57,7 @@ function checked(options: TransactionOptions, stepMs?: number): Policy {
     readOnly: flag(given.readOnly, 'readOnly'),
     isTracked: given.readOnly !== true || retries === 0,
     idempotencyKey: idempotencyKeyOf(given),
+    keyed: undefined,
     signal: signalOf(given),
     timeoutMs,
     allowsForSize: given.timeoutMs === undefined,

@@ -102,18 +102,21 @@ const rememberedMax = 1024
 /**
  * A write that repeats an idempotency key is answered with a version, but without the sum. This
  * adds the sum of the first execution, if it is remembered or can still be read.
+ * @param isOfOtherHistory The version of that execution may name another state here.
  */
 export async function withFirstSum(
   core: Data,
   key: Uint8Array,
   written: CoreWritten,
   idempotencyKey: string | undefined,
+  isOfOtherHistory = false,
 ): Promise<CoreWritten> {
   const { version } = written
   const results = core.context.sums ?? new Map<string, CoreWritten>()
   const name = JSON.stringify([idempotencyKey, keyText(key)])
   const known = results.get(name)
-  const value = written.value ?? (known?.version === version ? known.value : await storedSum(core, key, version))
+  const stored = () => (isOfOtherHistory ? undefined : storedSum(core, key, version))
+  const value = written.value ?? (known?.version === version ? known.value : await stored())
   if (value === undefined) return written
   if (idempotencyKey !== undefined) core.context.sums = results.set(name, { value, version })
   if (results.size > rememberedMax) results.delete(results.keys().next().value!)

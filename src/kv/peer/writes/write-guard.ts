@@ -2,10 +2,12 @@
  * Tells the queue of a session (`engine/cluster/clients/write-queue.ts`) when a write of the app
  * has to wait for the copy of a merge or for an import, and with which conditions it then leaves.
  */
+
 import type { HarmonyError } from '../../../base/errors.ts'
 import type { GuardedObstacle, WriteGuard, WriteOutcome } from '../../../engine/cluster/clients/write-request.ts'
 import { leftWhileWaiting } from '../../ports/left-while-waiting.ts'
 import type { CoreWrite } from '../../ports/ports.ts'
+import { putsResult } from '../../rows/result-rows.ts'
 import type { ReadableState } from '../readable/readable-state.ts'
 import { stagingError, type WriteGate } from './write-gate.ts'
 
@@ -15,6 +17,8 @@ export interface GuardedSpace {
   readonly readable: ReadableState
   cluster(): string
   room(): string | undefined
+  /** Whether an import has undone the write with this key, as far as this peer can tell at once. */
+  isUndone(idempotencyKey: string): boolean
   /**
    * Why the write must not be made, if it depends on data that this peer has given up.
    * @param cluster That of the call.
@@ -24,6 +28,7 @@ export interface GuardedSpace {
 
 export class SpaceGuard implements WriteGuard {
   checks: CoreWrite['checks']
+  idempotencyKey: string | undefined
   private readonly space: GuardedSpace
   private readonly write: CoreWrite
   private readonly cluster: string
@@ -40,6 +45,7 @@ export class SpaceGuard implements WriteGuard {
     this.space = space
     this.write = write
     this.checks = write.checks
+    this.idempotencyKey = write.idempotencyKey
     this.cluster = space.cluster()
     this.room = write.timeoutMs === Infinity || space.gate.isShut ? space.room() : undefined
     this.isRepeated = isRepeated
@@ -68,6 +74,8 @@ export class SpaceGuard implements WriteGuard {
     const refusal = space.refusal(write, this.cluster, this.isRepeated)
     if (refusal !== undefined) return refusal
     this.checks = space.readable.checksOf(write)
+    // ONCE4. Its caller would send it again without the key, but then behind later writes.
+    if (putsResult(write) && space.isUndone(write.idempotencyKey!)) this.idempotencyKey = undefined
     this.state = 'admitted'
     space.gate.enter()
     return undefined

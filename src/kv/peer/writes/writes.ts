@@ -19,6 +19,7 @@ import { versionOf } from '../../../engine/raft-group/versioned.ts'
 import { idOf } from '../../options/options.ts'
 import type { CoreDecide, CorePrepared, CoreWrite, CoreWritten, NamedAnswer } from '../../ports/ports.ts'
 import { refusalOf, tooLargeToPrepare } from '../../ports/refusals.ts'
+import { putsResult } from '../../rows/result-rows.ts'
 
 type Answered = Exclude<WriteResult, { error: unknown }>
 type Way = Pick<Clients, 'write' | 'prepared'>
@@ -64,10 +65,11 @@ export function settledNamed(
   })
 }
 
-function written({ additions }: WriteRequest, at: Timestamp, { sum: value, isRepeated }: Answered): CoreWritten {
+function written(request: WriteRequest, at: Timestamp, { sum: value, isRepeated, isExecuted }: Answered): CoreWritten {
   const version = versionOf(at)
   if (isRepeated) return { version, isRepeated }
-  return value === undefined || additions?.length !== 1 ? { version } : { value, version }
+  const answer = value === undefined || request.additions?.length !== 1 ? { version } : { value, version }
+  return isExecuted && putsResult(request) ? { ...answer, isExecuted } : answer
 }
 
 function asUnknown(error: HarmonyError): HarmonyError {

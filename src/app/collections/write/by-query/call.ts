@@ -6,12 +6,14 @@
  * K31 The call first waits for the earlier drafts that may touch its collection, because the user
  *     has chosen it by a screen that shows them. Later ones wait for the call.
  */
+
 import type { QueryWriteOptions } from '../../../../api/collection-types.ts'
 import { detailsOf, withDetails } from '../../../../base/error-details.ts'
 import { HarmonyError, isHarmonyError } from '../../../../base/errors.ts'
 import { endsWithin } from '../../../../kv/clocks/pause.ts'
 import { timeoutClock } from '../../../../kv/clocks/timeout-clock.ts'
 import { unlessAborted } from '../../../../kv/database/abort.ts'
+import { type KeyedCall, partOfCall } from '../../../../kv/database/keyed-call.ts'
 import { stalledMs } from '../../../../kv/database/layers/collection-layer.ts'
 import { type Pacing, paced } from '../../../../kv/database/pacing.ts'
 import { refuseInnerWrite } from '../../../../kv/database/transaction/inner-writes.ts'
@@ -53,6 +55,7 @@ export class QueryCall {
   private readonly pacing: Pacing
   /** Undefined if this database has to select the documents itself. */
   private readonly intent: Intent | undefined
+  private readonly keyed: KeyedCall | undefined
   private count = 0
 
   /** @throws VALIDATION, ABORTED */
@@ -62,7 +65,8 @@ export class QueryCall {
     const { atomic = true, onProgress } = given
     if (onProgress !== undefined && typeof onProgress !== 'function')
       throw invalid(`onProgress must be a function, not ${shown(onProgress)}`)
-    if (!flag(atomic, 'atomic') && idempotencyKeyOf(given) !== undefined)
+    const key = idempotencyKeyOf(given)
+    if (!flag(atomic, 'atomic') && key !== undefined)
       throw invalid('an idempotencyKey names one commit, but atomic: false makes many; leave out one of them')
     this.space = space
     this.definition = definition
@@ -70,6 +74,8 @@ export class QueryCall {
     this.given = given
     this.pacing = { core: space.core, options: readOptions(given), signal: signalOf(given) }
     this.intent = space.intentOf(definition, write)
+    const limits = { timeoutMs: this.pacing.options.timeoutMs, signal: this.pacing.signal }
+    this.keyed = key === undefined ? undefined : space.keyedCalls.begin(key, `${definition.name} ${write.kind}`, limits)
   }
 
   async run(): Promise<{ count: number }> {
@@ -96,7 +102,7 @@ export class QueryCall {
       const write = reportingAsync(this.write, admitWrites)
       // A direct write would time out behind many batches, but a draft can wait.
       if (this.given.atomic === false) await this.inBatches(write, (await this.select(admitWrites)).groups())
-      else this.report(await this.commit(write))
+      else this.report(await this.commitOnce(write))
       return { count: this.count }
     } catch (error) {
       throw this.explained(error)
@@ -192,8 +198,20 @@ export class QueryCall {
     }
   }
 
+  /** A repetition gets the count of the first call (ONCE2). @throws EXISTS if that is not known. */
+  private commitOnce(write: QueryWrite): Promise<Pick<QueryWritten, 'count'>> {
+    const { keyed } = this
+    if (keyed === undefined) return this.commit(write)
+    return keyed.settle<Pick<QueryWritten, 'count'>>(this.commit(write), ({ result, ofHost }) => {
+      if (ofHost !== undefined) return { count: (ofHost as Matches)[0] }
+      if (result === undefined) throw keyed.lostResult()
+      return result[0] as QueryWritten
+    })
+  }
+
   private async commit(write: QueryWrite, ids?: readonly Uint8Array[]): Promise<QueryWritten> {
-    const { atomic: _, onProgress: __, ...options } = this.given
+    const { atomic: _, onProgress: __, ...given } = this.given
+    const options = { ...given, [partOfCall]: this.keyed }
     const { name } = this.definition
     const intent = this.intent && { ...this.intent, ids }
     if (intent !== undefined) {
@@ -216,7 +234,7 @@ export class QueryCall {
   /** Undefined if the host has declined. */
   private async onHost(intent: Intent, leftMs: () => number): Promise<QueryWritten | undefined> {
     const { core, signal } = this.pacing
-    const target = this.space.writing({ idempotencyKey: idempotencyKeyOf(this.given), timeoutMs: leftMs() })
+    const target = this.space.writing({ keyed: this.keyed, timeoutMs: leftMs() })
     // A read waits for the connection.
     if (core.statusSnapshot().cluster.health === 'no-quorum')
       await unlessAborted(lookAtCatalog(target, this.definition), signal, false)
@@ -231,7 +249,7 @@ export class QueryCall {
     }
   }
 
-  private report({ count }: QueryWritten): void {
+  private report({ count }: Pick<QueryWritten, 'count'>): void {
     this.count += count
     if (count > 0) this.given.onProgress?.({ count: this.count })
   }

@@ -1,0 +1,107 @@
+/**
+ * The rows that record the calls with an idempotency key (`database/keyed-call.ts`).
+ *
+ *   60 0007 00         the *undo mark*: imports have removed the rows of the calls from the version
+ *                      in its value up to its own version (ONCE4)
+ *   60 0007 01 | key   a `CallRecord`, encoded as a list in the order of its fields
+ *
+ * A host keeps the rows of its guests apart (`hosting/sync/server/call-results.ts`). Both kinds
+ * have the version of their call. A row that is written again, as by an import, gets that into its
+ * value.
+ */
+
+import { type ByteRange, startsWith } from '../../base/bytes.ts'
+import { HarmonyError, unwrap } from '../../base/errors.ts'
+import { decodeText, encodeTextInto, textBytes } from '../../base/text.ts'
+import { rangeOf, systemRows } from '../../engine/raft-group/system-rows.ts'
+import { headBytes, timestampOf } from '../../engine/raft-group/versioned.ts'
+import type { View } from '../../engine/storage/engine.ts'
+import { decodeValue } from '../encoding/value-decode.ts'
+import { encodeValue } from '../encoding/value-encode.ts'
+import type { CoreWrite } from '../ports/ports.ts'
+import type { OwnRow } from './own-row.ts'
+
+export interface CallRecord {
+  /** Identifies the run that has committed. */
+  readonly run: number
+  /** A digest of the kind of call, and of the keys or ids that it has named. */
+  readonly target: number
+  /** Seconds since 1970, by the caller's clock. */
+  readonly time: number
+  /** `[result]`, encoded. Undefined if that is too large, cannot be encoded, or was swept. */
+  readonly result?: Uint8Array | undefined
+  /** For documents: their ids, and the version of their schema. */
+  readonly ids?: readonly unknown[] | undefined
+  readonly schema?: number | undefined
+  /** The version of the call, if the row has another. */
+  readonly at?: number | undefined
+}
+
+export const resultBytesMax = 16 * 1024
+
+export const resultRows = rangeOf(systemRows.keyedResults)
+export const guestResultRows = rangeOf(systemRows.guestResults)
+export const keyedRanges: readonly ByteRange[] = [resultRows, guestResultRows]
+export const undoMarkRow = systemRows.undoMark.from
+
+export function resultRow(key: string): Uint8Array {
+  const { from } = resultRows
+  const row = new Uint8Array(from.length + textBytes(key))
+  row.set(from)
+  encodeTextInto(key, row, from.length)
+  return row
+}
+
+export const idempotencyKeyIn = (row: Uint8Array): string => decodeText(row, resultRows.from.length)!
+export const isResultRow = (key: Uint8Array): boolean => startsWith(key, resultRows.from)
+export const isKeyedRow = (key: Uint8Array): boolean => isResultRow(key) || startsWith(key, guestResultRows.from)
+
+/** Whether this is the write of a `KeyedCall`, which puts its row last. */
+export const putsResult = ({ idempotencyKey, ops }: Pick<CoreWrite, 'idempotencyKey' | 'ops'>): boolean =>
+  idempotencyKey !== undefined && ops.length > 0 && isResultRow(ops.at(-1)!.key)
+
+export function encodeRecord({ run, target, time, result, ids, schema, at }: CallRecord): Uint8Array {
+  const fields = [run, target, time, result, ids, schema, at]
+  while (fields.at(-1) === undefined) fields.pop()
+  return encodeValue(fields)
+}
+
+const isCount = (field: unknown): boolean => Number.isSafeInteger(field) && (field as number) >= 0
+
+/** @throws CORRUPT, VERSION_MISMATCH */
+export function decodeRecord(bytes: Uint8Array, from?: number, to?: number): CallRecord {
+  const fields = unwrap(decodeValue(bytes, from, to))
+  const [run, target, time, result, ids, schema, at] = Array.isArray(fields) ? fields : []
+  const isSound =
+    [run, target, time, schema ?? 0, at ?? 0].every(isCount) &&
+    (result === undefined || result instanceof Uint8Array) &&
+    (ids === undefined || Array.isArray(ids))
+  if (!isSound) throw new HarmonyError('CORRUPT', 'the record of an idempotency key is damaged')
+  return { run, target, time, result, ids, schema, at }
+}
+
+/**
+ * The value with which a row moves to another version, so that a repetition still returns that of
+ * its call. Rows of other kinds keep their value.
+ * @throws CORRUPT, VERSION_MISMATCH
+ */
+export function withCallVersion(key: Uint8Array, value: Uint8Array, at: number): Uint8Array {
+  if (!isKeyedRow(key)) return value
+  if (!isResultRow(key)) return encodeValue({ at, ...(unwrap(decodeValue(value)) as object) })
+  const record = decodeRecord(value)
+  return record.at === undefined ? encodeRecord({ ...record, at }) : value
+}
+
+/**
+ * The place of a call among those of its space: a later call has a greater one. A version from
+ * another history may be ahead of this one, and then counts as that of the row.
+ */
+export const rankOf = ({ at }: CallRecord, rowAt: number): number => Math.min(at ?? rowAt, rowAt)
+
+/** ONCE4. Whether an import has undone the call with this version, if the call has no row. */
+export const isUndone = (at: number, mark: OwnRow): boolean => at < mark.at && at >= (mark.value as number)
+
+export function undoMarkIn(view: View): OwnRow | undefined {
+  const stored = view.get(undoMarkRow)
+  return stored && { at: timestampOf(stored), value: unwrap(decodeValue(stored, headBytes)) }
+}
