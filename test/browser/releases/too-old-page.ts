@@ -5,10 +5,10 @@ import { openNotices } from '../../../platform/browser/tabs/notices.ts'
 let db: current.Database
 const events: current.DatabaseEvent[] = []
 
-export async function start(build: 'released' | 'current', worker?: false): Promise<void> {
+export async function start(build: 'released' | 'current'): Promise<void> {
   const { openDatabase }: typeof current =
     build === 'current' ? current : await import(`${location.origin}/released/index.js`)
-  db = await openDatabase({ name: 'shop', worker, onEvent: event => void events.push(event) })
+  db = await openDatabase({ name: 'shop', onEvent: event => void events.push(event) })
 }
 
 export const outdated = () => events.filter(({ type }) => type === 'peerOutdated')

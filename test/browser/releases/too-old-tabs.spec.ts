@@ -12,10 +12,10 @@ test.beforeAll(async () => {
 })
 test.afterAll(() => server.stop())
 
-async function start(context: BrowserContext, build: 'released' | 'current', worker?: false): Promise<Page> {
+async function start(context: BrowserContext, build: 'released' | 'current'): Promise<Page> {
   const page = await context.newPage()
   await page.goto(server.url)
-  await call(page, 'start', build, worker)
+  await call(page, 'start', build)
   return page
 }
 
@@ -52,16 +52,10 @@ test('a holder of 0.10 whose page is busy is reported once', async ({ context })
   expect(await call(fresh, 'outdated')).toHaveLength(1)
 })
 
-test('a client of 0.10 closes once it holds, and the open tab of this build goes on', async ({ context }) => {
-  // A holder with a worker leaves its script to its clients. The old tab would run that one if its
-  // own took over 150 ms to load, and its peer would then be of this build.
-  const holder = await start(context, 'current', false)
-  const old = await start(context, 'released')
+test('a tab of 0.10 does not open beside a holder of this build, which goes on', async ({ context }) => {
+  const holder = await start(context, 'current')
   await call(holder, 'put', 'key', 1)
-  await holder.close()
-  expect(await call(old, 'put', 'key', 2)).toBeUndefined()
-  const fresh = await start(context, 'current')
-  await expectDismissed(old)
-  expect(await call(fresh, 'get', 'key')).toBe(2)
+  await expect(start(context, 'released')).rejects.toThrow('reload this page')
+  expect(await call(holder, 'put', 'key', 2)).toBeUndefined()
   expect(await call(await start(context, 'current'), 'get', 'key')).toBe(2)
 })

@@ -7,8 +7,10 @@ import type { AddressInfo } from 'node:net'
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
 import { connectControl } from '../../../platform/node/control/client.ts'
+import { levelHeader } from '../../../platform/node/control/port.ts'
 import { defineRules, generateSecret } from '../../../platform/node/entry.ts'
 import { createHost, type Host, type HostOptions } from '../../../platform/node/hosting/entry.ts'
+import { buildLevel } from '../../../src/base/levels.ts'
 import { createDatabase } from '../../../src/index.ts'
 import { until } from '../../support/waiting.ts'
 import { linesOf, runHere, type TemporaryFolder, temporaryFolder } from '../cli-kit.ts'
@@ -208,7 +210,8 @@ test('the control channel is on loopback, and needs the token that only the owne
   const authorization = `Bearer ${token}`
   expect(await post('list', {})).toBe(401)
   expect(await post('list', { authorization, origin: 'https://app.example' })).toBe(401)
-  expect([await post('list', { authorization }), await post('constructor', { authorization })]).toEqual([409, 409])
+  const good = { authorization, [levelHeader]: `${buildLevel}` }
+  expect([await post('list', good), await post('constructor', good)]).toEqual([409, 409])
   expect(await connectControl({ url: `${url}?room=a`, token: '0'.repeat(64) })).toBeUndefined()
 })
 

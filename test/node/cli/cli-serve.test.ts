@@ -8,7 +8,9 @@ import net from 'node:net'
 import { text } from 'node:stream/consumers'
 import { afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { WebSocket, WebSocketServer } from 'ws'
+import { levelHeader } from '../../../platform/node/control/port.ts'
 import { openDatabase, startSignalingServer } from '../../../platform/node/entry.ts'
+import { buildLevel } from '../../../src/base/levels.ts'
 import { secret } from '../../support/room-secret.ts'
 import { sleep } from '../../support/waiting.ts'
 import {
@@ -235,7 +237,7 @@ describe('serve alone', () => {
       expect((await fetch(new URL('db/.serve.json', peer.url))).status).toBe(404)
       const { url, token, pid } = JSON.parse(readFileSync(path, 'utf8')) as { url: string; token: string; pid: number }
       expect(pid).toBe(peer.process.pid)
-      const good = { authorization: `Bearer ${token}` }
+      const good = { authorization: `Bearer ${token}`, [levelHeader]: `${buildLevel}` }
       expect(await tried(url, {})).toBe('401')
       expect(await tried(url, { authorization: `Bearer ${'0'.repeat(64)}` })).toBe('401')
       expect(await tried(url, { ...good, origin: 'https://evil.example' })).toBe('401')

@@ -25,7 +25,7 @@ async function serve(idleMs?: number) {
 
 it('an idle command keeps its connection as long as it answers', async () => {
   const { sockets, url } = await serve(200)
-  const client = new WebSocket(url, { headers: { authorization: 'Bearer token' } })
+  const client = new WebSocket(url, { headers: { authorization: 'Bearer token', [levelHeader]: buildLevel } })
   let pings = 0
   client.on('ping', () => pings++)
   client.on('error', () => {})
