@@ -33,7 +33,7 @@ const serverOf = (world: World, holder: string | undefined): Tab | undefined =>
   world.tabs.find((tab, at) => tab.peer === 'serving' && holderName(world, at) === holder)
 const isRunning = ({ state: { role } }: Tab): boolean => role.is !== 'frozen' && role.is !== 'closed'
 
-const releaseOf = ({ state: { level, oldest } }: Tab) => ({ protocol: 16, level, oldest })
+const releaseOf = ({ state: { level, oldest } }: Tab) => ({ protocol: 17, level, oldest })
 
 function must(holds: boolean, rule: string): void {
   if (!holds) throw new Error(rule)
