@@ -228,7 +228,7 @@ describe('the machine of a shared tab', () => {
         return effects.some(({ type }) => type === 'blocked')
       }).length
     }
-    const heard: TabEvent = { type: 'heard', notice: { type: 'starting', isBlocked: true, protocol: 1 } }
+    const heard: TabEvent = { type: 'heard', notice: { type: 'starting', isBlocked: true, protocol: 17, level: 5 } }
     expect(told([{ type: 'resume' }, { type: 'granted' }, { type: 'blocked' }, { type: 'blocked' }])).toBe(1)
     expect(told([{ type: 'resume' }, heard, { type: 'tick' }, heard])).toBe(1)
   })
