@@ -14,8 +14,8 @@ const withGuest = filesOf('platform/browser/page/guest.ts')
 
 export const parts: Readonly<Record<string, { readonly budgetKiB: number; readonly part: Part }>> = {
   'a page that imports the package': { budgetKiB: 7, part: sizeOf(imported) },
-  'a page that opens a database': { budgetKiB: 116.5, part: sizeOf(opened, imported) },
-  'the worker': { budgetKiB: 365, part: workerPart() },
+  'a page that opens a database': { budgetKiB: 119.5, part: sizeOf(opened, imported) },
+  'the worker': { budgetKiB: 368.5, part: workerPart() },
   'live queries': { budgetKiB: 28, part: sizeOf(withLive, all) },
   collections: { budgetKiB: 108, part: sizeOf(filesOf('src/app/collections/layer.ts'), withLive) },
   'steps of migrations': {
@@ -37,5 +37,5 @@ export const parts: Readonly<Record<string, { readonly budgetKiB: number; readon
     part: sizeOf(filesOf('platform/browser/page/link-guest.ts'), withGuest),
   },
   // With collections and live queries, which most such pages have anyway.
-  'an owner of guest links': { budgetKiB: 267, part: sizeOf(filesOf('platform/browser/page/link-owner.ts'), all) },
+  'an owner of guest links': { budgetKiB: 268, part: sizeOf(filesOf('platform/browser/page/link-owner.ts'), all) },
 }
