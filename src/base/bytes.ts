@@ -147,5 +147,8 @@ export function compareStarts(a: Uint8Array | undefined, b: Uint8Array | undefin
   return compareBytes(a, b)
 }
 
-export const startsWith = (bytes: Uint8Array, prefix: Uint8Array): boolean =>
-  bytes.length >= prefix.length && prefix.every((byte, i) => bytes[i] === byte)
+export function startsWith(bytes: Uint8Array, prefix: Uint8Array): boolean {
+  if (bytes.length < prefix.length) return false
+  for (let i = 0; i < prefix.length; i++) if (bytes[i] !== prefix[i]) return false
+  return true
+}

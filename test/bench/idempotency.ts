@@ -14,7 +14,6 @@ import { runInNewContext } from 'node:vm'
 import { z } from 'zod'
 import type * as harmonydb from '../../platform/node/entry.ts'
 
-const callers = 64
 const folder = mkdtempSync(join(tmpdir(), 'harmonydb-keys-'))
 const ownDist = join(import.meta.dirname, '../../dist')
 const schema = z.object({ id: z.string().default(() => crypto.randomUUID()), text: z.string() })
@@ -53,7 +52,7 @@ const keyKinds = {
 } satisfies Record<string, KeyOf>
 
 /** Returns the microseconds of processor time for each call. */
-async function run(db: Db, call: Call, count: number, keyOf: KeyOf): Promise<number> {
+async function run(db: Db, call: Call, count: number, keyOf: KeyOf, callers = 64): Promise<number> {
   let next = 0
   const before = process.cpuUsage()
   const caller = async (): Promise<void> => {
@@ -66,23 +65,30 @@ async function run(db: Db, call: Call, count: number, keyOf: KeyOf): Promise<num
 
 const median = (values: readonly number[]): number => values.toSorted((a, b) => a - b)[values.length >> 1]!
 
-async function compare(otherDist: string): Promise<void> {
-  for (const [name, call] of Object.entries(calls)) {
-    for (const [keys, keyOf] of Object.entries(keyKinds)) {
-      await using own = await open(ownDist)
-      await using other = await open(otherDist)
-      const pairs: (readonly [number, number])[] = []
-      for (let turn = -8; turn < 31; turn++) {
-        const times = new Map<Db, number>()
-        for (const db of turn % 2 === 0 ? [own, other] : [other, own]) times.set(db, await run(db, call, 1500, keyOf))
-        if (turn >= 0) pairs.push([times.get(own)!, times.get(other)!])
-      }
-      const [now, before] = [median(pairs.map(([one]) => one)), median(pairs.map(([, one]) => one))]
-      const ratio = median(pairs.map(([one, two]) => one / two))
-      console.log(
-        `${name} with ${keys}: ${now.toFixed(1)} µs, the other build ${before.toFixed(1)} µs, ratio ${ratio.toFixed(2)}`,
-      )
+/** A *full* database has used 65,536 keys, as a busy server has after some minutes. */
+const loads = [
+  { callers: 1, count: 100, isFull: false },
+  { callers: 64, count: 1500, isFull: false },
+  { callers: 64, count: 1500, isFull: true },
+] as const
+
+async function compare(otherDist: string, name: string, call: Call, load: (typeof loads)[number]): Promise<void> {
+  const { callers, count, isFull } = load
+  for (const [keys, keyOf] of Object.entries(keyKinds)) {
+    if (isFull && keyOf === undefined) continue
+    await using own = await open(ownDist)
+    await using other = await open(otherDist)
+    for (const db of [own, other]) await run(db, call, isFull ? 65_536 : 10_000, keyOf)
+    const pairs: (readonly [number, number])[] = []
+    for (let turn = 0; turn < 31; turn++) {
+      const times = new Map<Db, number>()
+      for (const db of turn % 2 === 0 ? [own, other] : [other, own])
+        times.set(db, await run(db, call, count, keyOf, callers))
+      pairs.push([times.get(own)!, times.get(other)!])
     }
+    const [now, before] = [0, 1].map(side => median(pairs.map(pair => pair[side]!)).toFixed(0))
+    const ratio = median(pairs.map(([one, two]) => one / two)).toFixed(2)
+    console.log(`${name}, ${callers} at once, ${keys}${isFull ? ', full' : ''}: ${now} µs to ${before} µs, ${ratio}`)
   }
 }
 
@@ -103,7 +109,11 @@ async function grow(): Promise<void> {
 }
 
 try {
-  await (process.argv[2] === undefined ? grow() : compare(process.argv[2]))
+  const [otherDist] = process.argv.slice(2)
+  if (otherDist === undefined) await grow()
+  else
+    for (const [name, call] of Object.entries(calls))
+      for (const load of loads) await compare(otherDist, name, call, load)
 } finally {
   rmSync(folder, { recursive: true })
 }

@@ -98,7 +98,7 @@ export function lookUp(
   const found: Timestamp[] = []
   // Most transactions check that the mark of an import is absent. The hash index knows no absent
   // key, so each of them would descend the tree for it.
-  let lastAbsent: Uint8Array | undefined
+  const known: Uint8Array[] = []
   repeat(again => {
     const from = found.length
     if (from === checks.length) return done({ ok: true, value: found })
@@ -108,8 +108,10 @@ export function lookUp(
         const to = Math.min(checks.length, from + checksAtOnce)
         for (let i = from; i < to; i++) {
           const { key } = checks[i]!
-          const at = lastAbsent !== undefined && equalBytes(key, lastAbsent) ? absent : foundAt(view, key)
-          if (at === absent) lastAbsent = key
+          const isKnown = known.some(one => equalBytes(key, one))
+          const at = isKnown ? absent : foundAt(view, key)
+          // The first absent key and the latest, because rows of idempotency keys come in between.
+          if (at === absent && !isKnown) known[Math.min(1, known.length)] = key
           some.push(at)
         }
         return some
