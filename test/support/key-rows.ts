@@ -2,7 +2,7 @@
 import { EntryReader } from '../../src/kv/ports/entries.ts'
 import { pagesOf } from '../../src/kv/ports/pages.ts'
 import type { CoreOp, Data } from '../../src/kv/ports/ports.ts'
-import { encodeRecord, idempotencyKeyIn, resultRow, resultRows } from '../../src/kv/rows/result-rows.ts'
+import { encodeRecord, idempotencyKeyIn, keyedResultRows, resultRow } from '../../src/kv/rows/result-rows.ts'
 
 /** The keys `0`, `1` and so on are used in this order, this many in each commit. */
 export const keysInCommit = 512
@@ -21,7 +21,7 @@ export async function useKeys(core: Data, from: number, to: number): Promise<voi
 /** The stored keys, and the size of their rows. */
 export async function storedKeys(core: Data): Promise<Map<string, number>> {
   const keys = new Map<string, number>()
-  for await (const page of pagesOf(core, resultRows, 1000))
+  for await (const page of pagesOf(core, keyedResultRows, 1000))
     for (const row = new EntryReader(page); row.next();)
       keys.set(idempotencyKeyIn(row.key()), row.keyTo - row.keyFrom + row.valueTo - row.valueFrom)
   return keys

@@ -44,7 +44,7 @@ const wordsMax: Readonly<Record<string, number>> = {
   'internals/witness': 1500,
   'keys/browsers': 1950,
   'keys/encryption': 450,
-  'keys/keys': 2300,
+  'keys/keys': 2350,
   'keys/node': 1050,
   'keys/transactions': 2500,
   'keys/watch': 750,

@@ -19,6 +19,7 @@
  *        If only the state machine knows a key, then an import has undone its call, or such a peer
  *        has made it. The undo mark tells which. In the first case, the write goes without the key.
  */
+
 import type { AbortSignalLike } from '../../api/types.ts'
 import { HarmonyError, isHarmonyError, messageOf, unwrap } from '../../base/errors.ts'
 import { timestamp } from '../../base/ids.ts'
@@ -27,20 +28,13 @@ import { parseVersion, versionOf } from '../../engine/raft-group/versioned.ts'
 import { hasBlob } from '../encoding/blobs.ts'
 import { decodeValue } from '../encoding/value-decode.ts'
 import { encodeValue } from '../encoding/value-encode.ts'
+import { resultBytesMax } from '../options/limits.ts'
 import { invalid, readDefaults, shown } from '../options/options.ts'
 import { overtaken } from '../ports/conflicts.ts'
 import { EntryReader } from '../ports/entries.ts'
 import type { Backend, CoreReadOptions, CoreWrite, CoreWritten, HostedCall, Intended } from '../ports/ports.ts'
 import { nextRow, type OwnRow } from '../rows/own-row.ts'
-import {
-  type CallRecord,
-  decodeRecord,
-  encodeRecord,
-  isUndone,
-  resultBytesMax,
-  resultRow,
-  undoMarkRow,
-} from '../rows/result-rows.ts'
+import { type CallRecord, decodeRecord, encodeRecord, isUndone, resultRow, undoMarkRow } from '../rows/result-rows.ts'
 import { unlessAborted } from './abort.ts'
 import { newKey } from './new-key.ts'
 import type { Patience, PatienceDeps } from './patience.ts'
@@ -59,7 +53,7 @@ export interface FirstRun extends Proposal {
   readonly version: string
   /** The row has moved since, so `version` may be of another history. */
   readonly hasMoved?: boolean
-  /** The answer to an intent, if its host has computed the write. */
+  /** The answer to an intent, or the documents of a member if its host has stored other ones. */
   readonly ofHost?: unknown
 }
 
@@ -232,8 +226,9 @@ export class KeyedCall {
     if (this.runs.length === 0) this.propose()
     const { id: run, proposal } = this.runs.at(-1)!
     const time = Math.max(0, Math.ceil(this.calls.deps.core.clock.wall() / 1000))
-    const { ids, schema } = proposal
-    return encodeRecord({ run, target: this.target, time, result: keptOf(proposal.result), ids, schema })
+    const result = keptOf(proposal.result)
+    const ids = result === undefined ? proposal.ids : undefined
+    return encodeRecord({ run, target: this.target, time, result, ids, schema: proposal.schema })
   }
 
   private outcome(written?: CoreWritten): CoreWritten {

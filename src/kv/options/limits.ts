@@ -27,3 +27,6 @@ export const commitKeysMax = 30_000
  * write fits.
  */
 export const batchBytesMax = 20 * 1024 * 1024
+
+/** The longest result that is kept of a mutator, a host's function, or a call with a key. */
+export const resultBytesMax = 16 * 1024

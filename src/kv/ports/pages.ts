@@ -2,13 +2,13 @@
 import { type ByteRange, keySuccessor } from '../../base/bytes.ts'
 import { readDefaults } from '../options/options.ts'
 import { lastKey, type PackedEntries } from './entries.ts'
-import type { CoreScan, Data } from './ports.ts'
+import type { CoreReadOptions, CoreScan, Data } from './ports.ts'
 
 export async function* pagesOf(
   core: Pick<Data, 'scan'>,
   { from: start, to }: ByteRange,
   limit: number,
-  how: Partial<Pick<CoreScan, 'keysOnly' | 'consistency'>> = {},
+  how: Partial<CoreReadOptions & Pick<CoreScan, 'keysOnly'>> = {},
 ): AsyncGenerator<PackedEntries, undefined, undefined> {
   const request = { ...readDefaults, keysOnly: false, ...how, to, limit, reverse: false, once: true }
   for (let from = start; ;) {

@@ -26,7 +26,6 @@
  * IMPORT3  A space has `replacingMark` for as long as it has only a part of its data. The app's
  *       reads and writes wait meanwhile.
  */
-
 import { type ByteRange, concatBytes, equalBytes } from '../../base/bytes.ts'
 import { isHarmonyError } from '../../base/errors.ts'
 import { type Timestamp, timestamp } from '../../base/ids.ts'
@@ -41,7 +40,6 @@ import { catalogRow, replacedRanges, replacingMark } from '../rows/backup-rows.t
 import { onlyOf } from '../rows/own-row.ts'
 import { withoutOlderBlocks } from './blocks.ts'
 import { decodeHead, decodePart, encodeHead, type Head, headRow, type Part, partRows, rowsOfPart } from './rows.ts'
-import { UndoneCalls } from './undone-calls.ts'
 
 export const writeTimeoutMs = 10_000
 const stallMsMax = 8_000
@@ -178,8 +176,7 @@ export class Replacement {
     const rows = await rowsIn(this.spaceOf(space), replacedRanges, this.deletedAtOnce)
     const next = rows.length < this.deletedAtOnce ? head.next + 1 : head.next
     const following: Head = next < head.spaces.length ? { ...head, next } : { ...head, phase: 'writing', next: 0 }
-    const mark = await (await new UndoneCalls(this.spaceOf(space)).add(rows)).mark()
-    await this.write(following, [], rows.length === 0 ? undefined : { space, ops: [...rows.map(deletionOf), ...mark] })
+    await this.write(following, [], rows.length === 0 ? undefined : { space, ops: rows.map(deletionOf) })
   }
 
   private async writePart(head: Head): Promise<void> {

@@ -1,51 +1,72 @@
 /**
- * Keeps the undo mark (ONCE4) when an import removes the rows of idempotency keys. The state
+ * Finds the undo mark (ONCE4) for an import that removes the rows of idempotency keys. The state
  * machine still knows those keys, and would skip a replay of the calls that the import has undone.
+ *
+ * The mark begins at the oldest call that the file lacks. Any earlier, and it would cover calls of
+ * 0.11 whose effects the file has.
  */
-import { KeyMap } from '../../base/key-map.ts'
+import { idempotencyKeysMax } from '../../engine/raft-group/state-machine/sessions.ts'
+import { parseVersion } from '../../engine/raft-group/versioned.ts'
 import { encodeValue } from '../encoding/value-encode.ts'
 import { storeReads } from '../options/options.ts'
 import { EntryReader } from '../ports/entries.ts'
+import { pagesOf } from '../ports/pages.ts'
 import type { CoreOp, Data } from '../ports/ports.ts'
+import { Newest } from '../rows/newest.ts'
 import { nextRow } from '../rows/own-row.ts'
-import { decodeRecord, isResultRow, rankOf, undoMarkRow } from '../rows/result-rows.ts'
+import { decodeRecord, isResultRow, keyedResultRows, rankOf, undoMarkRow } from '../rows/result-rows.ts'
 
-/** A row may have 16 KiB. */
-const rowsAtOnce = 250
+/** Only the calls that the state machine knows matter. Merged rows may stand between them. */
+const callsMax = 2 * idempotencyKeysMax
 
-/** Collects the calls that an import undoes in one space. */
+/** The calls of one space that an import undoes. */
 export class UndoneCalls {
   private readonly core: Data
-  private lowest = Number.POSITIVE_INFINITY
+  /** The rank of each call, by its run. */
+  private readonly ranks = new Map<number, number>()
+  /** The calls after this version were not listed. */
+  private readonly listedAt: number
 
-  constructor(core: Data) {
+  private constructor(core: Data, listedAt: number) {
     this.core = core
+    this.listedAt = listedAt
+  }
+
+  /** Begins with all calls so far. */
+  static async of(core: Data): Promise<UndoneCalls> {
+    const { name, version } = await core.snapshot(storeReads)
+    core.release(name)
+    const undone = new UndoneCalls(core, parseVersion(version) ?? 0)
+    const newest = new Newest(callsMax)
+    await eachCall(core, (_, rank) => newest.add(rank, 1))
+    const { lowestRank } = newest
+    await eachCall(core, (run, rank) => void (rank >= lowestRank && undone.ranks.set(run, rank)))
+    return undone
+  }
+
+  /** These rows are in the file, so their calls stay. */
+  keep(ops: readonly CoreOp[]): void {
+    for (const op of ops) if (op.type === 'put' && isResultRow(op.key)) this.ranks.delete(decodeRecord(op.value).run)
   }
 
   /**
-   * @param removed Rows of any kind that the import deletes or overwrites.
-   * @param written What it writes in their place, as far as that is known.
+   * The change of the mark, for the last commit of the import.
+   * @param withLater The import also removes the calls that were made since `of`.
    */
-  async add(removed: readonly { readonly key: Uint8Array }[], written: readonly CoreOp[] = []): Promise<this> {
-    const keys = removed.map(({ key }) => key).filter(isResultRow)
-    const runs = new KeyMap<number>()
-    for (const op of written) if (op.type === 'put' && isResultRow(op.key)) runs.set(op.key, decodeRecord(op.value).run)
-    for (let from = 0; from < keys.length; from += rowsAtOnce) {
-      const some = keys.slice(from, from + rowsAtOnce)
-      const row = new EntryReader(await this.core.getMany(some, storeReads))
-      for (const key of some) {
-        const record = row.next() && row.present ? decodeRecord(row.bytes, row.valueFrom, row.valueTo) : undefined
-        if (record !== undefined && record.run !== runs.get(key))
-          this.lowest = Math.min(this.lowest, rankOf(record, row.timestamp()))
-      }
-    }
-    return this
+  async mark(withLater: boolean): Promise<readonly CoreOp[]> {
+    if (this.ranks.size === 0 && !withLater) return []
+    let lowest = this.listedAt + 1
+    for (const rank of this.ranks.values()) lowest = Math.min(lowest, rank)
+    const { value = lowest } = nextRow(new EntryReader(await this.core.getMany([undoMarkRow], storeReads)))
+    return [{ type: 'put', key: undoMarkRow, value: encodeValue(Math.min(lowest, value as number)) }]
   }
+}
 
-  /** The change of the mark, for the commit that removes the rows, or a later one of the import. */
-  async mark(): Promise<readonly CoreOp[]> {
-    if (this.lowest === Number.POSITIVE_INFINITY) return []
-    const { value = this.lowest } = nextRow(new EntryReader(await this.core.getMany([undoMarkRow], storeReads)))
-    return [{ type: 'put', key: undoMarkRow, value: encodeValue(Math.min(this.lowest, value as number)) }]
+async function eachCall(core: Data, visit: (run: number, rank: number) => void): Promise<void> {
+  for await (const page of pagesOf(core, keyedResultRows, 1000, storeReads)) {
+    for (const row = new EntryReader(page); row.next();) {
+      const record = decodeRecord(row.bytes, row.valueFrom, row.valueTo)
+      visit(record.run, rankOf(record, row.timestamp()))
+    }
   }
 }

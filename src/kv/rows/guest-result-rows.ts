@@ -1,15 +1,20 @@
 /**
- * The keys of the rows in which a host stores its users' idempotency keys. Their values are in
- * `hosting/sync/server/call-results.ts`.
+ * The rows in which a host stores its users' idempotency keys, as far as other peers handle them.
+ * `hosting/sync/server/call-results.ts` reads and writes them.
  *
  *   60 000d 01 | who.id | 00 | key        of a `db.call`
  *   60 000d 01 | who.id | 00 | key | ff   of a write. No text has that byte.
  *
  * The two are apart, because a request's id may serve as the key of both.
  */
+
 import { concatBytes } from '../../base/bytes.ts'
+import { isHarmonyError, unwrap } from '../../base/errors.ts'
 import { decodeText, encodeText } from '../../base/text.ts'
-import { guestResultRows } from './result-rows.ts'
+import { decodeValue } from '../encoding/value-decode.ts'
+import { encodeValue } from '../encoding/value-encode.ts'
+import type { EntryReader } from '../ports/entries.ts'
+import { decodeRecord, encodeRecord, guestResultRows, withoutResult } from './result-rows.ts'
 
 export interface GuestKey {
   readonly idempotencyKey: string
@@ -26,9 +31,27 @@ export const guestResultRow = ({ idempotencyKey, user, of }: GuestKey): Uint8Arr
     Uint8Array.from(of === 'write' ? [writeMark] : []),
   )
 
+export const isOfWrite = (row: Uint8Array): boolean => row.at(-1) === writeMark
+
 export function guestKeyIn(row: Uint8Array): GuestKey {
-  const of = row.at(-1) === writeMark ? 'write' : 'call'
+  const of = isOfWrite(row) ? 'write' : 'call'
   const text = decodeText(row.subarray(guestResultRows.from.length, of === 'write' ? -1 : undefined))!
   const end = text.indexOf('\0')
   return { idempotencyKey: text.slice(end + 1), user: text.slice(0, end), of }
+}
+
+/** The value of a write's row, after its result was swept (ONCE7). */
+export function withoutGuestResult(row: EntryReader): Uint8Array {
+  const stored = unwrap(decodeValue(row.bytes, row.valueFrom, row.valueTo)) as { readonly call: Uint8Array }
+  return encodeValue({ at: row.timestamp(), ...stored, call: shortened(stored.call), result: new Uint8Array() })
+}
+
+function shortened(record: Uint8Array): Uint8Array {
+  try {
+    return encodeRecord(withoutResult(decodeRecord(record)))
+  } catch (error) {
+    // A guest may send anything as its record.
+    if (isHarmonyError(error)) return new Uint8Array()
+    throw error
+  }
 }

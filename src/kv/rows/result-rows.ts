@@ -30,30 +30,29 @@ export interface CallRecord {
   readonly time: number
   /** `[result]`, encoded. Undefined if that is too large, cannot be encoded, or was swept. */
   readonly result?: Uint8Array | undefined
-  /** For documents: their ids, and the version of their schema. */
+  /** For documents that are too large for that: their ids, unless the caller has chosen those. */
   readonly ids?: readonly unknown[] | undefined
+  /** For documents: the version of their schema. */
   readonly schema?: number | undefined
   /** The version of the call, if the row has another. */
   readonly at?: number | undefined
 }
 
-export const resultBytesMax = 16 * 1024
-
-export const resultRows = rangeOf(systemRows.keyedResults)
+export const keyedResultRows = rangeOf(systemRows.keyedResults)
 export const guestResultRows = rangeOf(systemRows.guestResults)
-export const keyedRanges: readonly ByteRange[] = [resultRows, guestResultRows]
+export const keyedRanges: readonly ByteRange[] = [keyedResultRows, guestResultRows]
 export const undoMarkRow = systemRows.undoMark.from
 
 export function resultRow(key: string): Uint8Array {
-  const { from } = resultRows
+  const { from } = keyedResultRows
   const row = new Uint8Array(from.length + textBytes(key))
   row.set(from)
   encodeTextInto(key, row, from.length)
   return row
 }
 
-export const idempotencyKeyIn = (row: Uint8Array): string => decodeText(row, resultRows.from.length)!
-export const isResultRow = (key: Uint8Array): boolean => startsWith(key, resultRows.from)
+export const idempotencyKeyIn = (row: Uint8Array): string => decodeText(row, keyedResultRows.from.length)!
+export const isResultRow = (key: Uint8Array): boolean => startsWith(key, keyedResultRows.from)
 export const isKeyedRow = (key: Uint8Array): boolean => isResultRow(key) || startsWith(key, guestResultRows.from)
 
 /** Whether this is the write of a `KeyedCall`, which puts its row last. */
@@ -65,6 +64,8 @@ export function encodeRecord({ run, target, time, result, ids, schema, at }: Cal
   while (fields.at(-1) === undefined) fields.pop()
   return encodeValue(fields)
 }
+
+export const withoutResult = ({ run, target, time, at }: CallRecord): CallRecord => ({ run, target, time, at })
 
 const isCount = (field: unknown): boolean => Number.isSafeInteger(field) && (field as number) >= 0
 

@@ -46,12 +46,15 @@ describe.each(['in one commit', 'staged'])('an import %s', kind => {
     expect(await db.get('paid')).toBe(2)
   })
 
-  test('ONCE4 does not undo an earlier key that has no row', async () => {
+  test('ONCE4 does not undo a key without a row from before its file', async () => {
     const { db, core } = await database()
+    await pay(db, 'before a rollback')
     const ops = [{ type: 'put', key: encodeKey('paid'), value: encodeValue(1) } as const]
     const { version } = await core.write({ ops, checks: [], idempotencyKey: 'of 0.11', timeoutMs: 10_000 })
     await pay(db, 'a')
-    await db.import(await backupOf(db), { replace: true })
+    const file = await backupOf(db)
+    await pay(db, 'undone')
+    await db.import(file, { replace: true })
     expect([await pay(db, 'of 0.11'), await db.get('paid')]).toEqual([{ version }, 2])
   })
 

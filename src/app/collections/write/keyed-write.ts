@@ -1,7 +1,7 @@
 /**
  * Gives a write of documents that repeats its idempotency key the documents of the first call
- * (`kv/database/keyed-call.ts`). The key's row has them, unless they are too large. It always has
- * their ids, so they can be read instead.
+ * (`kv/database/keyed-call.ts`). The key's row has them, unless they are too large. They are then
+ * read by their ids, which the row has unless the caller has chosen them.
  */
 import type { WrittenDocument } from '../../../api/collection-types.ts'
 import { isHarmonyError } from '../../../base/errors.ts'
@@ -28,15 +28,19 @@ type Find = (ids: readonly unknown[]) => Promise<readonly (Fields | undefined)[]
 /** More never fit into the row, so encoding them would be wasted. */
 const documentsKeptMax = 1000
 const generated = new Uint8Array()
+const chosenIds = new WeakMap<KeyedCall, readonly unknown[]>()
 
 /** @throws VALIDATION (ONCE3), EXISTS if a first call's document is gone, and as `write`. */
 export function writeOnce(call: KeyedWrite, write: () => Promise<Written>, find: Find): Promise<Written> {
   const { keyed, method } = call
   const ids = idsIn(call)
+  chosenIds.set(keyed, ids)
   for (const id of ids) keyed.names((id === undefined ? undefined : encoded(id)) ?? generated)
-  return keyed.settle(write(), async first => {
+  // A schema may refuse today what it has accepted in the first call, such as a date.
+  return keyed.settle((async () => write())(), async first => {
     if (method === 'delete') return []
-    const documents = keptIn(first, call.definition) ?? (await stored(keyed, first.ids ?? ids, find))
+    const documents =
+      keptIn(first, call.definition) ?? (await stored(keyed, idsOf(first, call.definition) ?? ids, find))
     const all = documents.map(document => ({ document, version: first.version }))
     return method.endsWith('Many') ? all : all[0]!
   })
@@ -45,7 +49,8 @@ export function writeOnce(call: KeyedWrite, write: () => Promise<Written>, find:
 /** Says what the call returns if its next write commits. */
 export function propose(keyed: KeyedCall, { key, version }: Definition, documents: readonly Fields[]): void {
   const result = documents.length <= documentsKeptMax ? ([documents] as const) : undefined
-  keyed.propose({ result, ids: documents.map(document => document[key]), schema: version })
+  const [ids, chosen] = [documents.map(document => document[key]), chosenIds.get(keyed)]
+  keyed.propose({ result, ids: ids.every((id, n) => id === chosen?.[n]) ? undefined : ids, schema: version })
 }
 
 /** The ids that the caller has chosen, and undefined for each that the schema generates. */
@@ -53,6 +58,9 @@ function idsIn({ method, named, definition: { key } }: KeyedWrite): readonly unk
   if (method.endsWith('Many')) return isArray(named) ? named.map(document => fieldOf(document, key)) : []
   return [method === 'insert' || method === 'put' ? fieldOf(named, key) : named]
 }
+
+const idsOf = ({ result, ids }: FirstRun, { key }: Definition): FirstRun['ids'] =>
+  (result?.[0] as Fields[] | undefined)?.map(document => document[key]) ?? ids
 
 /** Documents of a former schema version would lack their migration. */
 function keptIn({ result, ofHost, schema }: FirstRun, { name, version }: Definition): readonly Fields[] | undefined {

@@ -25,14 +25,14 @@ import { rangeOf, systemRows } from '../../../engine/raft-group/system-rows.ts'
 import type { CoreTransaction } from '../../../kv/database/transaction/transaction.ts'
 import { decodeValue } from '../../../kv/encoding/value-decode.ts'
 import { encodeValue } from '../../../kv/encoding/value-encode.ts'
-import { readDefaults } from '../../../kv/options/options.ts'
+import { resultBytesMax } from '../../../kv/options/limits.ts'
+import { idempotencyKeyLengthMax, readDefaults } from '../../../kv/options/options.ts'
 import { EntryReader } from '../../../kv/ports/entries.ts'
 import type { HostedCall } from '../../../kv/ports/ports.ts'
 import { guestResultRow } from '../../../kv/rows/guest-result-rows.ts'
 import { nextRow } from '../../../kv/rows/own-row.ts'
-import { resultBytesMax } from '../../../kv/rows/result-rows.ts'
 import { ForGuest } from '../protocol/errors.ts'
-import type { CallRequest, WriteRequest } from '../protocol/requests.ts'
+import type { CallRequest, OwnKeys } from '../protocol/requests.ts'
 import { besideResult, usedKeyRow } from './guest-rows.ts'
 
 export const resultRows = rangeOf(systemRows.callResults)
@@ -134,7 +134,7 @@ export class WriteResult {
   readonly usedRow: Uint8Array
   private readonly record: Uint8Array
 
-  constructor({ record = nothing }: WriteRequest, idempotencyKey: string, user: string) {
+  constructor(user: string, idempotencyKey: string, record: Uint8Array = nothing) {
     this.row = guestResultRow({ idempotencyKey, user, of: 'write' })
     this.usedRow = usedKeyRow(user, idempotencyKey)
     this.record = record
@@ -145,7 +145,7 @@ export class WriteResult {
     return call.length === 0 ? undefined : { record: call, at, result: result.length === 0 ? undefined : result }
   }
 
-  /** @param result That of an intent. Other writes have theirs in the record. */
+  /** @param result What the host has to add to the record: see `HostedCall.result`. */
   bytesOf(result: Uint8Array): number {
     return this.row.length + this.record.length + this.kept(result).length
   }
@@ -159,4 +159,30 @@ export class WriteResult {
   private kept(result: Uint8Array): Uint8Array {
     return this.record.length > 0 && result.length <= resultBytesMax ? result : nothing
   }
+}
+
+const ownKeysMax = 1000
+
+const isOwnKey = (pair: unknown): boolean =>
+  Array.isArray(pair) &&
+  typeof pair[0] === 'string' &&
+  pair[0].length > 0 &&
+  pair[0].length <= idempotencyKeyLengthMax &&
+  pair[1] instanceof Uint8Array
+
+/** Stores the keys that a member's merge brings, unless its user has them. @throws ForGuest */
+export async function storeOwnKeys(tx: CoreTransaction, list: Uint8Array, user: string, day: number): Promise<void> {
+  const decoded = decodeValue(list)
+  const pairs = decoded.ok ? decoded.value : undefined
+  if (!Array.isArray(pairs) || pairs.length > ownKeysMax || !Array.from(pairs).every(isOwnKey))
+    throw new ForGuest(new HarmonyError('VALIDATION', `a merge brings a list of up to ${ownKeysMax} idempotency keys`))
+  const results = (pairs as OwnKeys).map(([key, record]) => new WriteResult(user, key, record))
+  const rows = new EntryReader(
+    await tx.entriesOf(
+      results.map(({ row }) => row),
+      readDefaults,
+      undefined,
+    ),
+  )
+  for (const result of results) if (!(rows.next() && rows.present)) result.store(tx, nothing, day)
 }

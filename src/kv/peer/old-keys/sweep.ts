@@ -6,12 +6,13 @@
  *        'seed-1' at each start.
  * ONCE6  Under a size limit, the keys beyond those 65,536 take at most a quarter of it. The oldest
  *        go first.
- * ONCE7  The newest 8 MiB of results stay. Older rows lose theirs, unless it is tiny.
+ * ONCE7  The newest 8 MiB of results stay, but at most an eighth of a size limit. Older rows lose
+ *        theirs, unless it is tiny. The writes of a host's users have such a budget of their own.
  *
  * The rows are sorted by their keys, and an index by age would double the cost of each call. So one
  * pass finds the ranks below which rows may go, and another removes them.
  */
-
+import type { ByteRange } from '../../../base/bytes.ts'
 import type { WriteCheck } from '../../../engine/raft-group/state-machine/command.ts'
 import { idempotencyKeysMax } from '../../../engine/raft-group/state-machine/sessions.ts'
 import { headBytes } from '../../../engine/raft-group/versioned.ts'
@@ -20,8 +21,16 @@ import { EntryReader } from '../../ports/entries.ts'
 import { isFullRoom } from '../../ports/full-room.ts'
 import { pagesOf } from '../../ports/pages.ts'
 import type { CoreOp, Data } from '../../ports/ports.ts'
-import { type CallRecord, decodeRecord, encodeRecord, rankOf, resultRows } from '../../rows/result-rows.ts'
-import { Newest } from './newest.ts'
+import { isOfWrite, withoutGuestResult } from '../../rows/guest-result-rows.ts'
+import { Newest } from '../../rows/newest.ts'
+import {
+  decodeRecord,
+  encodeRecord,
+  guestResultRows,
+  keyedResultRows,
+  rankOf,
+  withoutResult,
+} from '../../rows/result-rows.ts'
 
 export interface Retention {
   /** How many keys stay however old they are. */
@@ -48,36 +57,35 @@ export interface Swept {
   readonly early: number
 }
 
-const tinyResultBytes = 64
+/** A value of up to this size has at most a tiny result. */
+const tinyValueBytes = 128
 const rowsAtOnce = 1000
 /** For ONCE6, about this many rows stand for all, so that memory does not grow with the limit. */
 const samplesMax = 65_536
 
-interface Row {
-  readonly record: CallRecord
-  readonly rank: number
-  readonly bytes: number
-}
-
-interface Change {
-  readonly op: CoreOp
-  readonly check: WriteCheck
-}
-
-const resultBytesOf = ({ result }: CallRecord): number =>
-  result !== undefined && result.length > tinyResultBytes ? result.length : 0
+const valueBytesOf = ({ valueFrom, valueTo }: EntryReader): number => valueTo - valueFrom
+const bytesOf = (row: EntryReader): number => row.keyTo - row.keyFrom + valueBytesOf(row) + headBytes
+const hasResult = (row: EntryReader): boolean => valueBytesOf(row) > tinyValueBytes
+const recordAt = ({ bytes, valueFrom, valueTo }: EntryReader) => decodeRecord(bytes, valueFrom, valueTo)
 
 /** @throws As a local read and a write. A row that has changed meanwhile gives CONFLICT. */
 export async function sweepKeys(core: Data, kept: Retention): Promise<Swept> {
-  const lineage = core.timeline?.()
+  const { bytes, early } = await sweepOwnKeys(core, kept)
+  return { bytes: bytes + (await sweepGuestResults(core, kept)), early }
+}
+
+async function sweepOwnKeys(core: Data, kept: Retention): Promise<Swept> {
+  const changes = new Changes(core)
   const oldBefore = core.clock.wall() / 1000 - kept.seconds
   const [keys, results] = [new Newest(kept.keys), new Newest(kept.resultBytes)]
   let [count, bytes, oldestRank] = [0, 0, Number.POSITIVE_INFINITY]
-  await eachRow(core, ({ record, rank, bytes: size }) => {
+  await eachRow(core, keyedResultRows, row => {
+    const record = recordAt(row)
+    const rank = rankOf(record, row.timestamp())
     count++
-    bytes += size
+    bytes += bytesOf(row)
     keys.add(rank, 1)
-    if (resultBytesOf(record) > 0) results.add(rank, resultBytesOf(record))
+    if (hasResult(row)) results.add(rank, valueBytesOf(row))
     if (record.time < oldBefore) oldestRank = Math.min(oldestRank, rank)
   })
   const [keysFrom, resultsFrom] = [keys.lowestRank, results.lowestRank]
@@ -85,26 +93,35 @@ export async function sweepKeys(core: Data, kept: Retention): Promise<Swept> {
   const fitsFrom = mayExceed ? await lowestThatFits(core, keysFrom, kept.furtherBytes, count) : 0
   let early = 0
   if (oldestRank >= keysFrom && fitsFrom === 0 && resultsFrom === 0) return { bytes, early }
-
-  const [deletions, rewrites]: [Change[], Change[]] = [[], []]
-  const flush = async (least: number): Promise<void> => {
-    if (deletions.length >= least) await commit(core, deletions.splice(0), lineage)
-    // A full room takes no put, and must not keep the deletions from going on.
-    if (rewrites.length >= least) await commit(core, rewrites.splice(0), lineage).catch(unlessFull)
-  }
-  const visit = ({ record, rank }: Row, row: EntryReader): void => {
-    const isOld = record.time < oldBefore
-    const goes = rank < keysFrom && (isOld || rank < fitsFrom)
-    if (!goes && (rank >= resultsFrom || resultBytesOf(record) === 0)) return
-    const check = { key: row.key(), at: row.timestamp() }
-    if (goes && !isOld) early++
-    if (goes) return void deletions.push({ op: { type: 'delete', key: check.key }, check })
-    const value = encodeRecord({ ...record, result: undefined, at: record.at ?? check.at })
-    rewrites.push({ op: { type: 'put', key: check.key, value }, check })
-  }
-  await eachRow(core, visit, () => flush(rowsAtOnce))
-  await flush(1)
+  await changes.make(keyedResultRows, row => {
+    const record = recordAt(row)
+    const [rank, isOld] = [rankOf(record, row.timestamp()), record.time < oldBefore]
+    if (rank < keysFrom && (isOld || rank < fitsFrom)) {
+      if (!isOld) early++
+      return null
+    }
+    if (rank >= resultsFrom || !hasResult(row)) return undefined
+    return encodeRecord({ ...withoutResult(record), at: record.at ?? row.timestamp() })
+  })
   return { bytes, early }
+}
+
+/** ONCE7. Their host deletes these rows. Returns their size. */
+async function sweepGuestResults(core: Data, kept: Retention): Promise<number> {
+  const changes = new Changes(core)
+  const results = new Newest(kept.resultBytes)
+  const mayGo = (row: EntryReader): boolean => hasResult(row) && isOfWrite(row.key())
+  let bytes = 0
+  await eachRow(core, guestResultRows, row => {
+    bytes += bytesOf(row)
+    if (mayGo(row)) results.add(row.timestamp(), valueBytesOf(row))
+  })
+  const { lowestRank } = results
+  if (lowestRank === 0) return bytes
+  await changes.make(guestResultRows, row =>
+    row.timestamp() < lowestRank && mayGo(row) ? withoutGuestResult(row) : undefined,
+  )
+  return bytes
 }
 
 /** ONCE6. The rank from which the rows below `keysFrom` fit. 0 if all do. */
@@ -112,40 +129,81 @@ async function lowestThatFits(core: Data, keysFrom: number, bytesMax: number, co
   const stride = Math.ceil(count / samplesMax)
   const further = new Newest(bytesMax)
   let [seen, bytes] = [0, 0]
-  await eachRow(core, row => {
-    if (row.rank >= keysFrom) return
+  await eachRow(core, keyedResultRows, row => {
+    const rank = rankOf(recordAt(row), row.timestamp())
+    if (rank >= keysFrom) return
     // A sample has the weight of the rows before it, so that a few large ones are not missed.
-    bytes += row.bytes
+    bytes += bytesOf(row)
     if (++seen % stride !== 0) return
-    further.add(row.rank, bytes)
+    further.add(rank, bytes)
     bytes = 0
   })
   return further.lowestRank
 }
 
-async function eachRow(core: Data, visit: (row: Row, at: EntryReader) => void, afterPage?: () => Promise<void>) {
-  for await (const page of pagesOf(core, resultRows, rowsAtOnce, { consistency: 'local' })) {
-    for (const row = new EntryReader(page); row.next();) {
-      const record = decodeRecord(row.bytes, row.valueFrom, row.valueTo)
-      const bytes = row.keyTo - row.keyFrom + row.valueTo - row.valueFrom + headBytes
-      visit({ record, rank: rankOf(record, row.timestamp()), bytes }, row)
-    }
+async function eachRow(
+  core: Data,
+  range: ByteRange,
+  visit: (row: EntryReader) => void,
+  afterPage?: () => Promise<void>,
+) {
+  for await (const page of pagesOf(core, range, rowsAtOnce, { consistency: 'local' })) {
+    for (const row = new EntryReader(page); row.next();) visit(row)
     await afterPage?.()
   }
 }
 
-async function commit(core: Data, changes: readonly Change[], lineage: string | undefined): Promise<void> {
-  const [ops, checks] = [changes.map(({ op }) => op), changes.map(({ check }) => check)]
-  try {
-    await core.write({ ops, checks, lineage, idempotencyKey: undefined, timeoutMs: timeoutMsDefault })
-  } catch (error) {
-    // A full witness accepts only small deletions.
-    if (!isFullRoom(error) || ops.length < 16 || ops[0]!.type === 'put') throw error
-    await commit(core, changes.slice(0, ops.length >> 1), lineage)
-    await commit(core, changes.slice(ops.length >> 1), lineage)
-  }
+interface Change {
+  readonly op: CoreOp
+  readonly check: WriteCheck
 }
 
-function unlessFull(error: unknown): void {
-  if (!isFullRoom(error)) throw error
+/** Changes rows in large commits, in the history in which it was created. */
+class Changes {
+  private readonly core: Data
+  private readonly lineage: string | undefined
+  private readonly deletions: Change[] = []
+  private readonly rewrites: Change[] = []
+
+  constructor(core: Data) {
+    this.core = core
+    this.lineage = core.timeline?.()
+  }
+
+  /** @param change Returns the new value of a row, `null` to delete it, or undefined to leave it. */
+  async make(range: ByteRange, change: (row: EntryReader) => Uint8Array | null | undefined): Promise<void> {
+    const visit = (row: EntryReader): void => {
+      const value = change(row)
+      if (value === undefined) return
+      const check = { key: row.key(), at: row.timestamp() }
+      if (value === null) this.deletions.push({ op: { type: 'delete', key: check.key }, check })
+      else this.rewrites.push({ op: { type: 'put', key: check.key, value }, check })
+    }
+    await eachRow(this.core, range, visit, () => this.flush(rowsAtOnce))
+    await this.flush(1)
+  }
+
+  private async flush(least: number): Promise<void> {
+    const { deletions, rewrites } = this
+    if (deletions.length >= least) await this.commit(deletions.splice(0))
+    if (rewrites.length >= least) await this.commit(rewrites.splice(0))
+  }
+
+  private async commit(changes: readonly Change[]): Promise<void> {
+    const [ops, checks] = [changes.map(({ op }) => op), changes.map(({ check }) => check)]
+    try {
+      await this.core.write({
+        ops,
+        checks,
+        lineage: this.lineage,
+        idempotencyKey: undefined,
+        timeoutMs: timeoutMsDefault,
+      })
+    } catch (error) {
+      // A full witness accepts only small commits, even if they free space.
+      if (!isFullRoom(error) || ops.length < 16) throw error
+      await this.commit(changes.slice(0, ops.length >> 1))
+      await this.commit(changes.slice(ops.length >> 1))
+    }
+  }
 }

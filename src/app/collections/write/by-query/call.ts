@@ -203,9 +203,9 @@ export class QueryCall {
     const { keyed } = this
     if (keyed === undefined) return this.commit(write)
     return keyed.settle<Pick<QueryWritten, 'count'>>(this.commit(write), ({ result, ofHost }) => {
-      if (ofHost !== undefined) return { count: (ofHost as Matches)[0] }
-      if (result === undefined) throw keyed.lostResult()
-      return result[0] as QueryWritten
+      if (result !== undefined) return result[0] as QueryWritten
+      if (ofHost === undefined) throw keyed.lostResult()
+      return { count: (ofHost as Matches)[0] }
     })
   }
 
