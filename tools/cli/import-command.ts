@@ -10,6 +10,7 @@
  * With `--collection`, the records are documents (`documents/`), and every problem is shown. Of
  * rows with the same id the first one stays there, and the others are refused.
  */
+
 import { randomUUID } from 'node:crypto'
 import { createReadStream } from 'node:fs'
 import { stat } from 'node:fs/promises'
@@ -26,6 +27,8 @@ import {
   SeenKeys,
   valueToText,
 } from '../../src/index.ts'
+import { spaceRefOf } from '../../src/kv/database/space-ref.ts'
+import { resultRow } from '../../src/kv/rows/result-rows.ts'
 import { dataOf, withTarget } from './data-commands.ts'
 import { CommandExit, describe, exitStatus, systemFailure, usage } from './exit-status.ts'
 import type { Destination, HeaderFault, ImportOptions, Input } from './import-input.ts'
@@ -239,7 +242,7 @@ class Import {
           ops.map(({ value }) => value),
           options,
         ) ?? into.batch(ops, options))
-        return
+        return forgetKey(into, idempotencyKey, timeoutMs)
       } catch (error) {
         if (failureOf(error) === 'final' || performance.now() > untilMs) throw error
         const why = describe(error)
@@ -310,3 +313,11 @@ const spaceText = (space: Key | undefined): string | undefined =>
 /** The codes of errors that one line can cause. */
 const ofOneRecord = ['INVALID_KEY', 'INVALID_VALUE', 'TOO_LARGE']
 const ofOneDocument = [...ofOneRecord, 'VALIDATION', 'EXISTS', 'UNIQUE', 'ABSENT', 'REFERENCED', 'BOUND']
+
+/** No batch is repeated after its answer. Its key's row would stay for good, also in backups. */
+async function forgetKey(space: KeySpace, key: string, timeoutMs: number): Promise<void> {
+  const { core } = spaceRefOf(space)
+  const ops = [{ type: 'delete', key: resultRow(key) } as const]
+  // The batch is stored in any case, and the next one reports an outage.
+  await core.write({ ops, checks: [], idempotencyKey: undefined, timeoutMs }).catch(() => {})
+}

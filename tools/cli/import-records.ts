@@ -59,6 +59,7 @@ export async function* recordsOf(
   if (unused !== undefined) throw usage(`--${unused} needs --collection, unless the file is CSV`)
   const others = new Set<string>()
   const frame = new TextFrame()
+  let keyLines = 0
   for await (const line of linesIn(all)) {
     // Skips the lines of a text backup that are not entries.
     if (options.keyFields.length === 0 && 'text' in line) {
@@ -69,6 +70,10 @@ export async function* recordsOf(
       }
       if (/^\{"timer":"(?:[^"\\]|\\.){0,1000}","value":\{"name":/.test(line.text)) {
         note(line.number, 'a timer is left out; `harmonydb restore` stores it')
+        continue
+      }
+      if (isKeyLine(line.text)) {
+        if (++keyLines === 1) note(line.number, 'idempotency keys are left out; `harmonydb restore` stores them')
         continue
       }
     }
@@ -174,3 +179,9 @@ const recordOf = (prefix: readonly KeyPart[], key: Key, value: unknown): Result<
   ok: true,
   value: { key: [...prefix, ...(key as readonly KeyPart[])], value },
 })
+
+function isKeyLine(text: string): boolean {
+  const parsed = text.includes('"idempotencyKey"') ? parseJson(text) : undefined
+  const fields = parsed?.ok ? Object(parsed.value) : {}
+  return 'idempotencyKey' in fields && 'value' in fields && !('key' in fields)
+}

@@ -1,6 +1,8 @@
 /** `harmonydb import` reads real exports and joined files alike for keys and for documents. */
+
 import { writeFileSync } from 'node:fs'
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { openDatabase } from '../../../platform/node/entry.ts'
 import { withoutEndMark } from '../../../tools/cli/end-mark.ts'
 import { bundle, linesOf, run, runHere, type TemporaryFolder, temporaryFolder } from '../cli-kit.ts'
 import { csvOf, importInto, itemsIn, jsonOf, rulesIn, valuesIn } from './import-kit.ts'
@@ -247,4 +249,15 @@ test('only the last Ctrl-Z is dropped, however the bytes arrive', async () => {
   const chunks: Uint8Array[] = []
   for await (const chunk of withoutEndMark(bytes())) chunks.push(chunk)
   expect(Buffer.concat(chunks).toString()).toBe('a\u001a\r\nb\n')
+})
+
+test('it skips the idempotency keys of a text backup, and leaves none of its own', async () => {
+  await using db = await openDatabase({ name: 'source', storage: 'memory' })
+  for (const key of 'ab') await db.put(key, { v: key }, { idempotencyKey: key })
+  await db.space('other').put('c', 1, { idempotencyKey: 'c' })
+  const text = await new Response(db.export({ format: 'jsonl' })).text()
+  const { status, err, values } = await importTo([], 'backup.jsonl', text, [])
+  expect([status, values, err.match(/idempotency keys are left out/g)?.length]).toEqual([0, ['a', 'b'], 1])
+  const { out } = await runHere(['backup', '--format', 'jsonl', '--dir', folder.in('db')])
+  expect([out.includes('"other"'), out.includes('idempotencyKey')]).toEqual([true, false])
 })
