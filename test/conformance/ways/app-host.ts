@@ -31,6 +31,14 @@ export function appRules(rights: 'wide' | 'narrow' | 'member', beforeAdd?: () =>
     calls: {
       ...withAnyArgs({ ...mutators, add, stock }),
       twice: { args: z.instanceof(Blob), run: (_, blob) => new Blob([blob, blob], { type: blob.type }) },
+      countUp: {
+        args: z.array(z.string()),
+        async run(tx, key) {
+          const count = ((await tx.get<number>(key)) ?? 0) + 1
+          tx.put(key, count)
+          return count
+        },
+      },
       count: { args: null, run: async tx => (await tx.collections.tasks.find()).length },
     },
     write: {

@@ -67,6 +67,10 @@ export async function underChangingHolders(historyBytes: number, { collections, 
     elsewhere: appOn(theirs),
     run: work => cluster.run(work),
     pause: ms => new Promise(resolve => world.after(ms, 'pause', resolve)),
+    async restart() {
+      browser.crashWorker('lost')
+      return db
+    },
     async close() {
       for (const one of [tab, other]) browser.kill(one)
     },

@@ -14,7 +14,7 @@ import { createLivePage } from '../../../src/app/live/live-page.ts'
 import { shareDecodedBlobs } from '../../../src/kv/encoding/blobs.ts'
 import type { Core } from '../../../src/kv/ports/ports.ts'
 import { HostMachine } from '../../../tools/runs/hosts/machine.ts'
-import { startHosted } from '../../node/hosts/hosted-kit.ts'
+import { authenticate, startHosted } from '../../node/hosts/hosted-kit.ts'
 import { openLoneCore, smallCacheBytes } from '../../support/lone-core.ts'
 import { strict } from '../../support/open-rules.ts'
 import { serveControl } from '../../support/served-control.ts'
@@ -45,6 +45,17 @@ async function onFollower({ collections, mutators } = tasksApp): Promise<Way> {
     name: 'follower',
     db: withRole('follower'),
     elsewhere: withRole('leader'),
+    async restart() {
+      for (const peer of peers) peer.crash()
+      for (const peer of peers) await peer.start()
+      await Promise.all(peers.map(peer => peer.enter()))
+      return peers[2]!.db
+    },
+    async newcomer() {
+      const peer = cluster.peer('newcomer', { collections, mutators })
+      peers.push(peer)
+      return { db: await peer.start(), merge: () => peer.enter({ onConflict: 'merge' }) }
+    },
     run: work => cluster.run(work),
     pause: ms => sleepIn(cluster, ms),
     async close() {
@@ -98,6 +109,10 @@ async function inHostedRoom({ collections } = tasksApp): Promise<Way> {
     name: 'hosted room',
     db,
     elsewhere: db,
+    async restart() {
+      machine.crash()
+      return (await (await machine.start()).enter('app')).room.db as unknown as App
+    },
     run: work => cluster.run(work),
     pause: ms => sleepIn(cluster, ms),
     close: async () => machine.crash(),
@@ -118,19 +133,34 @@ async function asGuest(name: WayName, rights: Parameters<typeof startAppHost>[0]
   const { held, holdingDrafts } = heldDrafts()
   const host = await startAppHost(rights, held, app)
   const db = await host.guest(app.mutators, app.collections)
-  return { name, db, elsewhere: host.db as unknown as App, ...inRealTime, holdingDrafts, close: () => host.close() }
+  const users: App[] = []
+  const signIn = async (sub: string): Promise<App> => {
+    const token = await host.invite({ sub })
+    const { collections, mutators } = app
+    const cluster = { guest: host.address, token: () => token }
+    users.push(await openDatabase({ name: 'user', storage: 'memory', cluster, collections, mutators }))
+    return users.at(-1)!
+  }
+  const close = async (): Promise<void> => {
+    await Promise.all(users.map(user => user.close()))
+    await host.close()
+  }
+  return { name, db, elsewhere: host.db as unknown as App, ...inRealTime, holdingDrafts, signIn, close }
 }
 
 async function asGuestOfHost(app = tasksApp): Promise<Way> {
   const { collections, mutators } = app
   const { held, holdingDrafts } = heldDrafts()
-  const hosted = await startHosted(appRules('wide', held, app))
+  const hosted = await startHosted({ ...appRules('wide', held, app), authenticate })
   await hosted.host.rooms.create('app')
   const db = (await hosted.guest('app', {}, { mutators, collections })) as unknown as App
   // The guest holds the room awake.
   const elsewhere = await hosted.host.use('app', own => own as unknown as App)
   const close = async (): Promise<void> => hosted[Symbol.asyncDispose]()
-  return { name: 'guest of a host', db, elsewhere, ...inRealTime, holdingDrafts, close }
+  const signIn = async (user: string) =>
+    (await hosted.guest('app', { token: () => `good:${user}` }, { mutators, collections })) as unknown as App
+  const restart = (user: App) => hosted.restart().then(() => user)
+  return { name: 'guest of a host', db, elsewhere, ...inRealTime, holdingDrafts, signIn, restart, close }
 }
 
 /** An owner serves it through a door of a signalling server. */
@@ -171,7 +201,8 @@ async function asMemberOfTest(app = tasksApp): Promise<Way> {
   const test = await testHost(appRules('member', held, app))
   const db = (await test.as('app:ada', { mutators: app.mutators })) as unknown as App
   const elsewhere = test.db as unknown as App
-  return { name: 'member of a test host', db, elsewhere, ...inRealTime, holdingDrafts, close: test.close }
+  const signIn = async (user: string) => (await test.as(`app:${user}`, { mutators: app.mutators })) as unknown as App
+  return { name: 'member of a test host', db, elsewhere, ...inRealTime, holdingDrafts, signIn, close: test.close }
 }
 
 /** Users in the host's own process. */

@@ -15,6 +15,8 @@
  *  WAY8  What a way does not offer is refused with the listed code. All else works.
  *  WAY9  Any sequence of calls has the results of a plain model (`random-calls.ts`).
  *  WAY10 A lock of `harmonydb/locks` has one holder, and a former holder cannot commit.
+ *  WAY11 A call with an idempotency key takes effect once, and its repetition returns a deeply
+ *        equal result, also after a restart, a restore, a merge and an import (`repetitions.ts`).
  */
 
 import { expect } from 'vitest'
@@ -47,8 +49,11 @@ export interface WayRule {
   readonly needs?: Ability
   /** The one way that it is about. */
   readonly only?: WayName
-  readonly run: (way: Way) => Promise<void>
+  readonly run: (way: Way) => Promise<void> | Promise<Sequel | undefined>
 }
+
+/** The rest of a rule, which needs a new, empty database on the same way. */
+type Sequel = (way: Way) => Promise<void>
 
 const failure = (call: Promise<unknown>): Promise<unknown> =>
   call.then(
@@ -404,13 +409,17 @@ export function rulesOf(name: WayName, seeds: Iterable<number>): WayRule[] {
   return [...rules.filter(applies), ...random]
 }
 
-export async function runOver(open: () => Promise<Way>, { run }: WayRule): Promise<void> {
+export async function runOver(open: () => Promise<Way>, { run }: Pick<WayRule, 'run'>): Promise<void> {
   const way = await open()
+  let sequel: unknown
   try {
-    await way.run(() => run(way))
+    await way.run(async () => {
+      sequel = await run(way)
+    })
   } finally {
     await way.close()
   }
+  if (sequel !== undefined) await runOver(open, { run: sequel as Sequel })
 }
 
 /** For hosts without a test runner. Returns the rules that failed, each with its error. */

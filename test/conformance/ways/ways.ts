@@ -82,6 +82,12 @@ export interface Way {
   pause(ms: number): Promise<void>
   /** Keeps drafts from being committed until the work is done, where a way can do that. */
   holdingDrafts?(work: () => Promise<void>): Promise<void>
+  /** Restarts the processes that store the data. Resolves with the handle that replaces `db`. */
+  restart?(db: App): Promise<App>
+  /** Opens another handle, as this user of the host. */
+  signIn?(user: string): Promise<App>
+  /** Opens a database that is alone until it merges its data into the room. */
+  newcomer?(): Promise<{ readonly db: App; merge(): Promise<void> }>
   close(): Promise<void>
 }
 
