@@ -6,6 +6,9 @@ import type { keptPlans } from './lifetime-seeds.ts'
 
 /** What the stories of these plans must tell, or they have missed their cases. */
 const told: Readonly<Record<string, string>> = {
+  'bills-over-a-merge.json': 'cy enters the room with a merge',
+  'bills-over-an-import.json': 'restores a large file',
+  'bills-over-an-import-of-a-host.json': 'the export replaces the data',
   'edits-during-a-merge.json': 'by the newcomer',
   'edits-during-discard.json': 'by the newcomer',
   'export-during-a-merge.json': 'joins (merge)',
@@ -35,6 +38,7 @@ const told: Readonly<Record<string, string>> = {
 
 /** The gate has time for one plan of each kind. */
 export const gatedPlans: readonly string[] = [
+  'bills-over-a-merge.json',
   'edits-during-a-merge.json',
   'forgotten-vote.json',
   'newcomer-misses-an-election.json',

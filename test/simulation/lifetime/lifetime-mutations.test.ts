@@ -243,6 +243,38 @@ const breaches: readonly Breach[] = [
     file: 'integrations/locks/ticket.ts',
     edits: [['else if (place > 0)', 'else if (place > 1)']],
   },
+  {
+    promise: 'Intent',
+    fault: 'an export leaves out the idempotency keys',
+    likely: 'bills-over-an-import.json',
+    needs: ['bills', 'large-import'],
+    file: 'src/engine/raft-group/system-rows.ts',
+    edits: [["rows([7, 1], 'exported', ", 'rows([7, 1], ']],
+  },
+  {
+    promise: 'Intent',
+    fault: "an export leaves out the idempotency keys of a host's users",
+    likely: 'bills-over-an-import-of-a-host.json',
+    needs: ['bills', 'room-imported'],
+    file: 'src/engine/raft-group/system-rows.ts',
+    edits: [["rows([0x0d, 1], 'exported', ", 'rows([0x0d, 1], ']],
+  },
+  {
+    promise: 'Intent',
+    fault: 'an import writes no undo mark, so a replay is skipped',
+    likely: 'bills-over-an-import.json',
+    needs: ['bills', 'large-import'],
+    file: 'src/kv/replacement/undone-calls.ts',
+    edits: [['if (this.lowest === Number.POSITIVE_INFINITY) return []', 'return []']],
+  },
+  {
+    promise: 'Intent',
+    fault: 'a merge leaves the idempotency keys behind',
+    likely: 'bills-over-a-merge.json',
+    needs: ['bills', 'new-device'],
+    file: 'src/app/collections/transfer/items.ts',
+    edits: [['theirs !== undefined && isResultRow(key)', 'isResultRow(key)']],
+  },
 ]
 
 /** The same in a deep run, whose few new seeds might lack what a breach needs. */
@@ -256,10 +288,10 @@ it.each(breaches)('$promise: it is noticed if $fault', async breach => {
   for (const { name, plan } of new Set([...plans.filter(one => one.name === breach.likely), ...plans])) {
     const has = [plan.setup, ...(plan.traits ?? []), ...plan.schedule.map(({ kind }) => kind)]
     if (!breach.needs.every(need => has.includes(need))) continue
-    // Keystrokes take the place of the edits that the other breaches need. Payments, locks and
-    // guest links shift their times.
+    // Keystrokes take the place of the edits that the other breaches need. Payments, locks, bills
+    // and guest links shift their times.
     const traits = (plan.traits ?? []).filter(
-      one => !['typists', 'payments', 'locks', 'guest links'].includes(one) || breach.needs.includes(one),
+      one => !['typists', 'payments', 'locks', 'bills', 'guest links'].includes(one) || breach.needs.includes(one),
     )
     await setImmediate()
     broken.push(...(await runLifetime({ ...plan, traits })).violations.map(violation => violation.split(':')[0]!))

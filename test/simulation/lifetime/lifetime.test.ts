@@ -9,7 +9,7 @@ import { drawnPlan } from './lifetime-seeds.ts'
 const plans = seedsOf(50, 3000)
   .map(drawnPlan)
   .map(one => {
-    const named = one.plan.traits?.filter(trait => ['typists', 'payments', 'locks'].includes(trait)) ?? []
+    const named = one.plan.traits?.filter(trait => ['typists', 'payments', 'locks', 'bills'].includes(trait)) ?? []
     return { ...one, setup: [one.plan.setup, ...named].join(' with ') }
   })
 

@@ -27,8 +27,9 @@ import {
 } from './releases.ts'
 import { drawSetting, formOfSetting, settingsCollection, valuesOfSettings } from './settings.ts'
 import { numbered, type Versions } from './versions.ts'
+import { vouchersCollection } from './vouchers.ts'
 
-type CollectionName = 'notes' | 'labels' | 'items' | 'posts' | 'settings' | 'diary' | 'essays'
+type CollectionName = 'notes' | 'labels' | 'items' | 'posts' | 'settings' | 'diary' | 'essays' | 'vouchers'
 
 /** The schemas are made at run time, so the compiler cannot derive this type. */
 export interface AppDatabase extends Omit<Database, 'collections' | 'draft' | 'mutate'> {
@@ -46,6 +47,7 @@ interface Writes<Result> {
 }
 
 interface Documents extends Writes<Promise<unknown>> {
+  insert(document: Fields, options?: object): Promise<unknown>
   insertMany(documents: readonly Fields[]): Promise<unknown>
   putMany(documents: readonly Fields[]): Promise<unknown>
   find(query?: object, options?: object): Promise<readonly Fields[]>
@@ -66,6 +68,7 @@ export function collectionsOf(release: Release, installation: Installation): Col
     ...(traits.includes('upserts') && { settings: settingsCollection(release, traits, keep) }),
     ...(traits.includes('typists') && { essays: essaysCollection(versions, keep) }),
     ...(traits.includes('diaries') && { diary: diaryCollection }),
+    ...(traits.includes('bills') && { vouchers: vouchersCollection(installation) }),
   } as CollectionDefinitions
 }
 

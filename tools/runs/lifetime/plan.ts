@@ -149,6 +149,7 @@ const traitShares = {
   typists: 0.3,
   payments: 0.3,
   locks: 0.2,
+  bills: 0.3,
   // These three vary the settings, which come with `upserts`.
   'added fields': 0.8,
   fallbacks: 0.5,
@@ -234,6 +235,7 @@ const addedTraits: readonly Trait[] = [
   'diaries',
   'payments',
   'locks',
+  'bills',
   'openRoom',
   'guest links',
 ]

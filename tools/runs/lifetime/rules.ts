@@ -2,6 +2,7 @@
 import type { Transaction, Who } from '../../../src/api/types.ts'
 import type { Rules, WriteRule } from '../../../src/hosting/sync/rules/rules.ts'
 import { collectionsOf, jobs, mutators } from './app.ts'
+import { billsPrefix } from './bills.ts'
 import { readableCards } from './cards.ts'
 import type { Context } from './context.ts'
 import { openItems } from './items.ts'
@@ -46,6 +47,7 @@ export function rulesOf(context: Context, machine: string, release: Release, ver
   const { cards, ...others } = collections
   const openPrefixes = [
     ...(traits.includes('payments') ? [paymentsPrefix] : []),
+    ...(traits.includes('bills') ? [billsPrefix] : []),
     ...(traits.includes('locks') ? [ticksPrefix, ticketsPrefix] : []),
   ]
   const write = {

@@ -10,6 +10,7 @@ import { CellWorld } from '../hosts/cell.ts'
 import { HostMachine } from '../hosts/machine.ts'
 import { type AppDatabase, readItems, readRoom, sharedNotes, wholeNote } from './app.ts'
 import { Audience } from './audience.ts'
+import { Bills, readTraces } from './bills.ts'
 import { callBefore } from './caller.ts'
 import { insertCards, readCards } from './cards.ts'
 import { Context, said } from './context.ts'
@@ -87,6 +88,7 @@ class Life {
   /** Has recovered from a lost vote. It keeps its data, and the others call `join`. */
   private survivor: Device | undefined
   private audience: Audience | undefined
+  private bills: Bills | undefined
 
   constructor(plan: LifetimePlan) {
     const cell = plan.setup === 'cell' ? new CellWorld(plan.seed) : undefined
@@ -147,11 +149,16 @@ class Life {
     const { context } = this
     await this.setUp()
     if (context.traits.includes('guest links')) this.audience = await Audience.invite(context, this.devices)
+    if (context.traits.includes('bills')) this.bills = new Bills(context, this.devices)
     this.watchScreens().catch(context.crash)
     for (const [, name, call] of waitingCalls.filter(([trait]) => context.traits.includes(trait)))
       for (const event of context.plan.schedule)
         callBefore(context, this.devices, event, seededRandom(`${name} ${event.seed}`), call).catch(context.crash)
-    await Promise.all([...context.plan.schedule.map(event => this.play(event)), this.audience?.play()])
+    await Promise.all([
+      ...context.plan.schedule.map(event => this.play(event)),
+      this.audience?.play(),
+      this.bills?.play(),
+    ])
     await this.finish()
     await this.audience?.finish()
   }
@@ -297,6 +304,7 @@ class Life {
       for (const device of devices) await insistOnCommit(context, device)
     }
     for (const device of devices) await this.recordConflicts(device)
+    await this.bills?.finish()
     // The drafts of a user wait until that user has signed in again.
     for (const device of devices.filter(({ name }) => history.edits.some(e => e.queue.startsWith(`${name}/dee`)))) {
       await occupy({ context, device }, 'is signed in as dee', () => {
@@ -362,12 +370,14 @@ class Life {
           )
         : undefined,
       till: context.traits.includes('payments') ? await readTill(db) : undefined,
+      traces: context.traits.includes('bills') ? await readTraces(db) : undefined,
       ticks: context.traits.includes('locks') ? await readTicks(db) : undefined,
       wrong: context.traits.includes('queries') ? await checkQueries(db) : {},
       cards: context.traits.includes('cards') ? await readCards(db, context.isSerial) : undefined,
     })
-    const { values, jobRuns, items, stocked, wrong, cards, diary, essay, till, ticks } = await (server?.use(read) ??
-      context.within(60_000, read(devices[0]!.db!)))
+    const { values, jobRuns, items, stocked, wrong, cards, diary, essay, till, traces, ticks } = await (server?.use(
+      read,
+    ) ?? context.within(60_000, read(devices[0]!.db!)))
     const room = { ...values, ...wrong, ...cards?.wrong }
     for (const { state } of this.pages)
       if (cards !== undefined && state.type === 'open')
@@ -380,6 +390,7 @@ class Life {
       diary,
       essay,
       till,
+      traces,
       ticks,
       screens: this.pages.map(({ screen }) => screen!),
     }

@@ -2,6 +2,7 @@
  * What the users of a lifetime run did and saw. Data are *registers*, such as `a.title`, which keep
  * their names and values over all schemas. Times are virtual milliseconds.
  */
+import type { Bill, Traces } from './bills.ts'
 import type { Excuse } from './excuses.ts'
 
 /** A missing register is absent. */
@@ -303,6 +304,7 @@ export interface End {
   readonly essay?: string | undefined
   readonly diary?: readonly Entry[] | undefined
   readonly till?: Till | undefined
+  readonly traces?: Traces | undefined
   /** For each tick of the clock, the position of its turn in `History.turns`. */
   readonly ticks?: readonly number[] | undefined
 }
@@ -336,6 +338,7 @@ export class History {
   readonly copies = new Set<string>()
   readonly ledger: LedgerCall[] = []
   readonly payments: Payment[] = []
+  readonly bills: Bill[] = []
   readonly turns: Turn[] = []
   readonly edits: Edit[] = []
   readonly typings: Typing[] = []

@@ -9,6 +9,7 @@
  */
 import type { Allowance } from './allowance.ts'
 import { faultsOfAudience } from './audience.ts'
+import { faultsOfBills } from './bills.ts'
 import { ErrorJudge } from './errors.ts'
 import {
   crossesConversion,
@@ -94,6 +95,7 @@ export class Judge implements Standing {
     const disorder = faultOfLedger(this.history, this.allowance)
     if (disorder !== undefined) yield `Strict serializability: ${disorder}`
     for (const fault of faultsOfPayments(this.history, this.allowance)) yield `Intent: ${fault}`
+    for (const fault of faultsOfBills(this.history, this.allowance)) yield `Intent: ${fault}`
     for (const fault of faultsOfTurns(this.history, this.allowance)) yield `Strict serializability: ${fault}`
     for (const fault of faultsOfAudience(this.history)) yield `Intent: ${fault}`
     for (const what of stuck) yield `Progress: ${what}`
