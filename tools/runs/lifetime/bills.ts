@@ -105,9 +105,9 @@ export class Bills {
     const { context } = this
     const page = device.pages.length > 0 ? random.pick(device.pages) : undefined
     if (page?.db === undefined || device.state === 'frozen') return
-    // What a device writes outside of the room gets there by a merge. A host takes no keys with it.
-    const isApart = page.isApart
-    if (isApart ? !context.hasPeers : context.hasPeers && page.db.cluster.status().health === 'solo') return
+    const { isApart } = page
+    // A peer commits to its own data until it has found its room.
+    if (!isApart && context.hasPeers && page.db.cluster.status().health === 'solo') return
     // A newcomer may discard its data.
     if (device.name === context.history.newcomer?.device && isApart) return
     const { bills } = context.history
@@ -115,12 +115,20 @@ export class Bills {
     const known = [...bills.keys()].filter(at => isInReach(bills[at]!) && this.hasKeyOf(page, bills[at]!, at))
     if (known.length > 0 && random.chance(0.5)) return void this.attempt(device, page, random.pick(known))
     this.details.push({ way: random.pick(Object.keys(ways) as Way[]), wallMs: context.wallMs })
-    bills.push({ device: device.name, user: page.viewer.user, isApart, attempts: [] })
+    bills.push({ device: device.name, user: this.userOf(page), isApart, attempts: [] })
     void this.attempt(device, page, bills.length - 1)
   }
 
-  private hasKeyOf({ viewer }: Page, { user }: Bill, number: number): boolean {
-    return viewer.user === user && (user === undefined || this.context.wallMs - this.details[number]!.wallMs < ageMsMax)
+  /** A device that is alone will merge its keys into a host's room as the user of its name. */
+  private userOf({ viewer }: Page): string | undefined {
+    return viewer.user ?? (['host', 'cell'].includes(this.context.plan.setup) ? viewer.device : undefined)
+  }
+
+  private hasKeyOf(page: Page, { user }: Bill, number: number): boolean {
+    return (
+      this.userOf(page) === user &&
+      (user === undefined || this.context.wallMs - this.details[number]!.wallMs < ageMsMax)
+    )
   }
 
   private async attempt(device: Device, page: Page, number: number): Promise<void> {
