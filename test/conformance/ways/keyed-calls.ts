@@ -169,7 +169,7 @@ export class Round {
     return this
   }
 
-  /** Changes all that the calls have written, so that none could derive its result from the data. */
+  /** Changes what the calls have written, so that none can derive its result from the data. */
   async disturb(db: App): Promise<void> {
     await db.collections.tasks.deleteMany(mine)
     await db.collections.tickets.deleteMany(mine)

@@ -7,8 +7,7 @@ import { codeOf, resultOrError } from '../../support/outcomes.ts'
 import { exportedText } from './abilities.ts'
 import { type App, type AppTransaction, mine, owner, taskOf } from './app.ts'
 import { Failure, kindsOfRows, Round, stateOf } from './keyed-calls.ts'
-import type { WayRule } from './suite.ts'
-import { lacksOf, type Way } from './ways.ts'
+import { lacksOf, type Way, type WayName, type WayRule } from './ways.ts'
 
 type Format = 'binary' | 'jsonl'
 type Results = Record<string, unknown>
@@ -23,7 +22,7 @@ const userOf = (db: App) => db.cluster.status().guest?.id
 /** A handle whose user is the same in every room of this way. */
 const adaOf = async (way: Way): Promise<App> => (await way.signIn?.('ada')) ?? way.db
 
-/** The handle that can import, if there is one. A new holder discards a file that is half staged. */
+/** The handle that can import, if any. A new holder discards a file that is half staged. */
 function operatorOf(way: Way): App | undefined {
   if (!('import' in lacksOf(way)) && way.name !== 'client whose holder changes') return way.db
   return userOf(way.elsewhere) === undefined ? way.elsewhere : undefined
@@ -113,7 +112,7 @@ export const repetitionRules: readonly WayRule[] = [
       const valueFor = (kind: string) => entries[0]!.find(({ key }) => key[1] === `first ${kind}`)?.value
       const counters = ['add', 'transaction that counts', 'transaction without a time limit']
       expect([...counters.map(valueFor), tickets.length]).toEqual([5, 1, 1, 4])
-      expect(tasks.flatMap(({ votes }) => votes ?? [])).toEqual(Array(3).fill({ ada: 1 }))
+      expect(tasks.flatMap(({ votes }) => (votes ? [votes] : []))).toEqual(Array(3).fill({ ada: 1 }))
       await round.disturb(db)
       await assertRepeats(way, (await way.restart?.(db)) ?? db, [round, first!])
     },
@@ -241,3 +240,7 @@ export const repetitionRules: readonly WayRule[] = [
     },
   },
 ]
+
+/** These rules make many calls, so the gate runs them over a peer, a follower and a guest only. */
+export const isLeftToSoak = (name: WayName, rule: WayRule): boolean =>
+  repetitionRules.includes(rule) && !['Node', 'follower', 'guest'].includes(name)

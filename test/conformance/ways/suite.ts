@@ -41,19 +41,8 @@ import { totalRules } from './totals.ts'
 import { updateRules } from './updates.ts'
 import { upsertRules } from './upserts.ts'
 import { waitingRules } from './waiting.ts'
-import { eventually, lacksOf, type Way, type WayName, ways } from './ways.ts'
+import { eventually, lacksOf, type Sequel, type Way, type WayName, type WayRule, ways } from './ways.ts'
 import { wholeRules } from './whole.ts'
-
-export interface WayRule {
-  readonly title: string
-  readonly needs?: Ability
-  /** The one way that it is about. */
-  readonly only?: WayName
-  readonly run: (way: Way) => Promise<void> | Promise<Sequel | undefined>
-}
-
-/** The rest of a rule, which needs a new, empty database on the same way. */
-type Sequel = (way: Way) => Promise<void>
 
 const failure = (call: Promise<unknown>): Promise<unknown> =>
   call.then(

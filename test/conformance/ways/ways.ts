@@ -91,6 +91,17 @@ export interface Way {
   close(): Promise<void>
 }
 
+export interface WayRule {
+  readonly title: string
+  readonly needs?: Ability
+  /** The one way that it is about. */
+  readonly only?: WayName
+  readonly run: (way: Way) => Promise<void> | Promise<Sequel | undefined>
+}
+
+/** The rest of a rule, which needs a new, empty database on the same way. */
+export type Sequel = (way: Way) => Promise<void>
+
 export const lacksOf = ({ name }: Way): Lacks => ways[name]
 
 export const inRealTime: Pick<Way, 'run' | 'pause'> = {
