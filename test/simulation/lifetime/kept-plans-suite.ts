@@ -7,6 +7,7 @@ import type { keptPlans } from './lifetime-seeds.ts'
 /** What the stories of these plans must tell, or they have missed their cases. */
 const told: Readonly<Record<string, string>> = {
   'bills-over-a-merge.json': 'cy enters the room with a merge',
+  'bills-over-a-merge-into-a-host.json': 'cy enters the room with a merge',
   'bills-over-an-import.json': 'restores a large file',
   'bills-over-an-import-of-a-host.json': 'the export replaces the data',
   'edits-during-a-merge.json': 'by the newcomer',

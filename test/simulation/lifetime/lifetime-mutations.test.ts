@@ -275,6 +275,14 @@ const breaches: readonly Breach[] = [
     file: 'src/app/collections/transfer/items.ts',
     edits: [['theirs !== undefined && isResultRow(key)', 'isResultRow(key)']],
   },
+  {
+    promise: 'Intent',
+    fault: 'a merge into a host leaves the idempotency keys behind',
+    likely: 'bills-over-a-merge-into-a-host.json',
+    needs: ['bills', 'new-device', 'host'],
+    file: 'src/hosting/sync/replica/own-merge.ts',
+    edits: [['if (isResultRow(item.key)) await this.addKey(item)', 'void item']],
+  },
 ]
 
 /** The same in a deep run, whose few new seeds might lack what a breach needs. */

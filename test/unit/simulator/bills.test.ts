@@ -1,8 +1,8 @@
 /** The oracle of the lifetime simulation notices each way in which a repeated call can go wrong. */
 import { expect, it } from 'vitest'
 import { Allowance } from '../../../tools/runs/lifetime/oracle/allowance.ts'
-import { type Attempt, faultsOfBills } from '../../../tools/runs/lifetime/oracle/bills.ts'
-import { History } from '../../../tools/runs/lifetime/oracle/history.ts'
+import { faultsOfBills } from '../../../tools/runs/lifetime/oracle/bills.ts'
+import { type Attempt, History } from '../../../tools/runs/lifetime/oracle/history.ts'
 
 const paid = (madeMs: number, trace: string | undefined): Attempt => ({
   page: 'ada',

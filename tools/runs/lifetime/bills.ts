@@ -10,7 +10,7 @@ import type { AppDatabase } from './app.ts'
 import { roleOf } from './caller.ts'
 import type { Context } from './context.ts'
 import type { Device } from './device.ts'
-import type { Attempt, Bill, Paid, Traces } from './oracle/bills.ts'
+import type { Attempt, Bill, Paid, Traces } from './oracle/history.ts'
 import type { Page } from './page.ts'
 import type { LifeEvent } from './plan.ts'
 
@@ -24,7 +24,7 @@ class PaidAlready extends Error {}
 /** @param name Is unique in the run. */
 type Pay = (db: AppDatabase, bill: number, name: string, options: { idempotencyKey: string }) => Promise<Paid>
 
-/** @param onPaid Runs if the function finds a receipt. It writes another unless that returns one. */
+/** @param onPaid Runs if the function finds a receipt. Undefined lets it write another. */
 const byTransaction =
   (onPaid: () => 'paid already' | undefined): Pay =>
   async (db, bill, name, options) => {

@@ -7,34 +7,7 @@
  */
 import type { Allowance } from './allowance.ts'
 import { mayGiveWay } from './full-room.ts'
-import type { History } from './history.ts'
-
-export interface Paid {
-  /** All of it, as a text. */
-  readonly result: string
-  /** Undefined if the function has found an earlier payment, and so has written nothing. */
-  readonly trace: string | undefined
-}
-
-/** One call. It has no answer if it has failed, or if its page was killed first. */
-export interface Attempt {
-  readonly page: string
-  readonly madeMs: number
-  answer?: Paid & { readonly atMs: number }
-  /** Its error says that it had no effect. */
-  isRefused?: boolean
-}
-
-export interface Bill {
-  /** Of its first call. */
-  readonly device: string
-  readonly user: string | undefined
-  /** Its first call was made outside of the room, and gets there by a merge. */
-  readonly isApart: boolean
-  readonly attempts: Attempt[]
-}
-
-export type Traces = readonly { readonly bill: number; readonly trace: string }[]
+import type { Attempt, Bill, History } from './history.ts'
 
 type Answered = Attempt & Required<Pick<Attempt, 'answer'>>
 

@@ -2,7 +2,6 @@
  * What the users of a lifetime run did and saw. Data are *registers*, such as `a.title`, which keep
  * their names and values over all schemas. Times are virtual milliseconds.
  */
-import type { Bill, Traces } from './bills.ts'
 import type { Excuse } from './excuses.ts'
 
 /** A missing register is absent. */
@@ -283,6 +282,36 @@ export interface Till {
   readonly count: number
   readonly receipts: readonly Receipt[]
 }
+
+/** The result of a call that pays a bill. */
+export interface Paid {
+  /** All of it, as a text. */
+  readonly result: string
+  /** Undefined if the function has found an earlier payment, and so has written nothing. */
+  readonly trace: string | undefined
+}
+
+/** One call of a bill. It has no answer if it has failed, or if its page was killed first. */
+export interface Attempt {
+  readonly page: string
+  readonly madeMs: number
+  answer?: Paid & { readonly atMs: number }
+  /** Its error says that it had no effect. */
+  isRefused?: boolean
+}
+
+/** The calls with one idempotency key. */
+export interface Bill {
+  /** Of its first call. */
+  readonly device: string
+  readonly user: string | undefined
+  /** Its first call was made outside of the room, and gets there by a merge. */
+  readonly isApart: boolean
+  readonly attempts: Attempt[]
+}
+
+/** What the calls of the bills have written. */
+export type Traces = readonly { readonly bill: number; readonly trace: string }[]
 
 /** A request for the lock. It has no end if its page was killed first. */
 export interface Turn {
