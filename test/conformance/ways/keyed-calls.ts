@@ -82,8 +82,7 @@ const calls: Readonly<Record<string, KeyedCall>> = {
     call: ({ db, key, options }) => db.transaction(tx => countUp(tx, key), { ...options, timeoutMs: Infinity }),
   },
   'transaction that inserts': {
-    call: ({ db, options }) =>
-      db.transaction(async tx => (await tx.collections.tickets.insert({ owner })).document, options),
+    call: ({ db, options }) => db.transaction(tx => tx.collections.tickets.insert({ owner }), options),
   },
   'begin and commit': {
     async call({ db, key, stamp, options }) {

@@ -398,7 +398,7 @@ export function rulesOf(name: WayName, seeds: Iterable<number>): WayRule[] {
   return [...rules.filter(applies), ...random]
 }
 
-export async function runOver(open: () => Promise<Way>, { run }: Pick<WayRule, 'run'>): Promise<void> {
+export async function runOver(open: () => Promise<Way>, { title, run }: WayRule): Promise<void> {
   const way = await open()
   let sequel: unknown
   try {
@@ -408,7 +408,7 @@ export async function runOver(open: () => Promise<Way>, { run }: Pick<WayRule, '
   } finally {
     await way.close()
   }
-  if (sequel !== undefined) await runOver(open, { run: sequel as Sequel })
+  if (sequel !== undefined) await runOver(open, { title, run: sequel as Sequel })
 }
 
 /** For hosts without a test runner. Returns the rules that failed, each with its error. */
