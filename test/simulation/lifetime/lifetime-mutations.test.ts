@@ -265,7 +265,7 @@ const breaches: readonly Breach[] = [
     likely: 'bills-over-an-import.json',
     needs: ['bills', 'large-import'],
     file: 'src/kv/replacement/undone-calls.ts',
-    edits: [['if (this.lowest === Number.POSITIVE_INFINITY) return []', 'return []']],
+    edits: [['if (this.ranks.size === 0 && !withLater) return []', 'return []']],
   },
   {
     promise: 'Intent',
@@ -281,7 +281,7 @@ const breaches: readonly Breach[] = [
     likely: 'bills-over-a-merge-into-a-host.json',
     needs: ['bills', 'new-device', 'host'],
     file: 'src/hosting/sync/replica/own-merge.ts',
-    edits: [['if (isResultRow(item.key)) await this.addKey(item)', 'void item']],
+    edits: [['while (keys.length > 0) {', 'while (keys.length < 0) {']],
   },
 ]
 
