@@ -18,6 +18,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { failureOf } from '../../src/base/errors.ts'
 import {
   type Database,
+  forgetKey,
   HarmonyError,
   isHarmonyError,
   type Key,
@@ -27,8 +28,6 @@ import {
   SeenKeys,
   valueToText,
 } from '../../src/index.ts'
-import { spaceRefOf } from '../../src/kv/database/space-ref.ts'
-import { resultRow } from '../../src/kv/rows/result-rows.ts'
 import { dataOf, withTarget } from './data-commands.ts'
 import { CommandExit, describe, exitStatus, systemFailure, usage } from './exit-status.ts'
 import type { Destination, HeaderFault, ImportOptions, Input } from './import-input.ts'
@@ -242,7 +241,8 @@ class Import {
           ops.map(({ value }) => value),
           options,
         ) ?? into.batch(ops, options))
-        return forgetKey(into, idempotencyKey, timeoutMs)
+        // The batch is stored in any case, and the next one reports an outage.
+        return forgetKey(into, idempotencyKey, timeoutMs).catch(() => {})
       } catch (error) {
         if (failureOf(error) === 'final' || performance.now() > untilMs) throw error
         const why = describe(error)
@@ -313,11 +313,3 @@ const spaceText = (space: Key | undefined): string | undefined =>
 /** The codes of errors that one line can cause. */
 const ofOneRecord = ['INVALID_KEY', 'INVALID_VALUE', 'TOO_LARGE']
 const ofOneDocument = [...ofOneRecord, 'VALIDATION', 'EXISTS', 'UNIQUE', 'ABSENT', 'REFERENCED', 'BOUND']
-
-/** No batch is repeated after its answer. Its key's row would stay for good, also in backups. */
-async function forgetKey(space: KeySpace, key: string, timeoutMs: number): Promise<void> {
-  const { core } = spaceRefOf(space)
-  const ops = [{ type: 'delete', key: resultRow(key) } as const]
-  // The batch is stored in any case, and the next one reports an outage.
-  await core.write({ ops, checks: [], idempotencyKey: undefined, timeoutMs }).catch(() => {})
-}

@@ -170,7 +170,7 @@ class Changes {
     this.lineage = core.timeline?.()
   }
 
-  /** @param change Returns the new value of a row, `null` to delete it, or undefined to leave it. */
+  /** @param change Returns a row's new value, `null` to delete it, or undefined to leave it. */
   async make(range: ByteRange, change: (row: EntryReader) => Uint8Array | null | undefined): Promise<void> {
     const visit = (row: EntryReader): void => {
       const value = change(row)
