@@ -288,7 +288,7 @@ export class KeyedCall {
    */
   private async wasUndone(version: string, { idempotencyKey }: Request): Promise<boolean> {
     const mark = await this.lookUpSurely(false).catch(why => {
-      throw unsure(why, 'this call, or an earlier one with its idempotencyKey, has been committed')
+      throw this.unsure(why, 'this call, or an earlier one with its idempotencyKey, has been committed')
     })
     if (mark === undefined) return false
     if (idempotencyKey !== undefined && isUndone(parseVersion(version)!, mark)) return true
@@ -306,10 +306,18 @@ export class KeyedCall {
       const found = await this.patiently(timeoutMs => (core as Backend).calls?.findCall(this.key, timeoutMs))
       if (found?.earlier !== undefined) this.foundAtHost(found.version, found.earlier, true)
     } catch (why) {
-      if (isHarmonyError(error) && error.maybeCommitted) return
+      // An error that ends the search, too, such as a full disk, says nothing about the data.
+      if (isHarmonyError(error) && (error.maybeCommitted || isHarmonyError(why, error.code))) return
       const end = error === undefined ? 'has written nothing' : `has failed (${messageOf(error)})`
-      throw unsure(why, `this call ${end}, but an earlier one with its idempotencyKey may have been committed`)
+      throw this.unsure(why, `this call ${end}, but an earlier one with its idempotencyKey may have been committed`)
     }
+  }
+
+  private unsure(cause: unknown, what: string): unknown {
+    if (!isHarmonyError(cause)) return cause
+    const message = `${what}. Call it again with the same key, because its outcome could not be read: ${cause.message}`
+    const error = new HarmonyError(cause.code, message, { maybeCommitted: true, retryable: cause.retryable, cause })
+    return this.limits.patience?.ending(error) ?? error
   }
 
   /** Returns the undo mark if there is no row. A row that this peer has needs no quorum. */
@@ -352,12 +360,6 @@ const withoutVerdict: readonly string[] = ['TIMEOUT', 'NO_QUORUM', 'CLOSED', 'NO
 
 const isVerdict = (error: unknown): boolean =>
   isHarmonyError(error) && !error.maybeCommitted && !withoutVerdict.includes(error.code)
-
-function unsure(cause: unknown, what: string): unknown {
-  if (!isHarmonyError(cause)) return cause
-  const message = `${what}. Call it again with the same key, because its outcome could not be read: ${cause.message}`
-  return new HarmonyError(cause.code, message, { maybeCommitted: true, retryable: cause.retryable, cause })
-}
 
 function keptOf(result: Proposal['result']): Uint8Array | undefined {
   if (result === undefined) return undefined

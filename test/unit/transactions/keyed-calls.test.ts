@@ -136,6 +136,18 @@ describe('where the answer to a write does not tell whether it is a repetition',
     const failing = cutOff.transaction(() => Promise.reject(new Error('no money')), { idempotencyKey: 'a' })
     await expect(failing).rejects.toMatchObject({ maybeCommitted: true, message: expect.stringContaining('no money') })
   })
+
+  test('STAY5 a full disk fails a call as one without a key, and a patient one ends as unknown', async () => {
+    const { core } = await database()
+    const full = () => Promise.reject(new HarmonyError('QUOTA', 'no space is left'))
+    const db = changed(core, { getMany: full })
+    const options = { idempotencyKey: 'a', timeoutMs: Number.POSITIVE_INFINITY }
+    await expect(db.transaction(tx => tx.get('a'), options)).rejects.toMatchObject({
+      code: 'QUOTA',
+      maybeCommitted: false,
+    })
+    await expect(db.transaction(() => 'nothing', options)).rejects.toMatchObject({ code: 'COMMIT_UNKNOWN' })
+  })
 })
 
 test('ONCE3 the order of the keys in a batch is no part of its target, but the kind of each change is', async () => {
