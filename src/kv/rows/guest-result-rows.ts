@@ -8,7 +8,7 @@
  * The two are apart, because a request's id may serve as the key of both.
  */
 
-import { concatBytes } from '../../base/bytes.ts'
+import { type ByteRange, concatBytes } from '../../base/bytes.ts'
 import { isHarmonyError, unwrap } from '../../base/errors.ts'
 import { decodeText, encodeText } from '../../base/text.ts'
 import { decodeValue } from '../encoding/value-decode.ts'
@@ -30,6 +30,11 @@ export const guestResultRow = ({ idempotencyKey, user, of }: GuestKey): Uint8Arr
     encodeText(`${user}\0${idempotencyKey}`),
     Uint8Array.from(of === 'write' ? [writeMark] : []),
   )
+
+export function guestResultRowsOf(user: string): ByteRange {
+  const bound = (end: string) => concatBytes(guestResultRows.from, encodeText(user + end))
+  return { from: bound('\0'), to: bound('\x01') }
+}
 
 export const isOfWrite = (row: Uint8Array): boolean => row.at(-1) === writeMark
 

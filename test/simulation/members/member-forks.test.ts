@@ -2,11 +2,11 @@
 
 import { expect, it } from 'vitest'
 import { coreOf, simulate } from '../../../platform/simulation/cluster.ts'
-import type { Database, DatabaseEvent } from '../../../src/api/types.ts'
+import type { Database, DatabaseEvent, Transaction } from '../../../src/api/types.ts'
 import { seededRandom } from '../../../src/base/random.ts'
 import { makeIdentity } from '../../../src/engine/mesh/identity.ts'
 import type { Device } from '../../../src/hosting/sync/client/guest-core.ts'
-import { returnCall, sealedTimers } from '../../../src/hosting/sync/protocol/replicated-rows.ts'
+import { returnCall, sealedKeys, sealedTimers } from '../../../src/hosting/sync/protocol/replicated-rows.ts'
 import { visitorName } from '../../../src/hosting/sync/protocol/requests.ts'
 import { loadOwnMerge, Replica } from '../../../src/hosting/sync/replica/replica.ts'
 import { sideOf, versionBytes } from '../../../src/hosting/sync/replica/replica-layout.ts'
@@ -31,6 +31,12 @@ function screenOf(db: Database): () => string[] | undefined {
   return () => live.current
 }
 
+async function pay(tx: Transaction): Promise<string> {
+  const count = ((await tx.get<number>('paid')) ?? 0) + 1
+  tx.put('paid', count)
+  return `receipt ${count}`
+}
+
 function household(seed: number | string) {
   const cluster = simulate(`forks ${seed}`)
   const world = new GuestWorld(cluster, `${seed}`)
@@ -47,6 +53,7 @@ function household(seed: number | string) {
       members: { write: 'allow' },
       access: ({ id }) => (id === member ? 'member' : 'guest'),
       read: () => [['k']],
+      calls: { pay: { args: null, run: pay } },
     })
   }
   return {
@@ -163,6 +170,29 @@ it('REPL7 a lost timer returns also if the host has committed nothing since its 
     await restart('older')
     await pause(5000)
     expect(await host.db.timers.list()).toMatchObject([{ id: 'lost' }])
+  })
+})
+
+it("REPL7 a merge returns the lost idempotency keys of its user, and holds nobody else's", async () => {
+  const { cluster, world, host, phone, serve, pause, backUp, restart, boot, tab } = household('keys')
+  await cluster.run(async () => {
+    await Promise.all([serve(), boot()])
+    const db = await tab('merge')
+    const calls = async () => [
+      await db.transaction(pay, { idempotencyKey: 'a' }),
+      await db.put('k', 1, { idempotencyKey: 'b' }),
+      await db.call.pay!(undefined, { idempotencyKey: 'c' }),
+    ]
+    backUp()
+    const first = await calls()
+    await (await world.guest()).db.call.pay!(undefined, { idempotencyKey: 'c' })
+    await pause(500)
+    const held = await Promise.all([0, 1].map(side => coreOf(phone).scan(scanOf(sideOf(side).range(sealedKeys), 9))))
+    expect(held.map(({ entries }) => entries.count).sort()).toEqual([0, 3])
+    await restart('older')
+    await pause(5000)
+    expect(await calls()).toEqual(first)
+    expect(await host.db.get('paid')).toBe(3)
   })
 })
 

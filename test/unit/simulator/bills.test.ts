@@ -29,6 +29,7 @@ it.each<[string, Attempt[], string[], boolean?]>([
   ['2 times', [paid(15, 'a'), paid(30, 'b')], ['a', 'b']],
   ['lacks that effect', [paid(15, 'a'), paid(30, 'a')], []],
   ['has returned paid already', [{ page: 'ada', madeMs: 1 }, paid(30, undefined)], ['a']],
+  ['has returned paid already', [paid(15, 'a'), paid(30, undefined)], ['a'], true],
   ['was refused', [{ page: 'ada', madeMs: 1, isRefused: true }], ['a']],
 ])('it reports "%s"', (fault, attempts, found, hasMerge) =>
   expect(faultsOf(attempts, found, hasMerge)).toContain(fault),

@@ -1,6 +1,7 @@
 /**
  * Lists the rows that a host copies to a member's replica: the room's data, a row that says which
- * drafts of the device have committed, and encrypted timers and receipts. Both ends need the list.
+ * drafts of the device have committed, and encrypted timers, receipts and idempotency keys. Both
+ * ends need the list.
  */
 
 import type { ByteRange } from '../../../base/bytes.ts'
@@ -25,6 +26,7 @@ export type Executed = readonly (readonly [outbox: string, serial: number, gaps?
 /** Only the host can read these rows (`server/sealed-rows.ts`). */
 export const sealedTimers = rangeOf(systemRows.sealedTimers)
 export const sealedReceipts = rangeOf(systemRows.sealedReceipts)
+export const sealedKeys = rangeOf(systemRows.sealedKeys)
 
 /** The call with which a merge returns these encrypted ("sealed") rows to the host. */
 export const returnCall = '(sealed rows)'

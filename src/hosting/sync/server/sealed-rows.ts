@@ -2,9 +2,10 @@
  * Encrypts (*seals*) a room's timers and receipts for the replicas of members, and takes them back
  * in a merge. A *receipt* records that a timer has finished, or that a draft (a queued write) has
  * run. Members may neither read nor write these rows, but if the host loses a commit, their
- * replicas may be all that is left of it.
+ * replicas may be all that is left of it. So a replica also gets the idempotency keys of its user.
+ * Those of all users would make every replica grow with every keyed call.
  *
- *   key     60 000e | 01 for a timer, 02 for a receipt | 16 bytes: HMAC of the row's key
+ *   key     60 000e | 01 timer, 02 receipt, 06 idempotency key | 16 bytes: HMAC of the row's key
  *   value   nonce | XChaCha20-Poly1305 of: varint version | text epoch | bytes key | bytes value
  *
  * REPL7  A host takes back only rows that it has sealed for this database, and only those of
@@ -32,11 +33,12 @@ import { clusterIn } from '../../../kv/ports/conflicts.ts'
 import { EntryReader } from '../../../kv/ports/entries.ts'
 import { latestVersion } from '../../../kv/ports/latest-version.ts'
 import type { CoreOp, Data } from '../../../kv/ports/ports.ts'
-import { nextRow } from '../../../kv/rows/own-row.ts'
+import { nextRow, onlyOf } from '../../../kv/rows/own-row.ts'
+import { isKeyedRow, withCallVersion } from '../../../kv/rows/result-rows.ts'
 import { hasPassed, mergedWatermark, type Watermark } from '../../../kv/rows/serial-gaps.ts'
 import { timerIdOf } from '../../../kv/rows/timer-rows.ts'
 import { ForGuest } from '../protocol/errors.ts'
-import { returnedRowsMax, sealedReceipts, sealedTimers } from '../protocol/replicated-rows.ts'
+import { returnedRowsMax, sealedKeys, sealedReceipts, sealedTimers } from '../protocol/replicated-rows.ts'
 import type { CallRequest } from '../protocol/requests.ts'
 import {
   afterWrite,
@@ -55,6 +57,12 @@ interface DraftReceipt extends Receipt {
   readonly watermark?: Watermark
 }
 
+interface OpenedRow {
+  readonly key: Uint8Array
+  readonly value: Uint8Array
+  readonly written: { readonly at: number; readonly epoch: string }
+}
+
 export class SealedRows {
   private readonly core: Data
   private readonly seed: Uint8Array
@@ -67,7 +75,7 @@ export class SealedRows {
 
   /** @param at The version of its commit. */
   seal<Op extends CoreOp>(op: Op, at: number): Op {
-    const { from } = timerIdOf(op.key) === undefined ? sealedReceipts : sealedTimers
+    const { from } = isKeyedRow(op.key) ? sealedKeys : timerIdOf(op.key) === undefined ? sealedReceipts : sealedTimers
     const key = concatBytes(from, this.mac('row', op.key).subarray(0, 16))
     if (op.type === 'delete') return { ...op, key }
     const plain = new ByteWriter().varint(at).text(this.epochIdAt(at)).bytes(op.key).bytes(op.value).finish()
@@ -90,10 +98,7 @@ export class SealedRows {
       const present = this.epochIdAt(at)
       // A new epoch (`epochs.ts`) begins only with the first commit after a restart.
       const isLost = at > latest || (epoch !== '' && present !== '' && epoch !== present)
-      if (!isLost) continue
-      await addTimerRow(tx, row)
-      const { draft, watermark } = unwrap(decodeValue(row.value)) as Partial<DraftReceipt>
-      if (draft !== undefined) await markAsMerged(tx, draft, watermark)
+      if (isLost) await (isKeyedRow(row.key) ? restoreKey : restoreTimerRow)(tx, row)
     }
     return encodeValue(all.length - rows.length)
   }
@@ -118,7 +123,7 @@ export class SealedRows {
   }
 
   /** Decrypts a sealed row. Never throws. */
-  private open(sealed: Uint8Array) {
+  private open(sealed: Uint8Array): OpenedRow | undefined {
     try {
       const reader = new ByteReader(this.cipher(sealed.subarray(0, nonceBytes)).decrypt(sealed.subarray(nonceBytes)))
       return { written: { at: reader.varint(), epoch: reader.text() }, key: reader.bytes(), value: reader.bytes() }
@@ -139,6 +144,18 @@ export class SealedRows {
   private mac(purpose: 'row' | 'nonce' | 'key' | 'draft', bytes: Uint8Array): Uint8Array {
     return hmac(sha256, this.seed, concatBytes(encodeText(`harmonydb sealed ${purpose}\0`), bytes))
   }
+}
+
+/** If the key has been used again since, the room's row wins. */
+async function restoreKey(tx: CoreTransaction, { key, value, written }: OpenedRow): Promise<void> {
+  const present = onlyOf(await tx.entriesOf([key], readDefaults, undefined))
+  if (present === undefined) tx.change({ type: 'put', key, value: withCallVersion(key, value, written.at) })
+}
+
+async function restoreTimerRow(tx: CoreTransaction, row: OpenedRow): Promise<void> {
+  await addTimerRow(tx, row)
+  const { draft, watermark } = unwrap(decodeValue(row.value)) as Partial<DraftReceipt>
+  if (draft !== undefined) await markAsMerged(tx, draft, watermark)
 }
 
 /** Marks a draft as merged, so that it does not run again, and its page stops previewing it. */

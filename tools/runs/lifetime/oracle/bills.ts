@@ -24,7 +24,7 @@ export function* faultsOfBills(history: History, allowance: Allowance): Iterable
 function faultOfBill(
   history: History,
   allowance: Allowance,
-  { attempts, isApart, device }: Bill,
+  { attempts, isApart, device, user }: Bill,
   traces: readonly string[] | undefined,
 ): string | undefined {
   const losses = history.losses.filter(loss => loss.device === undefined)
@@ -45,9 +45,11 @@ function faultOfBill(
       return `has returned ${described(first)}, and then ${described(later)}`
     }
   }
-  // A member brings its copy of a lost effect back, but only the host had the key.
+  // A member brings its copy of a lost effect back, but has only the keys of its own user.
+  const mayLackKey = (): boolean =>
+    user !== undefined && (isApart || [...history.merging].some(other => other !== user)) && mayBeMerged()
   const keyless = answered.find(({ answer }) => answer.trace === undefined)
-  if (keyless !== undefined && !mayBeMerged()) return `was paid, but a repetition has returned ${described(keyless)}`
+  if (keyless !== undefined && !mayLackKey()) return `was paid, but a repetition has returned ${described(keyless)}`
   if (traces === undefined) return undefined
   if (traces.length > 1 && !mayBeMerged()) return `has taken effect ${traces.length} times`
   if (traces.length > 0 && attempts.every(({ isRefused }) => isRefused)) return 'was refused, but has taken effect'

@@ -24,8 +24,8 @@
  * - The typists' text is judged only in the room, in the end. A word may stand there twice, or
  *   although a user has deleted it.
  * - A lost lock is excused by an event of the last ten seconds, whichever device that has hit.
- * - If a member merges back a call that its host has lost, a repetition may take effect again,
- *   because no replica has the host's idempotency keys.
+ * - If a member merges back another user's call that its host has lost, a repetition may take
+ *   effect again, because a replica has only the idempotency keys of its own user.
  * - `error` events are reports, and need no excuse.
  *
  * A run counts an excuse only if the oracle finds a new violation without it. If
