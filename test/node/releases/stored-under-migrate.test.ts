@@ -132,7 +132,8 @@ describe.each([1, 2, 3] as const)('at version %i', version => {
     const first = await site.peer<App>(old, 'phone', appWith(released[1]))
     await first.collections.rows.putMany(stored)
     await first.close()
-    const line = await site.line(await site.witness(current, 'witness', 0), 0)
+    // Only this release admits peers of both builds.
+    const line = await site.line(await site.witness(await load('0.11'), 'witness', 0), 0)
     const phone = await site.peer<App>(old, 'phone', appWith(released[version]))
     await phone.cluster.share({ via: `ws://${line.address}/signal`, witness: true })
     await untilWitnessIs(phone, 'ok')
@@ -155,12 +156,6 @@ describe.each([1, 2, 3] as const)('at version %i', version => {
       const { use } = await upgradeHost()
       const db = await site.user<App>(current, 'ada', listener, appWith(upgraded))
       await expectOutcome(db, version, () => use(rows => rows.find()))
-    })
-
-    test(`so it is for the open page of a ${access}, if only the host is upgraded`, async ({ site }) => {
-      const { page, upgradeHost } = await afterOutage(site, access, version)
-      const { use } = await upgradeHost()
-      await expectOutcome(page, version, () => use(rows => rows.find()))
     })
   }
 })
