@@ -100,3 +100,17 @@ test.each([thisBuild, lastRelease])('a guest of %s repeats its calls while its h
   if (name === thisBuild) expect(results).toEqual([1, 'EXISTS', 2, 1, 'EXISTS', 3])
   expect(site.errors).toEqual([])
 })
+
+test("a member's merge brings its keys to a host of the last release", async () => {
+  const listener = await site.listen()
+  const { read: _, ...common } = hostRules
+  const rules = { ...common, access: 'member' } as const
+  await (await site.host(await load(lastRelease), 'host', { rules }, listener)).rooms.create('home')
+  const alone = await site.peer<Kiosk>(current, 'ada', kiosk)
+  for (const key of 'abc') await serve(alone, key)
+  await alone.close()
+  const cluster = { host: listener.url, room: 'home', token: () => 'ada', onConflict: 'merge' }
+  const member = await site.user<Kiosk>(current, 'ada', listener, { ...kiosk, cluster })
+  for (const key of 'abcd') await serve(member, key)
+  expect(await member.get(['status'])).toBe(4)
+})
