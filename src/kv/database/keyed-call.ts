@@ -53,7 +53,10 @@ export interface FirstRun extends Proposal {
   readonly version: string
   /** The row has moved since, so `version` may be of another history. */
   readonly hasMoved?: boolean
-  /** The answer to an intent, or the documents of a member if its host has stored other ones. */
+  /**
+   * The answer to an intent, or the documents of a member if its host has stored other ones. Null
+   * if those are too large.
+   */
   readonly ofHost?: unknown
 }
 
@@ -226,9 +229,8 @@ export class KeyedCall {
     if (this.runs.length === 0) this.propose()
     const { id: run, proposal } = this.runs.at(-1)!
     const time = Math.max(0, Math.ceil(this.calls.deps.core.clock.wall() / 1000))
-    const result = keptOf(proposal.result)
-    const ids = result === undefined ? proposal.ids : undefined
-    return encodeRecord({ run, target: this.target, time, result, ids, schema: proposal.schema })
+    const { result, ids, schema } = proposal
+    return encodeRecord({ run, target: this.target, time, result: keptOf(result), ids, schema })
   }
 
   private outcome(written?: CoreWritten): CoreWritten {

@@ -40,6 +40,7 @@ import { catalogRow, replacedRanges, replacingMark } from '../rows/backup-rows.t
 import { onlyOf } from '../rows/own-row.ts'
 import { withoutOlderBlocks } from './blocks.ts'
 import { decodeHead, decodePart, encodeHead, type Head, headRow, type Part, partRows, rowsOfPart } from './rows.ts'
+import { firstMark } from './undone-calls.ts'
 
 export const writeTimeoutMs = 10_000
 const stallMsMax = 8_000
@@ -176,7 +177,8 @@ export class Replacement {
     const rows = await rowsIn(this.spaceOf(space), replacedRanges, this.deletedAtOnce)
     const next = rows.length < this.deletedAtOnce ? head.next + 1 : head.next
     const following: Head = next < head.spaces.length ? { ...head, next } : { ...head, phase: 'writing', next: 0 }
-    await this.write(following, [], rows.length === 0 ? undefined : { space, ops: rows.map(deletionOf) })
+    const mark = await firstMark(this.spaceOf(space), rows)
+    await this.write(following, [], rows.length === 0 ? undefined : { space, ops: [...rows.map(deletionOf), ...mark] })
   }
 
   private async writePart(head: Head): Promise<void> {

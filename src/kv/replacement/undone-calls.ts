@@ -2,19 +2,18 @@
  * Finds the undo mark (ONCE4) for an import that removes the rows of idempotency keys. The state
  * machine still knows those keys, and would skip a replay of the calls that the import has undone.
  *
- * The mark begins at the oldest call that the file lacks. Any earlier, and it would cover calls of
- * 0.11 whose effects the file has.
+ * An import's span begins at the oldest call that its file lacks. Any earlier, and it would cover
+ * calls of 0.11 whose effects the file has.
  */
 import { idempotencyKeysMax } from '../../engine/raft-group/state-machine/sessions.ts'
 import { parseVersion } from '../../engine/raft-group/versioned.ts'
-import { encodeValue } from '../encoding/value-encode.ts'
 import { storeReads } from '../options/options.ts'
 import { EntryReader } from '../ports/entries.ts'
 import { pagesOf } from '../ports/pages.ts'
 import type { CoreOp, Data } from '../ports/ports.ts'
 import { Newest } from '../rows/newest.ts'
 import { nextRow } from '../rows/own-row.ts'
-import { decodeRecord, isResultRow, keyedResultRows, rankOf, undoMarkRow } from '../rows/result-rows.ts'
+import { decodeRecord, isResultRow, keyedResultRows, rankOf, undoMarkAfter, undoMarkRow } from '../rows/result-rows.ts'
 
 /** Only the calls that the state machine knows matter. Merged rows may stand between them. */
 const callsMax = 2 * idempotencyKeysMax
@@ -55,11 +54,30 @@ export class UndoneCalls {
    */
   async mark(withLater: boolean): Promise<readonly CoreOp[]> {
     if (this.ranks.size === 0 && !withLater) return []
+    const former = nextRow(new EntryReader(await this.core.getMany([undoMarkRow], storeReads)))
+    // A space that has never had a key needs no mark. Should one still come, it gets `firstMark`.
+    if (former.at === 0 && this.ranks.size === 0 && !(await hasCalls(this.core))) return []
     let lowest = this.listedAt + 1
     for (const rank of this.ranks.values()) lowest = Math.min(lowest, rank)
-    const { value = lowest } = nextRow(new EntryReader(await this.core.getMany([undoMarkRow], storeReads)))
-    return [{ type: 'put', key: undoMarkRow, value: encodeValue(Math.min(lowest, value as number)) }]
+    return [{ type: 'put', key: undoMarkRow, value: undoMarkAfter(former, lowest) }]
   }
+}
+
+/** The mark for a step that deletes these rows, if the space has none. A staged one replaces it. */
+export async function firstMark(core: Data, deleted: readonly Pick<CoreOp, 'key'>[]): Promise<readonly CoreOp[]> {
+  const calls = deleted.map(({ key }) => key).filter(isResultRow)
+  if (calls.length === 0) return []
+  const rows = new EntryReader(await core.getMany([undoMarkRow, ...calls], storeReads))
+  const former = nextRow(rows)
+  if (former.at !== 0) return []
+  let lowest = Number.MAX_SAFE_INTEGER
+  while (rows.next()) if (rows.present) lowest = Math.min(lowest, rows.timestamp())
+  return [{ type: 'put', key: undoMarkRow, value: undoMarkAfter(former, lowest) }]
+}
+
+async function hasCalls(core: Data): Promise<boolean> {
+  for await (const page of pagesOf(core, keyedResultRows, 1, storeReads)) if (page.count > 0) return true
+  return false
 }
 
 async function eachCall(core: Data, visit: (run: number, rank: number) => void): Promise<void> {

@@ -14,7 +14,7 @@ import { decodeText, encodeText } from '../../base/text.ts'
 import { decodeValue } from '../encoding/value-decode.ts'
 import { encodeValue } from '../encoding/value-encode.ts'
 import type { EntryReader } from '../ports/entries.ts'
-import { decodeRecord, encodeRecord, guestResultRows, withoutResult } from './result-rows.ts'
+import { decodeRecord, encodeRecord, guestResultRows, rankOf, withoutResult } from './result-rows.ts'
 
 export interface GuestKey {
   readonly idempotencyKey: string
@@ -45,15 +45,17 @@ export function guestKeyIn(row: Uint8Array): GuestKey {
   return { idempotencyKey: text.slice(end + 1), user: text.slice(0, end), of }
 }
 
-/** The value of a write's row, after its result was swept (ONCE7). */
-export function withoutGuestResult(row: EntryReader): Uint8Array {
-  const stored = unwrap(decodeValue(row.bytes, row.valueFrom, row.valueTo)) as { readonly call: Uint8Array }
-  return encodeValue({ at: row.timestamp(), ...stored, call: shortened(stored.call), result: new Uint8Array() })
+/** The rank of a write's row, and its value after its result was swept (ONCE7). */
+export function withoutGuestResult(row: EntryReader, idsBytes: number): { rank: number; value: Uint8Array } {
+  const stored = unwrap(decodeValue(row.bytes, row.valueFrom, row.valueTo)) as { call: Uint8Array; at?: number }
+  const call = shortened(stored.call, idsBytes)
+  const value = encodeValue({ at: row.timestamp(), ...stored, call, result: new Uint8Array() })
+  return { rank: rankOf(stored, row.timestamp()), value }
 }
 
-function shortened(record: Uint8Array): Uint8Array {
+function shortened(record: Uint8Array, idsBytes: number): Uint8Array {
   try {
-    return encodeRecord(withoutResult(decodeRecord(record)))
+    return encodeRecord(withoutResult(decodeRecord(record), idsBytes))
   } catch (error) {
     // A guest may send anything as its record.
     if (isHarmonyError(error)) return new Uint8Array()

@@ -1,8 +1,8 @@
 /**
  * The rows that record the calls with an idempotency key (`database/keyed-call.ts`).
  *
- *   60 0007 00         the *undo mark*: imports have removed the rows of the calls from the version
- *                      in its value up to its own version (ONCE4)
+ *   60 0007 00         the *undo mark*: the spans of versions whose calls imports have undone
+ *                      (ONCE4), as a list of their bounds. The last ends at the row's own version.
  *   60 0007 01 | key   a `CallRecord`, encoded as a list in the order of its fields
  *
  * A host keeps the rows of its guests apart (`hosting/sync/server/call-results.ts`). Both kinds
@@ -30,7 +30,7 @@ export interface CallRecord {
   readonly time: number
   /** `[result]`, encoded. Undefined if that is too large, cannot be encoded, or was swept. */
   readonly result?: Uint8Array | undefined
-  /** For documents that are too large for that: their ids, unless the caller has chosen those. */
+  /** For documents: their ids, unless the caller has chosen those. */
   readonly ids?: readonly unknown[] | undefined
   /** For documents: the version of their schema. */
   readonly schema?: number | undefined
@@ -65,7 +65,13 @@ export function encodeRecord({ run, target, time, result, ids, schema, at }: Cal
   return encodeValue(fields)
 }
 
-export const withoutResult = ({ run, target, time, at }: CallRecord): CallRecord => ({ run, target, time, at })
+/** One generated id fits into this. */
+export const idsBytesMin = 64
+
+/** @param idsBytes The ids stay if they take no more. */
+export function withoutResult({ run, target, time, ids, at }: CallRecord, idsBytes = idsBytesMin): CallRecord {
+  return { run, target, time, ids: ids && encodeValue(ids).length <= idsBytes ? ids : undefined, at }
+}
 
 const isCount = (field: unknown): boolean => Number.isSafeInteger(field) && (field as number) >= 0
 
@@ -97,10 +103,22 @@ export function withCallVersion(key: Uint8Array, value: Uint8Array, at: number):
  * The place of a call among those of its space: a later call has a greater one. A version from
  * another history may be ahead of this one, and then counts as that of the row.
  */
-export const rankOf = ({ at }: CallRecord, rowAt: number): number => Math.min(at ?? rowAt, rowAt)
+export const rankOf = ({ at }: Pick<CallRecord, 'at'>, rowAt: number): number => Math.min(at ?? rowAt, rowAt)
 
 /** ONCE4. Whether an import has undone the call with this version, if the call has no row. */
-export const isUndone = (at: number, mark: OwnRow): boolean => at < mark.at && at >= (mark.value as number)
+export const isUndone = (at: number, mark: OwnRow): boolean =>
+  at < mark.at && (mark.value as number[]).filter(bound => bound <= at).length % 2 === 1
+
+/** Beyond 16 spans, the oldest become one. */
+const undoBoundsMax = 31
+
+/** The value of the next undo mark, whose last span begins at `from`. */
+export function undoMarkAfter({ at, value }: OwnRow, from: number): Uint8Array {
+  const bounds = at === 0 ? [] : [...(value as number[]), at].filter(bound => bound < from)
+  // Otherwise `from` lies in a span, which goes on.
+  if (bounds.length % 2 === 0) bounds.push(from)
+  return encodeValue(bounds.toSpliced(1, Math.max(0, bounds.length - undoBoundsMax)))
+}
 
 export function undoMarkIn(view: View): OwnRow | undefined {
   const stored = view.get(undoMarkRow)

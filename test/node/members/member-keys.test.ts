@@ -55,6 +55,15 @@ test("a member's repetition returns the documents as its host has stored them", 
   expect(await calls()).toEqual(first)
 })
 
+test("a member's repetition reads its documents by their ids if only its host's are too large", async () => {
+  const { open } = await room('member', notesWith(z.string().overwrite(text => text.padEnd(200))))
+  const { notes } = (await open()).collections
+  const insert = () => notes.insertMany(Array(100).fill({ text: 'x' }), { idempotencyKey: 'a' })
+  const first = await insert()
+  expect(first[0]!.document.text).toHaveLength(200)
+  expect(await insert()).toEqual(first)
+})
+
 test('a repetition returns its first result, although the schema refuses its input by now', async () => {
   let isOpen = true
   const { open } = await room('guest')
@@ -97,6 +106,24 @@ test("ONCE7 neither a user's results nor the ids of the owner's documents fill a
   await expect.poll(size, { timeout: 30_000 }).toBeLessThan(0.4 * bytes)
   // The oldest result has gone, so its document is read by its id.
   for (const n of [0, 11]) expect((await put(n)).document.text.trim()).toBe('11')
+})
+
+test('ONCE7 a generated id outlasts its result', async () => {
+  const { host, open } = await room('guest', notesWith(), 400_000)
+  const guest = await open()
+  await host.use('home', async room => {
+    const owner = room as unknown as App
+    const insert = (db: App) => db.collections.notes.insert({ text: 'x'.repeat(5000) }, { idempotencyKey: 'first' })
+    const first = [await insert(owner), await insert(guest)]
+    for (let n = 0; n < 12; n++)
+      for (const { collections } of [owner, guest])
+        await collections.notes.put({ id: 'a', text: `${n}`.padEnd(10_000) }, { idempotencyKey: `put ${n}` })
+    await expect.poll(() => room.status().storage.bytes, { timeout: 30_000 }).toBeLessThan(160_000)
+    for (const { document } of first) await owner.collections.notes.update(document.id, { text: 'read by its id' })
+    expect([await insert(owner), await insert(guest)]).toEqual(
+      first.map(({ document, version }) => ({ document: { ...document, text: 'read by its id' }, version })),
+    )
+  })
 })
 
 test("a member's merge brings many keys in few writes", async () => {

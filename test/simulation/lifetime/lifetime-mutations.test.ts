@@ -261,11 +261,11 @@ const breaches: readonly Breach[] = [
   },
   {
     promise: 'Intent',
-    fault: 'an import writes no undo mark, so a replay is skipped',
+    fault: 'the undo mark of an import is ignored, so a replay is skipped',
     likely: 'bills-over-an-import.json',
     needs: ['bills', 'large-import'],
-    file: 'src/kv/replacement/undone-calls.ts',
-    edits: [['if (this.ranks.size === 0 && !withLater) return []', 'return []']],
+    file: 'src/kv/rows/result-rows.ts',
+    edits: [['at < mark.at &&', 'at < 0 &&']],
   },
   {
     promise: 'Intent',

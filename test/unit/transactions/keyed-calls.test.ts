@@ -1,4 +1,5 @@
 /** Corners of calls with an idempotency key. `conformance/ways/repetitions.ts` has their law. */
+
 import { describe, expect, onTestFinished, test } from 'vitest'
 import type { Database, KeySpace } from '../../../src/api/types.ts'
 import { createDatabase } from '../../../src/app/assembly/create-database.ts'
@@ -6,7 +7,12 @@ import { magic } from '../../../src/app/backup/format.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { encodeKey } from '../../../src/kv/encoding/key.ts'
 import { encodeValue } from '../../../src/kv/encoding/value-encode.ts'
+import { storeReads } from '../../../src/kv/options/options.ts'
+import { EntryReader } from '../../../src/kv/ports/entries.ts'
 import type { Core } from '../../../src/kv/ports/ports.ts'
+import { putsMark } from '../../../src/kv/rows/backup-rows.ts'
+import { nextRow } from '../../../src/kv/rows/own-row.ts'
+import { undoMarkRow } from '../../../src/kv/rows/result-rows.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 
 async function database(): Promise<{ readonly db: Database; readonly core: Core }> {
@@ -46,6 +52,22 @@ describe.each(['in one commit', 'staged'])('an import %s', kind => {
     expect(await db.get('paid')).toBe(2)
   })
 
+  test('ONCE4 does not undo a key without a row from between two imports', async () => {
+    const { db, core } = await database()
+    const undo = async (key: string) => {
+      const file = await backupOf(db)
+      await pay(db, key)
+      await db.import(file, { replace: true })
+    }
+    await undo('a')
+    const ops = [{ type: 'put', key: encodeKey('paid'), value: encodeValue(1) } as const]
+    const { version } = await core.write({ ops, checks: [], idempotencyKey: 'of 0.11', timeoutMs: 10_000 })
+    await undo('b')
+    expect([await pay(db, 'of 0.11'), await db.get('paid')]).toEqual([{ version }, 1])
+    for (const key of 'abab') await pay(db, key)
+    expect(await db.get('paid')).toBe(3)
+  })
+
   test('ONCE4 does not undo a key without a row from before its file', async () => {
     const { db, core } = await database()
     await pay(db, 'before a rollback')
@@ -77,6 +99,38 @@ describe.each(['in one commit', 'staged'])('an import %s', kind => {
     await pay(db, 'own')
     expect(await db.get('paid')).toBe(2)
   })
+})
+
+test("ONCE4 a database's first keyed call is undone, if it comes just before a staged import commits", async () => {
+  const { db, core } = await database()
+  await db.space('other').put('x', 1)
+  const file = await fileOf(db)
+  let late: Promise<unknown> | undefined
+  const racing = changed(core, {
+    async write(request) {
+      if (request.ops.some(putsMark)) late ??= pay(db, 'late')
+      await late
+      return core.write(request)
+    },
+  })
+  await racing.import(file, { replace: true })
+  expect([late !== undefined, await db.get('paid')]).toEqual([true, undefined])
+  for (let call = 0; call < 2; call++) await pay(db, 'late')
+  expect(await db.get('paid')).toBe(1)
+})
+
+test('ONCE4 the undo mark stays small, and covers the calls of all imports', async () => {
+  const { db, core } = await database()
+  const keys = Array.from({ length: 40 }, (_, n) => `${n}`)
+  for (const key of keys) {
+    const file = await fileOf(db)
+    await pay(db, key)
+    await db.import(file, { replace: true })
+    await db.put('between', key)
+  }
+  expect(nextRow(new EntryReader(await core.getMany([undoMarkRow], storeReads))).value).toHaveLength(31)
+  for (const key of [...keys, ...keys]) await pay(db, key)
+  expect(await db.get('paid')).toBe(40)
 })
 
 test('ONCE4 a write across spaces is replayed after an import, too', async () => {

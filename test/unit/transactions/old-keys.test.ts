@@ -87,6 +87,23 @@ test('ONCE6 under a size limit, the oldest keys go early, but never the newest',
   expect(await left()).toBe('abcd')
 })
 
+test('ONCE6 keys never fill a small room, and those that go for it still stop their calls', async () => {
+  const { db, use, sweep, left } = await shop({ allBytes: 100 })
+  await use('fedcba')
+  expect(await sweep()).toMatchObject({ early: 3 })
+  expect(await left()).toBe('abc')
+  await use('f')
+  expect(await db.get('last')).toBe('a')
+})
+
+test('ONCE6 no key goes for a result that goes itself', async () => {
+  const { db, sweep, left } = await shop({ allBytes: 2000, resultBytes: 1000 })
+  for (const idempotencyKey of 'abcdef')
+    await db.transaction(tx => [tx.add('calls', 1), 'x'.repeat(1000)][1], { idempotencyKey })
+  expect(await sweep()).toMatchObject({ early: 0 })
+  expect(await left()).toBe('abcdef')
+})
+
 test('ONCE7 an old result goes before its key, unless it is tiny', async () => {
   const { db, sweep } = await shop({ resultBytes: 2000 })
   const call = (idempotencyKey: string, length: number) =>

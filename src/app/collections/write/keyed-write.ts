@@ -39,8 +39,7 @@ export function writeOnce(call: KeyedWrite, write: () => Promise<Written>, find:
   // A schema may refuse today what it has accepted in the first call, such as a date.
   return keyed.settle((async () => write())(), async first => {
     if (method === 'delete') return []
-    const documents =
-      keptIn(first, call.definition) ?? (await stored(keyed, idsOf(first, call.definition) ?? ids, find))
+    const documents = keptIn(first, call.definition) ?? (await stored(keyed, first.ids ?? ids, find))
     const all = documents.map(document => ({ document, version: first.version }))
     return method.endsWith('Many') ? all : all[0]!
   })
@@ -59,12 +58,9 @@ function idsIn({ method, named, definition: { key } }: KeyedWrite): readonly unk
   return [method === 'insert' || method === 'put' ? fieldOf(named, key) : named]
 }
 
-const idsOf = ({ result, ids }: FirstRun, { key }: Definition): FirstRun['ids'] =>
-  (result?.[0] as Fields[] | undefined)?.map(document => document[key]) ?? ids
-
 /** Documents of a former schema version would lack their migration. */
 function keptIn({ result, ofHost, schema }: FirstRun, { name, version }: Definition): readonly Fields[] | undefined {
-  if (schema !== version) return undefined
+  if (schema !== version || ofHost === null) return undefined
   const rows = ofHost as readonly Uint8Array[] | undefined
   return (
     rows?.map(bytes => storedFields({ bytes, valueFrom: 0, valueTo: bytes.length }, name)) ?? (result?.[0] as Fields[])

@@ -5,9 +5,11 @@
  *        which those are. So a wrong clock cannot remove them, and an app may repeat a key such as
  *        'seed-1' at each start.
  * ONCE6  Under a size limit, the keys beyond those 65,536 take at most a quarter of it. The oldest
- *        go first.
+ *        go first. All keys take at most three quarters, or a small room would be full for good.
+ *        The state machine still knows the newest ones that go for this reason (ONCE4).
  * ONCE7  The newest 8 MiB of results stay, but at most an eighth of a size limit. Older rows lose
  *        theirs, unless it is tiny. The writes of a host's users have such a budget of their own.
+ *        The ids of documents stay, unless they are too many for a size limit.
  *
  * The rows are sorted by their keys, and an index by age would double the cost of each call. So one
  * pass finds the ranks below which rows may go, and another removes them.
@@ -24,9 +26,11 @@ import type { CoreOp, Data } from '../../ports/ports.ts'
 import { isOfWrite, withoutGuestResult } from '../../rows/guest-result-rows.ts'
 import { Newest } from '../../rows/newest.ts'
 import {
+  type CallRecord,
   decodeRecord,
   encodeRecord,
   guestResultRows,
+  idsBytesMin,
   keyedResultRows,
   rankOf,
   withoutResult,
@@ -39,6 +43,9 @@ export interface Retention {
   readonly resultBytes: number
   /** What the other keys may take. */
   readonly furtherBytes: number
+  readonly allBytes: number
+  /** What the ids in one row may take, once its result has gone. */
+  readonly idsBytes: number
 }
 
 /** @param limitBytes The size limit of the room, or Infinity. */
@@ -48,12 +55,14 @@ export const retentionUnder = (limitBytes: number): Retention => ({
   resultBytes: Math.min(8 * 1024 * 1024, limitBytes / 8),
   // The rest of the quarter is for the rows that come between two sweeps.
   furtherBytes: limitBytes / 5,
+  allBytes: (limitBytes * 3) / 4,
+  idsBytes: Math.max(idsBytesMin, limitBytes / 4 / idempotencyKeysMax),
 })
 
 export interface Swept {
   /** The size of the rows before the sweep. */
   readonly bytes: number
-  /** How many keys have gone before their day was over (ONCE6). */
+  /** How many keys have gone for a size limit (ONCE6). */
   readonly early: number
 }
 
@@ -64,8 +73,9 @@ const rowsAtOnce = 1000
 const samplesMax = 65_536
 
 const valueBytesOf = ({ valueFrom, valueTo }: EntryReader): number => valueTo - valueFrom
-const bytesOf = (row: EntryReader): number => row.keyTo - row.keyFrom + valueBytesOf(row) + headBytes
-const hasResult = (row: EntryReader): boolean => valueBytesOf(row) > tinyValueBytes
+const bytesOf = (row: EntryReader, valueBytes = valueBytesOf(row)): number =>
+  row.keyTo - row.keyFrom + valueBytes + headBytes
+const mayHaveResult = (row: EntryReader): boolean => valueBytesOf(row) > tinyValueBytes
 const recordAt = ({ bytes, valueFrom, valueTo }: EntryReader) => decodeRecord(bytes, valueFrom, valueTo)
 
 /** @throws As a local read and a write. A row that has changed meanwhile gives CONFLICT. */
@@ -78,6 +88,12 @@ async function sweepOwnKeys(core: Data, kept: Retention): Promise<Swept> {
   const changes = new Changes(core)
   const oldBefore = core.clock.wall() / 1000 - kept.seconds
   const [keys, results] = [new Newest(kept.keys), new Newest(kept.resultBytes)]
+  /** Undefined if the row has nothing to lose. */
+  const shortened = (row: EntryReader, record: CallRecord): Uint8Array | undefined => {
+    if (!mayHaveResult(row)) return undefined
+    const value = encodeRecord({ ...withoutResult(record, kept.idsBytes), at: record.at ?? row.timestamp() })
+    return value.length < valueBytesOf(row) ? value : undefined
+  }
   let [count, bytes, oldestRank] = [0, 0, Number.POSITIVE_INFINITY]
   await eachRow(core, keyedResultRows, row => {
     const record = recordAt(row)
@@ -85,23 +101,43 @@ async function sweepOwnKeys(core: Data, kept: Retention): Promise<Swept> {
     count++
     bytes += bytesOf(row)
     keys.add(rank, 1)
-    if (hasResult(row)) results.add(rank, valueBytesOf(row))
+    if (shortened(row, record) !== undefined) results.add(rank, valueBytesOf(row))
     if (record.time < oldBefore) oldestRank = Math.min(oldestRank, rank)
   })
   const [keysFrom, resultsFrom] = [keys.lowestRank, results.lowestRank]
-  const mayExceed = keysFrom > 0 && bytes > kept.furtherBytes
-  const fitsFrom = mayExceed ? await lowestThatFits(core, keysFrom, kept.furtherBytes, count) : 0
+  const valueAfter = (row: EntryReader, record: CallRecord, rank: number) =>
+    rank < resultsFrom ? shortened(row, record) : undefined
+  /** ONCE6. The rank from which the rows below `end` fit. 0 if all do. */
+  const lowestThatFits = async (end: number, bytesMax: number): Promise<number> => {
+    if (end === 0 || bytes <= bytesMax) return 0
+    const stride = Math.ceil(count / samplesMax)
+    const fitting = new Newest(bytesMax)
+    let [seen, weight] = [0, 0]
+    await eachRow(core, keyedResultRows, row => {
+      const record = recordAt(row)
+      const rank = rankOf(record, row.timestamp())
+      if (rank >= end) return
+      // A sample has the weight of the rows before it, so that a few large ones are not missed.
+      weight += bytesOf(row, valueAfter(row, record, rank)?.length)
+      if (++seen % stride !== 0) return
+      fitting.add(rank, weight)
+      weight = 0
+    })
+    return fitting.lowestRank
+  }
+  const fitsFrom = Math.max(
+    await lowestThatFits(keysFrom, kept.furtherBytes),
+    await lowestThatFits(Number.POSITIVE_INFINITY, kept.allBytes),
+  )
   let early = 0
   if (oldestRank >= keysFrom && fitsFrom === 0 && resultsFrom === 0) return { bytes, early }
   await changes.make(keyedResultRows, row => {
     const record = recordAt(row)
-    const [rank, isOld] = [rankOf(record, row.timestamp()), record.time < oldBefore]
-    if (rank < keysFrom && (isOld || rank < fitsFrom)) {
-      if (!isOld) early++
-      return null
-    }
-    if (rank >= resultsFrom || !hasResult(row)) return undefined
-    return encodeRecord({ ...withoutResult(record), at: record.at ?? row.timestamp() })
+    const rank = rankOf(record, row.timestamp())
+    if (rank < keysFrom && record.time < oldBefore) return null
+    if (rank >= fitsFrom) return valueAfter(row, record, rank)
+    early++
+    return null
   })
   return { bytes, early }
 }
@@ -110,35 +146,23 @@ async function sweepOwnKeys(core: Data, kept: Retention): Promise<Swept> {
 async function sweepGuestResults(core: Data, kept: Retention): Promise<number> {
   const changes = new Changes(core)
   const results = new Newest(kept.resultBytes)
-  const mayGo = (row: EntryReader): boolean => hasResult(row) && isOfWrite(row.key())
+  const shortened = (row: EntryReader) => {
+    const short = mayHaveResult(row) && isOfWrite(row.key()) ? withoutGuestResult(row, kept.idsBytes) : undefined
+    return short !== undefined && short.value.length < valueBytesOf(row) ? short : undefined
+  }
   let bytes = 0
   await eachRow(core, guestResultRows, row => {
     bytes += bytesOf(row)
-    if (mayGo(row)) results.add(row.timestamp(), valueBytesOf(row))
+    const short = shortened(row)
+    if (short !== undefined) results.add(short.rank, valueBytesOf(row))
   })
   const { lowestRank } = results
   if (lowestRank === 0) return bytes
-  await changes.make(guestResultRows, row =>
-    row.timestamp() < lowestRank && mayGo(row) ? withoutGuestResult(row) : undefined,
-  )
-  return bytes
-}
-
-/** ONCE6. The rank from which the rows below `keysFrom` fit. 0 if all do. */
-async function lowestThatFits(core: Data, keysFrom: number, bytesMax: number, count: number): Promise<number> {
-  const stride = Math.ceil(count / samplesMax)
-  const further = new Newest(bytesMax)
-  let [seen, bytes] = [0, 0]
-  await eachRow(core, keyedResultRows, row => {
-    const rank = rankOf(recordAt(row), row.timestamp())
-    if (rank >= keysFrom) return
-    // A sample has the weight of the rows before it, so that a few large ones are not missed.
-    bytes += bytesOf(row)
-    if (++seen % stride !== 0) return
-    further.add(rank, bytes)
-    bytes = 0
+  await changes.make(guestResultRows, row => {
+    const short = shortened(row)
+    return short !== undefined && short.rank < lowestRank ? short.value : undefined
   })
-  return further.lowestRank
+  return bytes
 }
 
 async function eachRow(

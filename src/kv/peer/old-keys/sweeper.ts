@@ -111,7 +111,7 @@ export class KeySweeper {
     const nowMs = this.deps.core.clock.now()
     if (nowMs - this.reportedMs < everyMs) return
     this.reportedMs = nowMs
-    const message = `${count} idempotency keys have expired in less than a day, because such keys may take only a quarter of this room's ${this.deps.limitBytes()} bytes. A call that repeats one of them takes effect again: raise the limit`
+    const message = `${count} idempotency keys have expired early, because they would take too much of this room's ${this.deps.limitBytes()} bytes. A call that repeats one of them may take effect again: raise the limit`
     this.deps.report(new HarmonyError('QUOTA', message))
   }
 }
