@@ -304,6 +304,7 @@ describe('a peer that does not answer', () => {
       const silent = net.createServer(() => {})
       await new Promise<void>(resolve => silent.listen(0, '127.0.0.1', resolve))
       const mute = new WebSocketServer({ port: 0, host: '127.0.0.1' })
+      mute.on('headers', headers => headers.push(`${levelHeader}: ${buildLevel}`))
       try {
         const ended = await Promise.all(
           [silent, mute].map(async (server, i) => {
