@@ -193,7 +193,7 @@ const breaches: readonly Breach[] = [
     likely: 'deleted-twice.json',
     needs: ['host'],
     file: 'src/hosting/host/backup/replay.ts',
-    edits: [['      await sink.write(ops)\n      version = at', 'if (i < 4) await sink.write(ops); version = at']],
+    edits: [['await sink.write(\n', 'if (i < 4) await sink.write(\n']],
   },
   {
     promise: 'Strict serializability',
