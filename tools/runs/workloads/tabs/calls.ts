@@ -175,8 +175,7 @@ export class TabCalls {
       const home = spaceOf(db, spaces[0] as number)
       const txn = await home.transaction(tx => body(db, tx), { isolation, locking, idempotencyKey, retries: 1000 })
       for (const row of rows) this.ledger.committed(row, undefined)
-      // With a key, the reads may be those of an attempt after the one that was committed.
-      return { txn: idempotencyKey === undefined ? txn : appends }
+      return { txn }
     }
     const what = `a transaction ${isAcross ? 'across spaces' : 'in one space'}${idempotencyKey ? ' with a key' : ''}`
     const mayBeInterrupted = isAcross && idempotencyKey === undefined ? ['COMMIT_UNKNOWN'] : []

@@ -47,6 +47,8 @@ class TabsRun {
   private readonly cluster
   private readonly browser: SimulatedBrowser
   private readonly random: SeededRandom
+  /** For the ids that calls draw, so that they do not shift the other choices. */
+  private readonly keyRandom: SeededRandom
   private readonly recorder: Recorder
   private readonly ledger = new Ledger(text => this.violate(text))
   private readonly calls: TabCalls
@@ -63,6 +65,7 @@ class TabsRun {
     this.cluster = simulate(plan.seed, { network: { relay: plan.relay === true } })
     this.random = seededRandom(`${plan.seed}/tabs/${isolation}`)
     this.recorder = new Recorder(tell)
+    this.keyRandom = seededRandom(`${plan.seed}/tab keys`)
     this.calls = new TabCalls(this.random.fork(), this.ledger, isolation)
     this.browser = new SimulatedBrowser(this.cluster, 'browser', this.sizes)
     this.browser.onError = error => this.violate(`the browser: ${said(error)}`)
@@ -86,7 +89,7 @@ class TabsRun {
     }
     const first = this.browser.open()
     await cluster.run(async () => {
-      const db = databaseOf(await first.opened)
+      const db = this.databaseOf(await first.opened)
       if (this.isInRoom) await db.cluster.join({ ...room, bootstrap: plan.peers === 1 })
       // The first space needs all members, and later the browser may be away.
       for (let space = 0; space < spaceCount; space++) await spaceOf(db, space).delete('nothing')
@@ -149,7 +152,7 @@ class TabsRun {
     const { name } = tab.process
     const isGone = (): boolean => tab.state === 'gone'
     const begin = async (): Promise<void> => {
-      const db = databaseOf(await tab.opened)
+      const db = this.databaseOf(await tab.opened)
       // A tab need not join if the holder knows the room from another one.
       if (this.isInRoom && (db.cluster.status().room === undefined || this.random.chance(0.5)))
         await db.cluster.join(room).catch(unlessLate)
@@ -218,13 +221,13 @@ class TabsRun {
     if (spans > 0) this.violate(`locks: ${spans} have outlived their transactions`)
   }
 
+  private readonly databaseOf = (core: Parameters<typeof createDatabase>[0]): Database =>
+    createDatabase(core, undefined, { live: createLivePage, random: this.keyRandom })
+
   private violate(text: string): void {
     if (this.violations.length < 20) this.violations.push(text)
   }
 }
-
-const databaseOf = (core: Parameters<typeof createDatabase>[0]): Database =>
-  createDatabase(core, undefined, { live: createLivePage })
 
 /** A holder may hang for longer than a join waits. */
 function unlessLate(error: unknown): void {
