@@ -4,6 +4,7 @@ import type { Database } from '../../src/api/types.ts'
 import { openSource } from '../../src/app/backup/open-source.ts'
 import { chunksOf } from '../../src/app/backup/streams.ts'
 import { ByteWriter } from '../../src/base/byte-codec.ts'
+import { takeStream } from '../../src/kv/database/backup/taken-stream.ts'
 import { encodeKey } from '../../src/kv/encoding/key.ts'
 import { encodeValue } from '../../src/kv/encoding/value-encode.ts'
 import type { Core } from '../../src/kv/ports/ports.ts'
@@ -14,8 +15,8 @@ import { importRow } from '../../src/kv/rows/backup-rows.ts'
  * 0.4 while it deleted the former data, so the key that it leaves here goes, too.
  */
 export async function beginOlderImport(core: Pick<Core, 'write'>, file: Blob): Promise<void> {
-  const { all, cancel } = chunksOf(file.stream())
-  const source = await openSource(all, () => {}).finally(cancel)
+  const stream = takeStream(file.stream())
+  const source = await openSource(chunksOf(stream), () => {}).finally(stream.cancel)
   const row = new ByteWriter(128).u8(1).bool(true).varint(0)
   const ops = [
     { type: 'put', key: encodeKey('former'), value: encodeValue(1) },

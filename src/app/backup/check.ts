@@ -7,6 +7,7 @@ import { HarmonyError } from '../../base/errors.ts'
 import { KeyMap } from '../../base/key-map.ts'
 import { formatLevels } from '../../base/levels.ts'
 import { spacesMax } from '../../engine/raft-group/space-rows.ts'
+import { type TakenStream, takeStream } from '../../kv/database/backup/taken-stream.ts'
 import type { DeclaredCollection } from '../../kv/database/layers/collection-layer.ts'
 import { hasBlobs } from '../../kv/database/writes/blob-writes.ts'
 import { spaceNameBytesMax } from '../../kv/options/limits.ts'
@@ -48,7 +49,7 @@ export interface ExportReport {
  *   stream failed).
  */
 export async function checkExport(stream: unknown, onProgress?: (report: ExportReport) => void): Promise<ExportReport> {
-  const { report } = await checkFor({ declared: [], hasSpaces: true }, stream, onProgress)
+  const { report } = await checkFor({ declared: [], hasSpaces: true }, takeStream(stream), onProgress)
   return report
 }
 
@@ -58,13 +59,12 @@ export async function checkExport(stream: unknown, onProgress?: (report: ExportR
  */
 export async function checkFor(
   destination: Destination,
-  stream: unknown,
+  stream: TakenStream,
   onProgress: (report: ExportReport) => void = () => {},
 ): Promise<{ readonly report: ExportReport; readonly isBlank: boolean; readonly found: FileCheck }> {
-  const { all, cancel } = chunksOf(stream)
   let bytes = 0
   try {
-    const source = await openSource(all, more => {
+    const source = await openSource(chunksOf(stream), more => {
       bytes += more
     })
     const found = new FileCheck(destination, source)
@@ -75,7 +75,7 @@ export async function checkFor(
     }
     return { report: report(), isBlank: source.isBlank, found }
   } finally {
-    cancel()
+    stream.cancel()
   }
 }
 

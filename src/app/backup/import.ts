@@ -9,6 +9,7 @@ import type { HarmonyError } from '../../base/errors.ts'
 import { unlessAborted } from '../../kv/database/abort.ts'
 import type { Importing } from '../../kv/database/backup/importing.ts'
 import { memorySpool, type Spool } from '../../kv/database/backup/spool.ts'
+import { type ImportFile, type TakenStream, takeStream } from '../../kv/database/backup/taken-stream.ts'
 import { invalid, readDefaults } from '../../kv/options/options.ts'
 import { Replacement, writeTimeoutMs } from '../../kv/replacement/replacement.ts'
 import { importRow } from '../../kv/rows/backup-rows.ts'
@@ -20,12 +21,13 @@ import { isResumable, ResumedImport } from './resume.ts'
 import type { Batch, Source } from './source.ts'
 import { chunksOf } from './streams.ts'
 import { blankFile } from './text.ts'
+import { lacksBeginning } from './text-frame.ts'
 import { assertWitnessSpace } from './witness-space.ts'
 
-export async function importFrom(given: unknown, importing: Importing): Promise<void> {
+export async function importFrom(file: ImportFile, importing: Importing): Promise<void> {
   const { whole, replace, signal, spool = memorySpool } = importing
-  if (!replace) return importStream(isReadableTwice(given) ? given.stream() : given, importing)
-  const check = async (stream: unknown) => {
+  if (!replace) return importStream('stream' in file ? takeStream(file.stream()) : file, importing)
+  const check = async (stream: TakenStream) => {
     // The room may have got a witness while this device was off.
     if (whole?.statusSnapshot().cluster.health === 'electing')
       await unlessAborted(Promise.resolve(importing.core.getMany([importRow], readDefaults)), signal, false)
@@ -37,15 +39,15 @@ export async function importFrom(given: unknown, importing: Importing): Promise<
     await importing.requireLevel(found.level, writeTimeoutMs)
     return checked
   }
-  if (isReadableTwice(given)) {
-    const { report, isBlank } = await check(given.stream())
-    return isBlank ? importBlank(importing, report) : importStream(given.stream(), importing)
+  if ('stream' in file) {
+    const first = takeStream(file.stream())
+    const { report, isBlank } = await check(first).finally(first.cancel)
+    return isBlank ? importBlank(importing, report) : importStream(takeStream(file.stream()), importing)
   }
-  const { all, cancel } = chunksOf(given)
   const copy = await spool()
   try {
-    const { report, isBlank } = await check(copied(all, copy)).finally(cancel)
-    await (isBlank ? importBlank(importing, report) : importStream(copy.chunks(), importing))
+    const { report, isBlank } = await check(takeStream(copied(chunksOf(file), copy))).finally(file.cancel)
+    await (isBlank ? importBlank(importing, report) : importStream(takeStream(copy.chunks()), importing))
   } finally {
     await copy.end()
   }
@@ -73,10 +75,6 @@ async function importBlank(importing: Importing, { entries, bytes }: ImportProgr
   importing.onProgress?.({ entries, bytes })
 }
 
-/** Whether the input is a blob, or has a `stream` method like one. */
-const isReadableTwice = (given: unknown): given is { stream(): unknown } =>
-  typeof (given as { stream?: unknown } | undefined | null)?.stream === 'function'
-
 async function* copied(chunks: AsyncIterable<Uint8Array>, copy: Spool): AsyncGenerator<Uint8Array> {
   for await (const chunk of chunks) {
     await copy.add(chunk)
@@ -84,13 +82,12 @@ async function* copied(chunks: AsyncIterable<Uint8Array>, copy: Spool): AsyncGen
   }
 }
 
-async function importStream(stream: unknown, importing: Importing): Promise<void> {
+async function importStream(stream: TakenStream, importing: Importing): Promise<void> {
   const { signal, ended, onProgress } = importing
-  const { all, cancel } = chunksOf(stream)
   let bytes = 0
   let run: ReplacingImport | ResumedImport | undefined
   try {
-    const opening = openSource(all, more => {
+    const opening = openSource(chunksOf(stream), more => {
       bytes += more
     })
     const source = await unlessAborted(opening, signal, false)
@@ -104,6 +101,8 @@ async function importStream(stream: unknown, importing: Importing): Promise<void
     // Nothing is written for a file whose beginning is damaged.
     let batch = await next()
     run = await unlessAborted(runFor(importing, source), signal, false)
+    // Anywhere else, that line is the tail of a backup, and would stand for an empty database.
+    if (source.isLastLineAlone && !(await isResumable(importing.core))) throw lacksBeginning()
     // By now the device has heard whether its room has a witness.
     const check = new FileCheck(destinationOf(importing), source)
     await run.begin()
@@ -123,7 +122,7 @@ async function importStream(stream: unknown, importing: Importing): Promise<void
     if (run instanceof ReplacingImport) await run.abort()
     throw error
   } finally {
-    cancel()
+    stream.cancel()
   }
 }
 

@@ -6,39 +6,19 @@
 import { concatBytes } from '../../base/bytes.ts'
 import { HarmonyError, isHarmonyError, messageOf } from '../../base/errors.ts'
 import { streamOf } from '../../kv/database/backup/stream-of.ts'
+import { type TakenStream, takeStream } from '../../kv/database/backup/taken-stream.ts'
 import { invalid, shown } from '../../kv/options/options.ts'
 
-interface ByteReading {
-  read(): Promise<{ readonly done: boolean; readonly value?: Uint8Array }>
-  cancel(reason?: unknown): Promise<void>
-}
-
 interface ByteStream extends ReadableStream<Uint8Array> {
-  getReader(): ByteReading
   pipeThrough(through: object): ByteStream
 }
 
 const host = globalThis as unknown as { readonly DecompressionStream: new (format: 'gzip') => object }
 
-/** The chunks of a stream. `cancel` ends the iteration, even while it waits for a chunk. */
-export interface Chunks {
-  readonly all: AsyncGenerator<Uint8Array, undefined, undefined>
-  cancel(): void
-}
-
-/** @throws VALIDATION if it is no stream, or one that is being read already. */
-export function chunksOf(stream: unknown): Chunks {
-  const reader = readerOf(stream)
-  return {
-    all: iterate(reader),
-    cancel: () => void reader.cancel().catch(() => {}),
-  }
-}
-
 /** @throws ABORTED if the stream fails; QUOTA if there is no room for a copy of it. */
-async function* iterate(reader: ByteReading): AsyncGenerator<Uint8Array, undefined, undefined> {
+export async function* chunksOf(stream: TakenStream): AsyncGenerator<Uint8Array, undefined, undefined> {
   for (;;) {
-    const { done, value } = await reader.read().catch((cause: unknown) => {
+    const { done, value } = await stream.read().catch((cause: unknown) => {
       // A stream that fills a temporary copy passes on the failure of the app's stream, or runs out
       // of space.
       if (isHarmonyError(cause, 'ABORTED') || isHarmonyError(cause, 'QUOTA')) throw cause
@@ -47,33 +27,6 @@ async function* iterate(reader: ByteReading): AsyncGenerator<Uint8Array, undefin
     if (done || value === undefined) return undefined
     if (!(value instanceof Uint8Array)) throw invalid(`the stream must consist of Uint8Arrays, not ${shown(value)}`)
     yield value
-  }
-}
-
-const fileAdvice = (path: unknown): string =>
-  typeof path === 'string' ? `; for a file in Node: createReadStream(${shown(path)})` : ''
-
-function readerOf(stream: unknown): ByteReading {
-  const given = (typeof stream === 'object' && stream !== null ? stream : {}) as Partial<ByteStream> &
-    Partial<AsyncIterable<Uint8Array>>
-  if (typeof given.getReader === 'function') {
-    try {
-      return given.getReader()
-    } catch (cause) {
-      throw new HarmonyError('VALIDATION', 'the stream is being read already; pass a new one', { cause })
-    }
-  }
-  // Files in Node are async iterables.
-  const chunks = given[Symbol.asyncIterator]?.()
-  if (chunks === undefined) throw invalid(`import takes a stream or a Blob, not ${shown(stream)}${fileAdvice(stream)}`)
-  return {
-    read: async () => {
-      const { done = false, value } = await chunks.next()
-      return { done, value: value as Uint8Array }
-    },
-    cancel: async () => {
-      await chunks.return?.()
-    },
   }
 }
 
@@ -87,7 +40,7 @@ export async function* gunzipped(chunks: AsyncGenerator<Uint8Array>): AsyncGener
     })
   const packed = streamOf(Promise.resolve({ next, end() {} })) as ByteStream
   try {
-    yield* chunksOf(packed.pipeThrough(new host.DecompressionStream('gzip'))).all
+    yield* chunksOf(takeStream(packed.pipeThrough(new host.DecompressionStream('gzip'))))
   } catch (error) {
     if (failed !== undefined) throw failed
     throw new HarmonyError('CORRUPT', 'the file is damaged: gzip cannot unpack it', { cause: error })

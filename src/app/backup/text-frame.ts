@@ -1,7 +1,9 @@
 /**
  * The first and the last line of a text backup. Text that is cut off between two lines is still
- * well-formed, so only a missing last line shows the loss. Files of releases up to 0.10, and those
- * that an app makes itself, have neither line, and pass as whole.
+ * well-formed, so the loss shows only in that one of the two lines lacks the other. Files of
+ * releases up to 0.10, and those that an app makes itself, have neither line, and pass as whole.
+ * The last line alone passes here, because it ends an unfinished import (`resume.ts`). `import.ts`
+ * refuses it where there is none.
  *
  * The lines in between are not counted, so that a user can edit them, or join two files.
  */
@@ -16,23 +18,33 @@ const emptyLine = '{"empty":true}'
 const lineLengthMax = 64
 
 export class TextFrame {
-  private isOpen = false
+  /** `endAlone`: the file so far is a last line, which nothing may follow. */
+  private place: 'start' | 'outside' | 'inside' | 'endAlone' = 'start'
+
+  get isLastLineAlone(): boolean {
+    return this.place === 'endAlone'
+  }
 
   /** Whether this line belongs to the frame, and so is no record. @throws CORRUPT */
   takes(text: string): boolean {
+    const { place } = this
     const line = text.length > lineLengthMax ? '' : text.replace(/\s/g, '')
-    if (line !== firstLine && line !== lastLine) return line === emptyLine
-    if (line === firstLine) this.assertClosed()
-    this.isOpen = line === firstLine
-    return true
+    if (place === 'endAlone' || (place === 'outside' && line === lastLine)) throw lacksBeginning()
+    if (line === firstLine) {
+      this.assertClosed()
+      this.place = 'inside'
+    } else if (line === lastLine) this.place = place === 'inside' ? 'outside' : 'endAlone'
+    else if (place === 'start') this.place = 'outside'
+    return line === firstLine || line === lastLine || line === emptyLine
   }
 
   /** Call it at the end of the file. @throws CORRUPT */
   assertClosed(): void {
-    if (!this.isOpen) return
-    throw new HarmonyError(
-      'CORRUPT',
-      `the file is cut off: it lacks its last line, ${lastLine}; use another copy of it`,
-    )
+    if (this.place === 'inside') throw lacks('last', lastLine)
   }
 }
+
+export const lacksBeginning = (): HarmonyError => lacks('first', firstLine)
+
+const lacks = (which: string, line: string): HarmonyError =>
+  new HarmonyError('CORRUPT', `the file is cut off: it lacks its ${which} line, ${line}; use another copy of it`)

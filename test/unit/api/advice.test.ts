@@ -4,6 +4,7 @@ import { z } from 'zod'
 import { chunksOf } from '../../../src/app/backup/streams.ts'
 import { definitionsOf } from '../../../src/app/collections/schema/definitions.ts'
 import { timestamp } from '../../../src/base/ids.ts'
+import { takeStream } from '../../../src/kv/database/backup/taken-stream.ts'
 import { openOptions } from '../../../src/kv/database/options/open-options.ts'
 import { encodeKey } from '../../../src/kv/encoding/key.ts'
 import { encodeValue } from '../../../src/kv/encoding/value-encode.ts'
@@ -22,7 +23,7 @@ test.each<[string, string, () => unknown]>([
   ['undefined as a value', 'use delete, or store null', () => encodeValue(undefined)],
   ['a schema as a collection', 'collection({ schema, key })', () => definitionsOf(any({ parts: schema }))],
   ['a field as an index', '["name"]', () => definitionsOf(any({ a: { schema, key: 'id', indexes: { i: 'name' } } }))],
-  ['a path as a backup', 'createReadStream("a.backup")', () => chunksOf('a.backup')],
+  ['a path as a backup', 'createReadStream("a.backup")', () => takeStream('a.backup')],
   ['a key that has changed', '["stock", 12] is absent', () => conflictOf(encodeKey(['stock', 12]))],
 ])('%s: %s', (_, advice, call) => {
   expect(call).toThrow(advice)
@@ -30,6 +31,6 @@ test.each<[string, string, () => unknown]>([
 
 test('a stream that fails while it is copied is reported once', async () => {
   const broken = new ReadableStream({ start: controller => controller.error(new Error('gone')) })
-  const copy = chunksOf(chunksOf(broken).all)
-  await expect(copy.all.next()).rejects.toThrow(/^the stream failed: gone$/)
+  const copy = chunksOf(takeStream(chunksOf(takeStream(broken))))
+  await expect(copy.next()).rejects.toThrow(/^the stream failed: gone$/)
 })

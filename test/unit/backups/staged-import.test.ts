@@ -87,15 +87,24 @@ test('the empty database is not exported while its file is being staged', async 
 
 test.each([
   ['has neither line', [seat(1)], 'ok'],
-  ['has only the last line', [seat(1), lastLine], 'ok'],
+  ['lacks its beginning', [seat(1), lastLine], 'CORRUPT'],
+  ['is nothing but the last line', [lastLine], 'CORRUPT'],
+  ['is an empty backup', [firstLine, lastLine], 'ok'],
+  ['joins a whole file and a tail', [firstLine, seat(1), lastLine, seat(2), lastLine], 'CORRUPT'],
+  ['joins a last line and a whole file', [lastLine, firstLine, seat(1), lastLine], 'CORRUPT'],
+  ['joins a file without a frame and a whole one', [seat(1), firstLine, seat(2), lastLine], 'ok'],
   ['joins two files', [firstLine, seat(1), lastLine, firstLine, seat(2), lastLine, seat(3)], 'ok'],
   ['joins a cut file and a whole one', [firstLine, seat(1), firstLine, seat(2), lastLine], 'CORRUPT'],
   ['was rewritten by a tool, and cut', ['\ufeff{"harmonydb": "begin"}\r', seat(1)], 'CORRUPT'],
 ])('a text that %s', async (_, lines, expected) => {
-  const { db } = await open()
-  const outcome = db.import(new Blob([lines.join('\n')])).then(
-    () => 'ok',
-    error => error.code,
-  )
-  expect(await outcome).toBe(expected)
+  for (const replace of [false, true]) {
+    const { db } = await open()
+    if (replace) await db.put('old', 1)
+    const outcome = db.import(new Blob([lines.join('\n')]), { replace }).then(
+      () => 'ok',
+      error => error.code,
+    )
+    expect(await outcome).toBe(expected)
+    if (expected !== 'ok') expect(await countIn(db)).toBe(replace ? 1 : 0)
+  }
 })

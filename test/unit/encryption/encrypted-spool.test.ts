@@ -4,6 +4,7 @@ import { importFrom } from '../../../src/app/backup/import.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { encodeText } from '../../../src/base/text.ts'
 import type { Importing } from '../../../src/kv/database/backup/importing.ts'
+import { takeStream } from '../../../src/kv/database/backup/taken-stream.ts'
 import { fixedKey } from '../../support/fixed-key.ts'
 
 it('returns what was added, however the file is cut into pieces, and keeps nothing readable', async () => {
@@ -34,7 +35,7 @@ it('returns what was added, however the file is cut into pieces, and keeps nothi
 
 it('an import says that there is no room for its temporary copy', async () => {
   const given = { core: {}, replace: true, spool: () => ({ add: noRoom, async *chunks() {}, end() {} }) }
-  const importing = importFrom(new Blob(['{}']).stream(), given as unknown as Importing)
+  const importing = importFrom(takeStream(new Blob(['{}']).stream()), given as unknown as Importing)
   await expect(importing).rejects.toMatchObject({ code: 'QUOTA', message: 'no room' })
 })
 

@@ -15,6 +15,7 @@ import type { TransferLayer } from '../layers/transfers.ts'
 import type { ReadFallback } from '../reads/reader.ts'
 import type { Importing, ImportingDatabase } from './importing.ts'
 import { type Chunked, streamOf } from './stream-of.ts'
+import type { ImportFile } from './taken-stream.ts'
 
 const formats = ['binary', 'jsonl'] as const
 
@@ -85,7 +86,7 @@ export async function importInto(
     readonly core: Data
     readonly whole: Backend | undefined
   },
-  stream: unknown,
+  file: ImportFile,
   options: ImportOptions | undefined,
 ): Promise<void> {
   const core = asPeer<Importing['core']>(target.core, 'import data')
@@ -99,7 +100,7 @@ export async function importInto(
   const signal = signalOf(given)
   const timeline = isWaiting(target.core) ? undefined : target.core.timeline?.()
   const { importFrom } = await transfers.loadImport()
-  await importFrom(stream, { ...target, core, whole, database, lineage: timeline, replace, onProgress, signal })
+  await importFrom(file, { ...target, core, whole, database, lineage: timeline, replace, onProgress, signal })
 }
 
 /**

@@ -8,6 +8,7 @@ import type { Item, MergeBatch } from '../../merge/batch.ts'
 import type { Backend, CoreReadOptions, CoreSnapshot, Data, MergeConflicts, Merging } from '../../ports/ports.ts'
 import type { Importing } from '../backup/importing.ts'
 import type { Chunked } from '../backup/stream-of.ts'
+import type { ImportFile } from '../backup/taken-stream.ts'
 import type { DeclaredCollection } from './collection-layer.ts'
 
 export interface Exporting {
@@ -50,7 +51,7 @@ export interface Adding {
 /** Each part is loaded when it is first used. */
 export interface TransferLayer {
   loadExport(): Promise<{ chunksOfExport(exporting: Exporting): Promise<Chunked> }>
-  loadImport(): Promise<{ importFrom(stream: unknown, importing: Importing): Promise<void> }>
+  loadImport(): Promise<{ importFrom(file: ImportFile, importing: Importing): Promise<void> }>
   loadMerge(): Promise<{
     addBatch(adding: Adding): Promise<void>
     conflictOf(core: MergeConflicts, batch: MergeBatch, item: Item): MergeConflict
