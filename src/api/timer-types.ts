@@ -3,7 +3,7 @@ import type { AbortSignalLike } from './call-types.ts'
 
 /** Without `afterMs` and `atMs`, the timer is due at once. */
 export interface ScheduleOptions {
-  /** Milliseconds after `Transaction.nowMs`. */
+  /** Milliseconds after `Transaction.nowMs`, or after the leader's time if that is later. */
   afterMs?: number | undefined
   /** Milliseconds since 1970. */
   atMs?: number | undefined

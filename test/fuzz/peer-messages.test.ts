@@ -34,6 +34,7 @@ const position = fc.record({
   ...{ term: fc.nat().map(term), leadsIn: fc.nat().map(term), at: fc.maxSafeNat().map(timestamp) },
   ...{ voters: fc.nat(9), isAbridged: fc.boolean(), epochs: fc.subarray(epochs) },
 })
+const moment = fc.record({ nowMs: fc.double({ noNaN: true }), wallMs: fc.maxSafeNat() })
 const message: fc.Arbitrary<PeerMessage> = fc.oneof(
   fc.record({ type: fc.constant('raft' as const), group, message: anyMessage(anyPeer, anyPeer) }),
   fc.record({ type: fc.constant('forward' as const), group, session: id, serial: fc.nat(), body: bytes }),
@@ -49,6 +50,8 @@ const message: fc.Arbitrary<PeerMessage> = fc.oneof(
   fc.record({ type: fc.constant('position' as const), group, position }),
   fc.record({ type: fc.constantFrom('positionAsk' as const, 'refuted' as const), group }),
   fc.record({ type: fc.constant('committed' as const), commit: fc.nat().map(index) }),
+  fc.record({ type: fc.constant('clockAsk' as const), asked: moment }),
+  fc.record({ type: fc.constant('clock' as const), asked: moment, wallMs: fc.maxSafeNat() }),
   fc.constant({ type: 'forgotten' as const }),
   fc.constant({ type: 'departed' as const }),
   fc.constant({ type: 'dismissed' as const }),

@@ -4,8 +4,6 @@
  *
  * TIME2  A job runs in a transaction that reads its row and deletes it. So it takes effect once,
  *       whichever peers run it, and however often.
- * TIME3  A job never starts early by the clock of the peer that runs it: its `tx.nowMs` is not
- *       before the time of its row.
  */
 
 import type { Database, Transaction, Who } from '../../api/types.ts'
@@ -19,6 +17,7 @@ import { EntryReader } from '../../kv/ports/entries.ts'
 import type { Data } from '../../kv/ports/ports.ts'
 import { changeTimer, nextStops, rowsOf, type Stop, timerAt, timerRow } from '../../kv/rows/timer-rows.ts'
 import { isListed, type Listed } from './agenda.ts'
+import type { DueClock } from './due-clock.ts'
 import { afterFailure, failedTry, type Outcome } from './tries.ts'
 import type { TimerTurns } from './turns.ts'
 
@@ -29,6 +28,7 @@ export interface JobDeps {
   readonly db: Pick<Database, 'transaction'>
   readonly core: Data
   readonly stops: readonly Stop[]
+  readonly due: Pick<DueClock, 'nowMs'>
   /** Undefined: a peer. */
   readonly who: Who | undefined
   /** The database is about to close. A job that then throws has not failed. */
@@ -65,6 +65,7 @@ export async function tryJob(deps: JobDeps, timer: Listed, job: AnyJob, turns?: 
       const row = timerAt(entry)
       if (row === undefined || !isListed(row, timer)) return 'changed'
       if (stops.some(stop => nextStops(entry, stop))) return 'postponed'
+      // TIME3. The clock may have been set back since the runner looked.
       if (tx.nowMs < row.atMs) return 'postponed'
       // First, so that the job can schedule the same id again.
       bytes.change({ type: 'delete', key })
@@ -92,7 +93,7 @@ export async function tryJob(deps: JobDeps, timer: Listed, job: AnyJob, turns?: 
     // Without a quorum this fails, too. So an outage uses up no tries.
     const tries = timer.tries + 1
     const isRecorded = await changeTimer(core, timer.id, row =>
-      isListed(row, timer) ? afterFailure(row, tries, cause, core.clock.wall()) : undefined,
+      isListed(row, timer) ? afterFailure(row, tries, cause, deps.due.nowMs) : undefined,
     )
     return isRecorded ? failedTry(timer, tries, cause) : 'changed'
   }

@@ -22,6 +22,7 @@ import type { Stop } from '../../kv/rows/timer-rows.ts'
 import type { Cancel } from '../../platform.ts'
 import { type Aborter, type ActionDeps, ActionTry, type AnyAction, claimMs } from './action.ts'
 import { Agenda, type Listed, ownStops } from './agenda.ts'
+import { DueClock } from './due-clock.ts'
 import { type AnyJob, type JobDeps, tryJob } from './job.ts'
 import type { Outcome } from './tries.ts'
 import type { TimerTurns } from './turns.ts'
@@ -145,6 +146,7 @@ export class TimerRunner {
   private readonly shared: SharedRuns
   private readonly codes = new Map<string, Code>()
   private readonly agenda: Agenda
+  private readonly due: DueClock
   /** By `runningKeyOf`. */
   private readonly running = new Map<string, Running>()
   private readonly busy: Record<Kind, number> = { jobs: 0, actions: 0 }
@@ -163,7 +165,8 @@ export class TimerRunner {
     })
     const who: Who | undefined = room === undefined ? undefined : { id: 'member', claims: {}, room }
     const stops = options.stop === undefined ? ownStops : [...ownStops, options.stop]
-    this.deps = { db, core, stops, room, who, newAborter, isStopped: () => this.isStopped }
+    this.due = new DueClock(core)
+    this.deps = { db, core, stops, due: this.due, room, who, newAborter, isStopped: () => this.isStopped }
     this.shared = options.shared ?? new SharedRuns()
     const never = Number.NEGATIVE_INFINITY
     for (const kind of ['jobs', 'actions'] as const)
@@ -281,8 +284,7 @@ export class TimerRunner {
 
   /** The timer that has waited longest, or is ready soonest, among those with a free slot. */
   private next(delayMs: number): Next {
-    const { clock } = this.options.core
-    const [nowMs, wallMs] = [clock.now(), clock.wall()]
+    const [nowMs, wallMs] = [this.options.core.clock.now(), this.due.latestMs]
     let best: { timer: Listed | undefined; inMs: number } = { timer: undefined, inMs: Number.POSITIVE_INFINITY }
     let isDue = false
     const claimed: (number | undefined)[] = []
@@ -334,10 +336,9 @@ export class TimerRunner {
     const demand = share === undefined ? undefined : shares.add([kind, `${share}`], undefined)
     if (this.busy[kind]++ > 0) spare[kind]--
     const action = kind === 'actions' ? new ActionTry(this.deps, timer, turns) : undefined
-    const trying =
-      action?.run(code.run as AnyAction, this.agenda.leases.get(timer.id)) ??
-      tryJob(this.deps, timer, code.run as AnyJob, turns)
-    const ended = trying
+    const lease = this.agenda.leases.get(timer.id)
+    const run = () => action?.run(code.run as AnyAction, lease) ?? tryJob(this.deps, timer, code.run as AnyJob, turns)
+    const ended = this.runIfDue(timer, run)
       .catch((): Outcome => 'postponed')
       .then(outcome => {
         this.running.delete(runningKeyOf(timer, kind))
@@ -349,9 +350,17 @@ export class TimerRunner {
     this.running.set(runningKeyOf(timer, kind), { ended, action, share })
   }
 
-  /** Unless the try was postponed, the watch reports what has become of the row. */
+  /** TIME3. A timer with a claim has been due already. */
+  private async runIfDue({ claim, atMs }: Listed, run: () => Promise<Outcome>): Promise<Outcome> {
+    const reading = this.due.read()
+    if (reading !== undefined) await reading
+    return claim === undefined && this.due.nowMs < atMs ? 'early' : await run()
+  }
+
+  /** Unless the try was early or postponed, the watch reports what has become of the row. */
   private settle(timer: Listed, code: Code, outcome: Outcome): void {
     const { counts } = this.shared
+    if (outcome === 'early') return this.agenda.putBack(timer)
     if (outcome === 'postponed') {
       const nowMs = this.options.core.clock.now()
       this.agenda.putBack(timer)
@@ -372,6 +381,6 @@ export class TimerRunner {
   /** While another runner works through a backlog, this one keeps standing by. */
   private noteOthers({ name, atMs, claim }: Listed): void {
     const { clock } = this.options.core
-    if (claim === undefined && atMs <= clock.wall()) this.codes.get(name)!.othersMs = clock.now()
+    if (claim === undefined && atMs <= this.due.latestMs) this.codes.get(name)!.othersMs = clock.now()
   }
 }

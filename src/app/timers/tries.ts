@@ -19,10 +19,11 @@ const messageLengthMax = 1000
 /**
  * - `done`: it has taken effect, and its row is gone.
  * - `changed`: its row was not the listed one any more.
+ * - `early`: it was not tried, because it is not due by the leader's clock.
  * - `postponed`: it was not tried, or the try does not count. The row may be unchanged.
  * - a failure: the row has recorded it.
  */
-export type Outcome = 'done' | 'changed' | 'postponed' | TimerFailure
+export type Outcome = 'done' | 'changed' | 'early' | 'postponed' | TimerFailure
 
 /** The row after its try number `tries` has failed. */
 export function afterFailure({ claim: _, ...row }: TimerRow, tries: number, cause: unknown, nowMs: number): TimerRow {

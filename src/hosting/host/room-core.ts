@@ -77,6 +77,9 @@ export class RoomCore implements Core {
   release(...args: Of<'release'>) {
     return this.local.release(...args)
   }
+  leaderAheadMs(...args: Of<'leaderAheadMs'>) {
+    return this.local.leaderAheadMs(...args)
+  }
   at(...args: Of<'at'>) {
     return this.local.at(...args)
   }

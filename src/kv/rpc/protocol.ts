@@ -122,6 +122,8 @@ export interface OpenedPeer {
   readonly about: unknown
   readonly room: KnownRoom | undefined
   readonly epochs: Epochs
+  /** The `buildLevel` of the service. Undefined from 0.11. */
+  readonly level?: number
 }
 
 /**

@@ -125,24 +125,6 @@ describe('jobs', () => {
     expect(await get('far')).toBe(1)
   })
 
-  it.each([
-    ['a device that is behind schedules', -900_000, 'device', 'server', 1],
-    ['a device that is ahead runs', 900_000, 'server', 'device', 1],
-    ['the server does both', -900_000, 'server', 'server', undefined],
-    ['the server does both', 900_000, 'server', 'server', undefined],
-  ] as const)('TIME3: a hold of ten minutes, if %s (%i ms)', async (_, skewMs, scheduler, runner, released) => {
-    const roles = ['server', 'device']
-    const { cluster, peers, get } = await roomOf(2, at => (roles[at] === runner ? { jobs: { add } } : {}))
-    peers[1]!.time.jumpWall(skewMs)
-    await cluster.run(
-      peers[roles.indexOf(scheduler)]!.db.transaction(tx => tx.schedule('add', 'n', { afterMs: 600_000 })),
-    )
-    await cluster.advance(2000)
-    expect(await get('n')).toBe(released)
-    await cluster.advance(600_000)
-    expect(await get('n')).toBe(1)
-  })
-
   it('TIME5: what throws has ten tries with growing pauses, writes nothing, and can be retried', async () => {
     const times: number[] = []
     const flaky = async (tx: Transaction) => {

@@ -12,7 +12,9 @@
  *       others. A host that returns asks which rooms have changed meanwhile.
  *
  * Only the leader knows all that a room has left to do. So a follower takes the leader's time for
- * the next wake. If it closes without that word, it wakes the room again after a while.
+ * the next wake. If it closes without that word, it wakes the room again after a while. A host
+ * whose clock is ahead of the leader's wakes it that much later. Otherwise it would wake the room
+ * again and again for a timer that is not due, and run that timer early once it is elected.
  */
 import { leaderOf } from '../../../engine/cluster/peer-types.ts'
 import type { LocalCore } from '../../../kv/peer/local-core.ts'
@@ -46,7 +48,7 @@ interface Open extends Listed {
    */
   said: Use | undefined
   /** The leader's message that has put the room to sleep. */
-  word: Closed | undefined
+  word: (Closed & { readonly aheadMs: number }) | undefined
   /** How many calls of `look` in a row have found it in `drowsy`, and without a leader. */
   leaderless: number
 }
@@ -67,6 +69,8 @@ const leaderlessLooksMax = 20
 const attendPauseMs = 500
 /** How long a room sleeps if the leader has not told when to wake it. */
 const unsureMs = 30_000
+/** A smaller difference between two clocks may only be the travel time of a message. */
+const skewMsMin = 1000
 const never = Number.POSITIVE_INFINITY
 
 export class CellRooms {
@@ -135,12 +139,12 @@ export class CellRooms {
     const isSleep = why === 'sleep' && role === 'leader' && applied === lastIndex
     const { word } = room ?? {}
     const leadersAtMs = isSleep ? never : word?.version === applied ? word.wakeAtMs : this.deps.clock.wall() + unsureMs
-    const wakeAtMs = Math.min(ownAtMs, why === 'close' ? 0 : leadersAtMs)
+    const wakeAtMs = why === 'close' ? 0 : Math.min(ownAtMs, leadersAtMs) + (word?.aheadMs ?? 0)
     const { list } = this.deps
     if (word?.version === applied && !list.isUnchecked(id)) list.noteUnsent(id, word.isUnsent)
     const isUnsent = list.isUnsent(id)
     const closed: Closed = { type: 'closed', room: id, name, version: applied, isSleep, wakeAtMs, isUnsent }
-    if (room?.said !== undefined) this.tell(closed)
+    if (room?.said !== undefined) this.tell({ ...closed, sentAtMs: this.deps.clock.wall() })
     // A room that was held has stopped by a failure. The other hosts may get it back.
     const wanted = this.wanted.get(id)
     if (typeof wanted?.attendance === 'object') this.pause(wanted)
@@ -169,9 +173,15 @@ export class CellRooms {
     if (wanted !== undefined) this.follow(wanted)
     const room = this.open.get(closed.room)
     if (!closed.isSleep || room?.awake === undefined) return
-    room.word = closed
+    room.word = { ...closed, aheadMs: this.aheadOf(closed) }
     // The peers of the followers would elect a leader while their services stop.
     if (room.awake.sleep()) room.awake.local.peer.links.close()
+  }
+
+  /** How far this host's clock is ahead of the sender's. Call it when the message arrives. */
+  aheadOf({ sentAtMs = never }: Closed): number {
+    const aheadMs = this.deps.clock.wall() - sentAtMs
+    return aheadMs >= skewMsMin ? aheadMs : 0
   }
 
   followAll(): void {

@@ -282,14 +282,17 @@ export class CellOfThree implements Cell {
    * Handles a room that another host has closed while it was not open here: this host has evicted
    * it, or could not wake it.
    */
-  private onClosedWithout({ room: id, name, version, isSleep, wakeAtMs, isUnsent }: Closed): void {
+  private onClosedWithout(closed: Closed): void {
+    const { room: id, name, version, isSleep, wakeAtMs, isUnsent } = closed
     const { list } = this.host
     if (this.rooms.isOpen(id)) return
     const own = this.versions.get(id) ?? 0
     if (version > own) this.catchUp.add(id, name, false)
     else if (isSleep && version === own && !list.isMarked(id) && !list.isUnchecked(id)) {
       if (!this.host.backups?.inCell.uploadsAll) list.noteUnsent(id, isUnsent)
-      list.rest({ id, name }, finite(wakeAtMs)).catch(error => this.host.report(error, name))
+      list
+        .rest({ id, name }, finite(wakeAtMs + this.rooms.aheadOf(closed)))
+        .catch(error => this.host.report(error, name))
     }
   }
 

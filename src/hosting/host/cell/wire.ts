@@ -18,7 +18,7 @@
  *                   | varint `featuresFor011`
  *     8 noPeer      id128 room
  *     9 closed      id128 room | text name | varint version | bool isSleep | f64 wakeAtMs
- *                   | bool isUnsent
+ *                   | bool isUnsent | optional: f64 sentAtMs
  *    10 versions    bool isLast | varint count | count × (id128 room | varint version)
  *    11 disk        bool hasRooms | bool hasBackup | [text address | text key | f64 keepMs]
  */
@@ -78,6 +78,8 @@ export interface Closed {
   readonly wakeAtMs: number
   /** Its backup may lack commits. */
   readonly isUnsent: boolean
+  /** The sender's wall clock. Undefined from 0.11. */
+  readonly sentAtMs?: number
 }
 
 /** The frames about rooms and hosts, which the connection passes on to the cell. */
@@ -170,7 +172,8 @@ function writeHead(writer: ByteWriter, frame: Frame): ByteWriter {
       return writer.id128(frame.room)
     case 'closed':
       writer.id128(frame.room).text(frame.name).varint(frame.version).bool(frame.isSleep)
-      return writer.f64(frame.wakeAtMs).bool(frame.isUnsent)
+      writer.f64(frame.wakeAtMs).bool(frame.isUnsent)
+      return frame.sentAtMs === undefined ? writer : writer.f64(frame.sentAtMs)
     case 'versions':
       writer.bool(frame.isLast).varint(frame.rooms.length)
       for (const [room, version] of frame.rooms) writer.id128(room).varint(version)
@@ -237,6 +240,7 @@ function readFrame(type: Frame['type'], reader: ByteReader): Frame {
         isSleep: reader.bool(),
         wakeAtMs: reader.f64(),
         isUnsent: reader.bool(),
+        ...(reader.remaining > 0 && { sentAtMs: reader.f64() }),
       }
     case 'versions':
       return {

@@ -13,7 +13,7 @@ import { onlyOf } from '../../rows/own-row.ts'
 import { changeTimer, pausedRow, scanTimers, type TimerRow, timerAt, timerRow } from '../../rows/timer-rows.ts'
 import { Handle } from '../handle.ts'
 import { refuseInnerWrite } from '../transaction/inner-writes.ts'
-import { checkedText } from './schedule.ts'
+import { checkedText, leaderAheadMsOf } from './schedule.ts'
 
 const filterNames: { readonly [Name in keyof Required<TimerFilter>]: 1 } = { state: 1, name: 1, limit: 1 }
 
@@ -61,8 +61,11 @@ export class TimersFacade extends Handle implements Timers {
 
   async retry(id: string): Promise<boolean> {
     const core = this.writable()
-    return changeTimer(core, checkedText(id, 'id'), ({ isFailed, ...row }) =>
-      row.claim === undefined ? { ...row, atMs: core.clock.wall(), tries: isFailed ? 0 : row.tries } : undefined,
+    checkedText(id, 'id')
+    // TIME12
+    const atMs = Math.min(0, await leaderAheadMsOf(core, timeoutMsDefault)) + core.clock.wall()
+    return changeTimer(core, id, ({ isFailed, ...row }) =>
+      row.claim === undefined ? { ...row, atMs, tries: isFailed ? 0 : row.tries } : undefined,
     )
   }
 

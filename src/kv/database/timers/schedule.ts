@@ -3,19 +3,27 @@
  *
  * TIME1  A timer is a row of the database, written in the caller's transaction. The same id
  *       replaces it.
+ * TIME12  `afterMs` counts from the later of the caller's and the leader's clock, so a slow device
+ *       does not end its own hold. A timer that is due at once gets the earlier of the two, so a
+ *       fast device does not delay it. `atMs` stays as it is.
+ *
+ * `schedule` cannot wait for the leader. So it writes the row by the caller's clock, and the commit
+ * corrects it (`OwnWrites.correctTimes`).
  */
 
 import type { ScheduleOptions } from '../../../api/timer-types.ts'
 import { HarmonyError } from '../../../base/errors.ts'
 import type { Random } from '../../../platform.ts'
+import { hasBlob } from '../../encoding/blobs.ts'
 import { encodeWithGaps } from '../../encoding/value-encode.ts'
 import { optionsOf } from '../../options/option-names.ts'
 import { invalid, shown } from '../../options/options.ts'
 import { asPeer } from '../../ports/peers-only.ts'
-import type { CoreOp, Data } from '../../ports/ports.ts'
-import { type TimerRow, timerRow } from '../../rows/timer-rows.ts'
+import type { CoreOp, Data, LeaderTime } from '../../ports/ports.ts'
+import { decodeTimer, type TimerRow, timerRow } from '../../rows/timer-rows.ts'
 import { newKey } from '../new-key.ts'
 import type { TransactionDefaults } from '../transaction/defaults.ts'
+import type { TimedOp } from '../transaction/own-writes.ts'
 
 const textLengthMax = 256
 /** Kept small, because the peer that runs timers reads all of them when it starts. */
@@ -64,7 +72,10 @@ export class Scheduler {
     }
     // `share` is not the app's data, so it does not count towards the limit above.
     const share = defaults.timerShare
-    if (!this.isPreview) write(share === undefined ? op : { ...op, value: encodeWithGaps({ ...row, share }, 'timer') })
+    if (this.isPreview) return id
+    const stored = share === undefined ? row : { ...row, share }
+    const put = stored === row ? op : { ...op, value: encodeWithGaps(stored, 'timer') }
+    write(options.atMs === undefined ? timed(put, stored, options.afterMs === undefined ? Math.min : Math.max) : put)
     return id
   }
 
@@ -75,6 +86,22 @@ export class Scheduler {
     if (!this.isPreview) write({ type: 'delete', key })
   }
 }
+
+/** As `LeaderTime.leaderAheadMs`. @param database The core of the database, not of a space. */
+export const leaderAheadMsOf = (database: Data & LeaderTime, timeoutMs: number): number | Promise<number> =>
+  database.leaderAheadMs?.(timeoutMs) ?? 0
+
+/** TIME12. @param pick Chooses between the times by the two clocks. */
+const timed = (op: CoreOp & { type: 'put' }, row: TimerRow, pick: (a: number, b: number) => number): TimedOp => ({
+  ...op,
+  corrected(leaderAheadMs) {
+    const atMs = pick(row.atMs, row.atMs + leaderAheadMs)
+    if (atMs === row.atMs) return op
+    // The app may have changed its arguments since. Only Blobs are not in the bytes yet.
+    const written = hasBlob(op.value) ? row : decodeTimer(op.value)
+    return { ...op, value: encodeWithGaps({ ...written, atMs }, 'timer') }
+  },
+})
 
 /** @throws VALIDATION */
 export function checkedText(text: string, what: 'id' | 'name'): string {
