@@ -283,6 +283,22 @@ const breaches: readonly Breach[] = [
     file: 'src/hosting/sync/replica/own-merge.ts',
     edits: [['while (keys.length > 0) {', 'while (keys.length < 0) {']],
   },
+  {
+    promise: 'Intent',
+    fault: 'a runner goes by its own fast clock',
+    likely: 'orders-beside-wrong-clocks.json',
+    needs: ['timed orders'],
+    file: 'src/app/timers/due-clock.ts',
+    edits: [['Math.max(0, -aheadMs)', '0']],
+  },
+  {
+    promise: 'Intent',
+    fault: 'a delay counts from a slow clock',
+    likely: 'orders-beside-wrong-clocks.json',
+    needs: ['timed orders'],
+    file: 'src/kv/database/timers/schedule.ts',
+    edits: [['Math.min : Math.max', 'Math.min : Math.min']],
+  },
 ]
 
 /** The same in a deep run, whose few new seeds might lack what a breach needs. */
@@ -296,10 +312,12 @@ it.each(breaches)('$promise: it is noticed if $fault', async breach => {
   for (const { name, plan } of new Set([...plans.filter(one => one.name === breach.likely), ...plans])) {
     const has = [plan.setup, ...(plan.traits ?? []), ...plan.schedule.map(({ kind }) => kind)]
     if (!breach.needs.every(need => has.includes(need))) continue
-    // Keystrokes take the place of the edits that the other breaches need. Payments, locks, bills
-    // and guest links shift their times.
+    // Keystrokes take the place of the edits that the other breaches need. Payments, locks, bills,
+    // guest links and timed orders shift their times.
     const traits = (plan.traits ?? []).filter(
-      one => !['typists', 'payments', 'locks', 'bills', 'guest links'].includes(one) || breach.needs.includes(one),
+      one =>
+        !['typists', 'payments', 'locks', 'bills', 'guest links', 'timed orders'].includes(one) ||
+        breach.needs.includes(one),
     )
     await setImmediate()
     broken.push(...(await runLifetime({ ...plan, traits })).violations.map(violation => violation.split(':')[0]!))

@@ -11,6 +11,7 @@ import { bodyOf, essaysCollection } from './essay.ts'
 import { formOf, hasItems, type Installation, itemOf, itemsCollection, lastStock, openItems, stock } from './items.ts'
 import type { Aim, Item, Values } from './oracle/history.ts'
 import { type Note, wrongResults } from './oracle/queries.ts'
+import { shipAfterMs } from './oracle/timers.ts'
 import type { Trait } from './plan.ts'
 import { like, postId, postsCollection, untag, valuesOfPost } from './post.ts'
 import { byQuery, drawSelection, liveQueries, type QueryWrite, writeByQuery } from './queries.ts'
@@ -86,11 +87,16 @@ export const mutators = {
   /** A second run would count 2. */
   async order(tx: Transaction, { order }: { order: string }) {
     await countUp(tx, ['register', order])
-    tx.schedule('ship', { order }, { afterMs: 2000 })
+    tx.schedule('ship', { order }, { afterMs: shipAfterMs })
   },
 }
 
-export const jobs = { ship: (tx: Transaction, { order }: { order: string }) => countUp(tx, ['shipped', order]) }
+export const jobsOf = (onStart: (order: string) => void) => ({
+  ship(tx: Transaction, { order }: { order: string }) {
+    onStart(order)
+    return countUp(tx, ['shipped', order])
+  },
+})
 
 /** All users edit these notes, and none deletes them. */
 export const sharedNotes = ['a', 'b'] as const
@@ -165,10 +171,15 @@ function deletionOf(id: string): Values {
 
 const isShared = (id: string): boolean => sharedNotes.some(one => one === id)
 
+export function placeOrder(edit: number): Typed {
+  const order = `o${edit}.order`
+  return { text: 'order', writes: { [order]: 1 }, run: db => db.mutate.order({ order }) }
+}
+
 function call(random: SeededRandom, edit: number): Typed {
-  const [order, seat] = [`o${edit}.order`, `s${random.below(4)}.seat`]
+  const seat = `s${random.below(4)}.seat`
   return random.chance(0.6)
-    ? { text: 'order', writes: { [order]: 1 }, run: db => db.mutate.order({ order }) }
+    ? placeOrder(edit)
     : { text: 'book', writes: { [seat]: edit }, run: db => db.mutate.book({ seat, edit }) }
 }
 

@@ -43,6 +43,8 @@ export class Context {
   skippedMs = 0
   /** Until then, a host whose clock is ahead takes short-lived tokens for expired. */
   hostAheadUntilMs = Number.NEGATIVE_INFINITY
+  /** As `JobStart.trustedSinceMs`, without the hosts. */
+  timeTrustedSinceMs = Number.NEGATIVE_INFINITY
   largePhotosSinceMs = Number.POSITIVE_INFINITY
   /** The excuses that new edits get. */
   readonly grants = new Set<{ readonly excuse: Excuse; readonly covers: (edit: Edit) => boolean }>()
@@ -94,6 +96,11 @@ export class Context {
 
   setClock({ time }: SimulatedProcess, aheadMs = 0): void {
     time.jumpWall(this.wallMs + aheadMs - time.wall())
+  }
+
+  readonly noteJob = (order: string): void => {
+    const trustedSinceMs = Math.max(this.timeTrustedSinceMs, this.hostAheadUntilMs)
+    this.history.jobStarts.push({ order, atMs: this.nowMs, trustedSinceMs })
   }
 
   tell(text: string): void {

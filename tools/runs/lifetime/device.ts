@@ -7,7 +7,7 @@ import type { SimulatedProcess } from '../../../platform/simulation/process.ts'
 import { isHarmonyError } from '../../../src/base/errors.ts'
 import type { DatabaseEvent } from '../../../src/index.ts'
 import { SimulatedBrowser, type SimulatedTab } from '../workloads/tabs/browser.ts'
-import { type AppDatabase, collectionsOf } from './app.ts'
+import { type AppDatabase, collectionsOf, jobsOf } from './app.ts'
 import { serving } from './audience-rules.ts'
 import { type Context, said } from './context.ts'
 import { type Course, footingOf, isChanging, withFooting } from './course.ts'
@@ -148,6 +148,7 @@ export class Device {
       profile,
       onConflict,
       collections: collectionsOf(release, context.installationOn(name)),
+      jobs: jobsOf(context.noteJob),
       ended: new Promise<void>(resolve => {
         end = resolve
       }).then(() => line.closeSocketsOf(clock)),
@@ -221,6 +222,14 @@ export class Device {
     this.aheadMs = aheadMs
     for (const { process } of [{ process: this.process }, ...this.running.values()])
       this.context.setClock(process, aheadMs)
+    if (aheadMs === 0) this.context.probes.delete(this.noteWrongLeader)
+    else this.context.probes.add(this.noteWrongLeader)
+  }
+
+  /** A page runs jobs before it has opened, and may lead then. */
+  private readonly noteWrongLeader = (): void => {
+    const mayLead = ({ db, state }: Page) => state.type === 'opening' || db?.cluster.status().role === 'leader'
+    if (this.place.type !== 'host' && this.pages.some(mayLead)) this.context.timeTrustedSinceMs = this.context.nowMs
   }
 
   onDraft(edit: Edit): void {

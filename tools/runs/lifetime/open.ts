@@ -29,7 +29,7 @@ import {
 } from '../../../src/index.ts'
 import type { SharedCore } from '../../../src/kv/rpc/shared-room.ts'
 import type { Random } from '../../../src/platform.ts'
-import { type AppDatabase, jobs, mutators } from './app.ts'
+import { type AppDatabase, mutators } from './app.ts'
 import type { OutboxUser, Profile } from './profile.ts'
 
 // To load a file takes real time, and a run would not repeat.
@@ -45,6 +45,8 @@ export interface Opening extends OutboxUser {
   readonly profile: Profile
   readonly store: () => Promise<Core>
   readonly onConflict: OnConflict
+  /** Only a peer runs them. */
+  readonly jobs?: object
   readonly onEvent: (event: DatabaseEvent) => void
 }
 
@@ -67,7 +69,7 @@ export async function openStore(process: SimulatedProcess): Promise<SharedCore> 
 
 /** @param link Undefined: the database is alone, or remembers its room. */
 export async function openPeer(opening: Opening, link: string | undefined): Promise<AppDatabase> {
-  const { clock, random, profile, onConflict } = opening
+  const { clock, random, profile, onConflict, jobs } = opening
   const onEvent = outsideCore(clock, opening.onEvent)
   const core = await opening.store()
   core.events(onEvent)

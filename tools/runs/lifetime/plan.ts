@@ -159,6 +159,7 @@ const traitShares = {
   // Drawn last, because they depend on the events.
   openRoom: 0,
   'guest links': 0,
+  'timed orders': 0,
 }
 
 /** The same for the set-up `seats`. */
@@ -238,6 +239,7 @@ const addedTraits: readonly Trait[] = [
   'bills',
   'openRoom',
   'guest links',
+  'timed orders',
 ]
 
 /**
@@ -303,6 +305,7 @@ export function drawLifetimePlan(seed: number, shape: LifetimeShape = {}): Lifet
   // An import may replace the cheers of the audience.
   if (app.includes('openRoom') && hasDoors && !isImported && seededRandom(`has guests ${seed}`).chance(0.6))
     app.push('guest links')
+  if (schedule.some(({ kind }) => kind === 'wrong-clock')) app.push('timed orders')
   return { seed, setup, traits: app, guests, changes: random.shuffle([...changes]), schedule }
 }
 

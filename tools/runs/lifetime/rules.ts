@@ -1,7 +1,7 @@
 /** The rules of the simulated app. They record in whose name each edit first reaches a host. */
 import type { Transaction, Who } from '../../../src/api/types.ts'
 import type { Rules, WriteRule } from '../../../src/hosting/sync/rules/rules.ts'
-import { collectionsOf, jobs, mutators } from './app.ts'
+import { collectionsOf, jobsOf, mutators } from './app.ts'
 import { billsPrefix } from './bills.ts'
 import { readableCards } from './cards.ts'
 import type { Context } from './context.ts'
@@ -67,7 +67,7 @@ export function rulesOf(context: Context, machine: string, release: Release, ver
     strict: true,
     collections,
     calls: mapNames(mutators, callOf),
-    jobs,
+    jobs: jobsOf(context.noteJob),
     authenticate,
     access: async ({ id }, read) =>
       !(await read.get(['removed', id])) && (guests.includes(userOf(id)) ? 'guest' : 'member'),

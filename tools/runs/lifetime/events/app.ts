@@ -109,6 +109,7 @@ export const appEvents = {
     const days = random.between(7, 60)
     context.tell(`${days} days pass`)
     context.skippedMs += days * dayMs
+    context.timeTrustedSinceMs = context.nowMs
     for (const { time } of context.cluster.world.processes) time.jumpWall(days * dayMs)
     if (server !== undefined && context.skippedMs >= 30 * dayMs)
       grant(scene, 'forgotten answer', ({ exposedMs }) => exposedMs <= context.nowMs)()

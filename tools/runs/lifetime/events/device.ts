@@ -1,5 +1,6 @@
 /** Events of a device: its pages end or freeze, and its storage fails or is replaced. */
 import { dayMs } from '../../hosts/bucket.ts'
+import { placeOrder } from '../app.ts'
 import { Device } from '../device.ts'
 import { deviceNames } from '../plan.ts'
 import { type } from './app.ts'
@@ -134,10 +135,14 @@ export const deviceEvents = {
       }),
     )
   },
-  async 'wrong-clock'({ context, device, random, forMs }) {
+  async 'wrong-clock'({ context, device, devices, random, forMs }) {
     const aheadMs = random.pick([-40 * dayMs, -90_000, 90_000, 40 * dayMs])
     context.tell(`the clock of ${device.name} is off by ${seconds(aheadMs)}, for ${seconds(forMs)}`)
     device.setClock(aheadMs)
+    // A slow clock endangers the device's own timer, and a fast one that of any other device.
+    const buyer = aheadMs < 0 ? device : devices.find(other => other !== device)
+    const page = buyer?.state === 'frozen' ? undefined : buyer?.pages.find(({ isApart }) => !isApart)
+    if (context.traits.includes('timed orders')) page?.type(placeOrder)
     await context.sleep(forMs)
     device.setClock(0)
   },

@@ -2,7 +2,9 @@
  * What the users of a lifetime run did and saw. Data are *registers*, such as `a.title`, which keep
  * their names and values over all schemas. Times are virtual milliseconds.
  */
+
 import type { Excuse } from './excuses.ts'
+import type { JobStart } from './timers.ts'
 
 /** A missing register is absent. */
 export type Values = Readonly<Record<string, number | undefined>>
@@ -378,6 +380,7 @@ export class History {
   newcomer: Newcomer | undefined
   audience: AudienceRecord | undefined
   readonly losses: Loss[] = []
+  readonly jobStarts: JobStart[] = []
   /** The ids of the notes that a user has deleted in a room of their own. */
   readonly deletedElsewhere = new Set<string>()
   /** Made after a move, and committed before their device had the new link. */

@@ -7,6 +7,7 @@
  * direct updates of one register are in order, too. A register is right if it has the value of an
  * edit that precedes none of the edits that its reader is *owed*.
  */
+
 import type { Allowance } from './allowance.ts'
 import { faultsOfAudience } from './audience.ts'
 import { faultsOfBills } from './bills.ts'
@@ -29,6 +30,7 @@ import { faultsOfJoins } from './joins.ts'
 import { faultOfLedger, syncMs } from './ledger.ts'
 import { faultsOfPayments } from './payments.ts'
 import { faultsOfAnswers, faultsOfMerges } from './presence.ts'
+import { earlyJobs } from './timers.ts'
 import { faultsOfTurns } from './turns.ts'
 import { faultsOfWords } from './words.ts'
 
@@ -98,6 +100,8 @@ export class Judge implements Standing {
     for (const fault of faultsOfBills(this.history, this.allowance)) yield `Intent: ${fault}`
     for (const fault of faultsOfTurns(this.history, this.allowance)) yield `Strict serializability: ${fault}`
     for (const fault of faultsOfAudience(this.history)) yield `Intent: ${fault}`
+    for (const fault of earlyJobs(this.history.jobStarts, order => this.writers.get(order)?.[0]))
+      yield `Intent: ${fault}`
     for (const what of stuck) yield `Progress: ${what}`
     yield* this.errors.violations()
     for (const edit of edits) yield* this.faultsOfSender(edit)
