@@ -95,6 +95,42 @@ describe('documents', () => {
     expect(await list.find({ index: 'byDone' })).toEqual([])
   })
 
+  it('refuse a change that keeps its fields out of sight', async () => {
+    const list = fresh()
+    await list.insert({ id: 'a', at: 1 })
+    const form = new FormData()
+    form.set('mail', 'a@x')
+    class Pairs {
+      *[Symbol.iterator]() {
+        yield ['mail', 'a@x']
+      }
+    }
+    class Signal {
+      at = 2
+      get mail() {
+        return 'a@x'
+      }
+    }
+    const hidden = [form, new Map(form), new URLSearchParams('mail=a'), Promise.resolve({ at: 2 }), new Pairs()]
+    for (const [change, path] of [
+      ...hidden.map(one => [one, []]),
+      [new Signal(), ['mail']],
+      [Object.create({ mail: 'a@x' }), ['mail']],
+    ] as [never, string[]][]) {
+      const refused = { code: 'VALIDATION', paths: [path] }
+      expect(await refusal(list.update('a', change))).toEqual(refused)
+      expect(await refusal(list.upsert('a', change))).toEqual(refused)
+      expect(await refusal(list.updateMany({ where: { id: 'a' } }, change))).toEqual(refused)
+    }
+    class Change {
+      at = 3
+      get label() {
+        return 'not in the schema'
+      }
+    }
+    expect((await list.update('a', new Change())).document).toEqual({ id: 'a', done: false, at: 3 })
+  })
+
   it('with a taken value are refused, until the value is free', async () => {
     const list = fresh()
     const taken = { code: 'UNIQUE', paths: [['mail']] }
