@@ -16,6 +16,8 @@ export interface NodeDeviceOptions {
   readonly dir: string | undefined
   /** It has the directory from the start if a guest keeps drafts there. */
   readonly use: DirectoryUse
+  /** Undefined unless the guest comes by a guest link. */
+  readonly link: string | undefined
   readonly onConflict: Device['onConflict']
   readonly encrypt: (directory: Directory) => Directory
   readonly onEvent: ((event: DatabaseEvent) => void) | undefined
@@ -51,12 +53,13 @@ export class NodeDevice implements Device {
 
   /** @throws As `openGuestStore`. */
   static async open(options: NodeDeviceOptions): Promise<NodeDevice> {
-    const { dir, use, encrypt } = options
+    const { dir, use, link, encrypt } = options
     const device = new NodeDevice(options)
     const keepsDrafts = use.dir !== undefined
     if (dir !== undefined && device.found === 'copy') await use.begin(dir)
     if (dir !== undefined && (keepsDrafts || device.found === 'copy')) {
-      device.store = await openGuestStore(dir, encrypt, device.seed).catch(withAdvice)
+      const lineage = link === undefined ? undefined : (await import('./former-visitor.ts')).lineageOf(link, dir)
+      device.store = await openGuestStore(dir, encrypt, device.seed, lineage).catch(withAdvice)
       device.seed = device.store.seed
     }
     return device

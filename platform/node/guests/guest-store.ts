@@ -5,19 +5,21 @@
  *   copy                   empty: the store around this folder has the replica of a member
  *   outbox-<hash>.*.log    an outbox (`file-outbox.ts`) for each room and user
  *   outbox-<hash>.sent     the note of that outbox (`guest-drafts.ts`), or the rooms of an address
- *                          and a user, or that the room of a guest link has moved
+ *                          and a user, or that the room of a guest link has moved, or the label
+ *                          of that link (`former-visitor.ts`)
  *
  * The visitor is stored because the host remembers by visitor which drafts took effect.
  */
 
 import { createHash } from 'node:crypto'
+import { utimes } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { EncryptedOutbox } from '../../../src/app/drafts/outbox/encrypted-outbox.ts'
 import { openFileOutbox } from '../../../src/app/drafts/outbox/file-outbox.ts'
 import type { Outbox } from '../../../src/app/drafts/outbox/outbox.ts'
 import { randomBytes } from '../../../src/base/random.ts'
 import type { Note } from '../../../src/hosting/sync/client/guest-drafts.ts'
-import { HarmonyError } from '../../../src/index.ts'
+import { HarmonyError, isHarmonyError } from '../../../src/index.ts'
 import type { Directory } from '../../../src/platform.ts'
 import { nextTurn, nodeClock, nodeRandom } from '../host.ts'
 import { assertInPlace, openDirectory } from '../storage/directory.ts'
@@ -25,6 +27,7 @@ import { exists } from '../storage/files.ts'
 import { contentOf, replace } from '../storage/notes.ts'
 import { guestFolder } from '../storage/stored-database.ts'
 import { unusable } from '../storage/unusable.ts'
+import type { Lineage } from './former-visitor.ts'
 
 const seedBytes = 32
 
@@ -55,13 +58,14 @@ export function hasReplicaNote(dir: string): boolean {
 }
 
 /**
- * @param unused The seed of a folder that has none yet.
+ * @param unused The seed of a folder that has none yet, and inherits none.
  * @throws HarmonyError LOCKED, CORRUPT, VERSION_MISMATCH, QUOTA, STORAGE_LOST.
  */
 export async function openGuestStore(
   dir: string,
   encrypt: (directory: Directory) => Directory,
   unused = newSeed(),
+  lineage?: Lineage,
 ): Promise<GuestStore> {
   const path = resolve(dir, guestFolder)
   const directory = await new Promise<Directory>((done, fail) => {
@@ -69,7 +73,14 @@ export async function openGuestStore(
   })
   const close = (): Promise<void> => new Promise(done => directory.close(() => done()))
   try {
-    const seed = await seedIn(join(path, 'visitor'), unused)
+    const label = lineage && `${nameOf(lineage.labelWith(directory.encryption), 'visitor')}.sent`
+    let seed = await seedIn(path)
+    if (seed === undefined) {
+      for (const former of label ? await lineage.foldersWith(label) : []) seed ??= await seedIn(former)
+      seed ??= unused
+      await replace(join(path, 'visitor'), seed)
+    }
+    if (label !== undefined) await touch(join(path, label))
     return {
       seed,
       close,
@@ -93,13 +104,21 @@ export async function openGuestStore(
 const nameOf = (room: string, user: string): string =>
   `outbox-${createHash('sha256').update(`${room}/${user}`).digest('hex').slice(0, 24)}`
 
-async function seedIn(file: string, seed: Uint8Array): Promise<Uint8Array> {
+async function seedIn(folder: string): Promise<Uint8Array | undefined> {
+  const file = join(folder, 'visitor')
   const known = await contentOf(file)
-  if (known?.length === seedBytes) return Uint8Array.from(known)
-  if (known !== undefined)
-    throw new HarmonyError('CORRUPT', `${file} is damaged; delete it to go on as another visitor`)
-  await replace(file, seed)
-  return seed
+  if (known === undefined || known.length === seedBytes) return known && Uint8Array.from(known)
+  throw new HarmonyError('CORRUPT', `${file} is damaged; delete it to go on as another visitor`)
+}
+
+/** Creates an empty file, or sets its time. On a full disk, that is left to the next opening. */
+async function touch(file: string): Promise<void> {
+  const now = new Date()
+  await utimes(file, now, now)
+    .catch(() => replace(file, ''))
+    .catch(error => {
+      if (!isHarmonyError(error, 'QUOTA')) throw error
+    })
 }
 
 async function noteIn(directory: Directory, file: string): Promise<Note> {

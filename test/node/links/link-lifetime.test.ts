@@ -145,6 +145,30 @@ test('GRANT10 a guest that was told of a move gives nothing to a lost owner, als
   expect(lost.cluster.guests()).toMatchObject([{ connections: 1 }])
 })
 
+test('after a move, the holder of each link is the visitor that it was', async () => {
+  const { ada, open } = await startRoom()
+  const keyOf = (fill: number) =>
+    crypto.subtle.importKey('raw', new Uint8Array(32).fill(fill), 'HKDF', false, ['deriveBits'])
+  const idOn = async (device: string, name: string, more = {}) => {
+    await using db = await open(device, { link: await ada.cluster.guestLink({ as: 'visitor', name }), ...more })
+    await healthOf(db).toBe('ok')
+    return db.cluster.status().guest!.id
+  }
+  const ids = async (fill: number) => [
+    await idOn('kiosk', 'north'),
+    await idOn('kiosk', 'south'),
+    await idOn('phone', 'north'),
+    await idOn('safe', 'north', { encryptionKey: await keyOf(1) }),
+    await idOn('shared', 'north', { encryptionKey: await keyOf(fill) }),
+  ]
+  const before = await ids(1)
+  expect(new Set(before).size).toBe(5)
+  await ada.cluster.move()
+  const after = await ids(2)
+  expect(after.slice(0, 4)).toEqual(before.slice(0, 4))
+  expect(before).not.toContain(after[4])
+})
+
 test('a guest that comes just after a move is told at the old door', async () => {
   const { ada, open } = await startRoom()
   const link = await ada.cluster.guestLink({ as: 'visitor' })
