@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest'
 import { z } from 'zod'
 import { coreOf, type SimulatedPeer, simulate } from '../../../platform/simulation/cluster.ts'
-import type { Database } from '../../../src/api/types.ts'
+import type { Database, Transaction } from '../../../src/api/types.ts'
 import { createDatabase } from '../../../src/app/assembly/create-database.ts'
 import { collection } from '../../../src/app/collections/define.ts'
 import { collectionLayer } from '../../../src/app/collections/layer.ts'
@@ -14,7 +14,7 @@ import { seededRandom } from '../../../src/base/random.ts'
 import { type Device, openGuestCore } from '../../../src/hosting/sync/client/guest-core.ts'
 import { draftsOf } from '../../../src/hosting/sync/client/guest-drafts.ts'
 import { Replica } from '../../../src/hosting/sync/replica/replica.ts'
-import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
+import type { RuleState, Rules } from '../../../src/hosting/sync/rules/rules.ts'
 import { pause } from '../../../src/kv/clocks/pause.ts'
 import { strict } from '../../support/open-rules.ts'
 import { codeOf } from '../../support/outcomes.ts'
@@ -44,10 +44,13 @@ function signedBy(name: string) {
 }
 type App = Database<typeof collections>
 type Role = 'guest' | 'member'
-type Allow = (who: unknown, change: { value?: z.output<typeof schema> }) => unknown
+type Allow = (who: unknown, change: { value?: z.output<typeof schema> }, state: RuleState) => unknown
 
 const upTo = (length: number): number[] => Array.from({ length }, (_, i) => i)
 const like = { likes: increment(1) }
+/** It only reads the busy post, so the right of way does not help it. */
+const copyViews = async ({ collections: { posts } }: Transaction<typeof collections>) =>
+  posts.update(1, { views: (await posts.get(0))!.views })
 
 async function scene(role: Role, more: Partial<Rules>) {
   const cluster = simulate('intents')
@@ -138,6 +141,17 @@ it.each(['collections', 'draft'] as const)('100 users like one post at once, wit
 )
 
 describe.each(['guest', 'member'] as const)('a %s', role => {
+  it('upserts a busy post, and one that is absent', () =>
+    play(role, async ({ room, page, keepBusy, rule }) => {
+      await room.put({ id: 0, likes: 5 })
+      const { posts } = (await page()).collections
+      void keepBusy(0)
+      expect((await posts.upsert(0, { ...like, text: 'a' })).document).toMatchObject({ likes: 6, text: 'a' })
+      // The right of way would take a run of its own.
+      expect(rule.runs).toBe(1)
+      expect((await posts.upsert(1, like)).document).toMatchObject({ likes: 1, text: '' })
+    }))
+
   it('edits a busy post, and gets the result of each call in order', () =>
     play(role, async ({ room, page, keepBusy }) => {
       await room.put({ id: 0, tags: ['old'], place: { city: 'Rome', floor: 1 } })
@@ -279,19 +293,18 @@ describe.each(['guest', 'member'] as const)('a %s', role => {
       const { posts } = db.collections
       void keepBusy(0)
       const calls = [
-        () => posts.update(0, post => ({ ...post, likes: 1 })),
         () => posts.deleteMany({ filter: ({ done }) => done }),
-        () => db.transaction(tx => tx.collections.posts.update(0, like)),
+        () => db.transaction(copyViews),
         () => {
-          rule.allow = () => sleep(400).then(() => true)
-          return posts.update(0, like)
+          rule.allow = (_, __, state) => state.collections['posts']!.get(0).then(() => sleep(400).then(() => true))
+          return posts.update(1, like)
         },
       ]
       for (const call of calls) {
         const lost = { code: 'CONFLICT', maybeCommitted: false, message: expect.stringContaining('too many conflicts') }
         await expect(call()).rejects.toMatchObject(lost)
       }
-      expect(await room.find()).toMatchObject([{ likes: 0 }, { done: true }])
+      expect(await room.find()).toMatchObject([{ likes: 0 }, { done: true, likes: 0, views: 0 }])
     }))
 
   it('K32 selects by itself if the index of that name is another one on the host', () =>
@@ -345,9 +358,11 @@ describe.each(['guest', 'member'] as const)('a %s', role => {
 })
 
 it('a guest whose conflicts have used up its rate limit is told of the conflicts', () =>
-  play('guest', async ({ room, page, world, keepBusy }) => {
+  play('guest', async ({ room, page, world, rule, keepBusy }) => {
     await room.put({ id: 0 })
     world.latencyMs = 20
+    // Only a write that the rules allow gets the right of way.
+    rule.allow = () => false
     const { posts } = (await page()).collections
     void keepBusy(0, 15)
     await expect(posts.update(0, post => ({ ...post, likes: 1 }))).rejects.toThrow(/too many conflicts.*PerSecond/)

@@ -21,7 +21,7 @@ import { RecentDocuments } from './recent-documents.ts'
 /** Undefined if only the page can run the edit, or if it is invalid, which its run will report. */
 export function intendedEdit(
   definition: Definition,
-  { id: encoded, kind, change, likely, hasFallback }: Edit,
+  { id: encoded, kind, change, upserted, likely, hasFallback }: Edit,
 ): IntendedEdit | undefined {
   const { recent = new RecentDocuments() } = definition
   try {
@@ -29,6 +29,7 @@ export function intendedEdit(
     if (kind === 'delete') return deletionOf(id)
     if (hasFallback) return undefined
     if (kind === 'put') return [kind, encodeDraft(putDraft(definition, likely!, recent))]
+    if (upserted !== undefined) return ['upsert', updateArgument(definition, id, upserted, recent, 'upsert')]
     return change && [editsText(change) ? 'editText' : 'update', updateArgument(definition, id, change, recent)]
   } catch {
     return undefined
@@ -54,8 +55,14 @@ export function queryIntentOf(definition: Definition, { kind, query, change }: Q
 
 const deletionOf = (id: unknown): IntendedEdit => ['delete', encodeDraft({ kind: 'delete', id, isUnseen: true })]
 
-function updateArgument(definition: Definition, id: unknown, change: Fields, recent: RecentDocuments): StoredArgument {
-  const draft = updateDraft(definition, 'update', [id, change], recent, () => undefined)
+function updateArgument(
+  definition: Definition,
+  id: unknown,
+  change: Fields,
+  recent: RecentDocuments,
+  kind: 'update' | 'upsert' = 'update',
+): StoredArgument {
+  const draft = updateDraft(definition, kind, [id, change], recent, () => undefined)
   // The host declines an edit that needs a default, and the page then generates one for each
   // document.
   const notes = { ...draft.notes, objectDefaults: [], schemaEffects: undefined }

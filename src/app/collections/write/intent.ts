@@ -6,19 +6,17 @@
  * K32 A host that declines an intent has written nothing, and never will. The page then computes
  *     the rows itself. So the errors of the schema and of the query are always those of the page.
  *
- * The page also computes these calls itself: transactions, upserts, calls with a function or a
- * Blob, a write by query of a guest who may read only a part of the collection, an update that
- * leaves out a new field with a default, an `updateMany` with a value that the schema draws, and
- * all calls if the host has another version of the collection.
+ * The page also computes these calls itself: transactions, calls with a function or a
+ * Blob, a write by query of a guest who may read only a part of the collection, an update or
+ * upsert that leaves out a new field with a default, an `updateMany` with a value that the schema
+ * draws, and all calls if the host has another version of the collection.
  *
  * These calls become intents:
  *
  * - An `update` with operators, at once, unless the document is known to have more than 16 KiB.
- * - Any other `update` without a function, a `put` and a `delete`, after a conflict.
+ * - Any other `update` without a function, an `upsert`, a `put` and a `delete`, after a conflict.
  * - A write by query without functions, or one batch of it, at once, unless the catalog shows that
  *   the user reads only a part of the collection.
- *
- * An upsert never does, because a host of 0.6 would run it as an update.
  */
 
 import type { DraftedWrite, StoredArgument } from '../../../kv/database/draft-format/types.ts'
@@ -30,10 +28,10 @@ import type { Definition } from '../schema/definitions.ts'
 import type { Edit } from './edits.ts'
 
 /**
- * A call in the form of its draft. An update with texts has a name of its own, so that a host of
- * 0.7 declines it. As an `update`, it would wait there for a newer host (D28).
+ * A call in the form of its draft. An upsert has a name of its own, so that a host of 0.11 declines
+ * it. That host would not notice if its own schema fills in a default.
  */
-export type IntendedEdit = readonly [write: DraftedWrite | 'editText', argument: StoredArgument]
+export type IntendedEdit = readonly [write: DraftedWrite | 'editText' | 'upsert', argument: StoredArgument]
 
 /**
  * Without a query, `steps` has edits of one document, and the result lists the document after

@@ -101,8 +101,8 @@ async function resolve({ documents, limits }: IntentDeps, run: Run, request: Wri
   // A batch of `atomic: false`. Its page cannot tell how many index entries it has.
   if (intent.ids !== undefined && intent.ids.length > 1) tx.writes.limitToBatch()
   const drafts = steps.map(([write, argument]) => {
-    if (!['put', 'update', 'delete', 'editText'].includes(write)) throw declined()
-    return decodeDraft(write === 'editText' ? 'update' : write, argument)
+    if (!['put', 'update', 'upsert', 'delete', 'editText'].includes(write)) throw declined()
+    return decodeDraft(write === 'editText' || write === 'upsert' ? 'update' : write, argument)
   })
   // Each update has a budget for its merges, so a request gets to run only one that has texts.
   if (query !== undefined && textsOf(drafts[0]).length > 0) throw declined()
@@ -158,7 +158,7 @@ async function selected({ definition, prefix }: Place, intent: Intent, run: Run)
   if (!documents?.opens(definition.name) || documents.hidesIn({ from: prefix, to: undefined })) throw declined()
   // U24: the query would select a document that fails to migrate by its old values.
   if (documents.conceals(prefix)) throw declined()
-  if (encodeValue(given).length > queryLimits.bytes || steps[0]![0] === 'put') throw declined()
+  if (encodeValue(given).length > queryLimits.bytes || ['put', 'upsert'].includes(steps[0]![0])) throw declined()
   const kind: QueryWrite['kind'] = steps[0]![0] === 'delete' ? 'deleteMany' : 'updateMany'
   const state = {
     source: bounded(run),

@@ -7,6 +7,7 @@ import { Budget } from '../../../base/budget.ts'
 import type { Clock } from '../../../platform.ts'
 import type { GuestLimits } from '../rules/limits.ts'
 import { SnapshotPlaces } from './snapshot-places.ts'
+import { attemptMsMax } from './way-claims.ts'
 
 /** A connection, as its quota sees it. */
 export interface Spender {
@@ -28,6 +29,8 @@ export class Quota {
   readonly writes: Budget
   readonly sent: Budget
   readonly busy: Budget
+  /** The milliseconds for which the guest may have the right of way (PRIO5). */
+  readonly way: Budget
   /**
    * The budget for bytes that decompression adds to the guest's writes. Their commits are sent back
    * to it, so `sent` runs out first.
@@ -47,6 +50,7 @@ export class Quota {
     this.writes = new Budget(limits.writesBurst, limits.writesPerSecond, nowMs)
     this.sent = new Budget(limits.bytesBurst, limits.bytesPerSecond, nowMs)
     this.busy = new Budget(limits.busyMsBurst, limits.busyMsPerSecond, nowMs)
+    this.way = new Budget(attemptMsMax, 1000 / 4, nowMs)
     this.inflated = new Budget(4 * (limits.bytesBurst + limits.messageBytes), 4 * limits.bytesPerSecond, nowMs)
     this.snapshots = new SnapshotPlaces(limits)
   }
@@ -62,7 +66,7 @@ export class Quota {
   isUnused(nowMs: number): boolean {
     return (
       this.spenders.size === 0 &&
-      [this.requests, this.writes, this.sent, this.busy, this.inflated].every(budget => budget.isFull(nowMs))
+      [this.requests, this.writes, this.sent, this.busy, this.way, this.inflated].every(budget => budget.isFull(nowMs))
     )
   }
 }

@@ -52,8 +52,11 @@ export class WriteTurns {
     this.clock = clock
   }
 
-  /** The new turn begins after all earlier ones that it conflicts with, so turns never deadlock. */
-  take(footprint: Footprint): Turn {
+  /**
+   * The new turn begins after all earlier ones that it conflicts with, so turns never deadlock.
+   * @param limitMs How long later ones wait for it.
+   */
+  take(footprint: Footprint, limitMs = turnMsMax): Turn {
     const { lines, clock } = this
     const before = new Set<Turn>()
     for (const [name, isSole] of footprint)
@@ -67,7 +70,7 @@ export class WriteTurns {
     const turn: Turn = {
       footprint,
       due,
-      passed: () => (passed ??= Promise.resolve(due).then(() => endsWithin(clock, turnMsMax, ended))),
+      passed: () => (passed ??= Promise.resolve(due).then(() => endsWithin(clock, limitMs, ended))),
       end() {
         for (const name of footprint.keys()) {
           const line = lines.get(name)
