@@ -370,7 +370,7 @@ describe('space', () => {
 describe('options', () => {
   test('that are undefined count as absent, also for the compiler', async () => {
     const none = undefined
-    const db = await openIn('db', { cluster: none, encryptionKey: none, history: none, onEvent: none, readers: none })
+    const db = await openIn('db', { cluster: none, history: none, onEvent: none, readers: none })
     const call = { signal: none, timeoutMs: none }
     const { version } = await db.put('a', 1, { ...call, idempotencyKey: none })
     expect(await db.get('a', { ...call, consistency: none })).toBe(1)

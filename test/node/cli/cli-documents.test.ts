@@ -392,8 +392,13 @@ describe('inspect', () => {
     writeFileSync(keyFile, 'k'.repeat(32))
     writeFileSync(wrong, 'w'.repeat(32))
     {
-      const encryptionKey = await keyIn(keyFile)
-      await using db = await openDatabase({ name: 'app', storage: { dir: at }, collections, encryptionKey })
+      const key = await keyIn(keyFile)
+      await using db = await openDatabase({
+        name: 'app',
+        storage: { dir: at },
+        collections,
+        ...(key && { encryptionKey: key }),
+      })
       await db.collections.notes.insert({ id: 'a', slug: 'Hidden words' })
     }
     for (const key of [[], ['--key-file', wrong]])

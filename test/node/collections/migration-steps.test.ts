@@ -1,4 +1,5 @@
 /** Declared steps run at each place that an older document can reach. */
+
 import { writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
@@ -14,8 +15,8 @@ import {
 import { createHost, testHost } from '../../../platform/node/hosting/entry.ts'
 import { simulate } from '../../../platform/simulation/cluster.ts'
 import type { Database, OpenOptions } from '../../../src/api/types.ts'
-import { collectionLayer } from '../../../src/app/collections/layer.ts'
 import type { Rules } from '../../../src/hosting/sync/rules/rules.ts'
+import { deploy } from '../../support/next-release.ts'
 import { strict } from '../../support/open-rules.ts'
 import { linesOf, runHere, type TemporaryFolder, temporaryFolder } from '../cli-kit.ts'
 import { authenticate, startHosted } from '../hosts/hosted-kit.ts'
@@ -210,7 +211,7 @@ test('a simulated peer merges its older documents into a room', async () => {
   await phone.open()
   await cluster.run(phone.db.collections.items.insert(old))
   phone.crash()
-  Object.assign(phone, { layer: collectionLayer(second) })
+  deploy(phone, second)
   await phone.open()
   await phone.join({ onConflict: 'merge' })
   await cluster.advance(15_000)

@@ -10,7 +10,7 @@ import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { z } from 'zod'
-import { collection, openDatabase } from '../../../platform/node/entry.ts'
+import { collection, openDatabase, openRoom } from '../../../platform/node/entry.ts'
 import { bundle, runHere, type TemporaryFolder, temporaryFolder } from '../cli-kit.ts'
 
 const keyFrom = (fill: number): Promise<webcrypto.CryptoKey> =>
@@ -64,6 +64,16 @@ async function fill(encryptionKey?: webcrypto.CryptoKey): Promise<void> {
   expect(namesWith(word).length > 0).toBe(encryptionKey === undefined)
   await db.close()
 }
+
+it('a key that is undefined is refused by every way to open, which stores nothing', async () => {
+  const options = { storage: { dir }, encryptionKey: undefined as never }
+  const refused = { code: 'VALIDATION', message: expect.stringContaining('encryptionKey is undefined') }
+  const host = { host: 'http://127.0.0.1:1/db', room: 'shop' }
+  await expect(openDatabase({ ...options, name: 'shop' })).rejects.toMatchObject(refused)
+  await expect(openDatabase({ ...options, name: 'shop', cluster: host })).rejects.toMatchObject(refused)
+  await expect(openRoom({ ...options, via: 'ws://127.0.0.1:1', witness: false })).rejects.toMatchObject(refused)
+  expect(existsSync(dir)).toBe(false)
+})
 
 describe('a database with an encryptionKey', () => {
   it('has nothing readable in any of its files, and everything after it is opened again', async () => {

@@ -42,7 +42,7 @@ describe.each([
 ])('%j', ({ isCompacted, isEncrypted }) => {
   const key = webcrypto.subtle.importKey('raw', randomBytes(32), 'HKDF', false, ['deriveBits'])
   const opened = async (more?: Partial<OpenOptions>): Promise<Database> =>
-    openDatabase(options({ ...more, encryptionKey: isEncrypted ? await key : undefined }))
+    openDatabase(options({ ...more, ...(isEncrypted && { encryptionKey: await key }) }))
 
   test('open without the option keeps past versions, and their limit', async () => {
     await write(opened({ history: { bytes } }), [1, 2], isCompacted)

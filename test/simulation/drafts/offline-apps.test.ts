@@ -4,7 +4,6 @@ import { expect, test, vi } from 'vitest'
 import { z } from 'zod'
 import { coreOf } from '../../../platform/simulation/cluster.ts'
 import { type SimulatedCluster, simulate } from '../../../platform/simulation/entry.ts'
-import { collectionLayer } from '../../../src/app/collections/layer.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import {
   collection,
@@ -16,6 +15,7 @@ import {
   joinOnOpen,
   renameField,
 } from '../../../src/index.ts'
+import { deploy } from '../../support/next-release.ts'
 
 let drawn = 0
 const notes = collection({
@@ -157,7 +157,7 @@ test('D11 drafts of an old schema are migrated, and change only their own fields
   await cluster.run(items.update('y', { name: ' desk ' }).kept)
   const upgraded = async (peer: typeof a) => {
     peer!.crash()
-    Object.assign(peer!, { layer: collectionLayer({ items: items2 }) })
+    deploy(peer!, { items: items2 })
     await peer!.open()
     return peer!.db as unknown as Database<{ items: typeof items2 }>
   }

@@ -61,6 +61,11 @@ it('tabs of one profile adopt replicas with the same key', async () => {
   for (const peer of [ada, bob, eve]) expect(peer.filesWith(word)).toEqual([])
 })
 
+it.each([undefined, null])('a key that is %s is refused', async encryptionKey => {
+  const peer = simulate(1).peer('p', { encryptionKey } as never)
+  await expect(peer.open()).rejects.toMatchObject({ code: 'VALIDATION' })
+})
+
 it('a key of another kind is refused', async () => {
   const wrong = await crypto.subtle.importKey('raw', new Uint8Array(32), 'PBKDF2', false, ['deriveBits'])
   const peer = simulate(1).peer('p', { encryptionKey: wrong })

@@ -8,6 +8,7 @@ import type { Lifecycle } from '../../../src/engine/cluster/lifecycle/driver.ts'
 import { collection, type Database, type MergeConflict, type Transaction } from '../../../src/index.ts'
 import { encodeKey } from '../../../src/kv/encoding/key.ts'
 import { settled } from '../../../src/kv/peer/writes/writes.ts'
+import { deploy } from '../../support/next-release.ts'
 import { isDeep, seedsOf } from '../../support/seeds.ts'
 import { advanceUntil } from '../../support/virtual-time.ts'
 
@@ -49,7 +50,7 @@ const until = (cluster: SimulatedCluster, holds: () => boolean) => advanceUntil(
 async function devices(seed: string | number, encryptionKey?: CryptoKey, isByName = false) {
   const cluster = simulate(seed)
   const laptop = cluster.peer('laptop', app)
-  const phone = cluster.peer('phone', { ...app, encryptionKey })
+  const phone = cluster.peer('phone', { ...app, ...(encryptionKey && { encryptionKey }) })
   await laptop.open()
   await phone.open()
   await cluster.run(laptop.db.put('laptop', 1))
@@ -112,7 +113,7 @@ test('documents are added after those to which they refer, also by code that doe
   })
   const link = await cluster.run(laptop.cluster.share({ via }))
   await phone.close()
-  Object.assign(phone, { layer: undefined })
+  deploy(phone, undefined)
   expect((await phone.open()).collections).toEqual({})
   expect((await cluster.run(phone.db.cluster.join(link, merging))).conflicts).toEqual([])
   expect(await cluster.run(laptop.collections.notes.count({ index: 'byTitle' }))).toBe(4)

@@ -1,9 +1,9 @@
 /** FORK8 and FORK9: what a merge makes of a lost history, in each kind of room. */
+
 import { describe, expect, it } from 'vitest'
 import { z } from 'zod'
 import { coreOf, type SimulatedPeer, simulate } from '../../../platform/simulation/cluster.ts'
 import { SimulatedWitness } from '../../../platform/simulation/witness.ts'
-import { collectionLayer } from '../../../src/app/collections/layer.ts'
 import type { Device } from '../../../src/hosting/sync/client/guest-core.ts'
 import { loadOwnMerge, Replica } from '../../../src/hosting/sync/replica/replica.ts'
 import { collection, type Database } from '../../../src/index.ts'
@@ -11,6 +11,7 @@ import { encodeValue } from '../../../src/kv/encoding/value-encode.ts'
 import { hasUnfinishedImport } from '../../../src/kv/peer/unfinished-imports.ts'
 import { importRow } from '../../../src/kv/rows/backup-rows.ts'
 import { emptyMigrations } from '../../support/migrations.ts'
+import { deploy } from '../../support/next-release.ts'
 import { strict } from '../../support/open-rules.ts'
 import { sleepIn } from '../../support/virtual-time.ts'
 import { GuestWorld } from '../guests/guest-world.ts'
@@ -57,7 +58,7 @@ class Room {
   }
 
   private boot(peer: SimulatedPeer<App>) {
-    Object.assign(peer, { layer: collectionLayer(release(this.version), undefined) })
+    deploy(peer, release(this.version))
     return peer.start()
   }
 
