@@ -1,6 +1,8 @@
-/** A database that is open as long as a component shows it, as a value with listeners. */
+/** A database that is open as long as a component exists, as a value with listeners. */
 import type { DatabaseEvent } from '../../src/api/types.ts'
 import { deletionEndOf } from '../../src/kv/database/deletion-end.ts'
+import { type Closable, closeOnceOpen, closeWhenIdle, type Opened, untilFormerClosed } from './closing.ts'
+import { followCalls } from './running-calls.ts'
 
 type HarmonyError = Extract<DatabaseEvent, { type: 'error' }>['error']
 
@@ -18,51 +20,87 @@ export type Opening<D> =
   /** `deleteDatabase` has removed the data, in any tab. `reopen` begins with an empty database. */
   | { readonly state: 'deleted'; readonly db?: undefined; readonly reopen: () => void }
 
-export interface Closable {
-  close(): Promise<void>
-}
-
 export interface OpeningStore<D> {
   readonly current: () => Opening<D>
-  /** Opens the database. The returned function closes it. There is one listener at a time. */
+  /**
+   * Opens the database. The returned function closes it, unless it is kept. There is one listener
+   * at a time.
+   */
   readonly subscribe: (listener: () => void) => () => void
+  /**
+   * Opens nothing, but keeps the database open without a subscription, as while React hides the
+   * component. This listener then hears of changes.
+   */
+  readonly keep: (listener: () => void) => () => void
 }
 
 const opening = { state: 'opening' } as const
 const retryMs = 2000
 
-export function openingOf<D extends Closable>(open: Opener<D>): OpeningStore<D> {
+/** @param isCleaningUp Whether the clean-up of the component's children is still to come. */
+export function openingOf<D extends Closable>(open: Opener<D>, isCleaningUp = () => false): OpeningStore<D> {
   let current: Opening<D> = opening
+  let end: (() => void) | undefined
+  const listeners: { subscriber?: () => void; keeper?: () => void } = {}
+  const listener = () => listeners.subscriber ?? listeners.keeper
+  const show = (next: Opening<D>): void => {
+    current = next
+    listener()?.()
+  }
+  const reopen = (): void => {
+    // Nothing would close it after the component has gone.
+    if (listener() === undefined) return
+    end?.()
+    end = keepOpen({ open, show, reopen, isCleaningUp })
+    show(opening)
+  }
+  const listen = (role: keyof typeof listeners, onChange: () => void): (() => void) => {
+    listeners[role] = onChange
+    if (role === 'subscriber' && end === undefined) reopen()
+    return () => {
+      delete listeners[role]
+      if (listener() !== undefined) return
+      end?.()
+      end = undefined
+      current = opening
+    }
+  }
   return {
     current: () => current,
-    subscribe(listener) {
-      let end = (): void => {}
-      const show = (next: Opening<D>): void => {
-        current = next
-        listener()
-      }
-      const reopen = (): void => {
-        end()
-        end = keepOpen(open, show, reopen)
-        show(opening)
-      }
-      reopen()
-      return () => {
-        end()
-        current = opening
-      }
-    },
+    subscribe: onChange => listen('subscriber', onChange),
+    keep: onChange => listen('keeper', onChange),
   }
 }
 
+interface Owner<D> {
+  readonly open: Opener<D>
+  readonly show: (next: Opening<D>) => void
+  readonly reopen: () => void
+  readonly isCleaningUp: () => boolean
+}
+
+/** What has to be closed at the end. */
+type Held =
+  | { readonly type: 'nothing' }
+  | { readonly type: 'opening'; readonly db: Promise<Closable | undefined> }
+  | ({ readonly type: 'open' } & Opened)
+
+const nothing: Held = { type: 'nothing' }
+
 /** Returns the function that ends it, after which it shows nothing more. */
-function keepOpen<D extends Closable>(open: Opener<D>, show: (next: Opening<D>) => void, reopen: () => void) {
+function keepOpen<D extends Closable>({ open, show, reopen, isCleaningUp }: Owner<D>): () => void {
   /** `final`: it has shown a state that only another opening leaves. */
   let phase: 'running' | 'final' | 'ended' = 'running'
-  let db: D | undefined
+  let held = nothing
+  const release = (): void => {
+    if (held.type === 'opening') closeOnceOpen(held.db)
+    else if (held.type === 'open') closeWhenIdle(held)
+    held = nothing
+  }
   const finish = (last: Opening<D>): void => {
     if (phase !== 'running') return
     phase = 'final'
+    if (held.type === 'opening') release()
     show(last)
   }
   /** The database is closed already. Until its data are gone, it counts as opening. */
@@ -81,24 +119,32 @@ function keepOpen<D extends Closable>(open: Opener<D>, show: (next: Opening<D>) 
     else if (event.type === 'outdated' || (event.type === 'peerOutdated' && event.side === 'self'))
       finish({ state: 'outdated' })
   }
-  const close = (): void => void db?.close().catch(() => {})
-  const attempt = async (): Promise<void> => {
+  const onOpen = (db: D): void => {
     if (phase !== 'running') return
-    try {
-      db = await open(onEvent)
-    } catch (thrown) {
-      const failed = { state: 'failed', error: thrown as HarmonyError, reopen } as const
-      if (phase !== 'running' || failed.error?.retryable !== true) return finish(failed)
-      setTimeout(attempt, retryMs)
-      return show(failed)
-    }
-    if (phase === 'running') show({ state: 'open', db })
-    else close()
+    const hadCalls = followCalls(db)
+    held = { type: 'open', db, wasBusy: () => hadCalls() || isCleaningUp() }
+    show({ state: 'open', db })
   }
-  // React's strict mode subscribes, ends that, and subscribes again, all in one turn.
+  const onFailure = (error: HarmonyError): void => {
+    held = nothing
+    const failed = { state: 'failed', error, reopen } as const
+    if (phase !== 'running' || error?.retryable !== true) return finish(failed)
+    setTimeout(attempt, retryMs)
+    show(failed)
+  }
+  const attempt = async (): Promise<void> => {
+    await untilFormerClosed()
+    if (phase !== 'running') return
+    // A microtask later, so that it is held before `open` can tell of an event.
+    const db = Promise.resolve(onEvent).then(open)
+    held = { type: 'opening', db: db.catch(() => undefined) }
+    await db.then(onOpen, onFailure)
+  }
+  // React's strict mode subscribes, ends that, and subscribes again, all in one turn. And a
+  // component that this one replaces may be cleaned up later in this turn.
   queueMicrotask(attempt)
   return (): void => {
     phase = 'ended'
-    close()
+    release()
   }
 }

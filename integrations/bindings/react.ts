@@ -6,6 +6,7 @@
  */
 import React from 'react'
 import type { Key, Live, PresenceEntry, PresenceState } from '../../src/api/types.ts'
+import type { Closable } from './closing.ts'
 import { type ClusterView, clusterStoreOf, type ViewedCluster } from './cluster-view.ts'
 import { type CommonProps, FieldDriver, type FieldOf, type FieldOptions, nameOfKey, type SaveText } from './field.ts'
 import {
@@ -18,7 +19,7 @@ import {
   viewOf,
   whenSettled,
 } from './live-value.ts'
-import { type Closable, type Opener, type Opening, openingOf } from './opening.ts'
+import { type Opener, type Opening, openingOf } from './opening.ts'
 import { noEntries, type PresenceSource, publish, unpublish } from './presence-state.ts'
 
 export type { ClusterView } from './cluster-view.ts'
@@ -214,9 +215,12 @@ export function usePresence<S = PresenceState>(db: PresenceSource, state?: S | n
 }
 
 /**
- * Keeps a database open while the component is mounted, and returns it with its loading state.
- * `key` has all values that `open` uses, such as the user: when one changes, the database is closed
- * and opened again. Pass `onEvent` on to `openDatabase`, for the states `outdated` and `deleted`.
+ * Keeps a database open while the component is mounted, also if it is hidden, and returns it with
+ * its loading state. `key` has all values that `open` uses, such as the user: when one changes, the
+ * database is closed and opened again. Pass `onEvent` on to `openDatabase`, for the states
+ * `outdated` and `deleted`.
+ *
+ * It closes after the clean-up of the children, and gives running calls up to ten seconds.
  * @example
  * ```tsx
  * import { openDatabase } from 'harmonydb'
@@ -233,7 +237,11 @@ export function usePresence<S = PresenceState>(db: PresenceSource, state?: S | n
 export function useDatabase<D extends Closable>(key: readonly unknown[], open: Opener<D>): Opening<D> {
   // React compares only the parts that both keys have.
   // biome-ignore lint/correctness/useExhaustiveDependencies: the key stands for the function
-  const { subscribe, current } = React.useMemo(() => openingOf(open), [key.length, ...key])
+  const { subscribe, keep, current } = React.useMemo(() => openingOf(open), [key.length, ...key])
+  const [, render] = React.useReducer((count: number) => count + 1, 0)
+  // `Activity` ends all other effects while it hides a component. Versions without it may skip this
+  // clean-up, if `Suspense` hides the component when it unmounts.
+  React.useInsertionEffect(() => (React.Activity === undefined ? undefined : keep(render)), [keep])
   return React.useSyncExternalStore(subscribe, current, current)
 }
 

@@ -7,7 +7,10 @@ import {
   type MaybeRef,
   type MaybeRefOrGetter,
   onActivated,
+  onBeforeUnmount,
   onDeactivated,
+  onMounted,
+  onUnmounted,
   type ShallowRef,
   shallowRef,
   toValue,
@@ -16,6 +19,7 @@ import {
   watchEffect,
 } from 'vue'
 import type { Key, KeyPart, Live, PresenceEntry, PresenceState } from '../../src/api/types.ts'
+import type { Closable } from './closing.ts'
 import { type ClusterView, clusterStoreOf, type ViewedCluster } from './cluster-view.ts'
 import { type CommonProps, FieldDriver, type FieldOf, type FieldOptions, nameOfKey, type SaveText } from './field.ts'
 import {
@@ -27,7 +31,7 @@ import {
   viewOf,
   whenSettled,
 } from './live-value.ts'
-import { type Closable, type Opener, type Opening, openingOf } from './opening.ts'
+import { type Opener, type Opening, openingOf } from './opening.ts'
 import { noEntries, type PresenceSource, publish, unpublish } from './presence-state.ts'
 
 export type { ClusterView } from './cluster-view.ts'
@@ -248,6 +252,8 @@ export function usePresence<S = PresenceState>(
  * loading state. `key` has all values that `open` uses, such as `() => [props.user]` or
  * `[userRef]`: when one changes, the database is closed and opened again. Pass `onEvent` on to
  * `openDatabase`, for the states `outdated` and `deleted`.
+ *
+ * It closes after the clean-up of the children, and gives running calls up to ten seconds.
  */
 export function useDatabase<D extends Closable>(
   key: MaybeRefOrGetter<readonly unknown[]>,
@@ -266,8 +272,9 @@ export function useDatabase<D extends Closable>(
     if (now.length !== last.length || now.some((part, at) => !Object.is(part, last[at]))) last = now
     return last
   }
+  const isUnmounting = unmountingOfComponent()
   const keepOpen = (onCleanup: (end: () => void) => void): void => {
-    const { subscribe, current } = openingOf(open)
+    const { subscribe, current } = openingOf(open, isUnmounting)
     onCleanup(
       subscribe(() => {
         opening.value = current()
@@ -306,13 +313,31 @@ function mayHideChanges(part: unknown): boolean {
 /** False while `KeepAlive` hides the calling component. */
 function activityOfComponent(): Readonly<ShallowRef<boolean>> {
   const isActive = shallowRef(true)
-  const component = getCurrentInstance()
-  // A store has a scope of its own, and does not follow the component that has used it first.
-  if (component !== null && Object(component).scope === getCurrentScope()) {
+  if (isInComponent()) {
     onActivated(() => (isActive.value = true))
     onDeactivated(() => (isActive.value = false))
   }
   return isActive
+}
+
+/**
+ * Whether the calling component has begun to unmount, and its children's `onUnmounted` is still to
+ * come. Within `Suspense`, Vue defers that until the transition to the next page has ended.
+ */
+function unmountingOfComponent(): () => boolean {
+  let phase: 'new' | 'mounted' | 'unmounting' | 'unmounted' = 'new'
+  if (isInComponent()) {
+    onMounted(() => (phase = 'mounted'))
+    onBeforeUnmount(() => (phase = phase === 'mounted' ? 'unmounting' : 'unmounted'))
+    onUnmounted(() => (phase = 'unmounted'))
+  }
+  return () => phase === 'unmounting'
+}
+
+/** A store has a scope of its own, and does not follow the component that has used it first. */
+function isInComponent(): boolean {
+  const component = getCurrentInstance()
+  return component !== null && Object(component).scope === getCurrentScope()
 }
 
 /** Components on a server are never unmounted, so nothing would end a subscription. */

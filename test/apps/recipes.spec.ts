@@ -92,9 +92,9 @@ async function reconnect({ page, line }: Device): Promise<void> {
   await page.evaluate(() => dispatchEvent(new Event('online')))
 }
 
-async function startNext(recipe: Recipe): Promise<void> {
+async function startNext(recipe: Recipe, more: object = {}): Promise<void> {
   // By default, a build asks the public registry for advisories.
-  const config = { turbopack: { root }, experimental: { agentUpgrade: false } }
+  const config = { turbopack: { root }, experimental: { agentUpgrade: false }, ...more }
   recipe.write('next.config.js', `export default ${JSON.stringify(config)}`)
   await recipe.start({ NEXT_TELEMETRY_DISABLED: '1', NEXT_IGNORE_INCORRECT_LOCKFILE: '1' })
 }
@@ -128,10 +128,16 @@ test("Vitest tests the tutorial's components, and stores nothing @once", ({ reci
 test('a local-first page of Next.js opens its database only in the browser @once', async ({ recipe, newDevice }) => {
   test.slow()
   recipe.follow('A local-first page in Next.js')
-  await startNext(recipe)
+  recipe.write('app/about/page.jsx', 'export default () => <h1>About</h1>')
+  await startNext(recipe, { cacheComponents: true })
   const { page, line } = await newDevice()
   await add(page, 'bread')
   await shows(page, 'bread')
+  await page.getByLabel('New item').fill('half an ite')
+  await page.evaluate("next.router.push('/about')")
+  await expect(page.getByRole('heading', { name: 'About' })).toBeVisible()
+  await page.goBack()
+  await expect(page.getByRole('textbox', { name: 'New item' })).toHaveValue('half an ite')
   const tab = await page.context().newPage()
   await tab.goto(page.url())
   await shows(tab, 'bread')

@@ -1,4 +1,4 @@
-/** `useDatabase` and `useObjectUrl`, through Vue. `test/apps` has them in React. */
+/** The states of `useDatabase`, and `useObjectUrl`, through Vue. `test/apps` has them in React. */
 // @vitest-environment-options { "isolated": "integrations/opening-hook" }
 import { resolveObjectURL } from 'node:buffer'
 import { expect, it, onTestFinished, vi } from 'vitest'
@@ -41,10 +41,48 @@ it('opens again for another key, and closes each database, also one that opens t
 
   user.value = { name: 'bob' }
   await pass()
+  expect([opening.value.state, calls.length]).toEqual(['opening', 1])
+  await pass(100)
   expect([opening.value.state, calls[0]!.db.isClosed]).toEqual(['opening', true])
   scope.stop()
   await calls[1]!.succeed()
   expect([opening.value.state, calls[1]!.db.isClosed, calls.length]).toEqual(['opening', true, 2])
+})
+
+it('waits for a former opening and its close, but not for ever', async () => {
+  const { calls, open } = openings()
+  const { subscribe } = openingOf(open)
+  let stop = subscribe(() => {})
+  const remount = (ms: number) => {
+    stop()
+    stop = subscribe(() => {})
+    return pass(ms)
+  }
+  await pass()
+  await remount(2000)
+  calls[0]!.db.close = () => new Promise(resolve => setTimeout(resolve, 2500))
+  await calls[0]!.succeed()
+  await pass(2000)
+  expect(calls).toHaveLength(1)
+  await pass(500)
+  expect(calls).toHaveLength(2)
+  await remount(3000)
+  expect(calls).toHaveLength(3)
+  await calls[1]!.succeed()
+  expect(calls[1]!.db.isClosed).toBe(true)
+})
+
+it('opens nothing for a component that has gone', async () => {
+  const { calls, open } = openings()
+  const { subscribe, current } = openingOf(open)
+  const stop = subscribe(() => {})
+  await pass()
+  await calls[0]!.fail({ code: 'FORBIDDEN' })
+  const failed = current()
+  stop()
+  if (failed.state === 'failed') failed.reopen()
+  await pass(100)
+  expect([failed.state, calls.length]).toEqual(['failed', 1])
 })
 
 it('opens once in strict mode, and tries again only after a retryable error', async () => {

@@ -3,6 +3,7 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { createRenderer, effectScope, h, KeepAlive, nextTick, reactive, ref, Suspense, shallowRef } from 'vue'
 import { z } from 'zod'
+import { untilFormerClosed } from '../../../integrations/bindings/closing.ts'
 import { useCluster, useDatabase, useLive, usePresence, useValue } from '../../../integrations/bindings/vue.ts'
 import { openDatabase } from '../../../platform/node/entry.ts'
 import { collection } from '../../../src/app/collections/define.ts'
@@ -84,7 +85,11 @@ describe('the key of useDatabase', () => {
   function openings(key: Parameters<typeof useDatabase>[0]) {
     const opener = vi.fn(async () => ({ close: async () => {} }))
     scope.run(() => useDatabase(key, opener))
-    return () => new Promise(resolve => setTimeout(() => resolve(opener.mock.calls.length)))
+    return async () => {
+      await nextTick()
+      await untilFormerClosed()
+      return new Promise(resolve => setTimeout(() => resolve(opener.mock.calls.length)))
+    }
   }
 
   it('follows its refs, and parts that it did not have at first', async () => {
