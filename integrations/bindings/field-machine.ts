@@ -152,6 +152,10 @@ const isKept = ({ progress }: Write<unknown>): boolean => progress === 'kept' ||
 export const isOnlyOnPage = <D>({ phase, newest, isAttached }: State<D>): boolean =>
   phase.type === 'failed' ? phase.holder === 'page' && isAttached : newest !== undefined && !isKept(newest)
 
+/** Whether the newest `save` has yet to answer. A draft answers at once. */
+export const isOnItsWay = <D>({ phase, newest }: State<D>): boolean =>
+  phase.type === 'writing' && newest?.progress === 'running'
+
 /** Why the text that is shown was not saved, or will not be. */
 export function errorIn<D>({ phase, newest }: State<D>): Error | undefined {
   if (phase.type === 'failed') return phase.error
@@ -275,7 +279,7 @@ function retiring<D>(state: State<D>, number: number, effects: Effect<D>[]): Sta
 const plain = (text: string | undefined): string | undefined => text?.trim().toLowerCase()
 
 /** This only ends a wait early. If a schema changes more than that, a preview or commit does. */
-const isAlike = (value: string | undefined, text: string | undefined): boolean => plain(value) === plain(text)
+export const isAlike = (value: string | undefined, text: string | undefined): boolean => plain(value) === plain(text)
 
 /** Takes the steps that are due, and sets the text. */
 function settled<D>(before: State<D>): State<D> {

@@ -139,7 +139,7 @@ export function useValue<V = unknown>(
 /**
  * Binds a text input to a stored value. It saves each keystroke at once, and shows the typed text
  * until the value has caught up.
- * @param key Names the document. With another key, the input starts afresh.
+ * @param key Names the document. With another key, the input shows that document's text.
  * @param value The stored text. `undefined` means loading, and makes the input read-only.
  * @example
  * ```tsx
@@ -154,12 +154,11 @@ export function useValue<V = unknown>(
 export function useField(key: Key, value: string | undefined, save: SaveText, options: FieldOptions = {}): Field {
   const name = nameOfKey(key)
   // Not `useMemo`: React may drop its value, and the typed text with it.
-  let [held, hold] = React.useState(() => ({ name, field: new FieldDriver(value, save, options) }))
-  if (held.name !== name) {
-    held = { name, field: new FieldDriver(value, save, options, held.field) }
-    hold(held)
+  let [field, hold] = React.useState(() => new FieldDriver(value, save, options, name))
+  if (field.name !== name) {
+    field = field.forKey(name, value, save, options)
+    hold(field)
   }
-  const { field } = held
   const view = React.useSyncExternalStore(field.subscribe, field.current, field.current)
   // On a server, React 18 warns of a layout effect.
   const useEarlyEffect = typeof document === 'undefined' ? React.useEffect : React.useLayoutEffect

@@ -132,7 +132,7 @@ export function useValue<V = unknown>(
 /**
  * Binds a text input to a stored value, as in `<input v-bind="title.input">`. It saves each
  * keystroke at once, and shows the typed text until the value has caught up.
- * @param key Names the document. With another key, the input starts afresh.
+ * @param key Names the document. With another key, the input shows that document's text.
  * @param value The stored text. `undefined` means loading, and makes the input read-only.
  * @example
  * ```ts
@@ -160,14 +160,13 @@ export function useField(
       if (nameNow() !== own) throw new Error('the key has changed before this text could be saved')
       return save(text)
     }
-  let name = nameNow()
-  const field = shallowRef(new FieldDriver(toValue(value), saveFor(name), options))
+  const first = nameNow()
+  const field = shallowRef(new FieldDriver(toValue(value), saveFor(first), options, first))
   const view = shallowRef(field.value.current())
 
   function fieldOfKey(): FieldDriver {
     const now = nameNow()
-    if (now !== name) field.value = new FieldDriver(toValue(value), saveFor(now), options, field.value)
-    name = now
+    if (now !== field.value.name) field.value = field.value.forKey(now, toValue(value), saveFor(now), options)
     return field.value
   }
 
@@ -182,7 +181,7 @@ export function useField(
       },
       { immediate: true, flush: 'sync' },
     )
-    watch([field, () => toValue(value)], () => fieldOfKey().receive(toValue(value), saveFor(name), options))
+    watch([field, () => toValue(value)], () => fieldOfKey().receive(toValue(value), saveFor(nameNow()), options))
   }
   return {
     get input() {
