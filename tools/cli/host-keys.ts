@@ -1,6 +1,8 @@
 /** The keys of `harmonydb host`: making one, and reading them from a file or the environment. */
 import { writeFileSync } from 'node:fs'
+import { dirname } from 'node:path'
 import { nodeRandom } from '../../platform/node/host.ts'
+import { systemFiles } from '../../platform/node/storage/files.ts'
 import { isGeneratedSecret } from '../../src/base/secret.ts'
 import { secretFrom } from '../../src/index.ts'
 import { systemFailure, usage } from './exit-status.ts'
@@ -12,6 +14,7 @@ export async function makeHostKey(file: string | undefined, output: Output): Pro
   if (file === undefined) return output.line(key)
   try {
     writeFileSync(file, `${key}\n`, { flag: 'wx', mode: 0o600, flush: true })
+    systemFiles.syncDirectory(dirname(file))
   } catch (cause) {
     if ((cause as NodeJS.ErrnoException).code !== 'EEXIST') throw systemFailure(`${file} cannot be written`, cause)
     throw usage(`${file} exists, and rooms may need the key in it; for a further key, leave the file out`)

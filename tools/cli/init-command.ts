@@ -4,8 +4,10 @@
  * would stay in the unit file, and create the room again on a new disk.
  */
 import { existsSync, rmSync, writeFileSync } from 'node:fs'
+import { dirname } from 'node:path'
 import { askControl } from '../../platform/node/control/operations.ts'
 import { nodeRandom } from '../../platform/node/host.ts'
+import { systemFiles } from '../../platform/node/storage/files.ts'
 import { coreJoin, HarmonyError, isHarmonyError, secretFrom } from '../../src/index.ts'
 import { systemFailure, usage } from './exit-status.ts'
 import { secretOf } from './option-values.ts'
@@ -47,6 +49,7 @@ async function withSecret(file: string | undefined, secret: string, create: () =
   if (file === undefined) return create()
   try {
     writeFileSync(file, `${secret}\n`, { mode: 0o600, flag: 'wx', flush: true })
+    systemFiles.syncDirectory(dirname(file))
   } catch (cause) {
     if ((cause as NodeJS.ErrnoException).syscall !== 'open') rmSync(file, { force: true })
     throw systemFailure(`${file} cannot be written`, cause)

@@ -79,6 +79,7 @@ export async function restoreWitness(file: string, options: WitnessCommandOption
   const unfinished = join(dir, unfinishedRestoreName)
   try {
     await writeFile(unfinished, '', { flush: true })
+    systemFiles.syncDirectory(dir)
     await db.import(source.bytes === undefined ? source.stream() : source)
     if (!(await isOfWitness(db))) throw usage(`${file} is no backup of a witness; use \`harmonydb restore\``)
     await markRestored(db)

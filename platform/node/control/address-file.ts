@@ -10,7 +10,7 @@
 import { randomBytes } from 'node:crypto'
 import { readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { systemFiles } from '../storage/files.ts'
+import { renameDurably } from '../storage/durable-rename.ts'
 import type { ControlAddress } from './client.ts'
 
 export const serveFile = '.serve.json'
@@ -31,8 +31,8 @@ export async function announceControl(
   address: ControlAddress,
 ): Promise<() => Promise<void>> {
   const temporary = join(dir, `${name}.${process.pid}`)
-  await writeFile(temporary, `${JSON.stringify({ pid: process.pid, ...address })}\n`, { mode: 0o600 })
-  systemFiles.rename(temporary, join(dir, name))
+  await writeFile(temporary, `${JSON.stringify({ pid: process.pid, ...address })}\n`, { mode: 0o600, flush: true })
+  renameDurably(temporary, join(dir, name))
   return async () => {
     if ((await readAddressFile(dir, name))?.token === address.token) await rm(join(dir, name)).catch(() => {})
   }

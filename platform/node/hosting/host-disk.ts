@@ -14,6 +14,7 @@ import { isId128 } from '../../../src/base/ids.ts'
 import type { HostDisk } from '../../../src/hosting/host/ports.ts'
 import { freeBytesOf } from '../free-space.ts'
 import { openDirectory } from '../storage/directory.ts'
+import { renameDurably } from '../storage/durable-rename.ts'
 import { exists, storageError, systemCode, systemFiles } from '../storage/files.ts'
 import { takeLock } from '../storage/lock.ts'
 import { namesIn } from '../storage/stored-database.ts'
@@ -76,8 +77,8 @@ function readIfPresent(path: string): Uint8Array | undefined {
 
 function replaceFile(path: string, bytes: Uint8Array): void {
   try {
-    fs.writeFileSync(`${path}.new`, bytes, { mode: 0o600 })
-    fs.renameSync(`${path}.new`, path)
+    fs.writeFileSync(`${path}.new`, bytes, { mode: 0o600, flush: true })
+    renameDurably(`${path}.new`, path)
   } catch (cause) {
     throw storageError(cause, `writing ${path}`)
   }
@@ -87,8 +88,7 @@ function setAside(path: string): string {
   const aside = path + damagedSuffix
   remove(aside)
   try {
-    fs.renameSync(path, aside)
-    systemFiles.syncDirectory(dirname(path))
+    renameDurably(path, aside)
     return aside
   } catch (cause) {
     throw storageError(cause, `renaming ${path}`)

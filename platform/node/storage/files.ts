@@ -37,6 +37,7 @@ export interface Files {
   gather(begin: () => void): void
   datasyncNow(file: number): void
   close(file: number): void
+  /** A power failure may undo it, so callers use `durable-rename.ts`. */
   rename(from: string, to: string): void
   remove(path: string): void
   list(directory: string): string[]
@@ -87,7 +88,7 @@ export const systemFiles: Files = {
   remove: path => patiently(() => fs.unlinkSync(path)),
   list: directory => fs.readdirSync(directory),
   syncDirectory(directory) {
-    // Windows cannot open directories. Its volume journal makes a rename durable.
+    // Windows cannot sync directories. A flush of a file stores its name, too.
     if (process.platform === 'win32') return
     let handle: number | undefined
     try {
@@ -105,23 +106,38 @@ export const systemFiles: Files = {
  * Network and shared file systems (CIFS, VirtualBox, some volumes) cannot sync directories, and
  * store names by their own rules. A directory that may be written but not read cannot be opened.
  */
-const cannotSync: ReadonlySet<unknown> = new Set(['EINVAL', 'ENOSYS', 'ENOTSUP', 'EOPNOTSUPP', 'EACCES', 'EPERM'])
+export const cannotSync: ReadonlySet<unknown> = new Set([
+  'EINVAL',
+  'ENOSYS',
+  'ENOTSUP',
+  'EOPNOTSUPP',
+  'EACCES',
+  'EPERM',
+])
 
 const inUse: ReadonlySet<unknown> = new Set(['EPERM', 'EACCES', 'EBUSY'])
 const patienceMs = 2_000
 
 /**
- * On Windows, virus scanners and indexers hold new files open for a moment: retries for a while.
+ * On Windows, virus scanners and indexers hold new files open for a moment, so a call is retried
+ * for a while. The returned function gives the pause after an error in milliseconds, or throws it.
  */
-function patiently(run: () => void): void {
+export function retryPauses(): (error: unknown) => number {
   const untilMs = performance.now() + patienceMs
-  for (let retries = 0; ; retries++) {
+  let retries = 0
+  return error => {
+    if (process.platform !== 'win32' || !inUse.has(systemCode(error)) || performance.now() > untilMs) throw error
+    return backoffMs({ minMs: 5 }, retries++)
+  }
+}
+
+export function patiently(run: () => void): void {
+  for (const pauseAfter = retryPauses(); ;) {
     try {
       return run()
     } catch (error) {
-      if (process.platform !== 'win32' || !inUse.has(systemCode(error)) || performance.now() > untilMs) throw error
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, pauseAfter(error))
     }
-    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, backoffMs({ minMs: 5 }, retries))
   }
 }
 

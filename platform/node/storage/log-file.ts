@@ -272,7 +272,7 @@ class NodeLogFile implements LogFile {
     const fields = this.nextFields()
     const { prepared } = this
     if (prepared?.number === fields.number && prepared.base === fields.base) {
-      this.segments.push(usePrepared(files, directory, prepared))
+      this.segments.push(usePrepared(files, prepared))
       this.prepared = undefined
       return
     }

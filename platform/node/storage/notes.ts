@@ -1,7 +1,7 @@
 /** Small files beside a database's pages and logs, each read and replaced as a whole. */
-import { open, readFile, rename } from 'node:fs/promises'
-import { dirname } from 'node:path'
-import { systemCode, systemFiles } from './files.ts'
+import { open, readFile } from 'node:fs/promises'
+import { renameDurably } from './durable-rename.ts'
+import { systemCode } from './files.ts'
 import { unusable } from './unusable.ts'
 
 export const contentOf = (file: string): Promise<Buffer | undefined> =>
@@ -20,8 +20,7 @@ export async function replace(file: string, content: Uint8Array | string): Promi
     } finally {
       await handle.close()
     }
-    await rename(`${file}.new`, file)
-    systemFiles.syncDirectory(dirname(file))
+    renameDurably(`${file}.new`, file)
   } catch (cause) {
     throw unusable(file, cause)
   }

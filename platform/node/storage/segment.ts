@@ -34,6 +34,7 @@ import { crc32c } from '../../../src/base/checksum.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { giveBackMemory, takeMemory } from '../../../src/base/spare-memory.ts'
 import { damagedStorage } from '../../../src/base/storage-errors.ts'
+import { renameDurably } from './durable-rename.ts'
 import { type Files, zeros } from './files.ts'
 
 export const headBytes = 4096
@@ -91,8 +92,7 @@ export function createSegment(
     if (content.length > 0) files.write(file, content, headBytes)
     writeZeros(files, file, headBytes + content.length, headBytes + dataBytes)
     files.datasyncNow(file)
-    files.rename(unfinished, path)
-    files.syncDirectory(directory)
+    renameDurably(unfinished, path, files)
     return { number, path, base, dataBytes, file }
   } catch (error) {
     files.close(file)
@@ -166,10 +166,9 @@ export function prepareSegment(
 }
 
 /** @throws The system's errors. */
-export function usePrepared(files: Files, directory: string, prepared: PreparedSegment): Segment {
+export function usePrepared(files: Files, prepared: PreparedSegment): Segment {
   const { number, path, base, dataBytes, file, unfinished } = prepared
-  files.rename(unfinished, path)
-  files.syncDirectory(directory)
+  renameDurably(unfinished, path, files)
   return { number, path, base, dataBytes, file }
 }
 

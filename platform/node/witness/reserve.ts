@@ -1,8 +1,9 @@
 /** A deletion must be written before it frees anything. This file keeps the space for that. */
 import { randomBytes } from 'node:crypto'
-import { existsSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { freeBytesOf } from '../free-space.ts'
+import { renameDurably } from '../storage/durable-rename.ts'
 
 const mib = 2 ** 20
 /** A paused database continues only when its probe of 8 MiB fits. */
@@ -53,8 +54,8 @@ export class Reserve {
       this.state = 'kept'
       try {
         // A file system may compress zeros.
-        writeFileSync(unfinished, randomBytes(bytes))
-        renameSync(unfinished, this.path)
+        writeFileSync(unfinished, randomBytes(bytes), { flush: true })
+        renameDurably(unfinished, this.path)
       } finally {
         rmSync(unfinished, { force: true })
       }

@@ -1,9 +1,10 @@
 /** A bucket in a folder, such as one on another disk. It is one that several hosts may share. */
 import { randomUUID } from 'node:crypto'
-import { mkdir, open, readdir, readFile, rename, rm, rmdir, stat } from 'node:fs/promises'
+import { mkdir, open, readdir, readFile, rm, rmdir, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { HarmonyError, messageOf } from '../../../../src/base/errors.ts'
 import type { Bucket, Listed, ListPage } from '../../../../src/hosting/host/backup/bucket.ts'
+import { renameDurablyAsync, syncDirectoryAsync } from '../../storage/durable-rename.ts'
 import { isMountPoint, mountPointOf } from './mount-point.ts'
 
 /** A mounted file system may hang. */
@@ -39,14 +40,13 @@ export class FolderBucket implements Bucket {
         } finally {
           await file.close()
         }
-        await rename(temporary, path)
+        await renameDurablyAsync(temporary, path)
       } catch (error) {
         await rm(temporary, { force: true }).catch(() => {})
         throw error
       }
-      await syncFolder(folder)
       for (let made = folder; firstMade !== undefined && made.length >= firstMade.length; made = dirname(made))
-        await syncFolder(dirname(made))
+        await syncDirectoryAsync(dirname(made))
     })
   }
 
@@ -109,10 +109,4 @@ export class FolderBucket implements Bucket {
       clearTimeout(timer)
     }
   }
-}
-
-async function syncFolder(path: string): Promise<void> {
-  if (process.platform === 'win32') return
-  const folder = await open(path, 'r')
-  await folder.sync().finally(() => folder.close())
 }
