@@ -15,6 +15,7 @@ Examples:
 Keys:
   A key is a JSON array of parts, '["user",1]', or a plain string, which is a key with one part: user is ["user"].
   Parts are strings, numbers, true and false, {"$bigint":"123"} and {"$bytes":"base64"}.
+  A key or value that begins with - goes last, after --: harmonydb delete --dir ./data -- -V1StGXR8
 
 Values:
   JSON, or a plain string if it cannot be mistaken for JSON. Integers beyond 2^53 become bigints. Types that JSON lacks are written as an object with one name:
@@ -123,6 +124,7 @@ const examples: Readonly<Record<string, readonly string[]>> = {
     '$ harmonydb import people.csv --collection people --rules rules.ts',
     '$ harmonydb import people.csv --collection people --key id --typed --type born=date',
     '$ harmonydb import survey.csv --collection answers --key id --typed --null NA --pad-rows',
+    '$ harmonydb import mongoexport.json --collection people --key _id',
     '$ harmonydb scan --json | harmonydb import - --dir ./copy',
   ],
   backup: [

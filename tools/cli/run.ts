@@ -1,6 +1,7 @@
 /** Runs one command line: arguments in, exit status out. All its output goes to `output`. */
 import { CommanderError } from 'commander'
 import { exitStatus, failureOf } from './exit-status.ts'
+import { dashAdvice, refuseMisread } from './misread-arguments.ts'
 import { type Output, ReaderGone } from './output.ts'
 import { createProgram } from './program.ts'
 
@@ -25,12 +26,17 @@ export async function runCommandLine(args: readonly string[], options: RunOption
   const said: Promise<void>[] = []
   const program = createProgram(
     output,
-    { writeOut: text => said.push(output.raw(text)), writeErr: text => output.note(text.trimEnd()) },
+    {
+      writeOut: text => said.push(output.raw(text)),
+      writeErr: text => output.note(text.trimEnd()),
+      outputError: (text, write) => write(/^error: unknown option .*\n$/.test(text) ? `${text}${dashAdvice}` : text),
+    },
     version,
     untilStopped,
     script,
   )
   try {
+    refuseMisread(program, args)
     await program.parseAsync(args, { from: 'user' })
     return exitStatus.done
   } catch (error) {
