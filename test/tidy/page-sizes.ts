@@ -55,7 +55,7 @@ const wordsMax: Readonly<Record<string, number>> = {
   'operate/testing': 1750,
   'operate/upgrading': 2450,
   'reference/benchmarks': 4250,
-  'reference/command-line': 1500,
+  'reference/command-line': 1550,
   'reference/errors': 1150,
   'reference/glossary': 950,
   'reference/limits': 850,

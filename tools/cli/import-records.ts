@@ -16,9 +16,10 @@ import {
 import type { Result } from '../../src/platform.ts'
 import { endMark, strayEndMark, withoutEndMark } from './end-mark.ts'
 import { usage } from './exit-status.ts'
+import { fromExtendedJson } from './extended-json.ts'
 import type { Destination, HeaderFault, ImportedRecord, Input, Note, RecordOptions } from './import-input.ts'
 import { documentsOf } from './json-documents.ts'
-import { type JsonSurvey, surveyOfFile, surveyOfPipe } from './json-survey.ts'
+import { type Decode, type JsonSurvey, surveyOfFile, surveyOfPipe } from './json-survey.ts'
 import type { Line } from './lines.ts'
 import { asUtf8, textBytesMax, withHead } from './text-input.ts'
 import { type LastRow, noteTotal } from './total-row.ts'
@@ -27,7 +28,8 @@ import { unwrapAdvice } from './wrapped-list.ts'
 const plainRecords: RecordOptions = { format: 'auto', keyFields: [], prefix: [], typed: false, quotes: 'auto' }
 /** `scan --json` prints the version, which a new entry cannot have. */
 const knownFields = ['key', 'value', 'space', 'version']
-const otherFieldsMax = 20
+/** Names of fields may be data, and so unbounded. */
+const fieldNotesMax = 20
 const encodingAdvice = 'save it as UTF-8, or name its encoding, as in --encoding windows-1252 or --encoding utf-16le'
 
 /** @param again Gives the same bytes once more. Undefined for a pipe. */
@@ -49,15 +51,15 @@ export async function* recordsOf(
   }
   const linesIn = (text: AsyncIterable<Uint8Array>) =>
     filled(documentsOf(head.includes('\r') && !head.includes('\n') ? withLineFeeds(text) : text, textBytesMax))
+  const noteOnce = onceEach(note)
   if (destination !== undefined) {
-    const { zone } = options
+    const decode: Decode = (text, line) => parseDocument(text, options, text => noteOnce(line, text))
     const lines = linesIn(all)
-    const survey = again ? surveyOfFile(lines, () => linesIn(textOf(again())), zone) : surveyOfPipe(lines, zone)
+    const survey = again ? surveyOfFile(lines, () => linesIn(textOf(again())), decode) : surveyOfPipe(lines, decode)
     return yield* documentsFor(destination, survey, note)
   }
   const unused = (['type', 'dates'] as const).find(name => options[name] !== undefined)
   if (unused !== undefined) throw usage(`--${unused} needs --collection, unless the file is CSV`)
-  const others = new Set<string>()
   const frame = new TextFrame()
   let keyLines = 0
   for await (const line of linesIn(all)) {
@@ -77,14 +79,18 @@ export async function* recordsOf(
         continue
       }
     }
-    yield ofDocument(line, options, name => {
-      if (others.has(name) || others.size >= otherFieldsMax) return
-      others.add(name)
-      const text = `only "key" and "value" are stored, and not: ${name.slice(0, 80)}; --key stores whole records`
-      note(line.number, text)
-    })
+    yield ofDocument(line, options, text => noteOnce(line.number, text))
   }
   frame.assertClosed()
+}
+
+function onceEach(note: Note): Note {
+  const noted = new Set<string>()
+  return (line, text) => {
+    if (noted.has(text) || noted.size >= fieldNotesMax) return
+    noted.add(text)
+    note(line, text)
+  }
 }
 
 /** @param head The file's first bytes, which decide if its name does not. Undefined: JSON. */
@@ -135,22 +141,36 @@ function advised(record: Result<ImportedRecord>, given: unknown, { key }: Destin
   return invalidValue(record.error.message + unwrapAdvice(given))
 }
 
-function ofDocument(line: Line, options: RecordOptions, onOther: (name: string) => void): Input {
+function ofDocument(line: Line, options: RecordOptions, note: (text: string) => void): Input {
   const { number } = line
   if ('problem' in line) return { number, bytes: 0, record: invalidValue(line.problem) }
-  return { number, bytes: line.text.length, record: parseRecord(line.text, options, onOther) }
+  return { number, bytes: line.text.length, record: parseRecord(line.text, options, note) }
 }
 
-/** @param onOther Called with each field that is not stored. */
+/** A document that `scan --json` has printed. It is literal, so that a copy equals its original. */
+const isScanned = (json: unknown): boolean => Object.keys(Object(json)).join() === 'id,document'
+
+function parseDocument(text: string, options: RecordOptions, note: (text: string) => void): Result<unknown> {
+  const parsed = parseJson(text)
+  const isForeign = parsed.ok && !isScanned(parsed.value)
+  const json = isForeign ? fromExtendedJson(parsed.value, text, { type: options.type, note }) : parsed
+  return json.ok ? valueFromJson(json.value, options.zone) : json
+}
+
+/** @param note Gets what is left out of the record, or loses its type. */
 export function parseRecord(
   text: string,
   options = plainRecords,
-  onOther?: (name: string) => void,
+  note: (text: string) => void = () => {},
 ): Result<ImportedRecord> {
   const parsed = parseJson(text)
   if (!parsed.ok) return parsed
   const { keyFields, prefix } = options
-  const fields = parsed.value
+  // The keys and values of a backup are literal. Those from mongoexport have an `_id` beside them.
+  const isForeign = keyFields.length > 0 ? !isScanned(parsed.value) : Object.hasOwn(Object(parsed.value), '_id')
+  const json = isForeign ? fromExtendedJson(parsed.value, text, { note }) : parsed
+  if (!json.ok) return json
+  const fields = json.value
   if (typeof fields !== 'object' || fields === null || Array.isArray(fields))
     return invalidValue('the record is not a JSON object')
   if (keyFields.length === 0 && Object.hasOwn(fields, 'collection') && Object.hasOwn(fields, 'document'))
@@ -168,7 +188,9 @@ export function parseRecord(
   if (!decodedKey.ok) return decodedKey
   const decoded = valueFromJson(keyFields.length === 0 ? value : fields, options.zone)
   if (!decoded.ok) return decoded
-  if (keyFields.length === 0) for (const name in fields) if (!knownFields.includes(name)) onOther?.(name)
+  for (const name of keyFields.length === 0 ? Object.keys(fields) : [])
+    if (!knownFields.includes(name))
+      note(`only "key" and "value" are stored, and not: ${name.slice(0, 80)}; --key stores whole records`)
   const record = recordOf(prefix, decodedKey.value, decoded.value)
   if (keyFields.length > 0 || space === undefined || !record.ok) return record
   const name = keyFromJson(space)

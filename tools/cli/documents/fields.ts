@@ -8,6 +8,7 @@ import { lacksMark } from '../csv/column-marks.ts'
 import type { DateOptions } from '../csv/dates.ts'
 import type { DecimalMark } from '../csv/notation.ts'
 import type { TimeColumn } from '../csv/time-census.ts'
+import { fromExtendedJson } from '../extended-json.ts'
 import { type FieldType, fieldTypes } from '../import-input.ts'
 import { dayOf, timeOf } from './times.ts'
 
@@ -61,7 +62,9 @@ function read(
   if (type === 'string') return is(text)
   if (type === 'json') {
     const parsed = isJson(text) ? parseJson(text) : undefined
-    return parsed?.ok ? valueFromJson(parsed.value, zone) : undefined
+    if (!parsed?.ok) return undefined
+    const json = fromExtendedJson(parsed.value, text, { note: note => column.once(line, 'extended', note) })
+    return json.ok ? valueFromJson(json.value, zone) : json
   }
   if (type === 'boolean') {
     // Spreadsheets write booleans in the user's language.
@@ -118,9 +121,10 @@ export type Written = () => unknown
 
 export function writtenIn(json: string): Written {
   let parsed: Result<unknown> | undefined
+  const extended = /\{\s*"\$number(?:Int|Long|Double|Decimal)"\s*:\s*("[^"]*")\s*\}/g
   const tokens = /("[^"\\]*(?:\\.[^"\\]*)*")|-?\d[\d.e+-]*/gi
   return () => {
-    parsed ??= parseJson(json.replace(tokens, (token, string) => string ?? `"${token}"`))
+    parsed ??= parseJson(json.replace(extended, '$1').replace(tokens, (token, string) => string ?? `"${token}"`))
     return parsed.ok ? parsed.value : undefined
   }
 }
