@@ -37,6 +37,21 @@ export const updateRules = [
     },
   },
   {
+    title: 'an update with a Map or a promise in the place of its fields is refused',
+    async run({ db }: Way) {
+      const { tasks } = db.collections
+      await tasks.insert(taskOf('a'))
+      for (const change of [new Map([['rank', 7]]), Promise.resolve({ rank: 7 })] as never[])
+        for (const write of [
+          () => tasks.update('a', change),
+          () => tasks.upsert('a', change),
+          () => tasks.updateMany(mine, change),
+          () => db.transaction(tx => tx.collections.tasks.update('a', change)),
+        ])
+          await expect(write()).rejects.toMatchObject({ code: 'VALIDATION' })
+    },
+  },
+  {
     title: 'WAY2 an operator in a new entry of a map starts from the default',
     async run({ db }: Way) {
       const { tasks } = db.collections

@@ -131,6 +131,21 @@ describe('documents', () => {
     expect((await list.update('a', new Change())).document).toEqual({ id: 'a', done: false, at: 3 })
   })
 
+  it('are not made from a FormData or a promise, unless the schema converts it', async () => {
+    const schema = z.object({ id: z.string().default('new'), title: z.string().default('') })
+    const fromForm = z.preprocess(given => (given instanceof FormData ? Object.fromEntries(given) : given), schema)
+    const definitions = { plain: collection({ schema, key: 'id' }), forms: collection({ schema: fromForm, key: 'id' }) }
+    const { plain, forms } = over(definitions).space('forms').collections
+    const form = new FormData()
+    form.set('title', 'typed')
+    await plain.insert({ title: 'old' })
+    for (const given of [form, Promise.resolve({ title: 'typed' })] as never[])
+      for (const write of [plain.insert(given), plain.put(given)])
+        expect(await refusal(write)).toEqual({ code: 'VALIDATION', paths: [[]] })
+    expect(await refusal(plain.update('new', () => form as never))).toEqual({ code: 'VALIDATION', paths: [[]] })
+    expect((await forms.insert(form as never)).document).toEqual({ id: 'new', title: 'typed' })
+  })
+
   it('with a taken value are refused, until the value is free', async () => {
     const list = fresh()
     const taken = { code: 'UNIQUE', paths: [['mail']] }

@@ -18,7 +18,6 @@ import { unreachable } from '../../../base/assert.ts'
 import { HarmonyError } from '../../../base/errors.ts'
 import { keyText } from '../../../base/key-map.ts'
 import { mergeText } from '../../../base/text-merge.ts'
-import { builtInName } from '../../../kv/encoding/intrinsics.ts'
 import {
   isOperator,
   isOperatorKind,
@@ -36,6 +35,7 @@ import type { Fields } from '../format/layout.ts'
 import { copyOf, encoded, fieldOf, isRecord, isSame, withoutUndefined } from '../format/values.ts'
 import type { Definition } from './definitions.ts'
 import { fieldsOf } from './field-tree.ts'
+import { assertOwnFields } from './hidden-fields.ts'
 import { listed } from './validation.ts'
 import type { Place } from './watched-fields.ts'
 
@@ -117,29 +117,8 @@ export function takenChange(definition: Definition, change: object): Fields {
     )
   }
   if (isOperator(change)) throw refusal(definition, [], misplaced(change))
-  if (!isRecord(change)) assertOwnFields(definition, change)
+  assertOwnFields(definition, change)
   return mapFields(change, (value, name) => taken(value, [name]))
-}
-
-/** An update takes the enumerable own fields of its change, and must drop no others in silence. */
-function assertOwnFields(definition: Definition, change: object): void {
-  const kind = builtInName(change)
-  if (kind === 'Promise' || ('then' in change && typeof change.then === 'function'))
-    throw refusal(definition, [], 'the change is a promise; await it first')
-  // Collections of other libraries, such as another FormData, keep their entries out of sight, too.
-  if (kind !== undefined || (Symbol.iterator in change && Object.keys(change).length === 0)) {
-    const advice = 'pass the changed fields as a plain object, as from Object.fromEntries'
-    throw refusal(definition, [], `this ${kind ?? 'collection'} has no fields; ${advice}`)
-  }
-  const tree = fieldsOf(definition)
-  const taken = new Set(['__proto__', ...Object.keys(change)])
-  for (let owner = change; owner !== null; owner = Object.getPrototypeOf(owner)) {
-    for (const [name, { get, enumerable, value }] of Object.entries(Object.getOwnPropertyDescriptors(owner))) {
-      const isField = get !== undefined || (enumerable && typeof value !== 'function')
-      if (isField && !taken.has(name) && !tree.noneKeeps(tree.root, name))
-        throw refusal(definition, [name], 'is a getter, or is inherited; pass the changed fields as a plain object')
-    }
-  }
 }
 
 /** Detects a `patch()` that was cloned. The schema would strip it, and store an empty object. */
