@@ -11,8 +11,8 @@
  * its own, so that a probe neither moves the ticket nor conflicts with the holder's transactions.
  */
 import type { AbortSignalLike, Database, Entry, Key, Transaction } from '../../src/api/types.ts'
-import type { InContext } from '../../src/base/async-context.ts'
 import type { HarmonyError } from '../../src/base/errors.ts'
+import type { Inside } from '../../src/kv/database/inside.ts'
 import { invalid, shown } from '../../src/kv/options/options.ts'
 
 const root = 'harmonydb/locks'
@@ -33,11 +33,12 @@ export interface StoredTicket {
 /** The reads and writes of one request in its queue. */
 export class Queue {
   private readonly db: Pick<Database, 'scan' | 'watch' | 'put' | 'batch' | 'transaction'>
+  private readonly urgent: Inside['urgent']
   private readonly name: string
   private readonly signal: AbortSignalLike
 
   /** @param signal Ends every call but `remove`. */
-  constructor(db: Database, outside: InContext, name: string, signal: AbortSignalLike) {
+  constructor(db: Database, { outside, urgent }: Inside, name: string, signal: AbortSignalLike) {
     // A lock may be released or lost inside the function of a transaction, which must not write.
     this.db = {
       scan: db.scan.bind(db),
@@ -46,6 +47,7 @@ export class Queue {
       batch: (...given) => outside(() => db.batch(...given)),
       transaction: (fn, options) => outside(() => db.transaction(fn, options)),
     }
+    this.urgent = urgent
     this.name = name
     this.signal = signal
   }
@@ -55,12 +57,17 @@ export class Queue {
   }
 
   /**
-   * Returns all tickets in the order of their turns, or only the one with this id.
+   * Returns all tickets in the order of their turns.
    * @throws VALIDATION if a key or a value has another format.
    */
-  async read(consistency: 'linearizable' | 'local', ...id: [] | [string]): Promise<StoredTicket[]> {
-    const entries = await this.db.scan({ prefix: this.key(...id) }, { consistency, signal: this.signal }).toArray()
+  async read(consistency: 'linearizable' | 'local'): Promise<StoredTicket[]> {
+    const entries = await this.db.scan({ prefix: this.key() }, { consistency, signal: this.signal }).toArray()
     return this.ticketsOf(entries)
+  }
+
+  /** As a linearizable `read` that finds only this ticket, and waits for no download (TICKET8). */
+  async readOne(id: string): Promise<StoredTicket[]> {
+    return this.ticketsOf(await this.urgent.entries([this.key(id), this.key(id, 'sign')], this.signal))
   }
 
   /** The holder's ticket, as this transaction sees it. @throws As `read`. */
@@ -109,10 +116,13 @@ export class Queue {
       await this.db.put(this.key(id), takeoverMs, { ifVersion: version, signal: this.signal })
   }
 
-  /** @throws CONFLICT if one of the tickets or signs has changed since it was read. */
+  /**
+   * Waits for no upload (TICKET8).
+   * @throws CONFLICT if one of the tickets or signs has changed since it was read.
+   */
   async sign(tickets: readonly StoredTicket[], value: 'asked' | 'here'): Promise<void> {
-    const ops = tickets.map(({ id }) => ({ type: 'put' as const, key: this.key(id, 'sign'), value }))
-    await this.db.batch(ops, { check: this.unchanged(tickets), signal: this.signal })
+    const keys = tickets.map(({ id }) => this.key(id, 'sign'))
+    await this.urgent.put(keys, value, this.unchanged(tickets), this.signal)
   }
 
   /** Deletes the tickets of others. @throws CONFLICT as `sign`, unless they are stolen. */

@@ -52,6 +52,8 @@ const message: fc.Arbitrary<PeerMessage> = fc.oneof(
   fc.record({ type: fc.constant('committed' as const), commit: fc.nat().map(index) }),
   fc.record({ type: fc.constant('clockAsk' as const), asked: moment }),
   fc.record({ type: fc.constant('clock' as const), asked: moment, wallMs: fc.maxSafeNat() }),
+  fc.record({ type: fc.constant('readAsk' as const), group, id: fc.nat(), keys: fc.array(bytes) }),
+  fc.record({ type: fc.constant('rows' as const), group, id: fc.nat(), values: fc.array(bytes) }),
   fc.constant({ type: 'forgotten' as const }),
   fc.constant({ type: 'departed' as const }),
   fc.constant({ type: 'dismissed' as const }),

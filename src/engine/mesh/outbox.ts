@@ -2,9 +2,10 @@
  * The outgoing queue of one link, with one queue per lane. `flush` runs at the end of an event-loop
  * turn and packs the queues into as few channel messages as possible.
  *
- * - Each lane keeps its order. `flush` passes the whole consensus lane to the endpoint. It feeds
- *   the bulk lane in chunks of 16 KiB while the endpoint holds less than 256 KiB of it; the rest
- *   waits for a drain.
+ * - `flush` feeds each lane while the endpoint holds less than 256 KiB of it, the bulk lane in
+ *   chunks of 16 KiB. The rest waits here for a drain.
+ * - Each lane keeps its order, except that an *urgent* message overtakes a backlog that waits here.
+ *   Otherwise the parts of a photo would delay every read on a slow line by seconds.
  * - A message that does not fit into one channel message is sent in fragments, one message per lane
  *   at a time.
  * - If more than `consensusBytesMax` wait here and in the endpoint, the other side is not reading:
@@ -41,7 +42,7 @@ const shortChunksMax = 16
  * well within an election timeout, also if two links share the line.
  */
 const smallChunkBytes = 2048
-const bulkHighWaterBytes = 256 * 1024
+const highWaterBytes = 256 * 1024
 const bulkQueueBytesMax = 1024 * 1024
 /** Memory of a queued item besides its payload. */
 const itemBytes = 64
@@ -57,6 +58,7 @@ const fragmentBytesMin = 1024
 interface Item {
   readonly type: FrameType
   readonly payload: Uint8Array
+  readonly isUrgent?: true
   /** Sent bytes of a fragmented message. */
   sent: number
 }
@@ -86,6 +88,15 @@ class LaneQueue {
 
   push(item: Item): void {
     this.items.push(item)
+    this.payloadBytes += item.payload.length
+  }
+
+  /** Puts the item behind the other urgent ones, and behind a message that is half sent. */
+  pushAhead(item: Item): void {
+    const { items } = this
+    let at = this.head
+    while (at < items.length && (items[at]!.isUrgent || items[at]!.sent > 0)) at++
+    items.splice(at, 0, item)
     this.payloadBytes += item.payload.length
   }
 
@@ -127,7 +138,8 @@ export class Outbox {
     return this.held('consensus') + this.held('bulk')
   }
 
-  message(lane: Lane, bytes: Uint8Array): 'sent' | 'full' | 'overflow' {
+  /** @param isUrgent Counts only in the consensus lane. */
+  message(lane: Lane, bytes: Uint8Array, isUrgent = false): 'sent' | 'full' | 'overflow' {
     assert(bytes.length <= messageBytesMax[lane], `a message of ${bytes.length} bytes is too long for the ${lane} lane`)
     if (lane === 'bulk') {
       if (this.queues.bulk.bytes >= bulkQueueBytesMax) {
@@ -137,7 +149,10 @@ export class Outbox {
       this.queues.bulk.push({ type: 'whole', payload: bytes, sent: 0 })
       return 'sent'
     }
-    this.queues.consensus.push({ type: 'whole', payload: bytes, sent: 0 })
+    const queue = this.queues.consensus
+    if (isUrgent && this.held(lane) > highWaterBytes)
+      queue.pushAhead({ type: 'whole', payload: bytes, sent: 0, isUrgent })
+    else queue.push({ type: 'whole', payload: bytes, sent: 0 })
     const held = this.held('consensus')
     if (held > consensusBytesMax) return 'overflow'
     return held > consensusBytesHigh ? 'full' : 'sent'
@@ -150,9 +165,9 @@ export class Outbox {
 
   /** Passes queued frames to the endpoint, as far as it accepts them. */
   flush(): void {
-    this.flushLane('consensus', this.endpoint.messageBytesMax, Number.POSITIVE_INFINITY)
+    this.flushLane('consensus', this.endpoint.messageBytesMax)
     const chunk = Math.min(this.endpoint.messageBytesMax, bulkChunkBytes + headerBytes + 2 * fragmentOverheadBytes)
-    this.flushLane('bulk', chunk, bulkHighWaterBytes)
+    this.flushLane('bulk', chunk)
   }
 
   /** Returns true once after the bulk lane was full and has room again. */
@@ -172,7 +187,7 @@ export class Outbox {
     return this.queues[lane].bytes + this.endpoint.bufferedBytes(lane)
   }
 
-  private flushLane(lane: Lane, channelBytesMax: number, highWaterBytes: number): void {
+  private flushLane(lane: Lane, channelBytesMax: number): void {
     const queue = this.queues[lane]
     while (queue.first !== undefined && this.endpoint.bufferedBytes(lane) < highWaterBytes) {
       this.fill(queue, this.nextChunkBytes(lane, channelBytesMax))

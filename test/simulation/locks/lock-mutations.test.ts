@@ -59,7 +59,11 @@ const testBreakers: Record<string, readonly [NamedTests, Mutation]> = {
   ],
   'TICKET6: a confirmation checks its place in a new timeline': [
     ['simulation/locks/tabs', 'a tab that only holds'],
-    edit('ticket', '(timeline === this.knownIn', '(true'),
+    edit('ticket', '(timeline === this.knownIn ?', '(true ?'),
+  ],
+  'TICKET8: a read shows that an answer has committed': [
+    ['simulation/locks/large-writes', 'a tab that does not run'],
+    edit('ticket', 'Promise.race([signing, this.untilAnswered(own, signing)])', 'signing'),
   ],
 }
 

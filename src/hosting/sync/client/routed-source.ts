@@ -2,7 +2,8 @@
  * Sends each read and watch of a client to its replica (a member's copy of the room on the device),
  * or to the host if it has none that it may read. The state machine in `machine.ts` says which.
  *
- * REPL4  A linearizable read and a write end only when the replica has the host's version.
+ * REPL4  A linearizable read and a write end only when the replica has the host's version. Only
+ *       an urgent read goes to the host instead, so that it waits for no download.
  */
 
 import { limitOf } from '../../../app/drafts/format/refusal.ts'
@@ -58,6 +59,7 @@ export class RoutedSource implements Source {
 
   getMany(keys: readonly Uint8Array[], options: CoreReadOptions): Promise<PackedEntries> {
     const { snapshot } = options
+    if (options.isUrgent && !this.link.isClosed) return this.host.getMany(keys, options)
     return this.read(
       options,
       snapshot,
