@@ -1,8 +1,9 @@
-/** The rules of PageFile (PAGE1 to PAGE8 of `src/platform.ts`). */
+/** The rules of PageFile (PAGE1 to PAGE9 of `src/platform.ts`). */
 import { AssertionError } from '../../src/base/assert.ts'
+import type { HarmonyError } from '../../src/base/errors.ts'
 import { seededRandom } from '../../src/base/random.ts'
 import type { PageFile } from '../../src/platform.ts'
-import { check, checkEqual, type Rule } from './rule.ts'
+import { answer, check, checkEqual, type Rule } from './rule.ts'
 import {
   checkReadInto,
   closed,
@@ -338,6 +339,26 @@ export const pageFileRules: readonly Rule<StorageHarness>[] = [
       pages.write(0, pattern(1, 2 * one))
       await checkReadInto(harness, pages, 0, pattern(1, 2 * one))
       await checkReadInto(harness, pages, 7 * one, new Uint8Array(2 * one))
+    },
+  },
+  {
+    id: 'PAGE9',
+    title: 'extend adds zeros, never cuts, and its refusal leaves the file as it was',
+    async run(harness) {
+      const pages = await openPages(harness, await harness.open())
+      if (pages.extend === undefined) return
+      const one = sectors(pages, 1)
+      const extend = (bytes: number, goal: number) =>
+        answer<HarmonyError | undefined>(harness, 'extend', done => pages.extend!(bytes, goal, done))
+      pages.write(0, pattern(1, 2 * one))
+      checkEqual([await extend(5 * one, 9 * one), pages.bytes], [undefined, 5 * one], 'towards a goal')
+      checkEqual([await extend(one, one), pages.bytes], [undefined, 5 * one], 'to less')
+      // A simulated disk has no limit.
+      const refusal = await extend(5 * one, 2 ** 50)
+      checkEqual([refusal?.code ?? 'QUOTA', pages.bytes], ['QUOTA', 5 * one], 'towards a petabyte')
+      await synced(harness, pages)
+      checkEqual(await read(harness, pages, 0, 2 * one), pattern(1, 2 * one), 'what was written')
+      checkEqual(await read(harness, pages, 2 * one, 3 * one), new Uint8Array(3 * one), 'what was added')
     },
   },
 ]

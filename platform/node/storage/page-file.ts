@@ -13,12 +13,13 @@
  */
 import { dirname } from 'node:path'
 import { assert } from '../../../src/base/assert.ts'
-import { type HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
+import { HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
 import { giveBackMemory, takeMemory } from '../../../src/base/spare-memory.ts'
 import { assertExtent } from '../../../src/base/storage-errors.ts'
 import { SyncQueue } from '../../../src/base/sync-queue.ts'
 import type { Completion, Done, PageFile } from '../../../src/platform.ts'
-import { type Files, storageError } from './files.ts'
+import { freeBytesOf } from '../free-space.ts'
+import { type Files, storageError, zeros } from './files.ts'
 import { rewriteBytes } from './segment.ts'
 
 const sectorBytes = 512
@@ -41,6 +42,18 @@ export function openPageFile(files: Files, path: string, exists: boolean, onClos
     return new NodePageFile(files, path, file, onClosed)
   } catch (error) {
     throw isHarmonyError(error) ? error : storageError(error, `opening ${path}`)
+  }
+}
+
+/**
+ * Filling the disk to find that out would pause other databases on it. But only a write meets a
+ * user's quota.
+ */
+function lacksSpace(path: string, bytes: number): boolean {
+  try {
+    return bytes > freeBytesOf(dirname(path), process.getuid?.() === 0)
+  } catch {
+    return false
   }
 }
 
@@ -123,6 +136,24 @@ class NodePageFile implements PageFile {
     this.unsyncedBytes += this.length - bytes
     this.guard('cutting', () => this.files.truncate(this.file, bytes))
     this.length = bytes
+  }
+
+  extend(bytes: number, goal: number, done: Done): void {
+    this.handOver()
+    const { files, file, path, length } = this
+    const refusal = this.syncs.refusal()
+    if (refusal !== undefined) return done(refusal)
+    if (lacksSpace(path, goal - length))
+      return done(new HarmonyError('QUOTA', `the disk has no space for ${goal} bytes in ${path}`))
+    try {
+      for (let at = length; at < bytes; at += zeros.length) files.write(file, zeros.subarray(0, bytes - at), at)
+    } catch (cause) {
+      this.guard('cutting', () => files.truncate(file, length))
+      return done(storageError(cause, `extending ${path}`))
+    }
+    this.length = Math.max(length, bytes)
+    this.unsyncedBytes += this.length - length
+    done(undefined)
   }
 
   rewrite(offset: number, length: number): void {

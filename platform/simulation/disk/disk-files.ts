@@ -21,6 +21,8 @@ export interface FileDeps {
   step(): boolean
   /** Whether there is no space for a longer file. */
   refusesGrowth(): boolean
+  /** How much all files together may still grow. */
+  readonly freeBytes: number
   /** Decides what a sync that fails now leaves; undefined: it does not fail. */
   takeSyncFailure(): SeededRandom | undefined
   takeReadFailure(): boolean
@@ -63,16 +65,21 @@ abstract class OpenFile {
 
   /**
    * Whether the process can still change the file. After a write that found no space, it cannot.
+   * @param growing The change makes the file longer, by `bytes`.
    */
-  protected writable(growing: boolean): boolean {
+  protected writable(growing: boolean, bytes = 0): boolean {
     if (!this.owned || this.death !== undefined || !this.deps.step()) return false
-    if (growing && this.deps.refusesGrowth()) {
+    if (growing && this.lacksSpace(bytes)) {
       this.death = new HarmonyError(
         'QUOTA',
         `no space is left for ${this.name}: free some; a database that is open then continues by itself`,
       )
     }
     return this.death === undefined
+  }
+
+  protected lacksSpace(bytes: number): boolean {
+    return this.deps.refusesGrowth() || bytes > this.deps.freeBytes
   }
 
   protected placeOfWrite(offset: number, length: number, sectorBytes: number): number {
@@ -184,7 +191,7 @@ export class SimulatedLogFile extends OpenFile implements LogFile {
 
   append(bytes: Uint8Array): void {
     const at = this.end
-    if (this.writable(true)) this.stored.write(at, bytes)
+    if (this.writable(true, bytes.length)) this.stored.write(at, bytes)
     else if (this.owned) this.stored.current.extend(at + bytes.length)
     this.noteBytes(bytes)
   }
@@ -222,7 +229,7 @@ export class SimulatedPageFile extends OpenFile implements PageFile {
 
   write(offset: number, bytes: Uint8Array): void {
     assertExtent(this, offset, bytes.length)
-    if (this.writable(offset + bytes.length > this.bytes)) {
+    if (this.writable(offset + bytes.length > this.bytes, offset + bytes.length - this.bytes)) {
       this.stored.write(this.placeOfWrite(offset, bytes.length, this.sectorBytes), bytes)
     }
     this.noteBytes(bytes)
@@ -236,6 +243,15 @@ export class SimulatedPageFile extends OpenFile implements PageFile {
   truncate(bytes: number): void {
     assert(bytes >= 0 && bytes % this.sectorBytes === 0, 'a page file is cut at a sector')
     if (bytes < this.bytes && this.writable(false)) this.stored.cut(bytes)
+  }
+
+  extend(bytes: number, goal: number, done: Done): void {
+    const refusal = this.refusal()
+    if (refusal !== undefined) return done(refusal)
+    if (goal > this.bytes && this.lacksSpace(goal - this.bytes))
+      return done(new HarmonyError('QUOTA', `no space is left to extend ${this.name}`))
+    if (bytes > this.bytes && this.writable(false)) this.stored.write(this.bytes, new Uint8Array(bytes - this.bytes))
+    done(undefined)
   }
 
   rewrite(offset: number, length: number): void {

@@ -50,6 +50,8 @@ export class SimulatedDisk implements FileDeps {
   readonly synchronousReads: boolean
   /** While this is true, writes fail for lack of space. */
   full = false
+  /** A write fails for lack of space if all files together would be longer than this. */
+  capacityBytes = Number.POSITIVE_INFINITY
   /** Each sync takes up to this much longer. */
   slowSyncMs = 0
   readonly harm: DiskHarm = {
@@ -291,6 +293,12 @@ export class SimulatedDisk implements FileDeps {
   refusesGrowth(): boolean {
     if (this.full) this.harm.refusedWrites++
     return this.full
+  }
+
+  get freeBytes(): number {
+    let bytes = this.capacityBytes
+    for (const { current } of this.files.values()) bytes -= current.end - current.start
+    return bytes
   }
 
   takeSyncFailure(): SeededRandom | undefined {

@@ -26,7 +26,12 @@ import { assertWitnessSpace } from './witness-space.ts'
 
 export async function importFrom(file: ImportFile, importing: Importing): Promise<void> {
   const { whole, replace, signal, spool = memorySpool } = importing
-  if (!replace) return importStream('stream' in file ? takeStream(file.stream()) : file, importing)
+  if (!replace && !('stream' in file)) return importStream(file, importing, () => 0)
+  if (!replace && 'stream' in file) {
+    // Only the size of a binary file says much about that of its rows.
+    const bytes = Number.isSafeInteger(file.size) ? (file.size as number) : 0
+    return importStream(takeStream(file.stream()), importing, source => (source.file === undefined ? 0 : bytes))
+  }
   const check = async (stream: TakenStream) => {
     // The room may have got a witness while this device was off.
     if (whole?.statusSnapshot().cluster.health === 'electing')
@@ -37,17 +42,17 @@ export async function importFrom(file: ImportFile, importing: Importing): Promis
     await unlessAborted(endEarlier(importing), signal, false)
     await assertWitnessSpace(importing.database, found.peakBytes)
     await importing.requireLevel(found.level, writeTimeoutMs)
-    return checked
+    return { ...checked, sizeOf: () => found.peakBytes }
   }
   if ('stream' in file) {
     const first = takeStream(file.stream())
-    const { report, isBlank } = await check(first).finally(first.cancel)
-    return isBlank ? importBlank(importing, report) : importStream(takeStream(file.stream()), importing)
+    const { report, isBlank, sizeOf } = await check(first).finally(first.cancel)
+    return isBlank ? importBlank(importing, report) : importStream(takeStream(file.stream()), importing, sizeOf)
   }
   const copy = await spool()
   try {
-    const { report, isBlank } = await check(takeStream(copied(chunksOf(file), copy))).finally(file.cancel)
-    await (isBlank ? importBlank(importing, report) : importStream(takeStream(copy.chunks()), importing))
+    const { report, isBlank, sizeOf } = await check(takeStream(copied(chunksOf(file), copy))).finally(file.cancel)
+    await (isBlank ? importBlank(importing, report) : importStream(takeStream(copy.chunks()), importing, sizeOf))
   } finally {
     await copy.end()
   }
@@ -82,7 +87,12 @@ async function* copied(chunks: AsyncIterable<Uint8Array>, copy: Spool): AsyncGen
   }
 }
 
-async function importStream(stream: TakenStream, importing: Importing): Promise<void> {
+/** @param sizeOf As `fileBytes` of `ReplacingImport`. */
+async function importStream(
+  stream: TakenStream,
+  importing: Importing,
+  sizeOf: (source: Source) => number,
+): Promise<void> {
   const { signal, ended, onProgress } = importing
   let bytes = 0
   let run: ReplacingImport | ResumedImport | undefined
@@ -100,7 +110,7 @@ async function importStream(stream: TakenStream, importing: Importing): Promise<
     }
     // Nothing is written for a file whose beginning is damaged.
     let batch = await next()
-    run = await unlessAborted(runFor(importing, source), signal, false)
+    run = await unlessAborted(runFor(importing, source, sizeOf(source)), signal, false)
     // Anywhere else, that line is the tail of a backup, and would stand for an empty database.
     if (source.isLastLineAlone && !(await isResumable(importing.core))) throw lacksBeginning()
     // By now the device has heard whether its room has a witness.
@@ -127,10 +137,10 @@ async function importStream(stream: TakenStream, importing: Importing): Promise<
 }
 
 /** @throws EXISTS */
-async function runFor(importing: Importing, source: Source): Promise<ReplacingImport | ResumedImport> {
-  if (importing.replace) return new ReplacingImport(importing, source)
+async function runFor(importing: Importing, source: Source, bytes: number): Promise<ReplacingImport | ResumedImport> {
+  if (importing.replace) return new ReplacingImport(importing, source, bytes)
   await endEarlier(importing)
-  if (await isEmpty(importing)) return new ReplacingImport(importing, source)
+  if (await isEmpty(importing)) return new ReplacingImport(importing, source, bytes)
   if (await isResumable(importing.core)) return new ResumedImport(importing, source)
   throw hasData()
 }

@@ -199,6 +199,8 @@ export class Checkpoints {
   private readonly held = new Map<CheckpointMember, () => void>()
   /** The log before this position was dropped, or never needed. */
   private front = lsn(0)
+  /** Where the log ended when the last checkpoint began; undefined before the first. */
+  private writtenAt: Lsn | undefined
   /** Callers of `make` that wait for the next checkpoint. */
   private wanted: Done[] = []
   /** `step` will run again when the running checkpoint ends. */
@@ -230,6 +232,22 @@ export class Checkpoints {
     if (!deps.feedsReplicas) return this.isTab ? Math.floor(loneTabShare * bytesBetween) : 0
     const least = Math.floor(memberTail.shareMin * bytesBetween)
     return Math.min(bytesBetween, Math.max(least, memberTail.timesData * deps.engine.status().bytes))
+  }
+
+  /** The log since the last checkpoint, with the records that changed nothing. */
+  get loggedBytes(): number {
+    return this.deps.wal.endLsn - (this.writtenAt ?? this.front)
+  }
+
+  /**
+   * How much log the next checkpoints may keep (`chooseBase`). Call it between two of them.
+   * @param lagBytes If the last one has kept more than this, a watcher is behind, and may stay so.
+   */
+  tailBytesMax(hasOtherMembers: boolean, lagBytes: number): number {
+    const { bytesBetween, deps } = this
+    if (hasOtherMembers) return patienceTails * bytesBetween
+    const isKept = (this.writtenAt ?? 0) - this.front > lagBytes
+    return isKept || this.keepsLog || deps.feedsReplicas ? bytesBetween : this.loneTailBytes
   }
 
   /**
@@ -374,6 +392,7 @@ export class Checkpoints {
   private readonly isBusy = (): boolean => this.deps.clock.now() - this.use.busyMs < idleMs
 
   private get isWasteful(): boolean {
+    if (this.deps.engine.pageSpace.isReserved) return false
     const { fileBytes, usedBytes } = this.deps.engine.fileSize
     const wasted = fileBytes - usedBytes
     if (this.compactedTo === undefined || this.compactedTo === fileBytes) return false
@@ -392,6 +411,12 @@ export class Checkpoints {
       this.shrinking--
       done(compacted)
     })
+  }
+
+  /** For a caller that has deleted much, and has made a checkpoint since. It never fails. */
+  shrinkIfWasteful(done: () => void): void {
+    if (this.isWasteful) this.shrink(() => done())
+    else done()
   }
 
   /**
@@ -464,6 +489,7 @@ export class Checkpoints {
     const front = lsn(Math.max(this.front, Math.min(...needed)))
     for (const { begin } of described) assert(begin.from >= front, 'CKPT3: no group needs the log that is dropped')
     this.unsaved = { ...this.unsaved, bytes: 0 }
+    this.writtenAt = wal.endLsn
     // Deletes have freed space, so another compaction is worth a try, even if the file keeps its
     // size.
     if (engine.removedBytes > wastedBytesMin && this.compactedTo !== undefined) this.compactedTo = 0

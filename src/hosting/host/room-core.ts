@@ -149,6 +149,9 @@ export class RoomCore implements Core {
   compact() {
     return this.local.compact()
   }
+  reserveDisk(...args: Parameters<LocalCore['reserveDisk']>) {
+    return this.local.reserveDisk(...args)
+  }
   merge() {
     return this.local.merge()
   }

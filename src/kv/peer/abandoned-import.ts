@@ -9,7 +9,7 @@ import { backoffMs } from '../../base/backoff.ts'
 import { type HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { pause } from '../clocks/pause.ts'
 import { readDefaults } from '../options/options.ts'
-import type { CrossSpace, Data, Spaces } from '../ports/ports.ts'
+import type { CrossSpace, Data, Reserving, Spaces } from '../ports/ports.ts'
 import { Replacement } from '../replacement/replacement.ts'
 import { decodeHead, type Head, headRow, isCommitted } from '../replacement/rows.ts'
 import { onlyOf } from '../rows/own-row.ts'
@@ -28,7 +28,7 @@ const joinWaitMs = 10_000
 const retryPolicy = { minMs: 500, maxMs: 30_000 } as const
 
 export interface AbandonedImportDeps {
-  readonly core: Data & Spaces & CrossSpace
+  readonly core: Data & Spaces & CrossSpace & Reserving
   /** Undefined while this peer cannot write, and once it is closed. */
   role(): 'alone' | 'leader' | 'follower' | undefined
   report(error: HarmonyError): void

@@ -34,7 +34,7 @@ import { parseVersion } from '../../engine/raft-group/versioned.ts'
 import { pause } from '../clocks/pause.ts'
 import { readDefaults, storeReads, transferMs } from '../options/options.ts'
 import { EntryReader } from '../ports/entries.ts'
-import type { CoreOp, CoreWrite, CrossSpace, Data, Spaces } from '../ports/ports.ts'
+import type { CoreOp, CoreWrite, CrossSpace, Data, DiskRequest, Reserving, Spaces } from '../ports/ports.ts'
 import { spaceNames } from '../ports/space-snapshots.ts'
 import { catalogRow, replacedRanges, replacingMark } from '../rows/backup-rows.ts'
 import { onlyOf } from '../rows/own-row.ts'
@@ -55,15 +55,17 @@ export const closingOps: readonly CoreOp[] = [replacingMark, deletionOf({ key: c
 /** What one step changes in the data of a space, and on which conditions. */
 export type Step = Part & Pick<CoreWrite, 'ranges'>
 
+type Database = Data & Spaces & CrossSpace & Reserving
+
 export class Replacement {
   /** The head as this peer last read or wrote it. */
   head: Head | undefined
   at: Timestamp = timestamp(0)
-  private readonly core: Data & Spaces & CrossSpace
+  private readonly core: Database
   private readonly timeline: string | undefined
   private deletedAtOnce = 5_000
 
-  constructor(core: Data & Spaces & CrossSpace, timeline: string | undefined) {
+  constructor(core: Database, timeline: string | undefined) {
     this.core = core
     this.timeline = timeline
   }
@@ -104,8 +106,11 @@ export class Replacement {
 
   /** Makes all steps that are left, or waits while another peer makes them. */
   async finish(): Promise<void> {
+    const { phase, parts = 0 } = this.head ?? {}
+    if (phase === undefined || phase === 'staging') return
     for (let stallMs = 100; this.head !== undefined && this.head.phase !== 'staging';) {
       try {
+        await this.reserve({ type: 'step', fileBytes: this.head.bytes })
         await this.step(this.head)
       } catch (error) {
         // The last step across spaces has been applied during this one's read.
@@ -117,6 +122,19 @@ export class Replacement {
         await this.takeOver(stallMs)
       }
     }
+    await this.reserve({ type: 'end', isDiscarded: phase === 'discarding' && parts > 0 })
+  }
+
+  /**
+   * IMPORT5.
+   * @param name Of an import that takes one commit. A database has only one that is staged.
+   * @throws QUOTA, only for the type `need`.
+   */
+  async reserve(request: DiskRequest, name = 'staged'): Promise<void> {
+    await this.core.reserveDisk(name, request).catch(error => {
+      // A tab of release 0.11 that runs the peer answers VALIDATION.
+      if (request.type === 'need' && !isHarmonyError(error, 'VALIDATION')) throw error
+    })
   }
 
   /**

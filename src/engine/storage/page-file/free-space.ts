@@ -102,6 +102,18 @@ export class FreeSpace {
     }
   }
 
+  /** How many sectors below `end` can surely be filled with runs of up to `count` sectors. */
+  usable(count: number): number {
+    const { end } = this
+    let sectors = 0
+    for (let at = this.first + this.takenFrom(this.first, end); at < end; at += this.takenFrom(at, end - at)) {
+      const run = this.freeFrom(at, end - at)
+      sectors += Math.max(0, run - count + 1)
+      at += run
+    }
+    return sectors
+  }
+
   isTaken(sector: number): boolean {
     return ((this.words[sector >>> 5] ?? 0) & (1 << (sector & 31))) !== 0
   }

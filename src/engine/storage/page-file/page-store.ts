@@ -116,6 +116,8 @@ export class PageStore implements PageSource {
   private bytesWritten = 0
   /** Bytes written since the last sync started. Some page files buffer unsynced bytes in memory. */
   private unsynced = 0
+  /** `trim` leaves the file this long. */
+  private reservedEnd = 0
 
   private constructor(
     pages: PageFile,
@@ -382,10 +384,36 @@ export class PageStore implements PageSource {
   trim(): number {
     const { pages, space } = this
     const before = pages.bytes
-    const end = space.end * pages.sectorBytes
+    const end = Math.max(this.reservedEnd, space.end * pages.sectorBytes)
     if (end >= before) return 0
     pages.truncate(end)
     return before - end
+  }
+
+  /** The length at which the file has space for new extents of this total size. */
+  lengthFor(bytes: number): number {
+    const { space } = this
+    const { sectorBytes } = this.pages
+    const inHoles = space.usable(this.pageBytes / sectorBytes + 1)
+    return (space.end + Math.max(0, Math.ceil(bytes / sectorBytes) - inHoles)) * sectorBytes
+  }
+
+  /**
+   * Cuts the free space past this length, and keeps that before it from now on. 0 ends that. The
+   * caller extends a shorter file (PAGE9).
+   */
+  reserve(length: number): void {
+    this.reservedEnd = length
+    this.trim()
+  }
+
+  get isReserved(): boolean {
+    return this.reservedEnd > 0
+  }
+
+  /** The share by which the extent of a full page may exceed that page. */
+  get slack(): number {
+    return this.pages.sectorBytes / this.pageBytes
   }
 
   /**

@@ -189,6 +189,11 @@ export class Wal {
     return this.counts
   }
 
+  /** See LOG13. */
+  spaceFor(appendedBytes: number): number | undefined {
+    return this.log.spaceFor?.(appendedBytes)
+  }
+
   /**
    * Copies the record. It becomes durable with the next `flush`, not before.
    * @param isOptional See `dropOptional`.

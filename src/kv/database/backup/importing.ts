@@ -2,12 +2,12 @@
 import type { AbortSignalLike, ImportProgress } from '../../../api/types.ts'
 import type { HarmonyError } from '../../../base/errors.ts'
 import type { Random } from '../../../platform.ts'
-import type { CrossSpace, Data, Preparing, Spaces, Witnessing } from '../../ports/ports.ts'
+import type { CrossSpace, Data, Preparing, Reserving, Spaces, Witnessing } from '../../ports/ports.ts'
 import type { DeclaredCollection } from '../layers/collection-layer.ts'
 import type { RequireLevel } from '../writes/require-level.ts'
 import type { OpenSpool } from './spool.ts'
 
-export type ImportingDatabase = Data & Spaces & CrossSpace & Witnessing
+export type ImportingDatabase = Data & Spaces & CrossSpace & Witnessing & Reserving
 
 export interface Importing {
   readonly core: Data & Preparing

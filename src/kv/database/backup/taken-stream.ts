@@ -19,6 +19,7 @@ export interface TakenStream extends Pick<Reader, 'read'> {
 
 /** A blob, or anything else with its `stream` method. Each call starts at the beginning. */
 export interface Rereadable {
+  readonly size?: unknown
   stream(): unknown
 }
 
@@ -27,7 +28,7 @@ export type ImportFile = TakenStream | Rereadable
 /** @throws As `takeStream`. */
 export const takeFile = (given: unknown): ImportFile =>
   typeof (given as Partial<Rereadable> | undefined)?.stream === 'function'
-    ? { stream: () => (given as Rereadable).stream() }
+    ? { size: (given as Rereadable).size, stream: () => (given as Rereadable).stream() }
     : takeStream(given)
 
 /** @throws VALIDATION if it is no stream, or one that is being read already. */
