@@ -262,6 +262,16 @@ class OpfsLogFile implements LogFile {
     })
   }
 
+  /**
+   * All may go into the last file, or into the next. Chromium grants quota to each in powers of
+   * two.
+   */
+  spaceFor(appendedBytes: number): number {
+    const granted = (dataBytes: number): number => 2 ** Math.ceil(Math.log2(headBytes + dataBytes))
+    const { dataBytes } = this.last
+    return Math.max(granted(appendedBytes), granted(dataBytes + appendedBytes) - granted(dataBytes))
+  }
+
   close(done: Done): void {
     let closing = false
     const finish: Done = error => {

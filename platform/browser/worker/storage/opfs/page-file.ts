@@ -89,6 +89,24 @@ export class OpfsPageFile implements PageFile {
     this.length = bytes
   }
 
+  extend(bytes: number, goal: number, done: Done): void {
+    const { handle, length } = this
+    const refusal = this.refusal()
+    if (refusal !== undefined) return done(refusal)
+    let failure: HarmonyError | undefined
+    try {
+      // This asks for the quota, but takes no space on the device.
+      if (goal > length) handle.truncate(goal)
+      const zeros = new Uint8Array(extentBytesMax)
+      for (let at = length; at < bytes; at += zeros.length) writeFully(handle, zeros.subarray(0, bytes - at), at)
+      this.length = Math.max(length, bytes)
+    } catch (cause) {
+      failure = opfsError(cause, `extending the page file ${this.name}`)
+    }
+    if (goal > this.length) this.changes.make('cutting', () => handle.truncate(this.length))
+    done(failure)
+  }
+
   rewrite(offset: number, length: number): void {
     assertExtent(this, offset, length)
     if (this.refusal() !== undefined) return
