@@ -20,59 +20,19 @@ type AsyncNames<T> = T extends unknown
   : never
 type Callable = Database | Space | Collection<object, object, unknown, object> | Cluster | Timers | PreparedTransactions
 
-/** The compiler asks for each public method that returns a promise. */
-const calls: Record<Exclude<AsyncNames<Callable>, 'close' | symbol>, 1> = {
-  ...{
-    get: 1,
-    getEntry: 1,
-    getMany: 1,
-    put: 1,
-    delete: 1,
-    add: 1,
-    batch: 1,
-    transaction: 1,
-    begin: 1,
-    snapshot: 1,
-    at: 1,
-    import: 1,
-    spaces: 1,
-    drop: 1,
-    compact: 1,
-  },
-  ...{
-    find: 1,
-    page: 1,
-    explain: 1,
-    count: 1,
-    total: 1,
-    insert: 1,
-    insertMany: 1,
-    putMany: 1,
-    update: 1,
-    upsert: 1,
-    updateMany: 1,
-    deleteMany: 1,
-  },
-  ...{
-    share: 1,
-    move: 1,
-    join: 1,
-    leave: 1,
-    adopt: 1,
-    diagnose: 1,
-    promote: 1,
-    remove: 1,
-    setVoters: 1,
-    setWitness: 1,
-    transferLeadership: 1,
-    invite: 1,
-    guestLink: 1,
-    guestLinks: 1,
-    revoke: 1,
-    recover: 1,
-  },
-  ...{ list: 1, retry: 1, pause: 1, resume: 1, isPaused: 1, commit: 1, rollback: 1 },
-}
+/** The compiler accepts only a list that has each public method that returns a promise. */
+const complete = <const Names extends readonly string[]>(
+  names: Names & ([Exclude<AsyncNames<Callable>, Names[number] | 'close' | symbol>] extends [never] ? unknown : never),
+): readonly string[] => names
+
+const calls = complete([
+  ...(['get', 'getEntry', 'getMany', 'put', 'delete', 'add', 'batch', 'transaction', 'begin'] as const),
+  ...(['snapshot', 'at', 'import', 'spaces', 'drop', 'compact', 'find', 'page', 'explain', 'count'] as const),
+  ...(['total', 'insert', 'insertMany', 'putMany', 'update', 'upsert', 'updateMany', 'deleteMany'] as const),
+  ...(['share', 'move', 'join', 'leave', 'adopt', 'diagnose', 'promote', 'remove', 'recover'] as const),
+  ...(['setVoters', 'setWitness', 'transferLeadership', 'invite', 'guestLink', 'guestLinks', 'revoke'] as const),
+  ...(['list', 'retry', 'pause', 'resume', 'isPaused', 'commit', 'rollback'] as const),
+])
 
 /** Through these go the pages of scans, the reads of a snapshot's collections, and `history`. */
 const steps = ['pageOf', 'entriesOf', 'next']
@@ -119,7 +79,7 @@ class Counter {
   private follow(handle: object & Partial<Pick<Database, 'prepared' | 'collections'>>): void {
     if (this.followed.has(handle)) return
     this.followed.add(handle)
-    for (const name of [...Object.keys(calls), ...steps]) around(handle, name, result => this.counted(result))
+    for (const name of [...calls, ...steps]) around(handle, name, result => this.counted(result))
     for (const name of givers) around(handle, name, result => this.given(result))
     around(handle, 'export', stream => this.countedStream(stream as ReadableStream))
     for (const part of [handle.prepared, ...Object.values(handle.collections ?? {})]) if (part) this.follow(part)

@@ -39,5 +39,5 @@ test.for(['guest', 'member'])('the calls and drafts of a %s count, but no draft 
   }
   line.close()
   await db.draft.notes.put({ id: 2 }).kept
-  await expect.poll(wasBusy, { timeout: 5000 }).toBe(false)
+  await expect.poll(wasBusy).toBe(false)
 })
