@@ -103,6 +103,11 @@ export async function putUntilFailing(): Promise<string> {
 export async function putMuch(count: number): Promise<void> {
   for (let i = 0; i < count; i++) await put(`much ${i}`, crypto.getRandomValues(new Uint8Array(60_000)))
 }
+/** The same in one batch. */
+export async function putAtOnce(count: number): Promise<void> {
+  const value = () => crypto.getRandomValues(new Uint8Array(60_000))
+  await database().batch(Array.from({ length: count }, (_, i) => ({ type: 'put', key: `much ${i}`, value: value() })))
+}
 export const moves = () => events.flatMap(event => (event.type === 'moved' ? [`${event.from} to ${event.to}`] : []))
 
 export const errorCodes = () => events.flatMap(event => (event.type === 'error' ? [event.error.code] : []))
@@ -146,6 +151,15 @@ export async function filesAt(...path: string[]): Promise<string[]> {
     if ((error as Error).name !== 'NotFoundError') throw error
   }
   return names.sort()
+}
+
+/** Sets the count in this closed file to the age at which names are old (`name-age.ts`). */
+export async function makeOld(...path: string[]): Promise<void> {
+  let directory = await navigator.storage.getDirectory()
+  for (const name of path.slice(0, -1)) directory = await directory.getDirectoryHandle(name)
+  const writer = await (await directory.getFileHandle(path.at(-1)!)).createWritable()
+  await writer.write({ type: 'write', position: 64, data: Uint8Array.of(60) })
+  await writer.close()
 }
 
 /** Enough data for a checkpoint on close. */

@@ -252,19 +252,21 @@ export function replaceDamagedStore(
     if (!names.ok) return done(names)
     removeAll(directory, [...namesOutside(names.value, stays)], removed => {
       if (removed !== undefined) return done({ ok: false, error: removed })
-      directory.openPages(pair.pages, pages => {
-        if (!pages.ok) return done(pages)
-        const opening: Closable[] = [pages.value]
+      // The log first: a pair counts once it has a page file, and a power failure may take only the
+      // newer of two names (DIR2).
+      directory.openLog(pair.log, log => {
+        if (!log.ok) return done(log)
+        const opening: Closable[] = [log.value]
         const finish = closingFailed(opening, done)
-        openSuperblock(pages.value, directory.encryption, opened => {
-          if (!opened.ok) return finish(opened)
-          const { store: superblock } = opened.value
-          superblock.historyBytes = historyBytes
-          // A damaged store may have had data even if none could be read.
-          superblock.countsAsNew = neverHadData && !isReplacement
-          directory.openLog(pair.log, log => {
-            if (!log.ok) return finish(log)
-            opening.push(log.value)
+        directory.openPages(pair.pages, pages => {
+          if (!pages.ok) return finish(pages)
+          opening.push(pages.value)
+          openSuperblock(pages.value, directory.encryption, opened => {
+            if (!opened.ok) return finish(opened)
+            const { store: superblock } = opened.value
+            superblock.historyBytes = historyBytes
+            // A damaged store may have had data even if none could be read.
+            superblock.countsAsNew = neverHadData && !isReplacement
             createIdentity(superblock, log.value, platform.random, identity => {
               if (!identity.ok) return finish(identity)
               const self: Self = { identity: identity.value, durableLsn: lsn(0), isNew: true, waitsFor: cluster }
@@ -274,7 +276,7 @@ export function replaceDamagedStore(
               openEngine(options, files, self, store => {
                 if (!store.ok) return finish(store)
                 // If the removal fails, the old files stay until this pair is found damaged.
-                if (why === undefined) return removeAll(directory, [old.pages, old.log], () => finish(store))
+                if (why === undefined) return removeAll(directory, [old.pages, old.log], () => finish(store), true)
                 const message = `${why.message} This peer rejoins as the new member ${identity.value.id} and receives everything from the other members of its cluster; the damaged files are kept as "${old.pages}" and "${old.log}"`
                 finish({ ok: true, value: { ...store.value, repairs: [message] } })
               })
@@ -301,10 +303,11 @@ function closeAll([file, ...others]: readonly Closable[], done: () => void): voi
   else file.close(() => closeAll(others, done))
 }
 
-function removeAll(directory: Directory, names: string[], done: Done): void {
+function removeAll(directory: Directory, names: string[], done: Done, isReplaced = false): void {
   const name = names.pop()
   if (name === undefined) return done(undefined)
-  directory.remove(name, error => (error === undefined ? removeAll(directory, names, done) : done(error)))
+  const next: Done = error => (error === undefined ? removeAll(directory, names, done, isReplaced) : done(error))
+  directory.remove(name, next, isReplaced)
 }
 
 interface Self {

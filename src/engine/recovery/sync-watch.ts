@@ -27,7 +27,7 @@ export class SyncWatch {
       openLog: (name, done) => directory.openLog(name, watching('log', done)),
       openPages: (name, done) => directory.openPages(name, watching('pages', done)),
       list: done => directory.list(done),
-      remove: (name, done) => directory.remove(name, done),
+      remove: (name, done, isReplaced) => directory.remove(name, done, isReplaced),
       close: done => directory.close(done),
     }
   }

@@ -86,7 +86,7 @@ export function encryptedDirectory(directory: Directory, encryption: Encryption)
     openLog: (name, done) => directory.openLog(name, done),
     openPages: (name, done) => directory.openPages(name, done),
     list: done => directory.list(done),
-    remove: (name, done) => directory.remove(name, done),
+    remove: (name, done, isReplaced) => directory.remove(name, done, isReplaced),
     close: done => directory.close(done),
   }
 }

@@ -79,6 +79,12 @@ export class RecordFile {
     return this.file.end
   }
 
+  /** Empties the file, which keeps its name. It must be opened again for further use. */
+  clear(): Promise<void> {
+    this.file.truncate(0)
+    return this.sync().finally(() => this.close())
+  }
+
   /** The record is durable after the next `sync`. */
   append(content: Uint8Array): void {
     const { file, cipher } = this
@@ -112,8 +118,9 @@ export class RecordFile {
   }
 }
 
-export const removeFile = (directory: Directory, name: string): Promise<void> =>
-  settled(done => directory.remove(name, done))
+/** @param isReplaced See DIR5. */
+export const removeFile = (directory: Directory, name: string, isReplaced = false): Promise<void> =>
+  settled(done => directory.remove(name, done, isReplaced))
 
 /** Runs its tasks one after the other. */
 export class TaskQueue {

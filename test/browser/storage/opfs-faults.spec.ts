@@ -167,7 +167,7 @@ test('a database that has failed is opened again with its data, also if it was n
   expect(await call(page, 'get', 'kept', -1)).toBe(1)
 })
 
-test('a log continues in new files, although one could not be created at first', async ({ context }) => {
+test('a log gets its spare, although that could not be created at first', async ({ context }) => {
   const page = await tab(context)
   const refusing = `{
     const { getFileHandle } = FileSystemDirectoryHandle.prototype
@@ -179,7 +179,8 @@ test('a log continues in new files, although one could not be created at first',
     }
   }`
   await call(page, 'start', store, { patch: refusing })
-  await call(page, 'putMuch', 40)
+  await call(page, 'putAtOnce', 160)
+  await call(page, 'putMuch', 2)
   const files = (await call(page, 'filesAt', 'harmonydb', store.name, '0')) as string[]
-  expect(files.filter(name => name.endsWith('.00000002.log'))).toHaveLength(1)
+  expect(files.filter(name => name.endsWith('.00000001.log'))).toHaveLength(1)
 })

@@ -50,7 +50,12 @@ test('a database moves between OPFS and IndexedDB complete, as the same peer', a
     await call(page, 'close', -1)
   }
   expect(await moves(page)).toEqual(['indexeddb to opfs', 'opfs to indexeddb', 'indexeddb to opfs'])
-  // The next opening empties the previous place.
+  // The first opening after the new names have become old empties the previous place.
+  await call(page, 'makeOld', 'harmonydb', 'shop', '0', 'young')
+  await call(page, 'start', auto)
+  expect(await call(page, 'databaseNames')).toContain('harmonydb/shop/0')
+  await expect.poll(() => call(page, 'filesAt', 'harmonydb', 'shop', '0')).not.toContain('young')
+  await call(page, 'close', -1)
   await call(page, 'start', auto)
   expect(await call(page, 'databaseNames')).toEqual(['harmonydb/shop/list', 'harmonydb/shop/opfs-0'])
 })

@@ -1,6 +1,7 @@
 /** Finding, moving and deleting a browser's stores, while each call of the port fails in turn. */
 import { describe, expect, it } from 'vitest'
 import { eraseDatabase, inventoryOf } from '../../../platform/browser/worker/storage/inventory.ts'
+import { youngName } from '../../../platform/browser/worker/storage/site.ts'
 import { asked, closing } from '../../../platform/browser/worker/storage/store-copy.ts'
 import {
   openPlace,
@@ -56,7 +57,10 @@ async function siteWith({ opfs, indexedDb, isUnmarked, hasPointer }: Profile): P
   return site
 }
 
+/** Once all names are old. */
 async function contents(site: MemorySite): Promise<Record<number, string>> {
+  await visit(site, 'auto')
+  for (const { texts } of site.folders.values()) texts.delete(youngName)
   const found: Record<number, string> = { 0: await visit(site, 'auto') }
   for (const slot of (await inventoryOf(site, name)).slots) found[slot] = await visit(site, 'unmoved', '', slot)
   return found
@@ -146,6 +150,16 @@ it('PLACE4 the source of a move is deleted, also after the store has dropped tha
   await closing(folder.open(), async files => (await logOf(files)).dropFront(3))
   expect(await contents(site)).toEqual({ 0: '3' })
 })
+
+it.each([{ indexedDb: 'A1' }, { opfs: 'B1', indexedDb: 'A1' }])(
+  'PLACE6 a source outlasts young names',
+  async profile => {
+    const site = await siteWith(profile)
+    for (const choice of ['auto', 'auto', 'unmoved'] as const) await visit(site, choice)
+    site.folders.clear()
+    expect(await contents(site)).toEqual({ 0: 'A1' })
+  },
+)
 
 it('PLACE4 a second store takes no slot that is used or held, and is not removed with the first', async () => {
   const site = await siteWith({ opfs: 'A1', indexedDb: 'B1' })

@@ -16,9 +16,9 @@ export interface HostFiles {
   openLog(name: string, beginAt: number, onClosed: () => void): Promise<LogFile>
   openPages(name: string, onClosed: () => void): Promise<PageFile>
   list(): Promise<Iterable<string>>
-  remove(name: string): Promise<void>
+  remove(name: string, isReplaced: boolean): Promise<void>
   /** Called when all files are closed. */
-  close?(): void
+  close?(): void | Promise<void>
   /** Converts the reason of a rejection. Default: it is a HarmonyError already. */
   failure?(cause: unknown, doing: string): HarmonyError
 }
@@ -47,10 +47,10 @@ export class SerialDirectory implements Directory {
     this.call(done, 'listing', async () => [...(await this.files.list())].sort())
   }
 
-  remove(name: string, done: Done): void {
+  remove(name: string, done: Done, isReplaced = false): void {
     this.call(errorTo(done), `removing ${name} of`, async () => {
       if (this.openFiles.has(name)) throw openWhenRemoved(name)
-      await this.files.remove(name)
+      await this.files.remove(name, isReplaced)
     })
   }
 
@@ -58,7 +58,7 @@ export class SerialDirectory implements Directory {
     this.call(errorTo(done), 'closing', async () => {
       this.closed = true
       await Promise.all([...this.openFiles.values()].map(file => new Promise(ended => file.close(ended))))
-      this.files.close?.()
+      await this.files.close?.()
     })
   }
 

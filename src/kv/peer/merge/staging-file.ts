@@ -219,10 +219,11 @@ export class StagingFile {
       pages.push({ at, first: page.items[0].key.slice(), last: page.items.at(-1)!.key.slice() })
   }
 
-  async remove(): Promise<void> {
+  /** @param isReplaced Its data have moved to other files (DIR5). */
+  async remove(isReplaced = false): Promise<void> {
     await this.file?.close()
     this.file = undefined
-    await removeFile(this.directory, mergeFile(this.number))
+    await removeFile(this.directory, mergeFile(this.number), isReplaced)
   }
 
   /** In the result, the index of an item is its position in the stored batch. */

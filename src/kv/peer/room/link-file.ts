@@ -141,9 +141,12 @@ export class LinkFile {
       // to its room starts again (LINKED4).
       if (this.needsRoom && links.remembered) await this.noteRoom?.(decodeLink(links.remembered.link).room)
       this.stored = new Uint8Array()
-      // Delete the file when the link is forgotten: earlier records contain the room's secret.
-      if (links.remembered === undefined) await removeFile(directory, linkFile)
-      if (bytes !== undefined) {
+      // Earlier records contain the room's secret, and go when the link is forgotten. Notes that
+      // stay keep their file, because new names are slow to reach the disk in OPFS.
+      if (bytes === undefined) await removeFile(directory, linkFile)
+      else {
+        if (links.remembered === undefined && stored !== undefined)
+          await (await RecordFile.open(directory, linkFile)).clear()
         const file = await RecordFile.open(directory, linkFile)
         for (const record of records) file.append(record)
         await file.sync().finally(() => file.close())

@@ -5,6 +5,8 @@
  *   <log>.<number>.log    part of a log (`log-file.ts`)
  *   complete              marks the store; without it this is a copy (`store-place.ts`)
  *   source                the fingerprint of the store from which it was copied
+ *   young, ~<random>      what waits until new names are old (`replaced-files.ts`)
+ *   reserve-<number>      empty files with old names (`reserved-files.ts`)
  *
  * The caller already holds the slot's Web Lock.
  */
@@ -12,9 +14,13 @@ import { wrongKind } from '../../../../../src/base/storage-errors.ts'
 import { type HostFiles, SerialDirectory } from '../serial-directory.ts'
 import { FileWatch } from './file-watch.ts'
 import { namesIn, openHandle, opfsError, whenFree } from './handles.ts'
-import { openOpfsLog, parseLogName } from './log-file.ts'
+import { logFileName, openOpfsLog, parseLogName } from './log-file.ts'
 import { OpfsPageFile, pageFileName } from './page-file.ts'
+import { ReplacedFiles } from './replaced-files.ts'
+import { ReservedFiles } from './reserved-files.ts'
 
+/** The logs that outlast the data of their store (`engine/recovery/files.ts`). */
+const permanentForm = /^(link$|merge-)/
 const pagesForm = /^([a-z0-9-]{1,32})\.pages$/
 
 export interface FoundDirectory {
@@ -29,12 +35,15 @@ export const opfsDirectory = (found: FoundDirectory, path: readonly string[]): S
 
 function filesIn({ handle, names: atFirst }: FoundDirectory, path: string): HostFiles {
   const watch = new FileWatch(handle)
+  const replaced = new ReplacedFiles(handle, atFirst)
+  const reserved = new ReservedFiles(handle, atFirst)
   /** Undefined once a file was opened or removed. */
-  let known: readonly string[] | undefined = atFirst
+  let known: Promise<readonly string[]> | undefined = reserved.restore(atFirst)
+  const restored = known.catch(() => {})
 
   /** The files of this log or page file, which the caller may change. */
   async function filesOf(name: string): Promise<string[]> {
-    const names = known ?? (await namesIn(handle))
+    const names = await (known ?? namesIn(handle))
     known = undefined
     return names.filter(one => ownerOf(one) === name)
   }
@@ -46,11 +55,13 @@ function filesIn({ handle, names: atFirst }: FoundDirectory, path: string): Host
       const names = await filesOf(name)
       if (names.includes(pageFileName(name))) throw wrongKind(name, 'pages')
       const numbers = names.flatMap(one => parseLogName(one)?.number ?? [])
+      if (numbers.length === 0 && permanentForm.test(name)) await reserved.take(logFileName(name, 0))
       return openOpfsLog(handle, name, numbers, beginAt, watch, onClosed)
     },
     async openPages(name, onClosed) {
       if ((await filesOf(name)).some(parseLogName)) throw wrongKind(name, 'log')
       const file = await openHandle(handle, pageFileName(name))
+      reserved.fill()
       try {
         return new OpfsPageFile(file, name, watch, onClosed)
       } catch (error) {
@@ -58,11 +69,14 @@ function filesIn({ handle, names: atFirst }: FoundDirectory, path: string): Host
         throw error
       }
     },
-    list: async () => new Set((known ?? (await namesIn(handle))).flatMap(one => ownerOf(one) ?? [])),
-    async remove(name) {
+    list: async () => new Set((await (known ?? namesIn(handle))).flatMap(one => ownerOf(one) ?? [])),
+    async remove(name, isReplaced) {
       // Removes the last part of a log first, so that a crash in between leaves no gap.
-      for (const fileName of (await filesOf(name)).sort().reverse()) await whenFree(() => handle.removeEntry(fileName))
+      const names = (await filesOf(name)).sort().reverse()
+      if (isReplaced) return replaced.add(names)
+      for (const fileName of names) await whenFree(() => handle.removeEntry(fileName))
     },
+    close: async () => void (await Promise.all([restored, reserved.close(), replaced.close()])),
   }
 }
 

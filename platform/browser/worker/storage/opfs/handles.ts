@@ -45,6 +45,17 @@ export async function openHandle(
   return whenFree(() => file.createSyncAccessHandle())
 }
 
+interface MovableFile extends FileSystemFileHandle {
+  move?(directory: FileSystemDirectoryHandle, name: string): Promise<void>
+}
+
+/** Renames a closed file. Returns false if the browser lacks the function. @throws DOMException */
+export async function moveFile(directory: FileSystemDirectoryHandle, from: string, to: string): Promise<boolean> {
+  const file: MovableFile = await waitingFor('opfs', directory.getFileHandle(from))
+  await whenFree(async () => file.move?.(directory, to))
+  return file.move !== undefined
+}
+
 /**
  * Reads until `bytes` is full or the file ends, and returns the number of bytes. Firefox reports a
  * failed read by the count 0, which must not pass for the end of the file.
@@ -144,15 +155,23 @@ async function removeProbes(root: FileSystemDirectoryHandle): Promise<void> {
   await Promise.allSettled(names.map(name => root.removeEntry(name)))
 }
 
-/** Writes back what it reads, so that the next flush covers it. */
-export function rewriteBytes(handle: FileSystemSyncAccessHandle, name: string, from: number, to: number): void {
+/**
+ * Writes back what it reads, so that the next flush covers it.
+ * @param target Where the first byte goes.
+ */
+export function rewriteBytes(
+  handle: FileSystemSyncAccessHandle,
+  name: string,
+  from: number,
+  to: number,
+  target = from,
+): void {
   const window = new Uint8Array(Math.min(rewriteBytesMax, Math.max(0, to - from)))
   for (let at = from; at < to; at += window.length) {
     const part = window.subarray(0, to - at)
-    const read = readFully(handle, part, at)
-    const written = read === part.length ? handle.write(part, { at }) : 0
-    if (written < part.length)
+    if (readFully(handle, part, at) < part.length)
       throw new HarmonyError('STORAGE_LOST', `${name} could not be written again: reopen the database`)
+    writeFully(handle, part, target + at - from)
   }
 }
 

@@ -1,7 +1,10 @@
 /**
- * A LogFile over OPFS files named `<name>.<number, at least 8 digits>.log`. Appends, reads and
- * flushes are synchronous, but creating a file is not. So a spare file is always created ahead;
- * until it is there, the last one keeps growing.
+ * A LogFile over OPFS files named `<name>.<number, at least 8 digits>.log`.
+ *
+ * A power failure can undo the creation of a file, whatever was flushed (`name-age.ts`). So the log
+ * goes on in the next file, its *spare*, only once that is known to be old. Until then the last
+ * file grows. If little of a log is still needed, as after a checkpoint of a lone peer, that rest
+ * *shifts* to the start of its file instead. This frees the front without any new name.
  *
  * Format of a file, integers little-endian: a head of 4096 bytes, then data to the end of the file.
  *      0     8  magic "HrmyOpf\n"
@@ -9,7 +12,10 @@
  *     12     4  CRC-32C of bytes 0…63 with zeros here
  *     16     8  log offset of the first data byte
  *     24     8  number, as in the name
- *     32  4064  zeros
+ *     32     1  1 if the file has shifted, and so those before it are left over. 0.11 ignores it
+ *     33    31  zeros
+ *     64  4032  the name of the file in ASCII (`reserved-files.ts`), then zeros. 0.11 wrote none
+ * A spare has zeros in place of the first 64 bytes, and then its age.
  *
  * Invariants
  * - Files are contiguous: each begins at the log offset where the previous one ends. There is
@@ -18,8 +24,8 @@
  *   head holds nothing that was acknowledged, and a file with a head after a predecessor that is
  *   too short means damage.
  * - `truncate` has cut the files on the device before it returns (LOG4).
- * - Files are removed from the front, lowest first, only after a sync that covers everything
- *   appended before `dropFront`.
+ * - The front is freed only after a sync that covers everything appended before `dropFront`. Files
+ *   are removed lowest first.
  *
  * Caveat: a lost last file looks like one that never existed. The log's owner keeps a mark to tell
  * them apart.
@@ -35,32 +41,41 @@ import type { Completion, Done, LogFile } from '../../../../../src/platform.ts'
 import { Changes } from './changes.ts'
 import type { FileWatch } from './file-watch.ts'
 import { openHandle, opfsError, readFully, rewriteBytes, whenFree, writeFully } from './handles.ts'
+import { NameAge } from './name-age.ts'
 import { nextTurn } from './turns.ts'
 
 const headBytes = 4096
 const usedHeadBytes = 64
 const magic = new Uint8Array([0x48, 0x72, 0x6d, 0x79, 0x4f, 0x70, 0x66, 0x0a])
 const version = 1
-/**
- * A log continues in the next file before the current one exceeds its limit: 1 MiB for the first,
- * doubled for each later one, up to this.
- */
-const dataBytesMax = 16 * 1024 * 1024
-const dataBytesFirst = 1024 * 1024
-const dataBytesOf = (number: number): number => Math.min(dataBytesMax, dataBytesFirst * 2 ** Math.min(number, 10))
+const mib = 1024 * 1024
+/** A log goes on in an old spare before a file exceeds this. It gets the spare at half of it. */
+const dataBytesMax = 16 * mib - headBytes
+/** A shift blocks the thread, so it copies little, and only to free several times as much. */
+const shift = { copiedBytesMax: 8 * mib, freedBytesMin: mib, gainMin: 3 } as const
 const nameForm = /^([a-z0-9-]{1,32})\.(\d{8,15})\.log$/
 
-interface Segment {
+interface OpenFile {
   readonly number: number
   readonly name: string
-  readonly base: number
   readonly handle: FileSystemSyncAccessHandle
+}
+
+interface Head {
+  base: number
+  hasShifted: boolean
+}
+
+interface Segment extends OpenFile, Head {
   dataBytes: number
   headWritten: boolean
   dirty: boolean
 }
 
-type Spare = Pick<Segment, 'number' | 'name' | 'handle'>
+type Spare =
+  | { readonly is: 'absent' }
+  | { readonly is: 'opening'; readonly opened: Promise<void> }
+  | { readonly is: 'open'; readonly file: OpenFile; readonly age: NameAge }
 
 /** Returns undefined if the file is not part of a log. */
 export function parseLogName(fileName: string): { readonly log: string; readonly number: number } | undefined {
@@ -68,7 +83,13 @@ export function parseLogName(fileName: string): { readonly log: string; readonly
   return parts === null ? undefined : { log: parts[1]!, number: Number(parts[2]) }
 }
 
-const fileName = (log: string, number: number): string => `${log}.${String(number).padStart(8, '0')}.log`
+/** Undefined if the file has no head that tells it. */
+export async function nameInHead(file: Blob): Promise<string | undefined> {
+  const [name] = (await file.slice(usedHeadBytes, 2 * usedHeadBytes).text()).split('\0')
+  return nameForm.test(name!) ? name : undefined
+}
+
+export const logFileName = (log: string, number: number): string => `${log}.${String(number).padStart(8, '0')}.log`
 
 /**
  * @param numbers Numbers of the existing files, in any order; empty for a new log.
@@ -83,36 +104,32 @@ export async function openOpfsLog(
   watch: FileWatch,
   onClosed: () => void,
 ): Promise<LogFile> {
-  const opened: Spare[] = []
+  const opened: OpenFile[] = []
   try {
-    const openFile = async (number: number): Promise<Spare> => {
-      const name = fileName(log, number)
-      return { number, name, handle: await openHandle(directory, name) }
-    }
     // All are awaited, so that none stays open after a failure.
-    const results = await Promise.allSettled([...numbers].sort((a, b) => a - b).map(openFile))
+    const sorted = [...numbers].sort((a, b) => a - b)
+    const results = await Promise.allSettled(sorted.map(number => openFile(directory, log, number)))
     for (const result of results) if (result.status === 'fulfilled') opened.push(result.value)
     for (const result of results) if (result.status === 'rejected') throw result.reason
+    const heads = opened.map(headOf)
+    const first = heads.findLastIndex(head => head?.hasShifted)
+    const last = heads.findLastIndex(head => head !== undefined)
+    const leftOver = opened.filter((_, n) => n < first)
     const segments: Segment[] = []
-    const spares = new Map<number, Spare>()
-    for (const file of opened) {
-      const head = headOf(file)
-      if (head === undefined) spares.set(file.number, file)
-      else segments.push(joined(segments.at(-1), file, head.base))
-    }
-    // Heads are written in order: a file without one before a file with one has lost it.
-    for (const number of spares.keys()) {
-      const name = fileName(log, number)
-      if (number < (segments.at(-1)?.number ?? -1)) throw damaged(name, 'its header is missing')
+    for (const [n, file] of opened.entries()) {
+      const head = heads[n]
+      if (n > last) file.handle.close()
+      else if (n < first) continue
+      // Heads are written in order: a file without one before a file with one has lost it.
+      else if (head === undefined) throw damaged(file.name, 'its header is missing')
+      else segments.push(joined(segments.at(-1), file, head))
     }
     if (segments.length === 0) {
-      const first = spares.get(0) ?? (await openFile(0))
-      spares.delete(0)
-      if (!opened.includes(first)) opened.push(first)
-      segments.push(begin(first, beginAt))
+      opened.push(await openFile(directory, log, 0))
+      segments.push(begin(opened.at(-1)!, beginAt))
       writeHead(segments[0]!)
     }
-    return new OpfsLogFile(directory, log, segments, spares, watch, onClosed)
+    return new OpfsLogFile(directory, log, segments, leftOver, watch, onClosed)
   } catch (cause) {
     for (const { handle } of opened) handle.close()
     throw opfsError(cause, `opening ${shownLog(log)}`)
@@ -124,16 +141,15 @@ class OpfsLogFile implements LogFile {
   private readonly directory: FileSystemDirectoryHandle
   private readonly name: string
   private readonly segments: Segment[]
-  /** Empty files, by number. */
-  private readonly spares: Map<number, Spare>
   private readonly watch: FileWatch
   private readonly onClosed: () => void
   private readonly syncs: SyncQueue
-  private making: Promise<void> | undefined
-  private closed = false
+  private spare: Spare = { is: 'absent' }
   private readonly changes: Changes
   /** No longer part of the log; removed after the next completed sync. */
-  private dropped: Segment[] = []
+  private dropped: OpenFile[]
+  /** The owner needs nothing before this offset. */
+  private droppedTo = 0
   private from: number
   private to: number
 
@@ -141,7 +157,7 @@ class OpfsLogFile implements LogFile {
     directory: FileSystemDirectoryHandle,
     name: string,
     segments: Segment[],
-    spares: Map<number, Spare>,
+    leftOver: OpenFile[],
     watch: FileWatch,
     onClosed: () => void,
   ) {
@@ -149,13 +165,13 @@ class OpfsLogFile implements LogFile {
     this.name = name
     this.changes = new Changes(shownLog(name))
     this.segments = segments
-    this.spares = spares
+    this.dropped = leftOver
     this.watch = watch
     this.onClosed = onClosed
     this.from = segments[0]!.base
     this.to = segmentEnd(this.last)
     this.syncs = new SyncQueue(done => queueMicrotask(() => this.flush(done)))
-    this.makeSpare()
+    this.openSpare()
   }
 
   get start(): number {
@@ -178,19 +194,16 @@ class OpfsLogFile implements LogFile {
     this.to += bytes.length
     if (refusal !== undefined || bytes.length === 0) return
     this.changes.make('appending to', () => {
-      const { last } = this
-      if (last.dataBytes > 0 && last.dataBytes + bytes.length > dataBytesOf(last.number)) {
-        const spare = this.spares.get(last.number + 1)
-        if (spare !== undefined) {
-          this.spares.delete(spare.number)
-          this.segments.push(begin(spare, at))
-        }
-        this.makeSpare()
+      const next = this.nextFileFor(bytes.length)
+      if (next !== undefined) {
+        this.spare = { is: 'absent' }
+        this.segments.push(begin(next, at))
       }
       const segment = this.last
       writeFully(segment.handle, bytes, headBytes + segment.dataBytes)
       segment.dataBytes += bytes.length
       segment.dirty = true
+      this.openSpare()
     })
   }
 
@@ -226,23 +239,32 @@ class OpfsLogFile implements LogFile {
     this.changes.make('cutting', () => {
       // The last file first, so that a crash in between leaves no gap.
       while (this.segments.length > 1 && this.last.base >= end) {
-        const segment = this.segments.pop()!
-        segment.handle.truncate(0)
-        segment.handle.flush()
-        this.spares.set(segment.number, segment)
+        const { handle } = this.last
+        handle.truncate(0)
+        handle.flush()
+        handle.close()
+        this.segments.pop()
+        this.closeSpare()
       }
       const { last } = this
       if (segmentEnd(last) <= end) return
+      // A process may have died in a shift, with the new head only in the system's cache.
+      if (last.hasShifted) {
+        writeHead(last)
+        last.handle.flush()
+      }
       last.handle.truncate(headBytes + end - last.base)
       last.handle.flush()
       last.dataBytes = end - last.base
     })
     this.to = end
+    this.droppedTo = Math.min(this.droppedTo, end)
   }
 
   dropFront(offset: number): void {
     assert(offset >= 0 && offset <= this.to, 'dropFront stays within the log')
     if (this.refusal() !== undefined) return
+    this.droppedTo = Math.max(this.droppedTo, offset)
     while (this.segments.length > 1 && segmentEnd(this.segments[0]!) <= offset) {
       this.dropped.push(this.segments.shift()!)
     }
@@ -277,16 +299,16 @@ class OpfsLogFile implements LogFile {
     const finish: Done = error => {
       if (!closing) return done(error)
       const end = (): void => {
-        for (const { handle } of [...this.dropped, ...this.segments, ...this.spares.values()]) handle.close()
+        for (const { handle } of [...this.dropped, ...this.segments]) handle.close()
+        this.closeSpare()
         this.onClosed()
         done(error)
       }
-      if (this.making === undefined) end()
-      else this.making.then(end)
+      if (this.spare.is === 'opening') this.spare.opened.then(end)
+      else end()
     }
     this.syncs.close(() => {
       closing = true
-      this.closed = true
     }, finish)
   }
 
@@ -303,6 +325,7 @@ class OpfsLogFile implements LogFile {
         segment.handle.flush()
         segment.dirty = false
       }
+      this.shiftIfWorthIt()
     })
     this.watch.confirm(this.last.name, failure, error => {
       if (error !== undefined || dropped.length === 0) return done(error)
@@ -311,9 +334,9 @@ class OpfsLogFile implements LogFile {
     })
   }
 
-  private async remove(segments: readonly Segment[]): Promise<HarmonyError | undefined> {
+  private async remove(files: readonly OpenFile[]): Promise<HarmonyError | undefined> {
     try {
-      for (const { handle, name } of segments) {
+      for (const { handle, name } of files) {
         handle.close()
         await whenFree(() => this.directory.removeEntry(name))
       }
@@ -323,20 +346,55 @@ class OpfsLogFile implements LogFile {
     }
   }
 
+  /** Undefined: these bytes go to the last file. */
+  private nextFileFor(bytes: number): OpenFile | undefined {
+    const { last, spare } = this
+    const isFull = last.dataBytes > 0 && last.dataBytes + bytes > dataBytesMax
+    return isFull && spare.is === 'open' && spare.age.isOld ? spare.file : undefined
+  }
+
   /** If a spare cannot be created, the last file grows, and the next append tries again. */
-  private makeSpare(): void {
-    const number = this.last.number + 1
-    if (this.closed || this.making !== undefined || this.spares.has(number)) return
-    const name = fileName(this.name, number)
-    this.making = openHandle(this.directory, name).then(
-      handle => {
-        this.making = undefined
-        this.spares.set(number, { number, name, handle })
+  private openSpare(): void {
+    if (this.spare.is !== 'absent' || this.last.dataBytes < dataBytesMax / 2) return
+    const opened = openFile(this.directory, this.name, this.last.number + 1).then(
+      file => {
+        this.spare = { is: 'open', file, age: new NameAge(file.handle) }
+        // The log was cut meanwhile.
+        if (file.number !== this.last.number + 1) this.closeSpare()
       },
       () => {
-        this.making = undefined
+        this.spare = { is: 'absent' }
       },
     )
+    this.spare = { is: 'opening', opened }
+  }
+
+  private closeSpare(): void {
+    if (this.spare.is !== 'open') return
+    this.spare.age.stop()
+    this.spare.file.handle.close()
+    this.spare = { is: 'absent' }
+  }
+
+  /**
+   * Each step is flushed before the next begins, and a crash between them leaves a whole log. The
+   * copy overwrites only what was dropped. The head lies in one sector. Before the cut, bytes of
+   * other offsets follow the log's end (LOG5).
+   */
+  private shiftIfWorthIt(): void {
+    const { last, droppedTo } = this
+    const { handle } = last
+    const [freed, copied] = [droppedTo - last.base, this.to - droppedTo]
+    if (this.segments.length > 1 || this.dropped.length > 0 || copied > shift.copiedBytesMax) return
+    if (freed < Math.max(shift.freedBytesMin, shift.gainMin * copied)) return
+    rewriteBytes(handle, last.name, headBytes + freed, headBytes + last.dataBytes, headBytes)
+    handle.flush()
+    Object.assign(last, { base: droppedTo, dataBytes: copied, hasShifted: true })
+    this.from = droppedTo
+    writeHead(last)
+    handle.flush()
+    handle.truncate(headBytes + copied)
+    handle.flush()
   }
 
   private refusal(): HarmonyError | undefined {
@@ -346,28 +404,35 @@ class OpfsLogFile implements LogFile {
 
 const segmentEnd = ({ base, dataBytes }: Segment): number => base + dataBytes
 
-function begin({ number, name, handle }: Spare, base: number): Segment {
-  return { number, name, handle, base, dataBytes: 0, headWritten: false, dirty: true }
+async function openFile(directory: FileSystemDirectoryHandle, log: string, number: number): Promise<OpenFile> {
+  const name = logFileName(log, number)
+  return { number, name, handle: await openHandle(directory, name) }
+}
+
+function begin(file: OpenFile, base: number): Segment {
+  return { ...file, base, hasShifted: false, dataBytes: 0, headWritten: false, dirty: true }
 }
 
 /**
  * Continues the log with an existing file. It counts as dirty: a killed process may have left bytes
  * in the system's cache, and the first sync flushes them.
  */
-function joined(before: Segment | undefined, { number, name, handle }: Spare, base: number): Segment {
+function joined(before: Segment | undefined, file: OpenFile, head: Head): Segment {
+  const { number, name, handle } = file
   if (before !== undefined && before.number + 1 !== number) {
     throw damaged(name, `the previous file, number ${before.number + 1}, is missing`)
   }
-  if (before !== undefined && segmentEnd(before) !== base) {
+  if (before !== undefined && segmentEnd(before) !== head.base) {
     throw damaged(name, 'it does not begin where the previous file ends')
   }
   const dataBytes = handle.getSize() - headBytes
-  return { number, name, handle, base, dataBytes, headWritten: true, dirty: true }
+  return { ...file, ...head, dataBytes, headWritten: true, dirty: true }
 }
 
 function writeHead(segment: Segment): void {
-  const { base, number, handle } = segment
-  const writer = new ByteWriter(headBytes).raw(magic).u32(version).u32(0).u64(base).u64(number)
+  const { base, number, name, hasShifted, handle } = segment
+  const writer = new ByteWriter(headBytes).raw(magic).u32(version).u32(0).u64(base).u64(number).bool(hasShifted)
+  writer.raw(new Uint8Array(usedHeadBytes - writer.length)).raw(new TextEncoder().encode(name))
   writer.raw(new Uint8Array(headBytes - writer.length))
   const bytes = writer.finish()
   new DataView(bytes.buffer).setUint32(12, crc32c(bytes, 0, 0, usedHeadBytes), true)
@@ -379,11 +444,12 @@ function writeHead(segment: Segment): void {
  * Returns undefined if the file has no head yet.
  * @throws HarmonyError CORRUPT, VERSION_MISMATCH.
  */
-function headOf({ handle, name, number }: Spare): { readonly base: number } | undefined {
+function headOf({ handle, name, number }: OpenFile): Head | undefined {
   const bytes = new Uint8Array(usedHeadBytes)
   const read = readFully(handle, bytes, 0)
   if (bytes.every(byte => byte === 0)) {
-    handle.truncate(0)
+    // What was appended goes, and the age of a spare stays.
+    if (handle.getSize() > headBytes) handle.truncate(headBytes)
     return undefined
   }
   const reader = new ByteReader(bytes)
@@ -392,16 +458,16 @@ function headOf({ handle, name, number }: Spare): { readonly base: number } | un
   const ours = equalBytes(reader.raw(magic.length), magic)
   const found = reader.u32()
   const checksum = reader.u32()
-  const head = { base: reader.u64(), number: reader.u64() }
+  const [base, ownNumber, hasShifted] = [reader.u64(), reader.u64(), reader.u8() === 1]
   const whole = read === usedHeadBytes && handle.getSize() >= headBytes && ours && checksum === crc32c(blank)
   if (whole && found > version) {
     const message = `${name} was written by a newer version of HarmonyDB; upgrade HarmonyDB`
     throw new HarmonyError('VERSION_MISMATCH', message)
   }
-  if (!whole || reader.failed || head.number !== number) {
+  if (!whole || reader.failed || ownNumber !== number) {
     throw damaged(name, 'its header is invalid')
   }
-  return head
+  return { base, hasShifted }
 }
 
 function damaged(name: string, how: string): HarmonyError {
