@@ -7,6 +7,13 @@
 export const isFailedFetch = (message: unknown): boolean =>
   typeof message === 'string' && /^(fetch failed|Failed to fetch|NetworkError when|Load failed)/.test(message)
 
+/**
+ * For an error of a write in OPFS. WebKit has no other report of a full disk. The same name also
+ * stands for a closed file, and in Chromium for a failing device.
+ */
+export const isRefusedWrite = (error: unknown): boolean =>
+  error instanceof Error && error.name === 'InvalidStateError' && !/clos(ed|ing)|the content/.test(error.message)
+
 /** The address of the module in a browser's error of `import()`. */
 export const failedModuleOf = ({ message }: Error): string | undefined => /\S+:\/\/\S+$/.exec(message)?.[0]
 

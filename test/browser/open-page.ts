@@ -132,6 +132,7 @@ export async function fillOrigin(): Promise<void> {
 }
 
 export const close = (at?: number) => database(at).close()
+export const compact = async () => void (await database().compact())
 export const slots = (name: string) => JSON.parse(sessionStorage.getItem(`harmonydb/${name}/slots`) ?? '[]') as number[]
 
 export const kind = (at?: number) => database(at).status().storage.kind

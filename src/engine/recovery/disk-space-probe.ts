@@ -1,6 +1,6 @@
 /**
  * Tests whether a full disk has space again: it writes a file durably and removes it, because no
- * port reports free space.
+ * port reports free space. In OPFS, the store's own files are tried instead (PAGE10).
  */
 import type { Directory } from '../../platform.ts'
 

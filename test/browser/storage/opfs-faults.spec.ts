@@ -184,3 +184,34 @@ test('a log gets its spare, although that could not be created at first', async 
   const files = (await call(page, 'filesAt', 'harmonydb', store.name, '0')) as string[]
   expect(files.filter(name => name.endsWith('.00000001.log'))).toHaveLength(1)
 })
+
+test('a paused database waits for the quota that its error names, and then stays up', async ({ context }) => {
+  const page = await tab(context)
+  const tools = await context.newCDPSession(page)
+  const { origin } = new URL(pageUrl())
+  const mib = 1024 * 1024
+  const allow = (quotaSize: number) => tools.send('Storage.overrideQuotaForOrigin', { origin, quotaSize })
+  const probes = `{
+    const { truncate } = FileSystemSyncAccessHandle.prototype
+    FileSystemSyncAccessHandle.prototype.truncate = function (size) {
+      if (size > this.getSize()) new BroadcastChannel('probes').postMessage('')
+      truncate.call(this, size)
+    }
+  }`
+  const nextProbe = () =>
+    page.evaluate(() => new Promise<void>(done => (new BroadcastChannel('probes').onmessage = () => done())))
+  const told = async () => (await call(page, 'told')) as { type: string; message: string }[]
+  const changes = async () => (await told()).map(({ type }) => type).filter(type => /paused|repaired/.test(type))
+  await allow(31 * mib)
+  await call(page, 'start', store, { patch: probes })
+  expect(await call(page, 'putUntilFailing')).toBe('QUOTA')
+  await nextProbe()
+  const pause = (await told()).findLast(({ type }) => type === 'paused')!
+  const { usage } = await tools.send('Storage.getUsageAndQuota', { origin })
+  const before = await changes()
+  await allow(usage + Number(/Free (\d+) MiB/.exec(pause.message)![1]) * mib)
+  await expect.poll(() => call(page, 'putFailing', 'note', 1)).toBe('done')
+  await call(page, 'putMuch', 5)
+  await call(page, 'compact')
+  expect(await changes()).toEqual([...before, 'repaired'])
+})

@@ -58,7 +58,7 @@ export class ModelOpfs {
   /** Called before each flush, and after each change of names. */
   onStep: () => void = () => {}
   quota = Number.POSITIVE_INFINITY
-  /** Makes writes and cuts fail. */
+  /** Makes writes fail. */
   failure: DOMException | undefined
   private files = new Map<string, File>()
   /** The names on the disk, and then the state after each young change. */
@@ -136,7 +136,7 @@ export class ModelOpfs {
     }
     const make = (change: Change, end: number): void => {
       const cached = content()
-      if (this.failure !== undefined) throw this.failure
+      if (this.failure !== undefined && 'bytes' in change) throw this.failure
       if (end > file.granted!) {
         const granted = Math.max(mib, 2 ** Math.ceil(Math.log2(end)))
         if (this.usage + granted - file.granted! > this.quota) throw new DOMException('no space', 'QuotaExceededError')

@@ -4,20 +4,26 @@
  */
 import type { HarmonyError } from '../../../../../src/base/errors.ts'
 import { opfsError } from './handles.ts'
+import type { RefusedWrite, Shortage } from './shortage.ts'
 
 export class Changes {
   /** Of a change that has failed. */
   failure: HarmonyError | undefined
   private readonly file: string
+  private readonly shortage: Shortage
 
   /** @param file As error messages call it. */
-  constructor(file: string) {
+  constructor(file: string, shortage: Shortage) {
+    this.shortage = shortage
     this.file = file
   }
 
-  /** @param doing For the error message: "writing to". */
-  make(doing: string, change: () => void): void {
-    const failure = this.attempt(doing, change)
+  /**
+   * @param doing For the error message: "writing to".
+   * @param write What the change writes, if it may need space.
+   */
+  make(doing: string, change: () => void, write?: RefusedWrite): void {
+    const failure = this.attempt(doing, change, write)
     this.failure ??= failure
   }
 
@@ -26,12 +32,13 @@ export class Changes {
     return this.failure ?? this.attempt('flushing', flush)
   }
 
-  private attempt(doing: string, run: () => void): HarmonyError | undefined {
+  private attempt(doing: string, run: () => void, write?: RefusedWrite): HarmonyError | undefined {
     try {
       run()
       return undefined
     } catch (cause) {
-      return opfsError(cause, `${doing} ${this.file}`)
+      const what = `${doing} ${this.file}`
+      return this.shortage.explain(opfsError(cause, what), what, write)
     }
   }
 }

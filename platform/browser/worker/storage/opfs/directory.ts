@@ -18,6 +18,7 @@ import { logFileName, openOpfsLog, parseLogName } from './log-file.ts'
 import { OpfsPageFile, pageFileName } from './page-file.ts'
 import { ReplacedFiles } from './replaced-files.ts'
 import { ReservedFiles } from './reserved-files.ts'
+import { Shortage } from './shortage.ts'
 
 /** The logs that outlast the data of their store (`engine/recovery/files.ts`). */
 const permanentForm = /^(link$|merge-)/
@@ -35,6 +36,7 @@ export const opfsDirectory = (found: FoundDirectory, path: readonly string[]): S
 
 function filesIn({ handle, names: atFirst }: FoundDirectory, path: string): HostFiles {
   const watch = new FileWatch(handle)
+  const shortage = new Shortage()
   const replaced = new ReplacedFiles(handle, atFirst)
   const reserved = new ReservedFiles(handle, atFirst)
   /** Undefined once a file was opened or removed. */
@@ -50,20 +52,20 @@ function filesIn({ handle, names: atFirst }: FoundDirectory, path: string): Host
 
   return {
     name: path,
-    failure: opfsError,
+    failure: (cause, doing) => shortage.explain(opfsError(cause, doing), doing),
     async openLog(name, beginAt, onClosed) {
       const names = await filesOf(name)
       if (names.includes(pageFileName(name))) throw wrongKind(name, 'pages')
       const numbers = names.flatMap(one => parseLogName(one)?.number ?? [])
       if (numbers.length === 0 && permanentForm.test(name)) await reserved.take(logFileName(name, 0))
-      return openOpfsLog(handle, name, numbers, beginAt, watch, onClosed)
+      return openOpfsLog(handle, name, numbers, beginAt, watch, shortage, onClosed)
     },
     async openPages(name, onClosed) {
       if ((await filesOf(name)).some(parseLogName)) throw wrongKind(name, 'log')
       const file = await openHandle(handle, pageFileName(name))
       reserved.fill()
       try {
-        return new OpfsPageFile(file, name, watch, onClosed)
+        return new OpfsPageFile(file, name, watch, shortage, onClosed)
       } catch (error) {
         file.close()
         throw error

@@ -6,6 +6,7 @@
  * little later than its Web Lock, so opening retries for a while.
  */
 
+import { isRefusedWrite } from '../../../../../src/base/error-text.ts'
 import { HarmonyError, isHarmonyError } from '../../../../../src/base/errors.ts'
 import { noteWork, waitingFor } from '../../progress.ts'
 import { quotaError } from '../quota-error.ts'
@@ -16,7 +17,7 @@ const openRetryMs = 20
 export function opfsError(cause: unknown, doing: string): HarmonyError {
   if (isHarmonyError(cause)) return cause
   const what = cause instanceof Error ? `${cause.name}: ${cause.message}` : String(cause)
-  if (cause instanceof DOMException && cause.name === 'QuotaExceededError') return quotaError(doing, cause)
+  if (isQuota(cause)) return quotaError(doing, cause)
   return new HarmonyError('STORAGE_LOST', `${doing} failed (${what}); open the database again`, { cause })
 }
 
@@ -73,10 +74,14 @@ export function readFully(handle: FileSystemSyncAccessHandle, bytes: Uint8Array,
   return done
 }
 
-/** @throws HarmonyError QUOTA: browsers write only a part if space runs out. */
+/** @throws DOMException; HarmonyError QUOTA, which some browsers report by a short write. */
 export function writeFully(handle: FileSystemSyncAccessHandle, bytes: Uint8Array, at: number): void {
   noteWork()
-  if (handle.write(bytes as Uint8Array<ArrayBuffer>, { at }) === bytes.length) return
+  try {
+    if (handle.write(bytes as Uint8Array<ArrayBuffer>, { at }) === bytes.length) return
+  } catch (cause) {
+    throw isRefusedWrite(cause) ? quotaError('writing a file', cause) : cause
+  }
   throw quotaError('writing a file')
 }
 
@@ -125,7 +130,7 @@ export const hasSyncAccess = (): boolean =>
 export async function opfsWorks(root: FileSystemDirectoryHandle): Promise<boolean> {
   if (!hasSyncAccess()) return false
   const name = `${probePrefix}${crypto.getRandomValues(new Uint32Array(2)).join('-')}`
-  const works = await canAccess(root, name).catch(isQuota)
+  const works = await canAccess(root, name).catch(cause => isQuota(cause) || isRefusedWrite(cause))
   // That a file cannot be removed says nothing about access.
   await (works ? whenFree(() => root.removeEntry(name)) : removeProbes(root)).catch(() => {})
   return works

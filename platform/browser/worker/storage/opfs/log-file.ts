@@ -42,6 +42,7 @@ import { Changes } from './changes.ts'
 import type { FileWatch } from './file-watch.ts'
 import { openHandle, opfsError, readFully, rewriteBytes, whenFree, writeFully } from './handles.ts'
 import { NameAge } from './name-age.ts'
+import type { Shortage, StoreLog } from './shortage.ts'
 import { nextTurn } from './turns.ts'
 
 const headBytes = 4096
@@ -53,6 +54,8 @@ const mib = 1024 * 1024
 const dataBytesMax = 16 * mib - headBytes
 /** A shift blocks the thread, so it copies little, and only to free several times as much. */
 const shift = { copiedBytesMax: 8 * mib, freedBytesMin: mib, gainMin: 3 } as const
+/** The write-ahead log, in any generation of a store. */
+const storeLogForm = /^log(-|$)/
 const nameForm = /^([a-z0-9-]{1,32})\.(\d{8,15})\.log$/
 
 interface OpenFile {
@@ -102,6 +105,7 @@ export async function openOpfsLog(
   numbers: readonly number[],
   beginAt: number,
   watch: FileWatch,
+  shortage: Shortage,
   onClosed: () => void,
 ): Promise<LogFile> {
   const opened: OpenFile[] = []
@@ -129,19 +133,20 @@ export async function openOpfsLog(
       segments.push(begin(opened.at(-1)!, beginAt))
       writeHead(segments[0]!)
     }
-    return new OpfsLogFile(directory, log, segments, leftOver, watch, onClosed)
+    return new OpfsLogFile(directory, log, segments, leftOver, watch, shortage, onClosed)
   } catch (cause) {
     for (const { handle } of opened) handle.close()
     throw opfsError(cause, `opening ${shownLog(log)}`)
   }
 }
 
-class OpfsLogFile implements LogFile {
+class OpfsLogFile implements LogFile, StoreLog {
   readonly copies = true
   private readonly directory: FileSystemDirectoryHandle
   private readonly name: string
   private readonly segments: Segment[]
   private readonly watch: FileWatch
+  private readonly shortage: Shortage
   private readonly onClosed: () => void
   private readonly syncs: SyncQueue
   private spare: Spare = { is: 'absent' }
@@ -159,11 +164,14 @@ class OpfsLogFile implements LogFile {
     segments: Segment[],
     leftOver: OpenFile[],
     watch: FileWatch,
+    shortage: Shortage,
     onClosed: () => void,
   ) {
     this.directory = directory
     this.name = name
-    this.changes = new Changes(shownLog(name))
+    this.changes = new Changes(shownLog(name), shortage)
+    this.shortage = shortage
+    if (storeLogForm.test(name)) shortage.log = this
     this.segments = segments
     this.dropped = leftOver
     this.watch = watch
@@ -187,16 +195,26 @@ class OpfsLogFile implements LogFile {
     return this.refusal() === undefined && this.last.headWritten
   }
 
+  get keptBytes(): number {
+    return this.to - Math.max(this.from, this.droppedTo)
+  }
+
+  fileFor(bytes: number): FileSystemSyncAccessHandle {
+    return (this.nextFileFor(bytes) ?? this.last).handle
+  }
+
   append(bytes: Uint8Array): void {
     const refusal = this.refusal()
     if (refusal?.code === 'CLOSED') return
     const at = this.to
     this.to += bytes.length
     if (refusal !== undefined || bytes.length === 0) return
-    this.changes.make('appending to', () => {
+    const change = (): void => {
       const next = this.nextFileFor(bytes.length)
       if (next !== undefined) {
         this.spare = { is: 'absent' }
+        // A probe may have changed its length since the last flush.
+        this.last.dirty = true
         this.segments.push(begin(next, at))
       }
       const segment = this.last
@@ -204,6 +222,11 @@ class OpfsLogFile implements LogFile {
       segment.dataBytes += bytes.length
       segment.dirty = true
       this.openSpare()
+    }
+    this.changes.make('appending to', change, {
+      to: this.shortage.log === this ? 'log' : 'other',
+      at,
+      bytes: bytes.length,
     })
   }
 
@@ -301,6 +324,7 @@ class OpfsLogFile implements LogFile {
       const end = (): void => {
         for (const { handle } of [...this.dropped, ...this.segments]) handle.close()
         this.closeSpare()
+        if (this.shortage.log === this) this.shortage.log = undefined
         this.onClosed()
         done(error)
       }

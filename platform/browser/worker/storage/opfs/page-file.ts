@@ -14,6 +14,7 @@ import type { Completion, Done, PageFile } from '../../../../../src/platform.ts'
 import { Changes } from './changes.ts'
 import type { FileWatch } from './file-watch.ts'
 import { opfsError, readFully, rewriteBytes, writeFully } from './handles.ts'
+import type { Shortage } from './shortage.ts'
 import { mayWaitForTask, nextTurn } from './turns.ts'
 
 const sectorBytes = 512
@@ -32,14 +33,23 @@ export class OpfsPageFile implements PageFile {
   private readonly onClosed: () => void
   private readonly syncs: SyncQueue
   private readonly changes: Changes
+  private readonly shortage: Shortage
   private length: number
 
-  constructor(handle: FileSystemSyncAccessHandle, name: string, watch: FileWatch, onClosed: () => void) {
+  constructor(
+    handle: FileSystemSyncAccessHandle,
+    name: string,
+    watch: FileWatch,
+    shortage: Shortage,
+    onClosed: () => void,
+  ) {
     this.handle = handle
     this.name = name
-    this.changes = new Changes(`the page file ${name}`)
+    this.changes = new Changes(`the page file ${name}`, shortage)
+    this.shortage = shortage
     this.onClosed = onClosed
     this.length = Math.ceil(handle.getSize() / sectorBytes) * sectorBytes
+    shortage.pages = handle
     this.syncs = new SyncQueue(done =>
       nextTurn(() => {
         const failure = this.changes.flush(() => handle.flush())
@@ -57,9 +67,8 @@ export class OpfsPageFile implements PageFile {
   write(offset: number, bytes: Uint8Array): void {
     assertExtent(this, offset, bytes.length)
     if (this.refusal() !== undefined) return
-    this.changes.make('writing to', () => {
-      writeFully(this.handle, bytes, offset)
-    })
+    const write = { to: 'pages', at: offset, bytes: bytes.length } as const
+    this.changes.make('writing to', () => writeFully(this.handle, bytes, offset), write)
     this.length = Math.max(this.length, offset + bytes.length)
   }
 
@@ -115,8 +124,16 @@ export class OpfsPageFile implements PageFile {
     })
   }
 
+  probe(changedBytes: number): boolean {
+    let hasSpace = false
+    if (this.refusal() === undefined)
+      this.changes.make('probing', () => (hasSpace = this.shortage.hasSpace(changedBytes)))
+    return hasSpace
+  }
+
   close(done: Done): void {
     this.syncs.close(() => {
+      if (this.shortage.pages === this.handle) this.shortage.pages = undefined
       this.handle.close()
       this.onClosed()
     }, done)
