@@ -2,16 +2,15 @@
 import { openDatabase } from '../../../platform/browser/page/entry.ts'
 import type { Database } from '../../../src/api/types.ts'
 import { backupOf, contents, fill, outcomeOf, type Shape } from '../../support/tagged-rows.ts'
-import { patchedWorker } from '../patched-worker.ts'
 
-const worker = () => patchedWorker('')
+const worker = () =>
+  new Worker(new URL('../../../platform/browser/worker/entry.ts', import.meta.url), { type: 'module' })
 let db: Database
 let pauses = 0
 
 export async function open(old?: Shape): Promise<void> {
   db = await openDatabase({
     name: 'shop',
-    storage: 'opfs',
     worker,
     onEvent: ({ type }) => type === 'paused' && pauses++,
   })

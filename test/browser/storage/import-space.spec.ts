@@ -76,7 +76,8 @@ for (const [phase, entries] of [
     await call(page, 'restoreUpTo', entries)
     await page.reload()
     await call(page, 'open')
-    expect(await call(page, 'pageFileBytes')).toBeLessThan(9 * mebibyte)
+    // The parts and the data take up to 5.3 MB each, and their reserve 11.2 MB.
+    expect(await call(page, 'pageFileBytes')).toBeLessThan(10_900_000)
     const whole = [contentsOf('old', old), contentsOf('new', withSpaces)]
     expect(whole.map(contents => ({ contents, pauses: 0 }))).toContainEqual(await call(page, 'use'))
   })
