@@ -24,6 +24,8 @@ it.each(['pages', 'log', 'incoming'] as const)('PAGE10 %s: the named amount ends
   disk.quota = 31 * mib
   return closing(opfsDirectory(disk.find(), ['store']), async files => {
     const before = { ...(await storeIn(files)), incoming: await logIn(files, 'incoming') }
+    // As an import does, to try the space for the log.
+    await closed(await asked<PageFile>(done => files.openPages('probe', done)))
     let error: HarmonyError | undefined
     while (error === undefined) {
       grow(before[name])

@@ -49,7 +49,8 @@ export class OpfsPageFile implements PageFile {
     this.shortage = shortage
     this.onClosed = onClosed
     this.length = Math.ceil(handle.getSize() / sectorBytes) * sectorBytes
-    shortage.pages = handle
+    // A temporary file may be opened beside the store's own.
+    if (name.startsWith('pages')) shortage.pages = handle
     this.syncs = new SyncQueue(done =>
       nextTurn(() => {
         const failure = this.changes.flush(() => handle.flush())
