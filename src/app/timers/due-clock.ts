@@ -7,6 +7,7 @@
  * The runner asks the leader only when its own clock says that a timer is due. So a room whose
  * timers are far away stays idle.
  */
+import { watchJump } from '../../kv/clocks/wall-jump.ts'
 import { leaderAheadMsOf } from '../../kv/database/timers/schedule.ts'
 import { timeoutMsDefault } from '../../kv/options/options.ts'
 import type { Data } from '../../kv/ports/ports.ts'
@@ -36,8 +37,10 @@ export class DueClock {
 
   /** Brings `nowMs` up to date. Undefined: there is nothing to wait for. @throws As a read. */
   read(): Promise<void> | undefined {
+    const jumpMs = watchJump(this.core.clock)
+    // A jump may have come after the measurement. If it came before, timers are only late.
     const note = (aheadMs: number): undefined => {
-      this.last = { behindMs: Math.max(0, -aheadMs), readMs: this.core.clock.now() }
+      this.last = { behindMs: Math.max(0, -aheadMs) + Math.max(0, jumpMs()), readMs: this.core.clock.now() }
     }
     const answer = leaderAheadMsOf(this.core, timeoutMsDefault)
     return typeof answer === 'number' ? note(answer) : answer.then(note)

@@ -141,8 +141,8 @@ testScenes('test/simulation/links/grant-scenes.ts', scenes, [
   mutation(
     'GRANT9: without an owner, keys are absent',
     `${client}/routed-source.ts`,
-    'this.host.getMany(keys, options)',
-    'this.link.isUnserved ? { count: keys.length, bytes: new Uint8Array(keys.length) } : this.host.getMany(keys, options)',
+    '() => this.host.getMany(keys, options)',
+    '() => this.link.isUnserved ? { count: keys.length, bytes: new Uint8Array(keys.length) } : this.host.getMany(keys, options)',
     'GRANT9',
   ),
   mutation(

@@ -166,6 +166,13 @@ describe('TIME12: the hold of a device whose clock is behind', () => {
     expect(await minutesLeft()).toBe(2)
   })
 
+  it('is right if the clock is corrected before the commit', async () => {
+    const { cluster, member, minutesLeft } = await roomOf()
+    member.time.jumpWall(-hourMs)
+    await cluster.run(member.db.transaction(tx => [hold(tx), member.time.jumpWall(hourMs)]))
+    expect(await minutesLeft()).toBe(2)
+  })
+
   it('is right if it was made in an outage', async () => {
     const { cluster, member, minutesLeft } = await roomOf()
     member.time.jumpWall(-hourMs)

@@ -32,8 +32,14 @@ const argsBytesMax = 256 * 1024
 const timeMsMax = 8.64e15
 const scheduleNames: { readonly [Name in keyof Required<ScheduleOptions>]: 1 } = { afterMs: 1, atMs: 1, id: 1 }
 
-interface Scheduling {
+export interface TransactionTime {
   readonly nowMs: number
+  /** How far the wall clock has jumped since `nowMs` was read. */
+  jumpMs(): number
+}
+
+interface Scheduling {
+  readonly time: TransactionTime
   readonly defaults: TransactionDefaults
 }
 
@@ -53,7 +59,7 @@ export class Scheduler {
   /** @throws VALIDATION, INVALID_VALUE, TOO_LARGE, FORBIDDEN */
   schedule(
     write: (op: CoreOp) => void,
-    { nowMs, defaults }: Scheduling,
+    { time, defaults }: Scheduling,
     name: string,
     args: unknown,
     given?: ScheduleOptions,
@@ -64,7 +70,7 @@ export class Scheduler {
       defaults.timerKey?.(encodeWithGaps({ name: checkedText(name, 'name'), args }, 'timer')) ??
       newKey(this.core, this.random)
     const { id = key } = options
-    const row: TimerRow = { name: checkedText(name, 'name'), args, atMs: dueMsOf(options, nowMs), key, tries: 0 }
+    const row: TimerRow = { name: checkedText(name, 'name'), args, atMs: dueMsOf(options, time.nowMs), key, tries: 0 }
     const op = { type: 'put', key: timerRow(checkedText(id, 'id')), value: encodeWithGaps(row, 'timer') } as const
     if (op.value.length > argsBytesMax) {
       const message = `the arguments of a timer take at most ${argsBytesMax} bytes; store the data under a key, and pass that`
@@ -75,7 +81,8 @@ export class Scheduler {
     if (this.isPreview) return id
     const stored = share === undefined ? row : { ...row, share }
     const put = stored === row ? op : { ...op, value: encodeWithGaps(stored, 'timer') }
-    write(options.atMs === undefined ? timed(put, stored, options.afterMs === undefined ? Math.min : Math.max) : put)
+    const pick = options.afterMs === undefined ? Math.min : Math.max
+    write(options.atMs === undefined ? timed(put, stored, time, pick) : put)
     return id
   }
 
@@ -92,10 +99,17 @@ export const leaderAheadMsOf = (database: Data & LeaderTime, timeoutMs: number):
   database.leaderAheadMs?.(timeoutMs) ?? 0
 
 /** TIME12. @param pick Chooses between the times by the two clocks. */
-const timed = (op: CoreOp & { type: 'put' }, row: TimerRow, pick: (a: number, b: number) => number): TimedOp => ({
+const timed = (
+  op: CoreOp & { type: 'put' },
+  row: TimerRow,
+  time: TransactionTime,
+  pick: (a: number, b: number) => number,
+): TimedOp => ({
   ...op,
   corrected(leaderAheadMs) {
-    const atMs = pick(row.atMs, row.atMs + leaderAheadMs)
+    // The leader's clock is compared with this one as it is now, and not as it was at `nowMs`.
+    const ownMs = row.atMs + time.jumpMs()
+    const atMs = pick(row.atMs, pick(ownMs, ownMs + leaderAheadMs))
     if (atMs === row.atMs) return op
     // The app may have changed its arguments since. Only Blobs are not in the bytes yet.
     const written = hasBlob(op.value) ? row : decodeTimer(op.value)
