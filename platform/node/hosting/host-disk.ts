@@ -75,10 +75,11 @@ function readIfPresent(path: string): Uint8Array | undefined {
   }
 }
 
+/** For files that a host can rebuild, so that a sync would only slow its rooms down. */
 function replaceFile(path: string, bytes: Uint8Array): void {
   try {
-    fs.writeFileSync(`${path}.new`, bytes, { mode: 0o600, flush: true })
-    renameDurably(`${path}.new`, path)
+    fs.writeFileSync(`${path}.new`, bytes, { mode: 0o600 })
+    fs.renameSync(`${path}.new`, path)
   } catch (cause) {
     throw storageError(cause, `writing ${path}`)
   }

@@ -1,6 +1,6 @@
 /**
- * The one way to rename in Node. When it returns, the new name survives a power failure. The caller
- * syncs the file's content first, or the name may lead to an empty file.
+ * Renames a file in Node so that its new name survives a power failure. The caller syncs the file's
+ * content first, or the name may lead to an empty file.
  *
  * POSIX systems need a sync of the directory. Windows has none, and Node renames there without
  * write-through. But a flush of the renamed file also writes the volume's journal up to the rename.

@@ -33,11 +33,11 @@ export interface HostDisk {
   roomIds(): string[]
   /** The file of `row-copies.ts`, if this room has one. @throws STORAGE_LOST */
   readRow(id: string): Uint8Array | undefined
-  /** Replaces that file durably. @throws QUOTA, STORAGE_LOST */
+  /** Replaces that file, and does not sync it. @throws QUOTA, STORAGE_LOST */
   writeRow(id: string, bytes: Uint8Array): void
   /** The file of `registry-summary.ts`, if there is one. @throws STORAGE_LOST */
   readSummary(): Uint8Array | undefined
-  /** Replaces the summary file durably. @throws QUOTA, STORAGE_LOST */
+  /** Replaces the summary file, and does not sync it. @throws QUOTA, STORAGE_LOST */
   writeSummary(bytes: Uint8Array): void
   /** Creates the directory if it is missing. */
   open(name: string): Promise<Directory>

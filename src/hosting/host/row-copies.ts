@@ -5,7 +5,8 @@
  *
  *   8 bytes: start of the SHA-256 of the rest | a `RoomRow`, as an encoded value
  *
- * A host of a cell that was down has old limits and labels there until the room wakes.
+ * The file is not synced: after a power loss, the next wake mends it. A host of a cell that was
+ * down has old limits and labels there until the room wakes.
  */
 import { sha256 } from '@noble/hashes/sha2.js'
 import { concatBytes, equalBytes } from '../../base/bytes.ts'

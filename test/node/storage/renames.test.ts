@@ -74,7 +74,6 @@ const works: Record<string, (dir: string) => unknown> = {
   'a note': dir => replace(join(dir, 'visitor'), 'ada'),
   'the file of a backup': dir => writeFile(join(dir, 'monday'), async to => void (await to(bytes))),
   "an object in a host's backup folder": dir => new FolderBucket(dir).put('rooms/a/1', bytes),
-  "a host's summary": dir => hostDiskIn(dir).writeSummary(bytes),
   'the address of a server': dir => announceControl(dir, '.serve.json', { port: 1, token: 't' } as never),
   "a witness's reserve": dir => new Reserve(dir).onStored(2 ** 30),
 }
