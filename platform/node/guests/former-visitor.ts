@@ -9,11 +9,10 @@
  */
 import { stat } from 'node:fs/promises'
 import { basename, dirname, join, resolve } from 'node:path'
-import { isGuestName } from '../../../src/base/database-name.ts'
 import { type Encryption, nonceBytes } from '../../../src/base/encryption.ts'
 import { databaseNameOf, lastingNameOf } from '../../../src/hosting/links/link-guest.ts'
 import { directorySuffix } from '../storage/name-file.ts'
-import { guestFolder, namesIn } from '../storage/stored-database.ts'
+import { deletedNote, guestFoldersIn } from './deleted-visitor.ts'
 
 export interface Lineage {
   labelWith(encryption: Encryption | undefined): string
@@ -29,12 +28,12 @@ export function lineageOf(link: string, dir: string): Lineage | undefined {
     labelWith: encryption => `${encryption?.keys(new Uint8Array(nonceBytes)).check ?? ''} ${lastingNameOf(link)}`,
     async foldersWith(file) {
       const found: { readonly folder: string; readonly usedMs: number }[] = []
-      for (const one of namesIn(parent)) {
-        if (!isGuestName(basename(one, directorySuffix))) continue
-        const folder = join(parent, one, guestFolder)
+      for (const folder of guestFoldersIn(parent)) {
         // The folder of another account cannot be read, and is not this visitor's.
-        const label = await stat(join(folder, file)).catch(() => undefined)
-        if (label !== undefined) found.push({ folder, usedMs: label.mtimeMs })
+        const [label, deleted] = await Promise.all(
+          [file, deletedNote].map(name => stat(join(folder, name)).catch(() => undefined)),
+        )
+        if (label !== undefined && deleted === undefined) found.push({ folder, usedMs: label.mtimeMs })
       }
       return found.sort((a, b) => b.usedMs - a.usedMs).map(({ folder }) => folder)
     },

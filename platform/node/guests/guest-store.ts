@@ -76,7 +76,8 @@ export async function openGuestStore(
     const label = lineage && `${nameOf(lineage.labelWith(directory.encryption), 'visitor')}.sent`
     let seed = await seedIn(path)
     if (seed === undefined) {
-      for (const former of label ? await lineage.foldersWith(label) : []) seed ??= await seedIn(former)
+      for (const former of label ? await lineage.foldersWith(label) : [])
+        seed ??= await seedIn(former).catch(() => undefined)
       seed ??= unused
       await replace(join(path, 'visitor'), seed)
     }

@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { cpSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
 import { expect, onTestFinished, test } from 'vitest'
+import { deleteDatabase } from '../../../platform/node/entry.ts'
 import { codeOf } from '../../support/outcomes.ts'
 import { refusal } from '../../support/refusal.ts'
 import { startProxy } from '../../support/tcp-proxy.ts'
@@ -167,6 +168,20 @@ test('after a move, the holder of each link is the visitor that it was', async (
   const after = await ids(2)
   expect(after.slice(0, 4)).toEqual(before.slice(0, 4))
   expect(before).not.toContain(after[4])
+})
+
+test('a visitor that was deleted does not come back from the folder of a former link', async () => {
+  const { ada, open, folder } = await startRoom()
+  const visit = async () => {
+    await using db = await open('kiosk', { link: await ada.cluster.guestLink({ as: 'visitor' }) })
+    await healthOf(db).toBe('ok')
+    return { id: db.cluster.status().guest!.id, name: (db as unknown as { name: string }).name }
+  }
+  await visit()
+  await ada.cluster.move()
+  const { id, name } = await visit()
+  await deleteDatabase({ name, storage: { dir: folder.in('kiosk') } })
+  expect((await visit()).id).not.toBe(id)
 })
 
 test('a guest that comes just after a move is told at the old door', async () => {

@@ -101,7 +101,9 @@ describe.each(['guest', 'member'] as const)('a %s', role => {
       for (let left = 2; left > 0; left--) await db.transaction(counted, unlimited)
       end()
       await sleep(1000)
-      expect([runs, new Set(codes)]).toEqual([6, new Set(['done'])])
+      // A member's first retry may read a replica that lacks the commit to which it has lost.
+      expect(runs).toBeLessThanOrEqual(role === 'guest' ? 6 : 8)
+      expect(new Set(codes)).toEqual(new Set(['done']))
       expect(await peers.host.get(key)).toBe(codes.length + 2)
     }),
   )
@@ -119,6 +121,32 @@ describe.each(['guest', 'member'] as const)('a %s', role => {
       expect(await host.collections.posts.get(1)).toMatchObject({ likes: codes.length + 1 })
     }))
 })
+
+it.each([
+  [
+    'finds its key by a scan',
+    async (tx: Transaction) => {
+      const [entry] = await tx.scan<number>({ prefix: ['shop'] }).toArray()
+      tx.put(key, entry!.value + 1)
+    },
+  ],
+  [
+    'writes another row at each run',
+    async (tx: Transaction) => {
+      const next = (await tx.get<number>(key))!
+      tx.put(key, next + 1)
+      await (tx as unknown as Transaction<typeof collections>).collections.posts.update(2 + (next % 97), liked)
+    },
+  ],
+])('a guest commits a transaction that %s', (_, work) =>
+  play('guest', async ({ user, keepBusy, sleep, host }) => {
+    await host.collections.posts.putMany(Array.from({ length: 97 }, (_, n) => ({ id: 2 + n, likes: 0 })))
+    const db = await user()
+    keepBusy(() => host.transaction(count))
+    await sleep(500)
+    expect(await codeOf(db.transaction(work, { retries: 3 }))).toBe('done')
+  }),
+)
 
 it('each of several guests gets its turn', () =>
   play('guest', async ({ user, keepBusy, sleep, end, host }) => {
@@ -149,6 +177,18 @@ describe('the host does not wait', () => {
       const busy = keepBusy(() => host.transaction(count))
       await sleep(500)
       for (let left = 4; left > 0; left--) expect(await codeOf(db.put(key, 1, { ifVersion: version }))).toBe('CONFLICT')
+      await sleep(2000)
+      expect(busy.longestMs).toBeLessThan(200)
+    }))
+
+  it('for a guest that names old versions, at which the rules may have allowed more', () =>
+    play('guest', async ({ user, keepBusy, sleep, host }) => {
+      const db = await user()
+      const old = [await host.put(key, 1), await host.put(key, 2)]
+      const busy = keepBusy(() => host.transaction(count))
+      await sleep(500)
+      for (const [n, { version }] of old.entries())
+        expect(await codeOf(db.put(key, n + 2, { ifVersion: version }))).toBe('CONFLICT')
       await sleep(2000)
       expect(busy.longestMs).toBeLessThan(200)
     }))

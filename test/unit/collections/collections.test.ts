@@ -1,4 +1,5 @@
 /** Collections in one database: what is stored, found and refused. */
+
 import * as fc from 'fast-check'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { z } from 'zod'
@@ -7,6 +8,7 @@ import type { Database, WatchBatch } from '../../../src/api/types.ts'
 import { createDatabase } from '../../../src/app/assembly/create-database.ts'
 import { collection } from '../../../src/app/collections/define.ts'
 import { collectionLayer } from '../../../src/app/collections/layer.ts'
+import { arrayUnion } from '../../../src/app/collections/operators.ts'
 import type { LocalCore } from '../../../src/kv/peer/local-core.ts'
 import type { Core } from '../../../src/kv/ports/ports.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
@@ -144,6 +146,28 @@ describe('documents', () => {
         expect(await refusal(write)).toEqual({ code: 'VALIDATION', paths: [[]] })
     expect(await refusal(plain.update('new', () => form as never))).toEqual({ code: 'VALIDATION', paths: [[]] })
     expect((await forms.insert(form as never)).document).toEqual({ id: 'new', title: 'typed' })
+  })
+
+  it('refuse a promise or a Map in the place of an inner object, and take a File that has its fields', async () => {
+    const part = z.object({ name: z.string().default('') })
+    const schema = z.object({
+      id: z.number(),
+      main: part,
+      more: z.array(part).default([]),
+      any: z.unknown().optional(),
+    })
+    const { boxes } = over({ boxes: collection({ schema, key: 'id' }) }).space('boxes').collections
+    const main = new File([], 'a.txt')
+    expect((await boxes.insert({ id: 1, main, any: new Map([[1, 2]]) })).document.main).toEqual({ name: 'a.txt' })
+    for (const hidden of [Promise.resolve({ name: 'b' }), new Map([['name', 'b']])] as never[]) {
+      for (const [write, path] of [
+        [() => boxes.insert({ id: 2, main, more: [main, hidden] }), ['more', 1]],
+        [() => boxes.update(1, { main: hidden }), ['main']],
+        [() => boxes.update(1, { more: arrayUnion(hidden) }), ['more', 0]],
+        [() => boxes.update(1, box => ({ ...box, main: hidden })), ['main']],
+      ] as const)
+        expect(await refusal(write())).toEqual({ code: 'VALIDATION', paths: [path] })
+    }
   })
 
   it('with a taken value are refused, until the value is free', async () => {

@@ -360,6 +360,9 @@ class Turn<D extends Lifecycle> {
       case 'query ended':
         if (state.queries.delete(input.query) && state.hasLock) effects.push({ type: 'wake' })
         return
+      case 'query passed':
+        input.draft.after = input.draft.after.filter(query => query !== input.query)
+        return void (state.hasLock && effects.push({ type: 'wake' }))
       case 'reach':
         state.reach = input.reach
         return

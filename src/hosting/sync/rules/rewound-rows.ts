@@ -4,10 +4,9 @@
  * a write that is three commits late.
  */
 
-import { keySuccessor } from '../../../base/bytes.ts'
+import { isInRange, keySuccessor } from '../../../base/bytes.ts'
 import { timestamp } from '../../../base/ids.ts'
 import { keyText } from '../../../base/key-map.ts'
-import type { WriteCheck } from '../../../engine/raft-group/state-machine/command.ts'
 import { versionOf } from '../../../engine/raft-group/versioned.ts'
 import type { CoreTransaction } from '../../../kv/database/transaction/transaction.ts'
 import { readDefaults } from '../../../kv/options/options.ts'
@@ -18,26 +17,43 @@ import type { WriteRequest } from '../protocol/requests.ts'
 
 /** Each takes a read of the log. */
 const rowsMax = 16
+/** Each written row is compared with so many of the ranges that were read. */
+const rangesMax = 16
+
+export interface ReadRow {
+  readonly op: CoreOp
+  /** The version that the user has read. After a scan, the newest one in its range. */
+  readonly at: number
+}
+
+/** The stored rows that a write changes on condition that they are as it has read them. */
+export function readAndWritten({ ops, checks, ranges }: WriteRequest): ReadRow[] {
+  const read = new Map(checks.map(({ key, at }) => [keyText(key), at]))
+  const scanned = ranges.slice(0, rangesMax)
+  return ops.flatMap(op => {
+    const at = read.get(keyText(op.key)) ?? scanned.find(range => isInRange(op.key, range))?.at
+    return at ? [{ op, at }] : []
+  })
+}
 
 /**
  * Puts the written rows back to what the user has read, in a transaction that is not committed. A
  * row whose commit has left the log stays as it is.
  */
 export async function rewind(tx: CoreTransaction, core: Pick<Data, 'watch'>, request: WriteRequest): Promise<void> {
-  const written = new Set(request.ops.map(({ key }) => keyText(key)))
-  const checks = request.checks.filter(({ key, at }) => at > 0 && written.has(keyText(key)))
-  const keys = checks.map(({ key }) => key)
+  const rows = readAndWritten(request)
+  const keys = rows.map(({ op }) => op.key)
   const entries = new EntryReader(await tx.entriesOf(keys, readDefaults, undefined))
-  const outdated = checks.filter(({ at }) => entries.next() && (!entries.present || entries.timestamp() > at))
-  for (const check of outdated.slice(0, rowsMax)) {
-    const op = await writeAt(core, check, tx.leftMs()).catch(() => undefined)
+  const outdated = rows.filter(({ at }) => entries.next() && (!entries.present || entries.timestamp() > at))
+  for (const row of outdated.slice(0, rowsMax)) {
+    const op = await writeAt(core, row, tx.leftMs()).catch(() => undefined)
     if (op !== undefined) tx.change(op)
   }
 }
 
 async function writeAt(
   core: Pick<Data, 'watch'>,
-  { key, at }: WriteCheck,
+  { op: { key }, at }: ReadRow,
   timeoutMs: number,
 ): Promise<CoreOp | undefined> {
   const ranges = [{ from: key, to: keySuccessor(key) }]

@@ -23,6 +23,7 @@ import { wayKeysMax } from '../../../kv/database/transaction/right-of-way.ts'
 import type { CoreOp } from '../../../kv/ports/ports.ts'
 import type { Cancel, Clock } from '../../../platform.ts'
 import type { CallRequest, WriteRequest } from '../protocol/requests.ts'
+import { type ReadRow, readAndWritten } from '../rules/rewound-rows.ts'
 import type { Turn, WriteTurns } from './write-turns.ts'
 
 /** As long as a lock may delay commits on the slowest links (HOLD5). */
@@ -32,7 +33,9 @@ const pauseMs = 200
 const claimsMax = 8
 
 interface Claim {
-  readonly keys: readonly string[]
+  keys: readonly string[]
+  /** The version that each key had at the first loss. */
+  readonly found: ReadonlyMap<string, number>
   /** The newest version that its last write has read of them, and when that write lost. */
   at: number
   lostMs: number
@@ -53,23 +56,17 @@ export interface ClaimsDeps {
   readonly budget: Budget
   /** Whether the rules allow the write on the values that it has read. Never rejects. */
   isAllowed(request: WriteRequest): Promise<boolean>
+  /** The present versions of these keys. Never rejects. */
+  versionsOf(keys: readonly Uint8Array[]): Promise<readonly number[] | undefined>
   /** Makes the transactions of peers wait until `ended`. Never rejects. */
   holdBack(ops: readonly CoreOp[], waitMs: number, ended: Promise<void>): Promise<void>
-}
-
-/** The rows that a write changes on condition that they have the version which it has read. */
-function contestedBy({ ops, checks }: WriteRequest) {
-  const read = new Map(checks.map(({ key, at }) => [keyText(key), at as number]))
-  const rows = new Map(ops.map(op => [keyText(op.key), op] as const).filter(([key]) => read.get(key)))
-  const keys = [...rows.keys()].sort()
-  return { keys, ops: [...rows.values()], at: keys.reduce((at, key) => Math.max(at, read.get(key)!), 0) }
 }
 
 /** The claims of one connection, whose writes run one after the other. */
 export class WayClaims {
   private readonly deps: ClaimsDeps
-  /** By their keys. Undefined once the connection has ended. */
-  private claims: Map<string, Claim> | undefined = new Map()
+  /** Undefined once the connection has ended. */
+  private claims: Set<Claim> | undefined = new Set()
 
   constructor(deps: ClaimsDeps) {
     this.deps = deps
@@ -81,7 +78,7 @@ export class WayClaims {
   }
 
   private get held(): Claim | undefined {
-    return [...(this.claims?.values() ?? [])].find(({ state }) => state.type === 'held')
+    return [...(this.claims ?? [])].find(({ state }) => state.type === 'held')
   }
 
   /** Whether this write may be the next attempt of one that has lost. */
@@ -99,17 +96,19 @@ export class WayClaims {
     const { clock, lines, budget } = this.deps
     const { held } = this
     if (held !== undefined && this.claimsOn(request).includes(held)) this.end(held)
-    const { keys, ops, at } = contestedBy(request)
-    if (this.claims === undefined || keys.length === 0 || keys.length > wayKeysMax) return
-    const [nowMs, claim] = [clock.now(), this.claims.get(nameOf(keys))]
-    if (claim === undefined) {
-      const first: Claim = { keys, at, lostMs: nowMs, state: { type: 'lost' }, cancel: undefined }
-      if (this.claims.size >= claimsMax) return
-      this.claims.set(nameOf(keys), first)
-      return this.endAfter(first, attemptMsMax)
-    }
-    // An app that repeats a stale `ifVersion` is no retry loop, and would not use the way.
-    if (at <= claim.at) return
+    const read = new Map(readAndWritten(request).map(row => [keyText(row.op.key), row]))
+    if (read.size === 0 || read.size > wayKeysMax) return
+    const nowMs = clock.now()
+    const claim = [...(this.claims ?? [])].find(({ keys }) => keys.some(key => read.has(key)))
+    if (claim === undefined) return this.begin([...read.values()], nowMs)
+    // A function may choose other rows each time, such as the next seat. The hot ones recur.
+    const keys = claim.keys.filter(key => read.has(key))
+    if (claim.state.type === 'lost') claim.keys = keys
+    else if (keys.length < claim.keys.length) return this.end(claim)
+    const rows = keys.map(key => read.get(key)!)
+    // Only a retry would use the way, and that has read what its last attempt has lost to.
+    const at = newestOf(rows)
+    if (at <= claim.at || rows.some(row => row.at < claim.found.get(keyText(row.op.key))!)) return
     const lastsMs = Math.min(attemptMsMax, 2 * (nowMs - claim.lostMs) + pauseMs)
     Object.assign(claim, { at, lostMs: nowMs })
     this.endAfter(claim, lastsMs)
@@ -120,12 +119,32 @@ export class WayClaims {
       for (const key of keys) lines.set(key, (lines.get(key) ?? new Set<Claim>()).add(claim))
     }
     if (!this.isHolding && keys.every(key => lines.get(key)!.values().next().value === claim))
-      await this.hold(claim, ops, lastsMs)
+      await this.hold(
+        claim,
+        rows.map(({ op }) => op),
+        lastsMs,
+      )
   }
 
   close(): void {
-    for (const claim of this.claims?.values() ?? []) this.end(claim)
+    for (const claim of this.claims ?? []) this.end(claim)
     this.claims = undefined
+  }
+
+  private async begin(rows: readonly ReadRow[], lostMs: number): Promise<void> {
+    const versions = await this.deps.versionsOf(rows.map(({ op }) => op.key))
+    if (versions === undefined || this.claims === undefined || this.claims.size >= claimsMax) return
+    const found = new Map(rows.map(({ op }, i) => [keyText(op.key), versions[i]!]))
+    const claim: Claim = {
+      keys: [...found.keys()],
+      found,
+      at: newestOf(rows),
+      lostMs,
+      state: { type: 'lost' },
+      cancel: undefined,
+    }
+    this.claims.add(claim)
+    this.endAfter(claim, attemptMsMax)
   }
 
   private async hold(claim: Claim, ops: readonly CoreOp[], lastsMs: number): Promise<void> {
@@ -144,11 +163,11 @@ export class WayClaims {
   private claimsOn(request: WriteRequest | CallRequest): Claim[] {
     if (!this.claims?.size || request.type !== 'write') return []
     const written = new Set(request.ops.map(({ key }) => keyText(key)))
-    return [...this.claims.values()].filter(({ keys }) => keys.some(key => written.has(key)))
+    return [...this.claims].filter(({ keys }) => keys.some(key => written.has(key)))
   }
 
   private has(claim: Claim): boolean {
-    return this.claims?.get(nameOf(claim.keys)) === claim
+    return this.claims?.has(claim) === true
   }
 
   private endAfter(claim: Claim, ms: number): void {
@@ -160,7 +179,7 @@ export class WayClaims {
     const { clock, lines, budget } = this.deps
     const { keys, state } = claim
     assert(this.has(claim), 'a claim ends once')
-    this.claims!.delete(nameOf(keys))
+    this.claims!.delete(claim)
     claim.cancel?.()
     for (const key of keys) if (lines.get(key)?.delete(claim) && lines.get(key)!.size === 0) lines.delete(key)
     if (state.type !== 'held') return
@@ -170,4 +189,4 @@ export class WayClaims {
   }
 }
 
-const nameOf = (keys: readonly string[]): string => JSON.stringify(keys)
+const newestOf = (rows: readonly ReadRow[]): number => Math.max(...rows.map(({ at }) => at))

@@ -40,14 +40,16 @@ export function takeStream(stream: unknown): TakenStream {
 }
 
 function readerOf(stream: unknown): Reader {
-  const given = Object(stream) as Partial<{ getReader(): Reader } & AsyncIterable<unknown>>
+  const given = Object(stream) as Partial<{ getReader(): Reader; destroy(): void } & AsyncIterable<unknown>>
   try {
     if (typeof given.getReader === 'function') return given.getReader()
   } catch (cause) {
     throw new HarmonyError('VALIDATION', 'the stream is being read already; pass a new one', { cause })
   }
   const chunks = given[Symbol.asyncIterator]?.()
-  if (chunks !== undefined) return { read: async () => chunks.next(), cancel: async () => chunks.return?.() }
+  // The iterator of a Node stream returns only after its pending read, which may never end.
+  const cancel = async () => Promise.all([chunks!.return?.(), given.destroy?.()])
+  if (chunks !== undefined) return { read: async () => chunks.next(), cancel }
   const advice = typeof stream === 'string' ? `; for a file in Node: createReadStream(${shown(stream)})` : ''
   throw invalid(`import takes a stream or a Blob, not ${shown(stream)}${advice}`)
 }
