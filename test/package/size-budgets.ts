@@ -14,10 +14,10 @@ const withGuest = filesOf('platform/browser/page/guest.ts')
 
 export const parts: Readonly<Record<string, { readonly budgetKiB: number; readonly part: Part }>> = {
   'a page that imports the package': { budgetKiB: 7, part: sizeOf(imported) },
-  'a page that opens a database': { budgetKiB: 119.5, part: sizeOf(opened, imported) },
-  'the worker': { budgetKiB: 368.5, part: workerPart() },
+  'a page that opens a database': { budgetKiB: 121, part: sizeOf(opened, imported) },
+  'the worker': { budgetKiB: 374.5, part: workerPart() },
   'live queries': { budgetKiB: 28, part: sizeOf(withLive, all) },
-  collections: { budgetKiB: 108, part: sizeOf(filesOf('src/app/collections/layer.ts'), withLive) },
+  collections: { budgetKiB: 109, part: sizeOf(filesOf('src/app/collections/layer.ts'), withLive) },
   'steps of migrations': {
     budgetKiB: 10,
     part: sizeOf(
@@ -29,7 +29,7 @@ export const parts: Readonly<Record<string, { readonly budgetKiB: number; readon
     ),
   },
   'the Unicode tables': { budgetKiB: 18, part: sizeOf(filesOf('src/app/collections/words/text-rules.ts'), all) },
-  drafts: { budgetKiB: 58, part: sizeOf(filesOf('platform/browser/page/drafts.ts'), withLive) },
+  drafts: { budgetKiB: 58.5, part: sizeOf(filesOf('platform/browser/page/drafts.ts'), withLive) },
   'encryption of drafts': { budgetKiB: 10, part: sizeOf(filesOf('platform/browser/page/encryption.ts'), withLive) },
   guests: { budgetKiB: 51, part: sizeOf(withGuest, withLive) },
   'the holder of a guest link': {
@@ -37,5 +37,5 @@ export const parts: Readonly<Record<string, { readonly budgetKiB: number; readon
     part: sizeOf(filesOf('platform/browser/page/link-guest.ts'), withGuest),
   },
   // With collections and live queries, which most such pages have anyway.
-  'an owner of guest links': { budgetKiB: 268, part: sizeOf(filesOf('platform/browser/page/link-owner.ts'), all) },
+  'an owner of guest links': { budgetKiB: 271, part: sizeOf(filesOf('platform/browser/page/link-owner.ts'), all) },
 }

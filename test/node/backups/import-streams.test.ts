@@ -56,7 +56,7 @@ describe.each([false, true])('with replace: %s', replace => {
 test('a refused call closes its stream, and takes its error', async () => {
   const db = await open()
   const refuse = async (code: string, options?: ImportOptions): Promise<void> => {
-    for (const stream of [missing(), Readable.from([line(1), line(2)])]) {
+    for (const stream of [missing(), Readable.from([line(1), line(2)]), new PassThrough()]) {
       const closed = new Promise(resolve => stream.on('close', resolve))
       expect(await codeOf(db.import(stream, options))).toBe(code)
       await closed

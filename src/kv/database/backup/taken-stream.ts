@@ -47,8 +47,9 @@ function readerOf(stream: unknown): Reader {
     throw new HarmonyError('VALIDATION', 'the stream is being read already; pass a new one', { cause })
   }
   const chunks = given[Symbol.asyncIterator]?.()
-  // The iterator of a Node stream returns only after its pending read, which may never end.
-  const cancel = async () => Promise.all([chunks!.return?.(), given.destroy?.()])
+  // The iterator of a Node stream returns only after its pending read, which may never end. But
+  // to destroy a server's request would close the socket on which the app reports the error.
+  const cancel = async () => Promise.all([chunks!.return?.(), 'socket' in given || given.destroy?.()])
   if (chunks !== undefined) return { read: async () => chunks.next(), cancel }
   const advice = typeof stream === 'string' ? `; for a file in Node: createReadStream(${shown(stream)})` : ''
   throw invalid(`import takes a stream or a Blob, not ${shown(stream)}${advice}`)
