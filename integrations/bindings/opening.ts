@@ -2,6 +2,7 @@
 import type { DatabaseEvent } from '../../src/api/types.ts'
 import { deletionEndOf } from '../../src/kv/database/deletion-end.ts'
 import { type Closable, closeOnceOpen, closeWhenIdle, type Opened, untilFormerClosed } from './closing.ts'
+import { followOpenings, offerPlace } from './places.ts'
 import { followCalls } from './running-calls.ts'
 
 type HarmonyError = Extract<DatabaseEvent, { type: 'error' }>['error']
@@ -29,7 +30,8 @@ export interface OpeningStore<D> {
   readonly subscribe: (listener: () => void) => () => void
   /**
    * Opens nothing, but keeps the database open without a subscription, as while React hides the
-   * component. This listener then hears of changes.
+   * component. This listener then hears of changes. If another opening needs the handle's place,
+   * the state becomes `opening`, until the next subscription opens it again.
    */
   readonly keep: (listener: () => void) => () => void
 }
@@ -37,10 +39,19 @@ export interface OpeningStore<D> {
 const opening = { state: 'opening' } as const
 const retryMs = 2000
 
-/** @param isCleaningUp Whether the clean-up of the component's children is still to come. */
-export function openingOf<D extends Closable>(open: Opener<D>, isCleaningUp = () => false): OpeningStore<D> {
+/**
+ * A remount keeps nothing of a component but its code, so that tells its successor. If unrelated
+ * components have the same code, they only wait longer than they must.
+ */
+export const lineageOf = (open: Opener<unknown>): string => String(open)
+
+export function openingOf<D extends Closable>(
+  open: Opener<D>,
+  { lineage = lineageOf(open), isCleaningUp = () => false }: Partial<Component> = {},
+): OpeningStore<D> {
   let current: Opening<D> = opening
-  let end: (() => void) | undefined
+  let run: Run | undefined
+  let withdrawOffer: (() => void) | undefined
   const listeners: { subscriber?: () => void; keeper?: () => void } = {}
   const listener = () => listeners.subscriber ?? listeners.keeper
   const show = (next: Opening<D>): void => {
@@ -48,21 +59,24 @@ export function openingOf<D extends Closable>(open: Opener<D>, isCleaningUp = ()
     listener()?.()
   }
   const reopen = (): void => {
-    // Nothing would close it after the component has gone.
-    if (listener() === undefined) return
-    end?.()
-    end = keepOpen({ open, show, reopen, isCleaningUp })
+    withdrawOffer?.()
+    run?.end()
+    // Without a subscriber, this only ends it. The next subscription opens it again.
+    run = listeners.subscriber && keepOpen({ open, show, reopen, lineage, isCleaningUp })
     show(opening)
   }
   const listen = (role: keyof typeof listeners, onChange: () => void): (() => void) => {
     listeners[role] = onChange
-    if (role === 'subscriber' && end === undefined) reopen()
+    if (role === 'subscriber') {
+      withdrawOffer?.()
+      if (run === undefined) reopen()
+    }
     return () => {
       delete listeners[role]
-      if (listener() !== undefined) return
-      end?.()
-      end = undefined
-      current = opening
+      if (listeners.subscriber !== undefined) return
+      // A hidden component keeps only what it has: no child needs an opening that is under way.
+      if (listeners.keeper === undefined || run?.isTrying()) reopen()
+      else if (run?.db() !== undefined) withdrawOffer = offerPlace(run.db()!, reopen)
     }
   }
   return {
@@ -72,11 +86,25 @@ export function openingOf<D extends Closable>(open: Opener<D>, isCleaningUp = ()
   }
 }
 
-interface Owner<D> {
+interface Component {
+  readonly lineage: string
+  /** Whether the clean-up of its children is still to come. */
+  readonly isCleaningUp: () => boolean
+}
+
+interface Owner<D> extends Component {
   readonly open: Opener<D>
   readonly show: (next: Opening<D>) => void
   readonly reopen: () => void
-  readonly isCleaningUp: () => boolean
+}
+
+/** From the first attempt to open until the close. */
+interface Run {
+  /** Whether it opens, or will try that again. */
+  readonly isTrying: () => boolean
+  readonly db: () => Closable | undefined
+  /** After this, it shows nothing more. */
+  readonly end: () => void
 }
 
 /** What has to be closed at the end. */
@@ -87,14 +115,13 @@ type Held =
 
 const nothing: Held = { type: 'nothing' }
 
-/** Returns the function that ends it, after which it shows nothing more. */
-function keepOpen<D extends Closable>({ open, show, reopen, isCleaningUp }: Owner<D>): () => void {
+function keepOpen<D extends Closable>({ open, show, reopen, lineage, isCleaningUp }: Owner<D>): Run {
   /** `final`: it has shown a state that only another opening leaves. */
   let phase: 'running' | 'final' | 'ended' = 'running'
   let held = nothing
   const release = (): void => {
-    if (held.type === 'opening') closeOnceOpen(held.db)
-    else if (held.type === 'open') closeWhenIdle(held)
+    if (held.type === 'opening') closeOnceOpen(lineage, held.db)
+    else if (held.type === 'open') closeWhenIdle(lineage, held)
     held = nothing
   }
   const finish = (last: Opening<D>): void => {
@@ -122,7 +149,7 @@ function keepOpen<D extends Closable>({ open, show, reopen, isCleaningUp }: Owne
   const onOpen = (db: D): void => {
     if (phase !== 'running') return
     const hadCalls = followCalls(db)
-    held = { type: 'open', db, wasBusy: () => hadCalls() || isCleaningUp() }
+    held = { type: 'open', db, wasBusy: isLate => hadCalls(isLate) || isCleaningUp() }
     show({ state: 'open', db })
   }
   const onFailure = (error: HarmonyError): void => {
@@ -133,8 +160,9 @@ function keepOpen<D extends Closable>({ open, show, reopen, isCleaningUp }: Owne
     show(failed)
   }
   const attempt = async (): Promise<void> => {
-    await untilFormerClosed()
+    if (phase === 'running') await untilFormerClosed(lineage)
     if (phase !== 'running') return
+    followOpenings()
     // A microtask later, so that it is held before `open` can tell of an event.
     const db = Promise.resolve(onEvent).then(open)
     held = { type: 'opening', db: db.catch(() => undefined) }
@@ -143,8 +171,12 @@ function keepOpen<D extends Closable>({ open, show, reopen, isCleaningUp }: Owne
   // React's strict mode subscribes, ends that, and subscribes again, all in one turn. And a
   // component that this one replaces may be cleaned up later in this turn.
   queueMicrotask(attempt)
-  return (): void => {
-    phase = 'ended'
-    release()
+  return {
+    isTrying: () => phase === 'running' && held.type !== 'open',
+    db: () => (held.type === 'open' ? held.db : undefined),
+    end() {
+      phase = 'ended'
+      release()
+    },
   }
 }

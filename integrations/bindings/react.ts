@@ -19,7 +19,7 @@ import {
   viewOf,
   whenSettled,
 } from './live-value.ts'
-import { type Opener, type Opening, openingOf } from './opening.ts'
+import { lineageOf, type Opener, type Opening, openingOf } from './opening.ts'
 import { noEntries, type PresenceSource, publish, unpublish } from './presence-state.ts'
 
 export type { ClusterView } from './cluster-view.ts'
@@ -220,6 +220,8 @@ export function usePresence<S = PresenceState>(db: PresenceSource, state?: S | n
  * `outdated` and `deleted`.
  *
  * It closes after the clean-up of the children, and gives running calls up to ten seconds.
+ * While hidden, it also closes for an opening that cannot share the database, as with separate
+ * tabs, and opens again when it is shown.
  * @example
  * ```tsx
  * import { openDatabase } from 'harmonydb'
@@ -234,9 +236,10 @@ export function usePresence<S = PresenceState>(db: PresenceSource, state?: S | n
  * ```
  */
 export function useDatabase<D extends Closable>(key: readonly unknown[], open: Opener<D>): Opening<D> {
+  const [lineage] = React.useState(() => lineageOf(open))
   // React compares only the parts that both keys have.
   // biome-ignore lint/correctness/useExhaustiveDependencies: the key stands for the function
-  const { subscribe, keep, current } = React.useMemo(() => openingOf(open), [key.length, ...key])
+  const { subscribe, keep, current } = React.useMemo(() => openingOf(open, { lineage }), [key.length, ...key])
   const [, render] = React.useReducer((count: number) => count + 1, 0)
   // `Activity` ends all other effects while it hides a component. Versions without it may skip this
   // clean-up, if `Suspense` hides the component when it unmounts.

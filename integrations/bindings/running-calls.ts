@@ -25,39 +25,47 @@ const complete = <const Names extends readonly string[]>(
   names: Names & ([Exclude<AsyncNames<Callable>, Names[number] | 'close' | symbol>] extends [never] ? unknown : never),
 ): readonly string[] => names
 
+const reads = [
+  ...(['get', 'getEntry', 'getMany', 'snapshot', 'at', 'spaces', 'find', 'page', 'explain', 'count'] as const),
+  ...(['total', 'diagnose', 'guestLinks', 'list', 'isPaused'] as const),
+]
 const calls = complete([
-  ...(['get', 'getEntry', 'getMany', 'put', 'delete', 'add', 'batch', 'transaction', 'begin'] as const),
-  ...(['snapshot', 'at', 'import', 'spaces', 'drop', 'compact', 'find', 'page', 'explain', 'count'] as const),
-  ...(['total', 'insert', 'insertMany', 'putMany', 'update', 'upsert', 'updateMany', 'deleteMany'] as const),
-  ...(['share', 'move', 'join', 'leave', 'adopt', 'diagnose', 'promote', 'remove', 'recover'] as const),
-  ...(['setVoters', 'setWitness', 'transferLeadership', 'invite', 'guestLink', 'guestLinks', 'revoke'] as const),
-  ...(['list', 'retry', 'pause', 'resume', 'isPaused', 'commit', 'rollback'] as const),
+  ...reads,
+  ...(['put', 'delete', 'add', 'batch', 'transaction', 'begin', 'import', 'drop', 'compact'] as const),
+  ...(['insert', 'insertMany', 'putMany', 'update', 'upsert', 'updateMany', 'deleteMany'] as const),
+  ...(['share', 'move', 'join', 'leave', 'adopt', 'promote', 'remove', 'recover'] as const),
+  ...(['setVoters', 'setWitness', 'transferLeadership', 'invite', 'guestLink', 'revoke'] as const),
+  ...(['retry', 'pause', 'resume', 'commit', 'rollback'] as const),
 ])
 
 /** Through these go the pages of scans, the reads of a snapshot's collections, and `history`. */
 const steps = ['pageOf', 'entriesOf', 'next']
+const readNames = new Set<string>([...reads, ...steps])
 /** The results of these have calls of their own. */
 const givers = ['space', 'spaces', 'snapshot', 'at', 'history']
 
 const isDatabase = (value: unknown): value is OpenDatabase => insideKey in Object(value)
 
+/** @param opened A database, or an app's object that has databases as properties. */
+export const databasesIn = (opened: object): OpenDatabase[] =>
+  isDatabase(opened) ? [opened] : Object.values(Object(opened)).filter(isDatabase)
+
 const counters = new WeakMap<OpenDatabase, Counter>()
 
 /**
  * Begins to count, and returns a function that says whether calls are running, or have run since it
- * was last asked.
- * @param opened A database, or an app's object that has databases as properties.
+ * was last asked. With `isLate`, it leaves out the reads that wait for a connection.
  */
-export function followCalls(opened: object): () => boolean {
-  const databases = isDatabase(opened) ? [opened] : Object.values(Object(opened)).filter(isDatabase)
+export function followCalls(opened: object): (isLate?: boolean) => boolean {
+  const databases = databasesIn(opened)
   for (const db of databases) if (!counters.has(db)) counters.set(db, new Counter(db))
-  return () => databases.filter(db => counters.get(db)!.wasBusy()).length > 0
+  return (isLate = false) => databases.filter(db => counters.get(db)!.wasBusy(isLate)).length > 0
 }
 
 class Counter {
   private readonly db: OpenDatabase
   private readonly followed = new WeakSet<object>()
-  private begun = 0
+  private readonly running = { read: 0, other: 0 }
   private ended = 0
   private endedAtLastLook = 0
 
@@ -67,19 +75,22 @@ class Counter {
     this.followHostCalls()
   }
 
-  wasBusy(): boolean {
-    const { db, begun, ended, endedAtLastLook } = this
+  wasBusy(isLate: boolean): boolean {
+    const { db, running, ended, endedAtLastLook } = this
     this.endedAtLastLook = ended
     const { isClosed, hasDrafts } = db[insideKey]()
     if (isClosed) return false
+    if (ended > endedAtLastLook || running.other > 0) return true
+    if (running.read > 0 && (!isLate || isConnected(db))) return true
     // A transaction from `begin` is open between its calls, too.
-    return begun > endedAtLastLook || db.status().transactions.active > 0 || (hasDrafts && isSending(db))
+    return db.status().transactions.active > 0 || (hasDrafts && isSending(db))
   }
 
   private follow(handle: object & Partial<Pick<Database, 'prepared' | 'collections'>>): void {
     if (this.followed.has(handle)) return
     this.followed.add(handle)
-    for (const name of [...calls, ...steps]) around(handle, name, result => this.counted(result))
+    for (const name of [...calls, ...steps])
+      around(handle, name, result => this.counted(readNames.has(name) ? 'read' : 'other', result))
     for (const name of givers) around(handle, name, result => this.given(result))
     around(handle, 'export', stream => this.countedStream(stream as ReadableStream))
     for (const part of [handle.prepared, ...Object.values(handle.collections ?? {})]) if (part) this.follow(part)
@@ -92,18 +103,22 @@ class Counter {
   }
 
   /** Returns another promise, so that a rejection that the app ignores is still reported. */
-  private counted<T>(result: T): T {
-    this.begun++
-    if (result instanceof Promise) return result.finally(() => this.ended++) as T
+  private counted<T>(kind: 'read' | 'other', result: T): T {
+    const end = (): void => {
+      this.running[kind]--
+      this.ended++
+    }
+    this.running[kind]++
+    if (result instanceof Promise) return result.finally(end) as T
     // A page of a scan may be in memory.
-    this.ended++
+    end()
     return result
   }
 
   private countedStream(stream: ReadableStream): ReadableStream {
     const reader = stream.getReader()
     const pull = async (controller: ReadableStreamDefaultController): Promise<void> => {
-      const { done, value } = await this.counted(reader.read())
+      const { done, value } = await this.counted('read', reader.read())
       if (done) controller.close()
       else controller.enqueue(value)
     }
@@ -117,17 +132,18 @@ class Counter {
     const call = byName<Method>(
       name =>
         (...args) =>
-          this.counted(functions()[name]!(...args)),
+          this.counted('other', functions()[name]!(...args)),
     )
     Object.defineProperty(db, 'call', { configurable: true, get: () => functions() && call })
   }
 }
 
+const isConnected = (db: Database): boolean => ['ok', 'solo'].includes(db.cluster.status().health)
+
 /** An app may await a draft's commit. Offline, that is far off, and the draft outlasts `close`. */
 function isSending(db: Database): boolean {
-  const { health } = db.cluster.status()
   const isPending = db.drafts.current?.some(({ state }) => state === 'kept' || state === 'sending')
-  return (health === 'ok' || health === 'solo') && isPending === true
+  return isConnected(db) && isPending === true
 }
 
 /** Passes each result of the handle's method through `after`, if it has that method. */

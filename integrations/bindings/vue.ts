@@ -273,7 +273,7 @@ export function useDatabase<D extends Closable>(
   }
   const isUnmounting = unmountingOfComponent()
   const keepOpen = (onCleanup: (end: () => void) => void): void => {
-    const { subscribe, current } = openingOf(open, isUnmounting)
+    const { subscribe, current } = openingOf(open, { isCleaningUp: isUnmounting })
     onCleanup(
       subscribe(() => {
         opening.value = current()

@@ -63,7 +63,7 @@ const inDirectory = <T extends { readonly dir: string | undefined }>(all: Set<T>
   [...all].filter(one => one.dir === dir || canonical(one.dir) === canonical(dir))
 
 /** Symbolic links, and file systems that ignore case, give a directory several paths. */
-function canonical(dir: string | undefined): string | undefined {
+export function canonical(dir: string | undefined): string | undefined {
   try {
     return dir && realpathSync.native(dir)
   } catch {

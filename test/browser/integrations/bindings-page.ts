@@ -1,5 +1,5 @@
 /** Runs in the page: components of React and Vue that show a real database. */
-import { createElement as h, StrictMode, Suspense, useLayoutEffect } from 'react'
+import { Activity, createElement as h, StrictMode, Suspense, useLayoutEffect } from 'react'
 import { createRoot, hydrateRoot } from 'react-dom/client'
 import { renderToString } from 'react-dom/server'
 import { createApp, effectScope, h as element, ref } from 'vue'
@@ -10,7 +10,7 @@ import {
   useValue as valueRef,
 } from '../../../integrations/bindings/vue.ts'
 import { openDatabase } from '../../../platform/browser/page/entry.ts'
-import type { Live } from '../../../src/api/types.ts'
+import type { Database, Live } from '../../../src/api/types.ts'
 import { sleep } from '../../support/waiting.ts'
 
 export const db = await openDatabase({ name: 'bindings', storage: 'memory', worker: false })
@@ -136,6 +136,39 @@ export async function overlappingInReact(): Promise<unknown> {
   }
   root.unmount()
   return opened
+}
+
+type Tabs = 'shared' | 'separate'
+/** The handles with which an effect has run. */
+const used: Database[] = []
+
+function Note({ db }: { db: Database }) {
+  useLayoutEffect(() => void used.push(db), [db])
+  return null
+}
+
+function Route({ tabs }: { tabs: Tabs }) {
+  const { db } = react.useDatabase([], onEvent => openDatabase({ name: tabs, tabs, onEvent }))
+  return db && h(Note, { db })
+}
+
+/** Two pages open one name, and the first is hidden meanwhile. */
+export async function hiddenInReact(tabs: Tabs): Promise<unknown> {
+  const root = createRoot(container())
+  const children = h(Route, { tabs })
+  const go = async (to: string): Promise<Database> => {
+    const count = used.length
+    root.render(['list', 'detail'].map(key => h(Activity, { key, mode: key === to ? 'visible' : 'hidden', children })))
+    while (used.length === count) await sleep(5)
+    return used[count]!
+  }
+  const first = await go('list')
+  await first.put('note', 'milk')
+  const inDetail = await (await go('detail')).get('note')
+  const back = await go('list')
+  const inList = await back.get('note')
+  root.unmount()
+  return { inDetail, inList, isKept: back === first }
 }
 
 export async function inVue(): Promise<unknown> {

@@ -22,6 +22,14 @@ test.afterAll(() => server.stop())
 
 const call = callsTo<typeof import('./bindings-page.ts')>('./integrations/bindings-page.ts')
 
+for (const tabs of ['shared', 'separate'] as const) {
+  test(`with ${tabs} tabs, a hidden page and the next one have the same data`, async ({ page }) => {
+    await page.goto(server.url)
+    const isKept = tabs === 'shared'
+    expect(await call(page, 'hiddenInReact', tabs)).toEqual({ inDetail: 'milk', inList: 'milk', isKept })
+  })
+}
+
 test('components show live results, and leave no listener behind', async ({ page }) => {
   const problems: string[] = []
   page.on('console', message => message.type() === 'error' && problems.push(message.text()))

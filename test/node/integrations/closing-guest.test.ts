@@ -30,14 +30,22 @@ test.for(['guest', 'member'])('the calls and drafts of a %s count, but no draft 
   expect(db.call.greet).toBe(db.call.greet)
   const starts = [() => db.call.greet!(), () => db.draft.notes.put({ id: 1 }).committed]
   for (const start of starts) {
-    await expect.poll(wasBusy).toBe(false)
+    await expect.poll(() => wasBusy()).toBe(false)
     line.hold()
     const call = start()
     expect([wasBusy(), wasBusy()]).toEqual([true, true])
     line.release()
     await call
   }
+  line.hold()
+  const read = db.collections.notes.get(1, { consistency: 'linearizable' })
+  expect([wasBusy(true), wasBusy(true)]).toEqual([true, true])
+  line.release()
+  await read
   line.close()
   await db.draft.notes.put({ id: 2 }).kept
-  await expect.poll(wasBusy).toBe(false)
+  await expect.poll(() => wasBusy()).toBe(false)
+  // A read that waits for the host counts only at first.
+  db.get('a', { consistency: 'linearizable' }).catch(() => {})
+  expect([wasBusy(), wasBusy(true)]).toEqual([true, false])
 })

@@ -6,11 +6,11 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { Activity, createElement, Suspense, use, useEffect } from 'react'
+import { Activity, createElement, Fragment, Suspense, use, useEffect } from 'react'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { BaseTransition, defineComponent, h, KeepAlive, onMounted, onUnmounted, Suspense as VueSuspense } from 'vue'
 import { z } from 'zod'
-import { untilFormerClosed } from '../../../integrations/bindings/closing.ts'
+import { type Closable, untilFormerClosed } from '../../../integrations/bindings/closing.ts'
 import { type Opener, openingOf } from '../../../integrations/bindings/opening.ts'
 import * as react from '../../../integrations/bindings/react.ts'
 import { followCalls } from '../../../integrations/bindings/running-calls.ts'
@@ -35,10 +35,17 @@ let tell: Parameters<Opener<App>>[0]
 
 const open: Opener<App> = async onEvent => {
   tell = onEvent
-  const db = await openDatabase({ name: 'app', storage: { dir }, collections, offline: true, onEvent })
+  const db = await openDatabase({
+    name: 'app',
+    storage: { dir: join(dir, 'app') },
+    collections,
+    offline: true,
+    onEvent,
+  })
   handles.push(db)
   return db
 }
+const openElsewhere = () => openDatabase({ name: 'app', storage: { dir: join(dir, 'other') }, collections })
 const isOpen = (db: App): Promise<boolean> =>
   db.get('a').then(
     () => true,
@@ -162,6 +169,98 @@ it('React: a page whose database was deleted while it was hidden comes back with
   tell({ type: 'deleted', message: '' })
   await show('visible')
   expect(used).toBeUndefined()
+})
+
+it.each([
+  ['a handle', open],
+  ['an object that hides it', (onEvent => open(onEvent).then(db => ({ close: () => db.close() }))) as Opener<Closable>],
+])('React: a hidden page with %s gives way to the next opening, and opens again', async (_, openFirst) => {
+  const seen: Promise<boolean>[] = []
+  const Child = ({ opened }: { opened: Closable }) =>
+    void useEffect(() => void seen.push(isOpen(handles.at(-1)!)), [opened])
+  function First() {
+    const { db } = react.useDatabase([], openFirst)
+    return db && createElement(Child, { opened: db })
+  }
+  const [render, children] = [reactRoot(), createElement(First)]
+  const show = (mode: 'hidden' | 'visible') => render(createElement(Activity, { mode, children }))
+  await show('visible')
+  await expect.poll(() => seen.length).toBeGreaterThan(0)
+  await handles[0]!.put('note', 'milk')
+  await show('hidden')
+  await (await openElsewhere()).close()
+  await untilFormerClosed()
+  // The object may stand for any database.
+  expect(await isOpen(handles[0]!)).toBe(openFirst === open)
+  const next = await open(() => {})
+  expect(await next.get('note')).toBe('milk')
+  await next.close()
+  seen.length = 0
+  await show('visible')
+  await expect.poll(() => seen.length).toBeGreaterThan(0)
+  expect([handles.length, new Set(await Promise.all(seen))]).toEqual([3, new Set([true])])
+})
+
+it('React: a page that is hidden while it opens leaves the database to the next one', async () => {
+  const render = reactRoot()
+  let finish!: () => void
+  const gate = new Promise<void>(resolve => (finish = resolve))
+  const First = () => void react.useDatabase([], onEvent => open(onEvent).finally(() => gate))
+  const show = (mode: 'hidden' | 'visible') =>
+    render(
+      createElement(
+        Fragment,
+        null,
+        createElement(Activity, { mode, children: createElement(First) }),
+        mode === 'hidden' && createElement(ReactPage),
+      ),
+    )
+  await show('visible')
+  await expect.poll(() => handles.length).toBe(1)
+  await show('hidden')
+  finish()
+  await untilUsed(2)
+})
+
+describe('beside a former handle that is still busy', () => {
+  function mount(opener: Opener<App>) {
+    const { subscribe, current } = openingOf(opener)
+    const stop = subscribe(() => {})
+    onTestFinished(stop)
+    const db = () => vi.waitUntil(() => current().db, { timeout: 5000, interval: 5 })
+    return { stop, db }
+  }
+  async function leaveBusy() {
+    const first = mount(open)
+    const tx = await (await first.db()).begin()
+    tx.put('last', 1)
+    first.stop()
+    return tx
+  }
+
+  it('another database opens at once, and the same one after the last write', async () => {
+    const tx = await leaveBusy()
+    const [same, other] = [mount(onEvent => open(onEvent)), mount(openElsewhere)]
+    await other.db()
+    await tx.commit()
+    expect(await (await same.db()).get('last')).toBe(1)
+  })
+
+  it('an opening that was given up while it waited does not race with the next one', async () => {
+    const tx = await leaveBusy()
+    const called = vi.fn(open)
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+    const second = mount(onEvent => called(onEvent))
+    await vi.advanceTimersByTimeAsync(0)
+    second.stop()
+    const third = mount(tell => called(tell))
+    await vi.advanceTimersByTimeAsync(4000)
+    expect(called).toHaveBeenCalledOnce()
+    vi.useRealTimers()
+    await tx.commit()
+    await untilFormerClosed()
+    expect(await (await third.db()).get('last')).toBe(1)
+  })
 })
 
 it('React: it stays open behind a fallback, and closes if it is unmounted there', async () => {

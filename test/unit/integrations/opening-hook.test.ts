@@ -72,6 +72,21 @@ it('waits for a former opening and its close, but not for ever', async () => {
   expect(calls[1]!.db.isClosed).toBe(true)
 })
 
+it.each(['opens', 'waits to close', 'closes'])('goes on if its timers were dropped while it %s', async phase => {
+  const { calls, open } = openings()
+  const { subscribe } = openingOf(open)
+  const stop = subscribe(() => {})
+  await pass()
+  if (phase !== 'opens') await calls[0]!.succeed()
+  if (phase === 'closes') calls[0]!.db.close = () => new Promise(() => {})
+  stop()
+  await pass(phase === 'closes' ? 100 : 0)
+  vi.clearAllTimers()
+  subscribe(() => {})
+  await pass(10_000)
+  expect([calls.length, calls[0]!.db.isClosed]).toEqual([2, phase === 'waits to close'])
+})
+
 it('opens nothing for a component that has gone', async () => {
   const { calls, open } = openings()
   const { subscribe, current } = openingOf(open)
