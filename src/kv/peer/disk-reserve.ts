@@ -93,9 +93,17 @@ export class DiskReserve {
     const { claims, deps } = this
     const former = claims.get(name)
     former?.cancelLapse()
-    const cancelLapse = deps.clock().after(lapseMs, () => this.end(name))
-    claims.set(name, { need: request.type === 'need' ? request : former?.need, cancelLapse })
+    const claim: Claim = { need: request.type === 'need' ? request : former?.need, cancelLapse() {} }
+    claims.set(name, claim)
     if (request.type === 'end') return this.settle(request.isDiscarded).finally(() => this.end(name))
+    // The claim lapses only between steps, because a large reserve may take minutes to write.
+    return this.prepare(request).finally(() => {
+      if (claims.get(name) === claim) claim.cancelLapse = deps.clock().after(lapseMs, () => this.end(name))
+    })
+  }
+
+  private async prepare(request: Exclude<DiskRequest, { type: 'end' }>): Promise<void> {
+    const { deps } = this
     const share = Math.max(logPieceBytes, windowShare * request.fileBytes)
     const windowBytes = Math.min(share, deps.peer().checkpoints.bytesBetween)
     await new Promise<void>(resolve => deps.peer().checkpoints.whenIdle(resolve))
@@ -157,7 +165,7 @@ export class DiskReserve {
       // The log needs that space to discard the import.
       engine.pageSpace.reserve(engine.pageSpace.isReserved ? formerEnd : 0)
       if (!isHarmonyError(cause, 'QUOTA')) throw cause
-      const lackingBytes = Math.max(0, pagesEnd - formerEnd) + logBytes
+      const lackingBytes = Math.max(0, (store.pages.quotaFor?.(pagesEnd) ?? pagesEnd) - formerEnd) + logBytes
       const message = `It needs at least ${Math.ceil(lackingBytes / mebibyte)} MiB of free space.`
       throw new HarmonyError('QUOTA', message, { cause })
     }

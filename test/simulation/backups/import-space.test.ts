@@ -1,8 +1,9 @@
 /** On a disk of any size, an import leaves all old or all new data, readable and writable. */
 import { describe, expect, test } from 'vitest'
-import { coreOf, type SimulatedPeer, simulate } from '../../../platform/simulation/cluster.ts'
+import { coreOf, insideOf, type SimulatedPeer, simulate } from '../../../platform/simulation/cluster.ts'
 import type { SimulatedDisk } from '../../../platform/simulation/disk/disk.ts'
 import type { DatabaseEvent } from '../../../src/api/types.ts'
+import type { Store } from '../../../src/engine/recovery/store.ts'
 import { contents, contentsOf, fill, outcomeOf, type Shape } from '../../support/tagged-rows.ts'
 
 const mebibyte = 2 ** 20
@@ -144,4 +145,20 @@ test('IMPORT5 a member with a small disk is refused, and only pauses if another 
   disk.capacityBytes = Number.POSITIVE_INFINITY
   await cluster.advance(40_000)
   expect(await cluster.run(contents(small.db))).toEqual(files.spaces.contents)
+})
+
+test('a reserve stays, although writing it takes longer than an idle claim lasts', async () => {
+  const { cluster, peer, db } = await laptopWith(1024 * mebibyte, [])
+  const file = files['many rows']
+  const { pages, engine } = (insideOf(peer) as unknown as { store: Store }).store
+  const wasReserved: boolean[] = []
+  const extend = pages.extend!.bind(pages)
+  pages.extend = (bytes, goal, done) =>
+    void cluster.world.after(90_000, 'slow disk', () => {
+      wasReserved.push(engine.pageSpace.isReserved)
+      extend(bytes, goal, done)
+    })
+  await cluster.run(db.import(file.stream(), { replace: true }), 900_000)
+  expect(new Set(wasReserved)).toEqual(new Set([true]))
+  expect(await cluster.run(contents(db))).toEqual(file.contents)
 })

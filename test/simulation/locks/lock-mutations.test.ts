@@ -63,7 +63,11 @@ const testBreakers: Record<string, readonly [NamedTests, Mutation]> = {
   ],
   'TICKET8: a read shows that an answer has committed': [
     ['simulation/locks/large-writes', 'a tab that does not run'],
-    edit('ticket', 'Promise.race([signing, this.untilAnswered(own, signing)])', 'signing'),
+    edit(
+      'ticket',
+      'Promise.race([signing.then(() => true), this.isAnswered(own, signing)])',
+      'signing.then(() => true)',
+    ),
   ],
 }
 

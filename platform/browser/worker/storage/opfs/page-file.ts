@@ -14,7 +14,7 @@ import type { Completion, Done, PageFile } from '../../../../../src/platform.ts'
 import { Changes } from './changes.ts'
 import type { FileWatch } from './file-watch.ts'
 import { opfsError, readFully, rewriteBytes, writeFully } from './handles.ts'
-import type { Shortage } from './shortage.ts'
+import { granted, type Shortage } from './shortage.ts'
 import { mayWaitForTask, nextTurn } from './turns.ts'
 
 const sectorBytes = 512
@@ -98,6 +98,8 @@ export class OpfsPageFile implements PageFile {
     this.changes.make('cutting', () => this.handle.truncate(bytes))
     this.length = bytes
   }
+
+  readonly quotaFor = granted
 
   extend(bytes: number, goal: number, done: Done): void {
     const { handle, length } = this

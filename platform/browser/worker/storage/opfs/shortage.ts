@@ -22,7 +22,7 @@ const countsBytes = 2 * mib
 const stepBytesMax = 128 * mib
 
 /** The quota that Chromium demands for a file of this length. */
-const granted = (bytes: number): number =>
+export const granted = (bytes: number): number =>
   bytes > stepBytesMax ? Math.ceil(bytes / stepBytesMax) * stepBytesMax : 2 ** Math.ceil(Math.log2(bytes))
 
 export interface StoreLog {
