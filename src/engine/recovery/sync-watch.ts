@@ -28,6 +28,7 @@ export class SyncWatch {
       openPages: (name, done) => directory.openPages(name, watching('pages', done)),
       list: done => directory.list(done),
       remove: (name, done, isReplaced) => directory.remove(name, done, isReplaced),
+      eraseReplaced: directory.eraseReplaced?.bind(directory),
       close: done => directory.close(done),
     }
   }

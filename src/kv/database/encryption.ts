@@ -87,6 +87,7 @@ export function encryptedDirectory(directory: Directory, encryption: Encryption)
     openPages: (name, done) => directory.openPages(name, done),
     list: done => directory.list(done),
     remove: (name, done, isReplaced) => directory.remove(name, done, isReplaced),
+    eraseReplaced: directory.eraseReplaced?.bind(directory),
     close: done => directory.close(done),
   }
 }

@@ -55,12 +55,22 @@ export async function beginMerge(): Promise<void> {
 }
 
 /** A device that has shared its data gets a new store in the next room. */
-export async function changeRooms(): Promise<void> {
+export async function changeRooms(onConflict: 'merge' | 'discard-local'): Promise<void> {
   const friend = await build.openDatabase({ name: 'friend', storage: 'memory' })
   for (const one of [db, friend]) await one.cluster.join({ room: 'own', secret })
   await db.cluster.leave()
   await foundRoom('family')
-  await db.cluster.join({ room: 'family', secret, onConflict: 'merge' })
+  await db.cluster.join({ room: 'family', secret, onConflict })
+}
+
+/** The sizes of the files that a new store has replaced. */
+export async function replacedSizes(): Promise<number[]> {
+  let folder = await navigator.storage.getDirectory()
+  for (const name of ['harmonydb', 'album', '0']) folder = await folder.getDirectoryHandle(name)
+  const sizes: number[] = []
+  for await (const name of folder.keys())
+    if (name.startsWith('~')) sizes.push((await (await folder.getFileHandle(name)).getFile()).size)
+  return sizes.sort()
 }
 
 /** The number of rows of each kind, or the code of the error. */

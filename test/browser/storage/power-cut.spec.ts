@@ -44,8 +44,6 @@ function cutAfter(lately: (page: Page) => Promise<unknown>, storage = 'opfs'): P
     await call(page, 'open', 'released', { storage })
     await call(page, 'add', 'note', 10)
     await call(page, 'close')
-    await call(page, 'open', 'current', { storage })
-    await call(page, 'close')
     // A site in IndexedDB has no log of names yet.
     await page.evaluate(async () => (await navigator.storage.getDirectory()).getFileHandle('other', { create: true }))
     const cwd = folder.in('running')
@@ -91,9 +89,19 @@ test('a merge that has just dropped the data from the store loses no row', async
 test('DIR5 a device that has just replaced its store is back in the former one', async () => {
   await cutAfter(async page => {
     await call(page, 'open', 'current')
-    await call(page, 'changeRooms')
+    await call(page, 'changeRooms', 'merge')
   })
   expect(await foundBy('current')).toEqual([{ note: 10 }])
+})
+
+test('DIR6 discarded data are gone at once, and the database opens without them', async () => {
+  await cutAfter(async page => {
+    await call(page, 'open', 'current')
+    await call(page, 'changeRooms', 'discard-local')
+    // The log, the spare that the last release has given it, and the page file.
+    expect(await call(page, 'replacedSizes')).toEqual([0, 0, 1])
+  })
+  expect(await foundBy('current', 'released')).toEqual([{}, {}])
 })
 
 test('PLACE6 a move from IndexedDB loses no row, also after a reload', async () => {

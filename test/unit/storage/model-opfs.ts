@@ -69,6 +69,13 @@ export class ModelOpfs {
     return Object.fromEntries([...this.files].map(([name, file]) => [name, file.cached.size]))
   }
 
+  /** The names of the files that have these bytes. */
+  holding(bytes: Uint8Array): string[] {
+    return [...this.files].flatMap(([name, file]) =>
+      Buffer.from(file.cached.bytes).includes(Buffer.from(bytes)) ? name : [],
+    )
+  }
+
   get usage(): number {
     return [...this.files.values()].reduce((sum, file) => sum + (file.granted ?? file.cached.size), 0)
   }

@@ -2,6 +2,8 @@
 /** The files in OPFS, when a power failure takes unflushed bytes and young names. */
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { opfsDirectory } from '../../../platform/browser/worker/storage/opfs/directory.ts'
+import { openHandle } from '../../../platform/browser/worker/storage/opfs/handles.ts'
+import { completeName, completeText } from '../../../platform/browser/worker/storage/site.ts'
 import { asked, closing } from '../../../platform/browser/worker/storage/store-copy.ts'
 import { randomBytes, seededRandom } from '../../../src/base/random.ts'
 import type { Directory, Done, LogFile, PageFile } from '../../../src/platform.ts'
@@ -19,6 +21,8 @@ afterEach(() => void vi.useRealTimers())
 const settled = (run: (done: Done) => void) =>
   new Promise<void>((resolve, reject) => run(error => (error === undefined ? resolve() : reject(error))))
 const logIn = (files: Directory, name = 'log') => asked<LogFile>(done => files.openLog(name, done))
+const pagesIn = (files: Directory) => asked<PageFile>(done => files.openPages('pages', done))
+const namesOf = (files: Directory) => asked<readonly string[]>(done => files.list(done))
 const visit = <T>(disk: ModelOpfs, use: (files: Directory) => Promise<T>) =>
   closing(opfsDirectory(disk.find(), ['store']), use)
 
@@ -192,8 +196,7 @@ it('DIR5 a replaced file is back if a cut takes its successor, and is freed once
 
 it('DIR2 the files of a link and of a merge survive every cut from their first sync on', async () => {
   const disk = new ModelOpfs()
-  await visit(disk, files => asked<PageFile>(done => files.openPages('pages', done)))
-  disk.elapse(namesWrittenMs)
+  await visit(disk, files => pagesIn(files).then(() => wait(disk, 61_000)))
   const synced: string[] = []
   const cuts: (readonly [ModelOpfs, readonly string[]])[] = []
   disk.onStep = () => cuts.push(...outages.map(outage => [disk.after(outage), [...synced]] as const))
@@ -212,4 +215,131 @@ it('DIR2 the files of a link and of a merge survive every cut from their first s
       for (const name of names) await check(await logIn(files, name), 0, 5000)
     })
   }
+})
+
+const sample = bytesAt(0, 100)
+
+/** An old store as 0.11 leaves it, without reserved files. */
+async function releasedStore(): Promise<ModelOpfs> {
+  const disk = new ModelOpfs()
+  const file = await openHandle(disk.find().handle, completeName)
+  file.write(new TextEncoder().encode(completeText), { at: 0 })
+  file.flush()
+  file.close()
+  disk.elapse(namesWrittenMs)
+  return disk
+}
+
+/** Returns the log's new end. */
+async function extend(files: Directory, name: string, bytes: number): Promise<number> {
+  const log = await logIn(files, name)
+  log.append(bytesAt(log.end, bytes))
+  await settled(done => log.sync(done))
+  await settled(done => log.close(done))
+  return log.end
+}
+
+it.each([
+  ['young reserves', pagesIn],
+  ['no reserve', async () => {}],
+])('DIR2 with %s, any number of merge files survive every cut, and the next', async (_, open) => {
+  const disk = await releasedStore()
+  const synced = new Map<string, number>()
+  const cuts: (readonly [ModelOpfs, typeof synced])[] = []
+  disk.onStep = () => cuts.push(...outages.map(outage => [disk.after(outage), new Map(synced)] as const))
+  for (const number of [1, 2, 1, 3, 4, 2]) {
+    await visit(disk, async files => {
+      await open(files)
+      synced.set(`merge-${number}`, await extend(files, `merge-${number}`, 5000))
+    })
+  }
+  disk.onStep()
+  for (const [cut, ends] of cuts) {
+    const checkAll = async (files: Directory) => {
+      for (const [name, end] of ends) await check(await logIn(files, name), 0, end)
+    }
+    await visit(cut, checkAll)
+    await visit(cut.after(withoutNames), checkAll)
+  }
+})
+
+it('the copy of a merge file goes once its name is old, and an old reserve needs none', async () => {
+  const disk = await releasedStore()
+  await visit(disk, files => extend(files, 'merge-1', 5000))
+  expect(disk.holding(sample)).toContain(completeName)
+  for (let n = 0; n < 20; n++) await visit(disk, () => wait(disk, 3000))
+  expect(disk.sizes).toEqual({ [completeName]: completeText.length, 'merge-1.00000000.log': 4096 + 5000 })
+  await visit(disk, async files => {
+    await pagesIn(files)
+    await wait(disk, 61_000)
+    await extend(files, 'merge-2', 5000)
+  })
+  expect(disk.holding(sample)).not.toContain(completeName)
+  await visit(disk.after(withoutNames), async files => check(await logIn(files, 'merge-2'), 0, 5000))
+})
+
+it('a merge file without quota for its copy is refused, and fits once the reserves are old', async () => {
+  const disk = await releasedStore()
+  disk.quota = 3.5 * mib
+  await visit(disk, async files => {
+    await pagesIn(files)
+    const fill = async (name: string) => {
+      const log = await logIn(files, name)
+      for (const _ of [1, 2]) log.append(bytesAt(log.end, pattern.length))
+      await settled(done => log.sync(done)).finally(() => settled(done => log.close(done)))
+    }
+    for (const name of ['merge-1', 'merge-2']) {
+      await expect(fill(name)).rejects.toMatchObject({ code: 'QUOTA' })
+      await settled(done => files.remove(name, done))
+      expect(disk.holding(sample)).toEqual([])
+      await wait(disk, 31_000)
+    }
+    await fill('merge-3')
+  })
+})
+
+it('a merge file that was removed, also by 0.11, does not come back from its copy', async () => {
+  const disk = await releasedStore()
+  await visit(disk, async files => {
+    for (const name of ['merge-1', 'merge-2', 'merge-3']) await extend(files, name, 5000)
+    await settled(done => files.remove('merge-1', done))
+  })
+  await visit(disk.after(withoutNames), async files => expect(await namesOf(files)).toEqual(['merge-2', 'merge-3']))
+  await disk.find().handle.removeEntry('merge-2.00000000.log')
+  await visit(disk, async files => expect(await namesOf(files)).toEqual(['merge-3']))
+})
+
+it('of two reserves that have had the same name, the newer one gets it back', async () => {
+  const disk = await releasedStore()
+  await visit(disk, async files => {
+    await pagesIn(files)
+    await wait(disk, 120_000)
+    await extend(files, 'merge-1', 1000)
+    await settled(done => files.remove('merge-1', done, true))
+    await extend(files, 'merge-1', 5000)
+  })
+  await visit(disk.after(withoutNames), async files => check(await logIn(files, 'merge-1'), 0, 5000))
+})
+
+it('DIR6 erased data are in no file, and after any cut their store is whole or empty', async () => {
+  const disk = await releasedStore()
+  await visit(disk, async files => {
+    const pages = await pagesIn(files)
+    pages.write(0, bytesAt(0, 8192))
+    await settled(done => pages.sync(done))
+    await extend(files, 'log', 5000)
+  })
+  disk.elapse(namesWrittenMs)
+  const cuts: ModelOpfs[] = []
+  await visit(disk, async files => {
+    await extend(files, 'merge-1', 5000)
+    for (const name of ['merge-1', 'log', 'pages']) await settled(done => files.remove(name, done, true))
+    disk.onStep = () => cuts.push(...[true, false].map(all => disk.after({ names: () => 0, survives: () => all })))
+    await settled(done => files.eraseReplaced!(done))
+  })
+  expect(disk.holding(sample)).toEqual([])
+  const found = new Set<string>()
+  for (const cut of cuts)
+    await visit(cut, async files => found.add(`${(await pagesIn(files)).bytes} ${(await logIn(files)).end}`))
+  expect([...found].sort()).toEqual(['0 0', '8192 5000'])
 })

@@ -17,6 +17,7 @@ export interface HostFiles {
   openPages(name: string, onClosed: () => void): Promise<PageFile>
   list(): Promise<Iterable<string>>
   remove(name: string, isReplaced: boolean): Promise<void>
+  eraseReplaced?(): Promise<void>
   /** Called when all files are closed. */
   close?(): void | Promise<void>
   /** Converts the reason of a rejection. Default: it is a HarmonyError already. */
@@ -52,6 +53,10 @@ export class SerialDirectory implements Directory {
       if (this.openFiles.has(name)) throw openWhenRemoved(name)
       await this.files.remove(name, isReplaced)
     })
+  }
+
+  eraseReplaced(done: Done): void {
+    this.call(errorTo(done), 'erasing the replaced files of', async () => this.files.eraseReplaced?.())
   }
 
   close(done: Done): void {

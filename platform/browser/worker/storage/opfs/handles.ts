@@ -46,6 +46,17 @@ export async function openHandle(
   return whenFree(() => file.createSyncAccessHandle())
 }
 
+/** Durably cuts a closed file to at most this length. @throws DOMException */
+export async function cutFile(directory: FileSystemDirectoryHandle, name: string, bytes: number): Promise<void> {
+  const handle = await openHandle(directory, name)
+  try {
+    handle.truncate(Math.min(bytes, handle.getSize()))
+    handle.flush()
+  } finally {
+    handle.close()
+  }
+}
+
 interface MovableFile extends FileSystemFileHandle {
   move?(directory: FileSystemDirectoryHandle, name: string): Promise<void>
 }

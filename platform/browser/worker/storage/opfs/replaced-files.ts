@@ -5,13 +5,18 @@
  * is therefore renamed. Names change in order on the disk: if the new file is lost, so is that
  * change, and the replaced file is back (DIR5).
  *
- *   ~<random>   a replaced file. The name is short, because a longer one would need quota
- *   young       counts the age of the newest names, and exists only while anything waits for that
+ *   ~<random>    a replaced page file. The name is short, because a longer one would need quota
+ *   ~~<random>   a replaced file of a log
+ *   young        counts the age of the newest names, and exists only while anything waits for that
  */
 import { youngName } from '../site.ts'
-import { moveFile, namesIn, openHandle, unlessMissing, whenFree } from './handles.ts'
+import { cutFile, moveFile, namesIn, openHandle, unlessMissing, whenFree } from './handles.ts'
 import { NameAge } from './name-age.ts'
 
+/** The length of an erased page file. No other has it, because those have whole sectors. */
+export const erasedBytes = 1
+
+const isOfLog = (name: string): boolean => name.startsWith('~~')
 const isReplaced = (name: string): boolean => name.startsWith('~')
 
 export class ReplacedFiles {
@@ -32,10 +37,23 @@ export class ReplacedFiles {
       this.stopCounting()
       await this.remove(youngName)
       for (const name of names) {
-        const hidden = `~${crypto.getRandomValues(new Uint32Array(1))[0]}`
+        const hidden = `${name.endsWith('.log') ? '~~' : '~'}${crypto.getRandomValues(new Uint32Array(1))[0]}`
         if (!(await moveFile(this.directory, name, hidden))) await this.remove(name)
       }
       await this.count()
+    })
+  }
+
+  /**
+   * Empties the replaced files (DIR6). The page files go first: one that is back with `erasedBytes`
+   * tells the next opening to drop its log too.
+   * @throws DOMException
+   */
+  erase(): Promise<void> {
+    return this.inTurn(async () => {
+      const names = (await namesIn(this.directory)).filter(isReplaced)
+      for (const name of names.sort((a, b) => Number(isOfLog(a)) - Number(isOfLog(b))))
+        await cutFile(this.directory, name, isOfLog(name) ? 0 : erasedBytes)
     })
   }
 
