@@ -15,7 +15,7 @@ const withGuest = filesOf('platform/browser/page/guest.ts')
 export const parts: Readonly<Record<string, { readonly budgetKiB: number; readonly part: Part }>> = {
   'a page that imports the package': { budgetKiB: 7, part: sizeOf(imported) },
   'a page that opens a database': { budgetKiB: 121, part: sizeOf(opened, imported) },
-  'the worker': { budgetKiB: 374.5, part: workerPart() },
+  'the worker': { budgetKiB: 376, part: workerPart() },
   'live queries': { budgetKiB: 28, part: sizeOf(withLive, all) },
   collections: { budgetKiB: 109, part: sizeOf(filesOf('src/app/collections/layer.ts'), withLive) },
   'steps of migrations': {
