@@ -52,7 +52,7 @@ test('an operator knows a lookup by a missing value from the beginning of its er
   expect(told).toContain('where.owner is undefined in a lookup of "notes"; check the value first, ')
 })
 
-test('a mutator may await an earlier write behind a draft, and the reverse fails in time', async ({ site }) => {
+test('a mutator may await an earlier write behind a draft, and the reverse', async ({ site }) => {
   let writing: Promise<unknown> | undefined
   const mutators = { write: () => writing, join() {} }
   const db = await (await deployed(site)).page(1, { cluster: undefined, mutators })
@@ -64,11 +64,10 @@ test('a mutator may await an earlier write behind a draft, and the reverse fails
 
   db.draft.notes.update('own', { text: 'c' })
   const afterJoining = (note: object) => joining.committed.then(() => ({ ...note, text: 'd' }))
-  writing = notes.update('own', afterJoining as never, { timeoutMs: 1000 })
+  writing = notes.update('own', afterJoining as never, patient)
   const joining = db.mutate.join(undefined)
-  await expect(writing).rejects.toMatchObject({ code: 'TIMEOUT', maybeCommitted: false })
-  await joining.committed
-  expect(await notes.get('own')).toMatchObject({ text: 'c' })
+  await Promise.all([writing, joining.committed])
+  expect(await notes.get('own')).toMatchObject({ text: 'd' })
 })
 
 test('offline, a mutator is kept and shown behind a write that waits for a draft', async ({ site }) => {
