@@ -83,7 +83,11 @@ it('each limit of members refuses, and the host lives on, under a heap of 256 Mi
     expect(await firstLimit(number => ({ type: 'rows', number, after: undefined }))).toEqual([10, 'bytesPerSecond'])
     const tooLarge = writeOf(1, large)
     const flood = await member()
-    for (let number = 1; number <= 40; number++) flood.send(encodeRequest(pipelined({ ...tooLarge, number })))
+    for (let number = 1; number <= 40; number++) {
+      // A host disconnects a client that has over 3 MiB unanswered, which is five of these.
+      if (number > 4) await flood.answerTo(number - 4)
+      flood.send(encodeRequest(pipelined({ ...tooLarge, number })))
+    }
     expect(limitIn(await flood.answerTo(40))).toBe('valueBytes')
     expect(await firstLimit(number => ({ type: 'latest', number }))).toEqual([2001, 'requestsPerSecond'])
     expect(limitIn(await (await member()).ask({ type: 'latest', number: 1 })), child.err).toBe('latest')
