@@ -497,7 +497,8 @@ export function databaseSuite(name: string, open: Opening): void {
     })
 
     test('DB12 status, members and subscription agree', async () => {
-      const db = await fresh()
+      // An emptied database still counts the rows of its idempotency keys.
+      const db = await fresh({}, true)
       const seen: ClusterStatus[] = []
       const stop = db.cluster.subscribe(status => seen.push(status))
       expect(seen).toHaveLength(1)
