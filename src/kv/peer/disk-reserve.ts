@@ -7,6 +7,7 @@
  *   would prove nothing, because Chromium grants quota to each file in powers of two.
  * - The space for the log is tried with a temporary file. To keep that amount small, a step waits
  *   for a checkpoint whenever the log has grown by a *window*.
+ * - IndexedDB can reserve nothing, so there the space for both is only tried (PAGE11).
  *
  * For example, a file of 24 MB reserves 51 MB, for its parts and its data, and needs 13 MB more for
  * the log. No reserve is stored: after a crash it is free space at the end of the page file, which
@@ -75,7 +76,8 @@ export class DiskReserve {
 
   /** @throws QUOTA, and the errors of the files; only for the type `need`. */
   request(name: string, request: DiskRequest): Promise<void> {
-    if (this.deps.store().pages.extend === undefined) return Promise.resolve()
+    const { pages } = this.deps.store()
+    if ((pages.extend ?? pages.trySpace) === undefined) return Promise.resolve()
     const result = this.last.then(() => this.answer(name, request))
     this.last = result.catch(() => {})
     return result
@@ -177,6 +179,8 @@ export class DiskReserve {
    * file asks first, and a refusal leaves nothing behind.
    */
   private async take({ directory, pages }: Store, pagesEnd: number, logBytes: number): Promise<void> {
+    if (pages.trySpace !== undefined)
+      return call(done => pages.trySpace!(Math.max(0, pagesEnd - pages.bytes) + logBytes, done))
     const probe = await later<PageFile>(done =>
       directory.openPages(probeFile, opened => done(opened.ok ? opened.value : opened.error)),
     )

@@ -1,4 +1,5 @@
 /** The page of `import-space.spec.ts`. */
+import { openDB } from 'idb'
 import { openDatabase } from '../../../platform/browser/page/entry.ts'
 import type { Database } from '../../../src/api/types.ts'
 import { backupOf, contents, fill, outcomeOf, type Shape } from '../../support/tagged-rows.ts'
@@ -8,9 +9,10 @@ const worker = () =>
 let db: Database
 let pauses = 0
 
-export async function open(old?: Shape): Promise<void> {
+export async function open(old?: Shape, storage: 'opfs' | 'indexeddb' = 'opfs'): Promise<void> {
   db = await openDatabase({
     name: 'shop',
+    storage,
     worker,
     onEvent: ({ type }) => type === 'paused' && pauses++,
   })
@@ -31,6 +33,14 @@ export const restoreUpTo = (entries: number): Promise<void> =>
   new Promise((resolve, reject) => {
     db.import(file, { replace: true, onProgress: now => now.entries >= entries && resolve() }).catch(reject)
   })
+
+/** Counts the records that a trial of space has left for the page file, and may add one first. */
+export async function ballast(action?: 'add'): Promise<number> {
+  const { name } = (await indexedDB.databases()).find(one => /shop.0$/.test(one.name!))!
+  const store = await openDB(name!)
+  if (action === 'add') await store.put('log', new Uint8Array(8), ['pages', 0])
+  return store.count('log', IDBKeyRange.bound(['pages', 0], ['pages', Number.MAX_VALUE])).finally(() => store.close())
+}
 
 export const pageFileBytes = async (): Promise<number> => (await db.status()).storage.fileBytes
 

@@ -40,15 +40,18 @@ const test = base.extend<{ site: Site }>({
   },
 })
 
-for (const [title, file, replace] of [
-  ['one commit, with replace', plain, true],
-  ['spaces, with replace', withSpaces, true],
-  ['spaces, as a stream', withSpaces, false],
+for (const [title, file, replace, storage] of [
+  ['one commit, with replace', plain, true, 'opfs'],
+  ['spaces, with replace', withSpaces, true, 'opfs'],
+  ['spaces, as a stream', withSpaces, false, 'opfs'],
+  ['one commit, with replace, in IndexedDB', plain, true, 'indexeddb'],
+  ['spaces, with replace, in IndexedDB', withSpaces, true, 'indexeddb'],
+  ['spaces, as a stream, in IndexedDB', withSpaces, false, 'indexeddb'],
 ] as const) {
   test(`IMPORT5 each quota ends with all old or all new data: ${title}`, async ({ site }) => {
     test.setTimeout(180_000)
     const { page, allow, usedMebibytes } = site
-    await call(page, 'open', replace ? old : undefined)
+    await call(page, 'open', replace ? old : undefined, storage)
     await call(page, 'makeFile', file)
     const outcomes: unknown[] = []
     for (let quota = quotaMin; outcomes.at(-1) !== 'new' && quota < 100; quota = Math.ceil(quota * 1.25)) {
@@ -82,3 +85,12 @@ for (const [phase, entries] of [
     expect(whole.map(contents => ({ contents, pauses: 0 }))).toContainEqual(await call(page, 'use'))
   })
 }
+
+test('PAGE11 an opening deletes the ballast of a trial that its page did not end', async ({ site: { page } }) => {
+  await call(page, 'open', old, 'indexeddb')
+  expect(await call(page, 'ballast', 'add')).toBe(1)
+  await page.reload()
+  await call(page, 'open', undefined, 'indexeddb')
+  expect(await call(page, 'ballast')).toBe(0)
+  expect(await call(page, 'use')).toEqual({ contents: contentsOf('old', old), pauses: 0 })
+})

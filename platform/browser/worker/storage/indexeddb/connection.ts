@@ -3,7 +3,8 @@
  *
  *   store   key                value
  *   files   name               FileRecord: kind, and where the content begins and ends
- *   log     [name, offset]     at most 60 KiB: the log's bytes from `offset` on, contiguous
+ *   log     [name, offset]     at most 60 KiB: the log's bytes from `offset` on, contiguous;
+ *                              for a page file, the ballast of `space-trial.ts`
  *   pages   [name, slot]       Uint8Array of 16 KiB: the page file's bytes from slot * 16 KiB on;
  *                              a missing record means zeros
  *

@@ -13,6 +13,7 @@ import { type HostFiles, SerialDirectory } from '../serial-directory.ts'
 import { Connection, fireAndForget } from './connection.ts'
 import { openLogFile } from './log-file.ts'
 import { IndexedDbPageFile } from './page-file.ts'
+import { ballastOf, dropBallast } from './space-trial.ts'
 
 /** Errors: CORRUPT (another application's database), VERSION_MISMATCH, QUOTA, STORAGE_LOST. */
 export function openDirectory(name: string, done: Completion<SerialDirectory>): void {
@@ -51,8 +52,15 @@ function filesIn(connection: Connection, names: Set<string>): HostFiles {
       return log
     },
     async openPages(name, onClosed) {
-      const stored = await recordOf(name)
+      const [stored, ballast] = await connection.read(['files', 'log'], transaction =>
+        Promise.all([
+          transaction.objectStore('files').get(name),
+          transaction.objectStore('log').getKey(ballastOf(name)),
+        ]),
+      )
       if (stored !== undefined && stored.kind !== 'pages') throw wrongKind(name, stored.kind)
+      // A page has ended during a trial. If this fails, the next opening tries again.
+      if (ballast !== undefined) await dropBallast(connection, name)
       names.add(name)
       return new IndexedDbPageFile(connection, name, stored, onClosed)
     },

@@ -130,6 +130,11 @@ export class IndexedDbLogFile implements LogFile {
     this.startMoved = true
   }
 
+  /** A browser frees the space of deleted records only when it compacts its own files. */
+  spaceFor(appendedBytes: number): number {
+    return appendedBytes
+  }
+
   close(done: Done): void {
     this.calls.close(done)
   }

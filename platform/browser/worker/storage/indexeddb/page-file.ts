@@ -19,6 +19,7 @@ import { assertExtent, damagedStorage } from '../../../../../src/base/storage-er
 import type { Completion, Done, PageFile } from '../../../../../src/platform.ts'
 import { type Connection, fireAndForget, type PagesRecord, type WriteTransaction } from './connection.ts'
 import { FileCalls } from './file-calls.ts'
+import { trySpace } from './space-trial.ts'
 
 const sectorBytes = 512
 const slotBytes = 16 * 1024
@@ -110,6 +111,12 @@ export class IndexedDbPageFile implements PageFile {
 
   sync(done: Done): void {
     this.calls.sync(done)
+  }
+
+  trySpace(bytes: number, done: Done): void {
+    const refusal = this.calls.refusal()
+    if (refusal !== undefined) return done(refusal)
+    void trySpace(this.connection, this.name, bytes).then(done)
   }
 
   /** A failed transaction leaves nothing that could be read. */
