@@ -9,7 +9,7 @@ const worker = () =>
 let db: Database
 let pauses = 0
 
-export async function open(old?: Shape, storage: 'opfs' | 'indexeddb' = 'opfs'): Promise<void> {
+export async function open(old?: Shape, storage: 'auto' | 'opfs' | 'indexeddb' = 'auto'): Promise<void> {
   db = await openDatabase({
     name: 'shop',
     storage,
