@@ -36,15 +36,21 @@ export function readAndWritten({ ops, checks, ranges }: WriteRequest): ReadRow[]
   })
 }
 
+/** The present version of each row, or 0 if it is absent. */
+export async function versionsIn(tx: CoreTransaction, rows: readonly ReadRow[]): Promise<number[]> {
+  const keys = rows.map(({ op }) => op.key)
+  const entries = new EntryReader(await tx.entriesOf(keys, readDefaults, undefined))
+  return keys.map(() => (entries.next() ? entries.timestamp() : 0))
+}
+
 /**
  * Puts the written rows back to what the user has read, in a transaction that is not committed. A
  * row whose commit has left the log stays as it is.
  */
 export async function rewind(tx: CoreTransaction, core: Pick<Data, 'watch'>, request: WriteRequest): Promise<void> {
   const rows = readAndWritten(request)
-  const keys = rows.map(({ op }) => op.key)
-  const entries = new EntryReader(await tx.entriesOf(keys, readDefaults, undefined))
-  const outdated = rows.filter(({ at }) => entries.next() && (!entries.present || entries.timestamp() > at))
+  const versions = await versionsIn(tx, rows)
+  const outdated = rows.filter(({ at }, i) => versions[i] === 0 || versions[i]! > at)
   for (const row of outdated.slice(0, rowsMax)) {
     const op = await writeAt(core, row, tx.leftMs()).catch(() => undefined)
     if (op !== undefined) tx.change(op)

@@ -56,8 +56,8 @@ export interface ClaimsDeps {
   readonly budget: Budget
   /** Whether the rules allow the write on the values that it has read. Never rejects. */
   isAllowed(request: WriteRequest): Promise<boolean>
-  /** The present versions of these keys. Never rejects. */
-  versionsOf(keys: readonly Uint8Array[]): Promise<readonly number[] | undefined>
+  /** The present versions of these rows. Never rejects. */
+  versionsOf(rows: readonly ReadRow[]): Promise<readonly number[] | undefined>
   /** Makes the transactions of peers wait until `ended`. Never rejects. */
   holdBack(ops: readonly CoreOp[], waitMs: number, ended: Promise<void>): Promise<void>
 }
@@ -132,7 +132,7 @@ export class WayClaims {
   }
 
   private async begin(rows: readonly ReadRow[], lostMs: number): Promise<void> {
-    const versions = await this.deps.versionsOf(rows.map(({ op }) => op.key))
+    const versions = await this.deps.versionsOf(rows)
     if (versions === undefined || this.claims === undefined || this.claims.size >= claimsMax) return
     const found = new Map(rows.map(({ op }, i) => [keyText(op.key), versions[i]!]))
     const claim: Claim = {

@@ -186,6 +186,10 @@ export class Connection {
   }
 }
 
+/** The records of a file in `log` or `pages`, from this offset or slot on. */
+export const rangeFrom = (name: string, at: number): IDBKeyRange =>
+  IDBKeyRange.bound([name, at], [name, Number.MAX_VALUE])
+
 /** For requests whose outcome the transaction reports. */
 export function fireAndForget(request: Promise<unknown>): void {
   request.catch(() => {})

@@ -10,10 +10,10 @@ import type { HarmonyError } from '../../../../../src/base/errors.ts'
 import { wrongKind } from '../../../../../src/base/storage-errors.ts'
 import type { Completion } from '../../../../../src/platform.ts'
 import { type HostFiles, SerialDirectory } from '../serial-directory.ts'
-import { Connection, fireAndForget } from './connection.ts'
+import { Connection, fireAndForget, rangeFrom } from './connection.ts'
 import { openLogFile } from './log-file.ts'
 import { IndexedDbPageFile } from './page-file.ts'
-import { ballastOf, dropBallast } from './space-trial.ts'
+import { dropBallast } from './space-trial.ts'
 
 /** Errors: CORRUPT (another application's database), VERSION_MISMATCH, QUOTA, STORAGE_LOST. */
 export function openDirectory(name: string, done: Completion<SerialDirectory>): void {
@@ -55,7 +55,7 @@ function filesIn(connection: Connection, names: Set<string>): HostFiles {
       const [stored, ballast] = await connection.read(['files', 'log'], transaction =>
         Promise.all([
           transaction.objectStore('files').get(name),
-          transaction.objectStore('log').getKey(ballastOf(name)),
+          transaction.objectStore('log').getKey(rangeFrom(name, 0)),
         ]),
       )
       if (stored !== undefined && stored.kind !== 'pages') throw wrongKind(name, stored.kind)
@@ -67,7 +67,7 @@ function filesIn(connection: Connection, names: Set<string>): HostFiles {
     list: async () => names,
     async remove(name) {
       const error = await connection.write(['files', 'log', 'pages'], async transaction => {
-        const all = IDBKeyRange.bound([name, 0], [name, Number.MAX_VALUE])
+        const all = rangeFrom(name, 0)
         fireAndForget(transaction.objectStore('files').delete(name))
         fireAndForget(transaction.objectStore('log').delete(all))
         fireAndForget(transaction.objectStore('pages').delete(all))

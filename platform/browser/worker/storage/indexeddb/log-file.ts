@@ -25,6 +25,7 @@ import {
   fireAndForget,
   type LogRecord,
   type ReadTransaction,
+  rangeFrom,
   valueBytesMax,
   type WriteTransaction,
 } from './connection.ts'
@@ -222,8 +223,6 @@ function valuesOf(pieces: readonly Piece[]): Piece[] {
   }
   return values
 }
-
-const rangeFrom = (name: string, at: number): IDBKeyRange => IDBKeyRange.bound([name, at], [name, Number.MAX_VALUE])
 
 /** The last record that begins before `at`, if any. */
 async function recordBefore(

@@ -17,7 +17,7 @@ import { forEachBlock } from '../../../../../src/base/bytes.ts'
 import type { HarmonyError } from '../../../../../src/base/errors.ts'
 import { assertExtent, damagedStorage } from '../../../../../src/base/storage-errors.ts'
 import type { Completion, Done, PageFile } from '../../../../../src/platform.ts'
-import { type Connection, fireAndForget, type PagesRecord, type WriteTransaction } from './connection.ts'
+import { type Connection, fireAndForget, type PagesRecord, rangeFrom, type WriteTransaction } from './connection.ts'
 import { FileCalls } from './file-calls.ts'
 import { trySpace } from './space-trial.ts'
 
@@ -175,7 +175,7 @@ async function store(transaction: WriteTransaction, name: string, batch: Batch):
   const pages = transaction.objectStore('pages')
   const { cutSlot, patches } = batch
   if (cutSlot < Number.POSITIVE_INFINITY) {
-    fireAndForget(pages.delete(IDBKeyRange.bound([name, cutSlot], [name, Number.MAX_VALUE])))
+    fireAndForget(pages.delete(rangeFrom(name, cutSlot)))
   }
   const partial: Promise<void>[] = []
   for (const [slot, patch] of patches) {

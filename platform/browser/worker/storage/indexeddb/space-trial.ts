@@ -7,23 +7,21 @@
  * files, whose space returns at once.
  */
 import type { HarmonyError } from '../../../../../src/base/errors.ts'
-import { type Connection, fireAndForget } from './connection.ts'
+import { browserRandom } from '../../host.ts'
+import { type Connection, fireAndForget, rangeFrom } from './connection.ts'
 
 const valueBytes = 2 * 1024 * 1024
 const valuesAtOnce = 8
-/** The limit of `getRandomValues`. */
-const randomBytesMax = 64 * 1024
-
-export const ballastOf = (name: string): IDBKeyRange => IDBKeyRange.bound([name, 0], [name, Number.MAX_VALUE])
 
 export const dropBallast = (connection: Connection, name: string): Promise<HarmonyError | undefined> =>
-  connection.write(['log'], async transaction => fireAndForget(transaction.objectStore('log').delete(ballastOf(name))))
+  connection.write(['log'], async transaction =>
+    fireAndForget(transaction.objectStore('log').delete(rangeFrom(name, 0))),
+  )
 
 /** Resolves with QUOTA if these bytes do not fit. */
 export async function trySpace(connection: Connection, name: string, bytes: number): Promise<HarmonyError | undefined> {
   const value = new Uint8Array(Math.min(bytes, valueBytes))
-  for (let at = 0; at < value.length; at += randomBytesMax)
-    crypto.getRandomValues(value.subarray(at, at + randomBytesMax))
+  browserRandom.fill(value)
   let error: HarmonyError | undefined
   for (let at = 0; at < bytes && error === undefined;)
     error = await connection.write(['log'], async transaction => {
