@@ -52,6 +52,7 @@ export interface Schema extends DBSchema {
 
 type Store = 'files' | 'log' | 'pages'
 export type WriteTransaction = IDBPTransaction<Schema, Store[], 'readwrite'>
+export type Write = (run: (transaction: WriteTransaction) => Promise<void>) => Promise<HarmonyError | undefined>
 export type ReadTransaction = IDBPTransaction<Schema, Store[], 'readonly'>
 
 const version = 1
@@ -68,6 +69,7 @@ export class Connection {
   /**
    * In WebKit, each transaction waits for the one before it. If a worker ends with two under way,
    * as at a reload, one may block the database for every later page (WebKit bug 324094).
+   * Elsewhere, they wait only behind `alone`.
    */
   private queue: Promise<unknown> | undefined = isWebKit() ? Promise.resolve() : undefined
 
@@ -133,10 +135,21 @@ export class Connection {
     return this.inTurn(() => this.readNow(stores, run))
   }
 
+  /** Runs the writes of `work` after all earlier transactions, and before all later ones. */
+  alone<T>(work: (write: Write) => Promise<T>): Promise<T> {
+    this.queue ??= Promise.resolve()
+    const write: Write = run => this.writeNow(['files', 'log', 'pages'], run)
+    // An empty transaction on all stores ends after those that began without the queue.
+    return this.inTurn(() => write(async () => {}).then(() => work(write)))
+  }
+
   private inTurn<T>(transact: () => Promise<T>): Promise<T> {
     if (this.queue === undefined) return transact()
     const result = this.queue.then(transact)
-    this.queue = result.catch(() => {})
+    const last: Promise<unknown> = Promise.allSettled([result]).then(() => {
+      if (this.queue === last && !isWebKit()) this.queue = undefined
+    })
+    this.queue = last
     return result
   }
 

@@ -60,7 +60,7 @@ function filesIn(connection: Connection, names: Set<string>): HostFiles {
       )
       if (stored !== undefined && stored.kind !== 'pages') throw wrongKind(name, stored.kind)
       // A page has ended during a trial. If this fails, the next opening tries again.
-      if (ballast !== undefined) await dropBallast(connection, name)
+      if (ballast !== undefined) await connection.alone(write => dropBallast(write, name))
       names.add(name)
       return new IndexedDbPageFile(connection, name, stored, onClosed)
     },
