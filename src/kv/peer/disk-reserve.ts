@@ -159,16 +159,18 @@ export class DiskReserve {
     const appendedBytes = withMargin(loggedBytes)
     const logEnd = wal.endLsn + appendedBytes
     const logBytes = wal.spaceFor(appendedBytes) ?? logGrowth(wal.endLsn - wal.startLsn, appendedBytes, keptBytes)
-    const formerEnd = store.pages.bytes
+    const { pages } = store
+    const formerEnd = pages.bytes
+    const neededBytes = pages.quotaFor?.(pagesEnd, logBytes) ?? Math.max(0, pagesEnd - formerEnd) + logBytes
     try {
       engine.pageSpace.reserve(pagesEnd)
-      await this.take(store, pagesEnd, inWholeSectors(logBytes))
+      if (pages.trySpace === undefined) await this.take(store, pagesEnd, inWholeSectors(logBytes))
+      else await call(done => pages.trySpace!(inWholeSectors(neededBytes), done))
     } catch (cause) {
       // The log needs that space to discard the import.
       engine.pageSpace.reserve(engine.pageSpace.isReserved ? formerEnd : 0)
       if (!isHarmonyError(cause, 'QUOTA')) throw cause
-      const lackingBytes = Math.max(0, (store.pages.quotaFor?.(pagesEnd) ?? pagesEnd) - formerEnd) + logBytes
-      const message = `It needs at least ${Math.ceil(lackingBytes / mebibyte)} MiB of free space.`
+      const message = `It needs at least ${Math.ceil(neededBytes / mebibyte)} MiB of free space.`
       throw new HarmonyError('QUOTA', message, { cause })
     }
     this.secured = { store, logEnd, keptBytes }
@@ -179,8 +181,6 @@ export class DiskReserve {
    * file asks first, and a refusal leaves nothing behind.
    */
   private async take({ directory, pages }: Store, pagesEnd: number, logBytes: number): Promise<void> {
-    if (pages.trySpace !== undefined)
-      return call(done => pages.trySpace!(Math.max(0, pagesEnd - pages.bytes) + logBytes, done))
     const probe = await later<PageFile>(done =>
       directory.openPages(probeFile, opened => done(opened.ok ? opened.value : opened.error)),
     )

@@ -28,6 +28,13 @@ export async function makeFile(shape: Shape): Promise<void> {
 /** Without `replace`, it passes a stream, whose size the import cannot know. */
 export const restore = (replace: boolean) => outcomeOf(db.import(replace ? file : file.stream(), { replace }))
 
+/** The message with which the file is refused. */
+export const refusal = (): Promise<string> =>
+  db.import(file, { replace: true }).then(
+    () => '',
+    (error: Error) => error.message,
+  )
+
 /** Resolves once the import has staged this many entries, and leaves it running. */
 export const restoreUpTo = (entries: number): Promise<void> =>
   new Promise((resolve, reject) => {

@@ -94,3 +94,12 @@ test('PAGE11 an opening deletes the ballast of a trial that its page did not end
   expect(await call(page, 'ballast')).toBe(0)
   expect(await call(page, 'use')).toEqual({ contents: contentsOf('old', old), pauses: 0 })
 })
+
+test('PAGE11 the space that a refusal names is enough', async ({ site: { page, allow, usedMebibytes } }) => {
+  await call(page, 'open', old, 'indexeddb')
+  await call(page, 'makeFile', withSpaces)
+  const named = Number(/at least (\d+) MiB/.exec(String(await call(page, 'refusal')))![1])
+  // The browser's own records take a little, too.
+  await allow(Math.ceil(await usedMebibytes()) + named + 2)
+  expect(await call(page, 'restore', true)).toBe('new')
+})

@@ -25,6 +25,8 @@ const sectorBytes = 512
 const slotBytes = 16 * 1024
 const sectorsPerSlot = slotBytes / sectorBytes
 const extentBytesMax = 1024 * 1024
+/** A transaction is also in the browser's own journal for a while. The largest are checkpoints. */
+const journalBytesMax = 32 * 1024 * 1024
 
 /** The written sectors of one slot. */
 interface Patch {
@@ -111,6 +113,11 @@ export class IndexedDbPageFile implements PageFile {
 
   sync(done: Done): void {
     this.calls.sync(done)
+  }
+
+  quotaFor(length: number, logBytes: number): number {
+    const bytes = Math.max(0, length - this.length) + logBytes
+    return bytes + Math.min(bytes, journalBytesMax)
   }
 
   trySpace(bytes: number, done: Done): void {

@@ -15,8 +15,6 @@ import { type Connection, fireAndForget, rangeFrom, type Write } from './connect
 
 const valueBytes = 2 * 1024 * 1024
 const valuesAtOnce = 8
-/** A transaction is also in the browser's own journal for a while. The largest are checkpoints. */
-const journalBytesMax = 32 * 1024 * 1024
 
 export const dropBallast = (write: Write, name: string): Promise<HarmonyError | undefined> =>
   write(async transaction => fireAndForget(transaction.objectStore('log').delete(rangeFrom(name, 0))))
@@ -24,7 +22,7 @@ export const dropBallast = (write: Write, name: string): Promise<HarmonyError | 
 /** Resolves with QUOTA if these bytes do not fit. */
 export const trySpace = (connection: Connection, name: string, bytes: number): Promise<HarmonyError | undefined> =>
   connection.alone(async write => {
-    const refusal = await storeBallast(write, name, bytes + Math.min(bytes, journalBytesMax))
+    const refusal = await storeBallast(write, name, bytes)
     return (await dropBallast(write, name)) ?? refusal
   })
 

@@ -99,7 +99,9 @@ export class OpfsPageFile implements PageFile {
     this.length = bytes
   }
 
-  readonly quotaFor = granted
+  quotaFor(length: number, logBytes: number): number {
+    return Math.max(0, granted(length) - this.length) + logBytes
+  }
 
   extend(bytes: number, goal: number, done: Done): void {
     const { handle, length } = this
