@@ -12,6 +12,7 @@ import type { HarmonyError } from '../../src/base/errors.ts'
 import { type SeededRandom, seededRandom } from '../../src/base/random.ts'
 import { encodeText } from '../../src/base/text.ts'
 import { Lifecycle } from '../../src/engine/cluster/lifecycle/driver.ts'
+import { network } from '../../src/engine/cluster/network/network.ts'
 import type { Peer } from '../../src/engine/cluster/peer.ts'
 import type { PeerEvent, PeerJoin } from '../../src/engine/cluster/peer-types.ts'
 import { openStore, type Store, type StoreOptions } from '../../src/engine/recovery/store.ts'
@@ -116,6 +117,7 @@ export class Member implements Struck {
       if (!store.ok) return stopped(store.error)
       const driver: Lifecycle = new Lifecycle(
         {
+          network,
           platform,
           storeOptions,
           ...this.run.sizes,
@@ -153,6 +155,7 @@ export class Member implements Struck {
     const { invariants, observer } = this.run
     this.driver = new Lifecycle(
       {
+        network,
         platform,
         storeOptions,
         ...this.run.sizes,

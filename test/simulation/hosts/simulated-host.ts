@@ -1,4 +1,5 @@
 /** A whole peer on a simulated host, with methods that run the world until they are answered. */
+
 import { expect } from 'vitest'
 import type { World } from '../../../platform/simulation/world.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
@@ -8,6 +9,7 @@ import { Adoption } from '../../../src/engine/cluster/adoption/adoption.ts'
 import type { AdoptionEvent } from '../../../src/engine/cluster/adoption/other-slots.ts'
 import type { WriteOutcome } from '../../../src/engine/cluster/clients/write-request.ts'
 import type { Lifecycle } from '../../../src/engine/cluster/lifecycle/driver.ts'
+import { network } from '../../../src/engine/cluster/network/network.ts'
 import type { Peer } from '../../../src/engine/cluster/peer.ts'
 import type { PeerJoin, PeerOptions } from '../../../src/engine/cluster/peer-types.ts'
 import { payloadOf, timestampOf } from '../../../src/engine/raft-group/versioned.ts'
@@ -93,6 +95,7 @@ export class Host {
       this.told.push(...store.value.repairs.map(message => `repaired: ${message}`))
       this.current = new Adoption(
         {
+          network,
           platform,
           storeOptions,
           ...options,

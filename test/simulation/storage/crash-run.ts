@@ -91,7 +91,7 @@ export class CrashRun {
         const { checkpointBytes } = this
         const onEvent = () => {}
         this.lifecycle = new Lifecycle(
-          { platform, storeOptions, checkpointBytes, onChange: () => {}, onEvent },
+          { network: undefined, platform, storeOptions, checkpointBytes, onChange: () => {}, onEvent },
           store.value,
         )
         this.peer = this.lifecycle.peer
