@@ -6,9 +6,9 @@ import { Worker } from 'node:worker_threads'
 import {
   createReadThreads,
   type LocalCoreOptions,
+  ParallelWriter,
   type ReadThread,
   type SharedPool,
-  type WriteHelpers,
 } from '../../src/index.ts'
 import { poolThreadSource } from './pool-thread-source.ts'
 
@@ -21,11 +21,11 @@ export async function loadReaders(count: number): Promise<StartReadThreads> {
 }
 
 /** The threads start with the first large batch, which does not wait for them. */
-export async function loadWriters(count: number): Promise<(pool: SharedPool) => WriteHelpers> {
+export async function loadWriters(count: number): Promise<(pool: SharedPool) => ParallelWriter> {
   const source = await poolThreadSource()
   return pool => {
     let workers: Set<Worker> | undefined
-    return {
+    return new ParallelWriter(pool, {
       threads: count,
       offer(order) {
         workers ??= new Set(Array.from({ length: count }, () => startWriter(source, pool)))
@@ -34,7 +34,7 @@ export async function loadWriters(count: number): Promise<(pool: SharedPool) => 
       close() {
         for (const worker of workers ?? []) void worker.terminate()
       },
-    }
+    })
   }
 }
 

@@ -3,12 +3,15 @@
  * together with other threads. It shows how reads and writes scale with threads, and how much
  * faster several threads make a batch.
  */
+
 import { join } from 'node:path'
 import { Worker } from 'node:worker_threads'
+import { TreeVerification } from '../../src/engine/storage/btree/verify.ts'
 import { BTree } from '../../src/engine/storage/btree.ts'
 import { BufferPool } from '../../src/engine/storage/buffer-pool/buffer-pool.ts'
 import type { Change } from '../../src/engine/storage/engine.ts'
 import { type WriteHelpers, writeInParallel } from '../../src/engine/storage/threads/parallel-batch.ts'
+import { TreeSection } from '../../src/engine/storage/threads/tree-section.ts'
 import { MemorySource } from '../unit/storage/memory-source.ts'
 import { linesOf, type Measurement } from './lines.ts'
 import { type Measured, summary } from './measure.ts'
@@ -67,7 +70,7 @@ export async function runThreads(options: SuiteOptions): Promise<Outcome> {
         }
       }
     }
-    const { problems, keys } = stage.tree.verify().run()
+    const { problems, keys } = new TreeVerification(stage.tree.core).run()
     if (problems.length > 0 || keys !== records.count)
       throw new Error(`the tree is damaged: ${problems[0]}, ${keys} keys`)
   } finally {
@@ -139,7 +142,12 @@ const alone: Step = async ({ tree, records }, from, to) => {
 const apart =
   (threads: readonly Thread[]): Step =>
   async ({ tree }, from, to) => {
-    const section = tree.section({ pages: 1000, changes: to - from, writers: threads.length, shown: false })
+    const section = TreeSection.open(tree.core, {
+      pages: 1000,
+      changes: to - from,
+      writers: threads.length,
+      shown: false,
+    })
     if (section === undefined) throw new Error('the tree did not open a parallel write phase')
     const go = new SharedArrayBuffer(4)
     const step = threads.length
@@ -205,7 +213,7 @@ const together = (threads: readonly Thread[]): Step => {
   return async ({ tree, pool, records }, from, to) => {
     const changes = changesOf(records, from, to)
     const begunMs = performance.now()
-    const written = writeInParallel(options => tree.section(options), pool.shared!, changes, helpers)
+    const written = writeInParallel(tree.core, pool.shared!, changes, helpers)
     tree.batch(written === undefined ? changes : written.rest).run()
     const ms = performance.now() - begunMs
     // Lets helpers that started too late discard the order.

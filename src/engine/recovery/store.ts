@@ -62,7 +62,7 @@ import { createPageCodec } from '../storage/page-file/page-codec.ts'
 import { PageStore } from '../storage/page-file/page-store.ts'
 import { openSuperblock, type SuperblockStore } from '../storage/page-file/superblock.ts'
 import type { PagedEngine } from '../storage/paged-engine.ts'
-import type { WriteHelpers } from '../storage/threads/parallel-batch.ts'
+import type { ParallelWriter } from '../storage/threads/parallel-batch.ts'
 import type { Position, WalRecord } from '../storage/wal/record.ts'
 import { replayLog } from '../storage/wal/replay.ts'
 import { Wal } from '../storage/wal/wal.ts'
@@ -117,7 +117,7 @@ export interface StoreOptions {
   /** Keep pages in memory that other threads can map. */
   readonly shared?: boolean
   /** Threads that help with large updates; they need `shared`. */
-  readonly writeHelpers?: ((pool: SharedPool) => WriteHelpers) | undefined
+  readonly writeHelpers?: ((pool: SharedPool) => ParallelWriter) | undefined
   /**
    * Space for past versions. The store records the limit.
    * - 0 deletes them.

@@ -8,11 +8,13 @@
  *   checkMetadata   decodes the metadata rows of the Raft groups
  *   checkCounts     compares the rows and pages that were found with what the checkpoint records
  */
+
 import type { HarmonyError } from '../../base/errors.ts'
 import type { GroupId, Index } from '../../base/ids.ts'
 import type { PageFile } from '../../platform.ts'
 import { timestampOf } from '../raft-group/versioned.ts'
 import type { TreeReport } from '../storage/btree/verify.ts'
+import { TreeVerification } from '../storage/btree/verify.ts'
 import { BTree } from '../storage/btree.ts'
 import { BufferPool } from '../storage/buffer-pool/buffer-pool.ts'
 import { metadataKey } from '../storage/engine.ts'
@@ -21,6 +23,7 @@ import { readRuns } from '../storage/mvcc/mvcc.ts'
 import { type HistoryReport, HistoryVerification } from '../storage/mvcc/verify.ts'
 import { PageStore } from '../storage/page-file/page-store.ts'
 import { type Superblock, SuperblockStore } from '../storage/page-file/superblock.ts'
+import { verifyFile } from '../storage/page-file/verify.ts'
 import { PageWaits } from '../storage/page-waits.ts'
 import { countRows, type PartCount, type StoredPart } from '../storage/parts.ts'
 import type { SharedTree } from '../storage/shared-tree.ts'
@@ -100,7 +103,8 @@ export function checkPages(
 function checkExtents(check: Check, number: number): void {
   const { store } = check
   let isReadable = true
-  store.verify(
+  verifyFile(
+    store.layout,
     ({ what, offset, problem }) => {
       isReadable = false
       check.damaged(`${what} at byte ${offset} of the page file: ${problem}`)
@@ -118,7 +122,7 @@ function walkTree(check: Check, checkpoint: CheckpointReport, isReadable: boolea
   const { store } = check
   const pool = new BufferPool({ source: store, frames })
   const tree = new BTree({ pool, source: store, root: check.meta.root })
-  const verification = tree.verify()
+  const verification = new TreeVerification(tree.core)
   const waits = new PageWaits(pool, tree, () => false)
   const readRows: SharedTree['readRows'] = (operation, end) => waits.read(() => operation(tree), end)
   readRows(

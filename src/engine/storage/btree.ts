@@ -51,13 +51,11 @@ import { ReadMemo } from './btree/overflow.ts'
 import { countRange, findRow, readKey, readRange } from './btree/read.ts'
 import type { TreeSnapshot } from './btree/snapshots.ts'
 import { TreeCore } from './btree/tree-core.ts'
-import { TreeVerification } from './btree/verify.ts'
 import type { BufferPool } from './buffer-pool/buffer-pool.ts'
 import type { PageId, PageSource } from './buffer-pool/page-source.ts'
 import type { Change, Counted, Counting, Row, View } from './engine.ts'
 import type { Superseded } from './mvcc/superseded.ts'
 import type { ParallelWriter } from './threads/parallel-batch.ts'
-import { type SectionOptions, TreeSection } from './threads/tree-section.ts'
 
 /** The read methods of the tree and of its snapshots. */
 export interface TreeReader {
@@ -169,14 +167,6 @@ export class BTree implements TreeReader {
     return new Batch(this.core, this.change, this.newKeys, changes, applied, parallel)
   }
 
-  /**
-   * Opens a section: a phase in which other threads change the tree too. Undefined if that is
-   * impossible now. The calling thread must do nothing else here until the section is closed.
-   */
-  section(options: SectionOptions): TreeSection | undefined {
-    return TreeSection.open(this.core, options)
-  }
-
   /** Retains the current state. Not while a batch is midway. Costs nothing until pages change. */
   snapshot(): BTreeSnapshot {
     const { core } = this
@@ -212,11 +202,6 @@ export class BTree implements TreeReader {
   /** Undefined if the cache is too small for filters. */
   filterStatus(): FilterStatus | undefined {
     return this.core.filters?.status()
-  }
-
-  /** Walks the whole tree, which must not change meanwhile. */
-  verify(): TreeVerification {
-    return new TreeVerification(this.core)
   }
 
   /** Retained snapshots, and the pages that are kept only for them. */
@@ -324,7 +309,7 @@ class Batch implements TreeBatch {
     this.parallel = undefined
     // If the helpers fail, the tree stays midway: it holds no valid state.
     this.begun = true
-    const written = parallel.write(options => TreeSection.open(this.core, options), this.changes)
+    const written = parallel.write(this.core, this.changes)
     this.begun = written !== undefined
     if (written === undefined) return
     this.changes = written.rest

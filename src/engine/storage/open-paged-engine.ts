@@ -17,7 +17,7 @@ import { Superseded } from './mvcc/superseded.ts'
 import type { OpenedPageStore } from './page-file/page-store.ts'
 import { PageWaits } from './page-waits.ts'
 import { PagedEngine } from './paged-engine.ts'
-import { ParallelWriter, type WriteHelpers } from './threads/parallel-batch.ts'
+import type { ParallelWriter } from './threads/parallel-batch.ts'
 
 export interface PagedEngineOptions {
   readonly opened: OpenedPageStore
@@ -28,7 +28,7 @@ export interface PagedEngineOptions {
   /** Keep pages in memory that other threads can map; only on platforms that have it. */
   readonly shared?: boolean
   /** Starts threads that map `shared` memory and help with large updates. */
-  readonly writeHelpers?: ((pool: SharedPool) => WriteHelpers) | undefined
+  readonly writeHelpers?: ((pool: SharedPool) => ParallelWriter) | undefined
   /** Space for superseded versions. 0, the default, keeps none, and deletes the stored ones. */
   readonly historyBytes?: number | undefined
 }
@@ -64,7 +64,7 @@ export function openPagedEngine(options: PagedEngineOptions, done: Completion<Pa
       superseded && ((deps: HistoryDeps) => new VersionHistory(tree.core, superseded, runs, bytesMax, deps))
     // Helper threads cannot record superseded versions, so a history rules them out.
     const mayHelp = pool.shared !== undefined && writeHelpers !== undefined && superseded === undefined
-    const parallel = mayHelp ? new ParallelWriter(pool.shared, writeHelpers(pool.shared)) : undefined
+    const parallel = mayHelp ? writeHelpers(pool.shared) : undefined
     done({ ok: true, value: new PagedEngine({ store, clock, pool, tree, ...found, makeHistory, parallel }) })
   }
   if (meta === undefined) return finish(new BTree({ pool, source: store, root: undefined, superseded }), [])

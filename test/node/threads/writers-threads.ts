@@ -3,14 +3,17 @@
  * it like the other writers, closes it and checks everything; writers; and readers, which read all
  * the time.
  */
+
 import { compareBytes } from '../../../src/base/bytes.ts'
 import { seededRandom } from '../../../src/base/random.ts'
+import { TreeVerification } from '../../../src/engine/storage/btree/verify.ts'
 import { BTree } from '../../../src/engine/storage/btree.ts'
 import { BufferPool } from '../../../src/engine/storage/buffer-pool/buffer-pool.ts'
 import type { SharedPool } from '../../../src/engine/storage/buffer-pool/pool-memory.ts'
 import { SharedTreeReader } from '../../../src/engine/storage/threads/shared-reader.ts'
 import type { SharedSection } from '../../../src/engine/storage/threads/shared-section.ts'
 import { SharedTreeWriter } from '../../../src/engine/storage/threads/shared-writer.ts'
+import { TreeSection } from '../../../src/engine/storage/threads/tree-section.ts'
 import { sleep } from '../../support/waiting.ts'
 import { MemorySource } from '../../unit/storage/memory-source.ts'
 import { nameOf, type PlannedChange, ReaderChecks, WriterPlan } from './writers-oracle.ts'
@@ -116,7 +119,7 @@ export async function own(order: OwnerOrder, start: (order: ThreadOrder) => Thre
       return lateMs < 0 || (!isEnough && lateMs < lateMsMax)
     }
     while (failures.length === 0 && mayGoOn()) {
-      const section = tree.section({ pages: reserve, changes: 2000, writers, shown })
+      const section = TreeSection.open(tree.core, { pages: reserve, changes: 2000, writers, shown })
       if (section === undefined) throw new Error('there is no section')
       for (const other of others) other.post(section.shared)
       const planned = plans.map(plan => plan.next())
@@ -143,12 +146,12 @@ export async function own(order: OwnerOrder, start: (order: ThreadOrder) => Thre
   }
   Atomics.store(new Int32Array(stop), 0, 1)
   const reports = await Promise.all(found)
-  const levels = failures.length === 0 ? tree.verify().run().levels : 0
+  const levels = failures.length === 0 ? new TreeVerification(tree.core).run().levels : 0
   return { failures: failures.slice(0, 5), sections, answers, readers: reports, levels }
 }
 
 function differences(tree: BTree, source: MemorySource, model: ReadonlyMap<string, Uint8Array>): string[] {
-  const { problems, pages } = tree.verify().run()
+  const { problems, pages } = new TreeVerification(tree.core).run()
   const found = problems.slice(0, 3)
   if (pages.size !== source.allocated.size) found.push(`${source.allocated.size} pages, ${pages.size} in the tree`)
   let count = 0

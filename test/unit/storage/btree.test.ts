@@ -2,12 +2,14 @@
  * Compares the tree with a sorted map: tiny pages, tiny pools, long keys, huge values, misses that
  * complete later, snapshots, reopening.
  */
+
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { concatBytes, keySuccessor } from '../../../src/base/bytes.ts'
 import { fnv1a } from '../../../src/base/fnv1a.ts'
 import { type SeededRandom, seededRandom } from '../../../src/base/random.ts'
 import { kindBranch, kindLeaf, pageHeaderBytes, slotBytes } from '../../../src/engine/storage/btree/page.ts'
+import { TreeVerification } from '../../../src/engine/storage/btree/verify.ts'
 import { BTree, type BTreeSnapshot } from '../../../src/engine/storage/btree.ts'
 import type { BufferPool } from '../../../src/engine/storage/buffer-pool/buffer-pool.ts'
 import type { PageId } from '../../../src/engine/storage/buffer-pool/page-source.ts'
@@ -65,7 +67,7 @@ function wholeOf(long: LongValue, random: SeededRandom): Uint8Array {
 }
 
 function verify({ source, pool, tree, model }: World, kept = true): void {
-  const verification = tree.verify()
+  const verification = new TreeVerification(tree.core)
   const report = drive(tree, pool, source, () => verification.run())
   expect(report.problems).toEqual([])
   expect(report.keys).toBe(model.size)
@@ -154,7 +156,7 @@ function checkpoint(world: World, random: SeededRandom, style: number, huge: boo
   const before = new Map(model)
   const { root } = tree
   const reachable = (() => {
-    const verification = tree.verify()
+    const verification = new TreeVerification(tree.core)
     return drive(tree, pool, source, () => verification.run()).pages
   })()
   source.beginCheckpoint()
@@ -305,7 +307,7 @@ describe('tree', () => {
       new DataView(key.buffer).setUint32(0, numberOf(n))
       tree.set(key, value)
     }
-    const report = tree.verify().run()
+    const report = new TreeVerification(tree.core).run()
     expect([report.problems, report.keys]).toEqual([[], 6010])
     const { pages, pool } = tree.core
     const leaves = [...report.pages].map(page => pool.frameOf(page) * 4096).filter(base => pages.level(base) === 0)

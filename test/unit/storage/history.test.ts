@@ -2,6 +2,7 @@
  * Compares past versions with a model that keeps every state: tiny pages, a tiny cache, slow reads,
  * merges and deletions of runs in the background, checkpoints, resets and crashes.
  */
+
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { keySuccessor } from '../../../src/base/bytes.ts'
@@ -11,6 +12,7 @@ import { index, type Timestamp, timestamp } from '../../../src/base/ids.ts'
 import { type SeededRandom, seededRandom } from '../../../src/base/random.ts'
 import { ViewAt, versionsOf } from '../../../src/engine/raft-group/past.ts'
 import { StoredValues, timestampOf } from '../../../src/engine/raft-group/versioned.ts'
+import { TreeVerification } from '../../../src/engine/storage/btree/verify.ts'
 import { BTree } from '../../../src/engine/storage/btree.ts'
 import { BufferPool } from '../../../src/engine/storage/buffer-pool/buffer-pool.ts'
 import type { Change, View } from '../../../src/engine/storage/engine.ts'
@@ -233,7 +235,7 @@ class World {
         }
       }
     }
-    const present = through(() => tree.verify().run())
+    const present = through(() => new TreeVerification(tree.core).run())
     expect(present.problems).toEqual([])
     const pages = new Set(present.pages)
     if (history !== undefined) {

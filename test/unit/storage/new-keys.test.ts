@@ -1,7 +1,9 @@
 /** Batches with runs of new keys, beside the same changes made one at a time. */
+
 import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { type SeededRandom, seededRandom } from '../../../src/base/random.ts'
+import { TreeVerification } from '../../../src/engine/storage/btree/verify.ts'
 import { BTree, type BTreeSnapshot } from '../../../src/engine/storage/btree.ts'
 import type { Change } from '../../../src/engine/storage/engine.ts'
 import { Superseded } from '../../../src/engine/storage/mvcc/superseded.ts'
@@ -42,7 +44,7 @@ function outcomeOf(batches: readonly Change[][], isSingly: boolean, frames: numb
       sum.bytes += bytes
     }
   }
-  const verification = tree.verify()
+  const verification = new TreeVerification(tree.core)
   const report = read(() => verification.run())
   expect(report).toMatchObject({ problems: [], ...sum })
   const values = states.map(state => batches.flat().map(({ key }) => read(() => state.get(key))?.join()))

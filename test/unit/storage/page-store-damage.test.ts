@@ -12,6 +12,7 @@ import { decodeRoot } from '../../../src/engine/storage/page-file/load.ts'
 import { createPageCodec } from '../../../src/engine/storage/page-file/page-codec.ts'
 import type { PageStore } from '../../../src/engine/storage/page-file/page-store.ts'
 import type { Finding, VerifySummary } from '../../../src/engine/storage/page-file/verify.ts'
+import { verifyFile } from '../../../src/engine/storage/page-file/verify.ts'
 import type { Done } from '../../../src/platform.ts'
 import { withAndWithoutKey } from '../../support/fixed-key.ts'
 import { useKey } from './key-in-use.ts'
@@ -49,7 +50,8 @@ function sample(count = 40): {
 function verify(pages: TestPages, store: PageStore): { readonly findings: Finding[]; readonly summary: VerifySummary } {
   const findings: Finding[] = []
   let summary: VerifySummary | undefined
-  store.verify(
+  verifyFile(
+    store.layout,
     finding => findings.push(finding),
     result => {
       if (!result.ok) throw result.error
@@ -175,7 +177,7 @@ describe.each(withAndWithoutKey)('page store, damage%s', (_, key) => {
     const whole = pages.copy()
     const { store } = mustOpenStore(TestPages.holding(whole))
     const places = new Map<number, number>()
-    store.verify(() => {}, () => {}) // biome-ignore format: nothing is wrong yet
+    verifyFile(store.layout, () => {}, () => {}) // biome-ignore format: nothing is wrong yet
     for (const page of [...model.keys()].slice(3, 6)) {
       const target = new TestPages({}, pages.stored)
       const seen = new Uint8Array(pageBytes)

@@ -7,6 +7,7 @@ import { type SeededRandom, seededRandom } from '../../../src/base/random.ts'
 import type { PageId } from '../../../src/engine/storage/buffer-pool/page-source.ts'
 import { FreeSpace } from '../../../src/engine/storage/page-file/free-space.ts'
 import type { PageStore } from '../../../src/engine/storage/page-file/page-store.ts'
+import { verifyFile } from '../../../src/engine/storage/page-file/verify.ts'
 import {
   checkpoint,
   content,
@@ -352,7 +353,8 @@ describe('page store', () => {
             copies.delete(copy)
           }
           const findings: unknown[] = []
-          store.verify(
+          verifyFile(
+            store.layout,
             finding => findings.push(finding),
             () => {},
           )

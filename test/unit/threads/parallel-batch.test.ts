@@ -2,10 +2,12 @@
  * Compares batches that several writers apply with a model. The helpers run in this thread;
  * `test/node/threads/pool-writers.test.ts` uses real threads.
  */
+
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { isHarmonyError } from '../../../src/base/errors.ts'
 import { type SeededRandom, seededRandom } from '../../../src/base/random.ts'
+import { TreeVerification } from '../../../src/engine/storage/btree/verify.ts'
 import { BTree } from '../../../src/engine/storage/btree.ts'
 import { BufferPool } from '../../../src/engine/storage/buffer-pool/buffer-pool.ts'
 import type { Change } from '../../../src/engine/storage/engine.ts'
@@ -67,7 +69,7 @@ describe('a batch that several threads apply', () => {
           if (value === undefined) model.delete(hex(key))
           else model.set(hex(key), hex(value))
         }
-        const report = tree.verify().run()
+        const report = new TreeVerification(tree.core).run()
         expect(report.problems).toEqual([])
         // As texts, because hundreds of entries take longer to compare than to write.
         expect([...report.pages].sort().join()).toBe([...source.allocated].sort().join())

@@ -2,11 +2,13 @@
  * Compares several writers of one tree with a model, one change after another in one thread.
  * `test/node/threads/writers.test.ts` uses real threads.
  */
+
 import { isDeepStrictEqual } from 'node:util'
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { isHarmonyError } from '../../../src/base/errors.ts'
 import { type SeededRandom, seededRandom } from '../../../src/base/random.ts'
+import { TreeVerification } from '../../../src/engine/storage/btree/verify.ts'
 import { BTree } from '../../../src/engine/storage/btree.ts'
 import { BufferPool } from '../../../src/engine/storage/buffer-pool/buffer-pool.ts'
 import type { PageId } from '../../../src/engine/storage/buffer-pool/page-source.ts'
@@ -16,7 +18,8 @@ import { LatchedPages } from '../../../src/engine/storage/threads/latched-pages.
 import { SharedTreeReader } from '../../../src/engine/storage/threads/shared-reader.ts'
 import { insideWord, sectionMemory } from '../../../src/engine/storage/threads/shared-section.ts'
 import { SharedTreeWriter } from '../../../src/engine/storage/threads/shared-writer.ts'
-import type { SectionOptions, TreeSection } from '../../../src/engine/storage/threads/tree-section.ts'
+import type { SectionOptions } from '../../../src/engine/storage/threads/tree-section.ts'
+import { TreeSection } from '../../../src/engine/storage/threads/tree-section.ts'
 import { casesOf } from '../../support/seeds.ts'
 import { apply, entriesOf, hex } from '../storage/btree-kit.ts'
 import { MemorySource } from '../storage/memory-source.ts'
@@ -46,13 +49,13 @@ function changeOf(random: SeededRandom, range: number, deletions: number): Chang
 }
 
 function opened({ tree }: Bed, options: Partial<SectionOptions> = {}): TreeSection {
-  const section = tree.section({ pages: 200, changes: 1000, writers: 3, shown: false, ...options })
+  const section = TreeSection.open(tree.core, { pages: 200, changes: 1000, writers: 3, shown: false, ...options })
   if (section === undefined) throw new Error('there is no section')
   return section
 }
 
 function sound({ tree, source }: Bed, model: ReadonlyMap<string, string>): void {
-  const report = tree.verify().run()
+  const report = new TreeVerification(tree.core).run()
   expect(report.problems).toEqual([])
   expect([...report.pages].sort()).toEqual([...source.allocated].sort())
   expect(entriesOf(tree)).toEqual([...model].sort(([a], [b]) => (a < b ? -1 : 1)))
@@ -106,7 +109,7 @@ describe('writers of a section', () => {
             keys += delta.keys + restDelta.keys
             bytes += delta.bytes + restDelta.bytes
             sound(here, model)
-            const report = tree.verify().run()
+            const report = new TreeVerification(tree.core).run()
             expect([report.keys, report.bytes]).toEqual([keys, bytes])
             expect(reader.read(view => view.get(Uint8Array.of(255)))).toMatchObject({ state: 'read' })
             // The owner continues between two sections, and the writers' changes are written back.
@@ -205,7 +208,7 @@ describe('writers of a section', () => {
     } finally {
       Object.assign(latches, { latch, finish })
     }
-    expect(tree.verify().run().problems).toEqual([])
+    expect(new TreeVerification(tree.core).run().problems).toEqual([])
     expect(neighbours).toBeGreaterThan(3)
   })
 
@@ -244,7 +247,7 @@ describe('writers of a section', () => {
     one.write(text.encode('b'), value)
     section.close()
     tree.batch([]).run()
-    expect(tree.verify().run()).toMatchObject({ problems: [], keys: 21, levels: 2 })
+    expect(new TreeVerification(tree.core).run()).toMatchObject({ problems: [], keys: 21, levels: 2 })
   })
 
   it('tell readers of a new root again after it is in place', () => {
@@ -273,7 +276,7 @@ describe('writers of a section', () => {
     expect(believed).toBe(false)
     section.close()
     tree.batch([]).run()
-    expect(tree.verify().run().problems).toEqual([])
+    expect(new TreeVerification(tree.core).run().problems).toEqual([])
   })
 
   it('cannot enter once the owner is closing', () => {
@@ -288,18 +291,18 @@ describe('writers of a section', () => {
     const { pool, tree, source } = bed(64)
     const options = { pages: 10, changes: 10, writers: 1, shown: false }
     const snapshot = tree.snapshot()
-    expect(tree.section(options)).toBeUndefined()
+    expect(TreeSection.open(tree.core, options)).toBeUndefined()
     snapshot.release()
     tree.set(text.encode('a'), text.encode('b'))
     pool.beginCheckpoint()
     source.beginCheckpoint()
-    expect(tree.section(options)).toBeUndefined()
+    expect(TreeSection.open(tree.core, options)).toBeUndefined()
     pool.writeSome(64)
     source.endCheckpoint()
-    expect(tree.section({ ...options, pages: 65 })).toBeUndefined()
-    expect(tree.section(options)).toBeDefined()
+    expect(TreeSection.open(tree.core, { ...options, pages: 65 })).toBeUndefined()
+    expect(TreeSection.open(tree.core, options)).toBeDefined()
     const alone = new BufferPool({ source, frames: 64 })
-    expect(new BTree({ pool: alone, source, root: undefined }).section(options)).toBeUndefined()
+    expect(TreeSection.open(new BTree({ pool: alone, source, root: undefined }).core, options)).toBeUndefined()
   })
 
   it('detect that a writer died with a latch, and that the state is lost', () => {

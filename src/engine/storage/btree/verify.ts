@@ -1,7 +1,8 @@
 /**
  * Walks every page of a tree and trusts nothing. It checks the layout of each page, the order of
  * keys and separators, depth, sibling links, overflow chains, and that no page is reached twice. It
- * reports the pages that it reached, so that the store can find leaks.
+ * reports the pages that it reached, so that the store can find leaks. The tree must not change
+ * meanwhile.
  *
  * `run` throws the pool's `PageMiss` and continues from there when it is called again; no frames
  * are pinned in between. Damage does not end the walk: it is reported, and unreadable pages are

@@ -63,7 +63,7 @@ import { PendingFrees } from './pending-frees.ts'
 import { ReadAhead } from './read-ahead.ts'
 import { checkpointMax, type SuperblockStore } from './superblock.ts'
 import type { PageStoreOptions, PageStoreStats } from './types.ts'
-import { allExtents, checkSpace, type Finding, type Owned, type VerifySummary, verifyContents } from './verify.ts'
+import type { FileLayout } from './verify.ts'
 
 export interface OpenedPageStore {
   readonly store: PageStore
@@ -416,24 +416,11 @@ export class PageStore implements PageSource {
     return this.pages.sectorBytes / this.pageBytes
   }
 
-  /**
-   * Reads everything that the durable checkpoint reaches and reports what is damaged, extents that
-   * overlap, and sectors that are taken without a use. No checkpoint may finish meanwhile.
-   * Errors: those of the page file; damage is not one.
-   */
-  verify(visit: (finding: Finding) => void, done: Completion<VerifySummary>): void {
-    const { durable, closing, pages, pageBytes } = this
-    const states: (readonly Owned[])[] = [
-      ...(durable === undefined ? [] : [allExtents(durable)]),
-      allExtents({ table: this.table }),
-    ]
-    if (closing !== undefined) states.push(allExtents({ table: closing.table, root: closing.root }))
-    const { directory, directoryPieces } = this
-    states.push(allExtents({ directory, directoryPieces }))
-    states.push(this.frees.extents.map(extent => ({ what: 'an old version', page: undefined, extent })))
-    checkSpace(states, this.space, pages, visit)
-    if (durable === undefined) return done({ ok: true, value: { pages: 0, extents: 0, bytes: 0 } })
-    verifyContents(durable, pages, pageBytes, this.codec, visit, done)
+  /** For `verify.ts`. */
+  get layout(): FileLayout {
+    const { pages, pageBytes, codec, space, durable, closing, table, directory, directoryPieces } = this
+    const freed = this.frees.extents
+    return { pages, pageBytes, codec, space, durable, closing, table, directory, directoryPieces, freed }
   }
 
   extentOf(page: PageId): Extent | undefined {

@@ -31,7 +31,40 @@ export interface VerifySummary {
   readonly bytes: number
 }
 
-export interface Owned {
+/** What a `PageStore` knows of its file. */
+export interface FileLayout extends Omit<Parts, 'root'> {
+  readonly pages: PageFile
+  readonly pageBytes: number
+  readonly codec: PageCodec
+  readonly space: FreeSpace
+  readonly durable: CheckpointTables | undefined
+  /** The checkpoint that is being written. */
+  readonly closing: Pick<Parts, 'table' | 'root'> | undefined
+  /** Old versions, whose sectors are still taken. */
+  readonly freed: readonly Extent[]
+}
+
+/**
+ * Reads everything that the durable checkpoint reaches and reports what is damaged, extents that
+ * overlap, and sectors that are taken without a use. No checkpoint may finish meanwhile.
+ * Errors: those of the page file; damage is not one.
+ */
+export function verifyFile(
+  layout: FileLayout,
+  visit: (finding: Finding) => void,
+  done: Completion<VerifySummary>,
+): void {
+  const { durable, closing, pages, table, directory, directoryPieces } = layout
+  const states: (readonly Owned[])[] = [...(durable === undefined ? [] : [allExtents(durable)]), allExtents({ table })]
+  if (closing !== undefined) states.push(allExtents({ table: closing.table, root: closing.root }))
+  states.push(allExtents({ directory, directoryPieces }))
+  states.push(layout.freed.map(extent => ({ what: 'an old version', page: undefined, extent })))
+  checkSpace(states, layout.space, pages, visit)
+  if (durable === undefined) return done({ ok: true, value: { pages: 0, extents: 0, bytes: 0 } })
+  verifyContents(durable, pages, layout.pageBytes, layout.codec, visit, done)
+}
+
+interface Owned {
   readonly what: string
   readonly page: PageId | undefined
   readonly extent: Extent
@@ -43,7 +76,7 @@ interface Read extends Owned {
 }
 
 /** All extents of a state, or of the given parts of one. */
-export function allExtents(state: Partial<CheckpointTables> | { root: Extent | undefined }): Read[] {
+function allExtents(state: Partial<CheckpointTables> | { root: Extent | undefined }): Read[] {
   const { root, directoryPieces, directory, table }: Partial<Parts> = state
   const found: Read[] = []
   if (root !== undefined) found.push({ what: 'the root', page: undefined, extent: root, kind: kinds.root, id: 0 })
@@ -71,7 +104,7 @@ interface Parts {
  * States may share extents, but different extents must not share a sector, and `space` must have
  * taken exactly their sectors.
  */
-export function checkSpace(
+function checkSpace(
   states: readonly (readonly Owned[])[],
   space: FreeSpace,
   pages: PageFile,
@@ -106,7 +139,7 @@ export function checkSpace(
 }
 
 /** The caller must keep the checkpoint's extents from being reused until this completes. */
-export function verifyContents(
+function verifyContents(
   tables: CheckpointTables,
   pages: PageFile,
   pageBytes: number,

@@ -17,13 +17,15 @@
  *   done       u8 for each change: 1 once it is in the tree
  *   bytes      keys and values
  */
+
 import { compareBytes } from '../../../base/bytes.ts'
 import { fnv1a } from '../../../base/fnv1a.ts'
+import type { TreeCore } from '../btree/tree-core.ts'
 import type { SharedPool } from '../buffer-pool/pool-memory.ts'
 import type { Change } from '../engine.ts'
 import type { SharedSection } from './shared-section.ts'
 import { SharedTreeWriter } from './shared-writer.ts'
-import type { SectionOptions, TreeSection } from './tree-section.ts'
+import { TreeSection } from './tree-section.ts'
 
 /** The message to a helper; structured-clonable. */
 export interface WriteOrder {
@@ -84,13 +86,13 @@ export class ParallelWriter {
   }
 
   /** As `writeInParallel`. */
-  write(open: OpenSection, changes: readonly Change[]): ParallelResult | undefined {
+  write(core: TreeCore, changes: readonly Change[]): ParallelResult | undefined {
     if (changes.length < this.changesMin) return undefined
     if (this.batchesToSkip > 0) {
       this.batchesToSkip--
       return undefined
     }
-    const result = writeInParallel(open, this.pool, changes, this.helpers)
+    const result = writeInParallel(core, this.pool, changes, this.helpers)
     if (result === undefined) return undefined
     this.helped += result.helped
     if (result.rest.length > changes.length / 2) this.batchesToSkip = skippedBatches
@@ -106,8 +108,6 @@ export class ParallelWriter {
   }
 }
 
-type OpenSection = (options: SectionOptions) => TreeSection | undefined
-
 /**
  * Undefined if no section can be opened now. Otherwise the tree's next batch, with the remaining
  * changes, makes everything visible to readers.
@@ -115,7 +115,7 @@ type OpenSection = (options: SectionOptions) => TreeSection | undefined
  * @throws HarmonyError STORAGE_LOST: a helper died during a change.
  */
 export function writeInParallel(
-  open: OpenSection,
+  core: TreeCore,
   pool: SharedPool,
   changes: readonly Change[],
   helpers: WriteHelpers,
@@ -125,7 +125,7 @@ export function writeInParallel(
   for (const { key, value } of changes) bytes += key.length + (value?.length ?? 0)
   const writers = helpers.threads + 1
   const pages = Math.min(Math.ceil((2.5 * bytes) / pageBytes) + 4 * writers, Math.floor(frames / reserveShare))
-  const section = open({ pages, changes: changes.length, writers, shown: false })
+  const section = TreeSection.open(core, { pages, changes: changes.length, writers, shown: false })
   if (section === undefined) return undefined
   const { order, places } = pack(changes, bytes, section.shared)
   helpers.offer(order)
