@@ -6,6 +6,7 @@
  */
 import type { Database, Who } from '../../api/types.ts'
 import { assemble } from '../../app/assembly/assemble.ts'
+import { rooms } from '../../app/assembly/rooms.ts'
 import { collectionLayer } from '../../app/collections/layer.ts'
 import { createLivePage } from '../../app/live/live-page.ts'
 import { unwrap } from '../../base/errors.ts'
@@ -87,6 +88,7 @@ export async function openLocalUser(
   })
   await core.open().catch(error => core.close().then(() => Promise.reject(error)))
   const db = await assemble(core, {
+    rooms,
     layers: { collections, live: createLivePage, random, warn: message => room.warn(message) },
     onEvent: undefined,
     openDrafts: openDrafts && (db => openDrafts(db, core)),

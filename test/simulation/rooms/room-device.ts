@@ -18,7 +18,7 @@ import { assertRoomRules, type OwnerPlatform, ownerOn } from '../../../src/hosti
 import { type Device, type LinkAccess, openGuestCore } from '../../../src/hosting/sync/client/guest-core.ts'
 import { draftsOf } from '../../../src/hosting/sync/client/guest-drafts.ts'
 import { isForApp, loadOwnMerge, Replica } from '../../../src/hosting/sync/replica/replica.ts'
-import { assemble, createLivePage, databaseBeforeMove, openLocalCore, outsideCore } from '../../../src/index.ts'
+import { assemble, createLivePage, databaseBeforeMove, openLocalCore, outsideCore, rooms } from '../../../src/index.ts'
 import type { Directory, Rendezvous } from '../../../src/platform.ts'
 
 // To load a file takes real time, and a run would not repeat.
@@ -127,7 +127,7 @@ export class RoomDevice {
     const core = await this.openStore(name)
     if (onEvent !== undefined) core.events(onEvent)
     core.rejoin()
-    return assemble(core, { layers: { live: createLivePage, random }, onEvent })
+    return assemble(core, { rooms, layers: { live: createLivePage, random }, onEvent })
   }
 
   private ownerPlatform(): OwnerPlatform {
@@ -166,6 +166,7 @@ export class RoomDevice {
     const core = await openGuestCore(link, hexDecode(visitor!.read()!)!, options, access)
     core.events(onEvent)
     return assemble(core, {
+      rooms,
       layers: { live: createLivePage, random },
       onEvent,
       openDrafts:

@@ -1,6 +1,8 @@
 /** What a new user gets wrong first: the error says what to write instead. */
+
 import { expect, test } from 'vitest'
 import { z } from 'zod'
+import { rooms } from '../../../src/app/assembly/rooms.ts'
 import { chunksOf } from '../../../src/app/backup/streams.ts'
 import { definitionsOf } from '../../../src/app/collections/schema/definitions.ts'
 import { timestamp } from '../../../src/base/ids.ts'
@@ -17,8 +19,8 @@ const conflictOf = (key: Uint8Array): never => {
 }
 
 test.each<[string, string, () => unknown]>([
-  ['a path as storage', '{ dir: "./data" }', () => openOptions(any({ name: 'a', storage: './data' }))],
-  ['no secret', 'generateSecret()', () => openOptions(any({ name: 'a', cluster: { room: 'r' } }))],
+  ['a path as storage', '{ dir: "./data" }', () => openOptions(any({ name: 'a', storage: './data' }), rooms)],
+  ['no secret', 'generateSecret()', () => openOptions(any({ name: 'a', cluster: { room: 'r' } }), rooms)],
   ['a date in a key', 'toISOString()', () => encodeKey(any(['day', new Date()]))],
   ['undefined as a value', 'use delete, or store null', () => encodeValue(undefined)],
   ['a schema as a collection', 'collection({ schema, key })', () => definitionsOf(any({ parts: schema }))],

@@ -1,6 +1,7 @@
 /** The order in which a database is put together, and what a failure leaves. */
 import { expect, it, vi } from 'vitest'
 import { assemble } from '../../../src/app/assembly/assemble.ts'
+import { rooms } from '../../../src/app/assembly/rooms.ts'
 import { MemoryCore } from '../../conformance/memory-core.ts'
 
 const steps = ['join', 'drafts', 'timers']
@@ -15,6 +16,7 @@ it.each(steps)('a failure of %s skips the later steps, and closes the backend fi
   vi.spyOn(core, 'join').mockImplementation(step('join'))
   vi.spyOn(core, 'close').mockImplementation(step('close'))
   const assembling = assemble(core, {
+    rooms,
     layers: {},
     onEvent: undefined,
     cluster: { room: 'hall', secret: 'a long pass phrase' },

@@ -3,6 +3,7 @@
 import { expect, test } from 'vitest'
 import type { Database, OpenTransaction } from '../../../src/api/types.ts'
 import { createDatabase } from '../../../src/app/assembly/create-database.ts'
+import { rooms } from '../../../src/app/assembly/rooms.ts'
 import { openOptions } from '../../../src/kv/database/options/open-options.ts'
 import { MemoryCore } from '../../conformance/memory-core.ts'
 import { secret } from '../../support/room-secret.ts'
@@ -16,10 +17,10 @@ const tx = async (db: Database, run: (tx: OpenTransaction) => unknown): Promise<
 }
 
 test.each<[string, string, (db: Database) => unknown]>([
-  ['storge', 'storage', () => openOptions(any({ name: 'a', storge: 'memory' }))],
-  ['sekret', 'secret', () => openOptions(any({ name: 'a', cluster: { ...room, sekret: 'x' } }))],
-  ['drftMax', 'driftMax', () => openOptions(any({ name: 'a', leaseReads: { drftMax: 2 } }))],
-  ['path', 'dir', () => openOptions(any({ name: 'a', storage: { dir: 'a', path: 'b' } }))],
+  ['storge', 'storage', () => openOptions(any({ name: 'a', storge: 'memory' }), rooms)],
+  ['sekret', 'secret', () => openOptions(any({ name: 'a', cluster: { ...room, sekret: 'x' } }), rooms)],
+  ['drftMax', 'driftMax', () => openOptions(any({ name: 'a', leaseReads: { drftMax: 2 } }), rooms)],
+  ['path', 'dir', () => openOptions(any({ name: 'a', storage: { dir: 'a', path: 'b' } }), rooms)],
   ['consistancy', 'consistency', db => db.get('a', any({ consistancy: 'local' }))],
   ['timeoutMS', 'timeoutMs', db => db.getEntry('a', any({ timeoutMS: 1 }))],
   ['singal', 'signal', db => db.getMany(['a'], any({ singal: 1 }))],

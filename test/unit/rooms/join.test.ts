@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import type { JoinOptions, OpenOptions, Signaling } from '../../../src/api/types.ts'
 import { createDatabase } from '../../../src/app/assembly/create-database.ts'
+import { rooms } from '../../../src/app/assembly/rooms.ts'
 import { openOptions } from '../../../src/kv/database/options/open-options.ts'
 import { MemoryCore } from '../../conformance/memory-core.ts'
 
@@ -59,8 +60,10 @@ describe('what the core is told to join', () => {
 
 describe('what every host checks when it opens', () => {
   test('a name alone is enough', () => {
-    expect(openOptions('shop')).toEqual({ name: 'shop' })
-    expect(openOptions({ name: 'über shop 1.2', storage: { dir: '/x' } })).toMatchObject({ storage: { dir: '/x' } })
+    expect(openOptions('shop', rooms)).toEqual({ name: 'shop' })
+    expect(openOptions({ name: 'über shop 1.2', storage: { dir: '/x' } }, rooms)).toMatchObject({
+      storage: { dir: '/x' },
+    })
   })
 
   test.each<[string, unknown]>([
@@ -80,6 +83,6 @@ describe('what every host checks when it opens', () => {
     ['a room without a secret', { name: 'a', cluster: { room: 'r' } }],
     ['onEvent that cannot be called', { name: 'a', onEvent: 1 }],
   ])('%s is VALIDATION', (_, options) => {
-    expect(() => openOptions(options as OpenOptions)).toThrow(expect.objectContaining({ code: 'VALIDATION' }))
+    expect(() => openOptions(options as OpenOptions, rooms)).toThrow(expect.objectContaining({ code: 'VALIDATION' }))
   })
 })

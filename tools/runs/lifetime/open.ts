@@ -26,6 +26,7 @@ import {
   type DatabaseEvent,
   openLocalCore,
   outsideCore,
+  rooms,
 } from '../../../src/index.ts'
 import type { SharedCore } from '../../../src/kv/rpc/shared-room.ts'
 import type { Random } from '../../../src/platform.ts'
@@ -75,6 +76,7 @@ export async function openPeer(opening: Opening, link: string | undefined): Prom
   core.events(onEvent)
   const collections = collectionLayer(opening.collections, onEvent)
   const db = await assemble(core, {
+    rooms,
     layers: { collections, live: createLivePage, random },
     onEvent,
     cluster: link === undefined ? undefined : { link, onConflict },
@@ -150,6 +152,7 @@ export async function openMember(
   })
   const openOutbox = (room: string) => profile.openOutbox(nameOf(room), opening)
   const db = await assemble(core, {
+    rooms,
     layers: { collections, live: createLivePage, random },
     onEvent,
     async openDrafts(db) {

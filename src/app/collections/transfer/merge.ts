@@ -14,7 +14,7 @@
 
 import type { MergeConflict } from '../../../api/types.ts'
 import { outsideScope } from '../../../base/async-context.ts'
-import type { Adding } from '../../../kv/database/layers/transfers.ts'
+import type { Adding } from '../../../kv/database/merge/adding.ts'
 import type { CoreTransaction } from '../../../kv/database/transaction/transaction.ts'
 import { partsOf } from '../../../kv/encoding/key.ts'
 import {

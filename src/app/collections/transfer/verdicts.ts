@@ -6,7 +6,7 @@
 
 import { outsideScope } from '../../../base/async-context.ts'
 import { concatBytes } from '../../../base/bytes.ts'
-import type { Adding } from '../../../kv/database/layers/transfers.ts'
+import type { Adding } from '../../../kv/database/merge/adding.ts'
 import { encodeValue } from '../../../kv/encoding/value-encode.ts'
 import type { PlacedBatch, RejectedItem } from '../../../kv/merge/batch.ts'
 import { collectionName, prefixIn } from '../../../kv/merge/own-batches.ts'

@@ -26,6 +26,8 @@ import { asPeer } from '../../ports/peers-only.ts'
 import type { Backend, Data, HostedMerging, MergeConflicts, Merging, StatusSnapshot } from '../../ports/ports.ts'
 import type { LayersAbove } from '../layers/layers-above.ts'
 import { untilOnScreen } from '../live/live-query-registry.ts'
+import type { Store, WaitingDrafts } from '../rooms.ts'
+import type { LoadMerge } from './adding.ts'
 import type { MergeWork } from './hosted.ts'
 
 const retryPolicy = { minMs: 200, maxMs: 30_000 }
@@ -40,14 +42,6 @@ const askMs = 10_000
 /** What a join returns at most. */
 const returnedMax = { conflicts: 1000, bytes: 16 * 1024 * 1024 } as const
 
-/** The drafts that wait for a merge to end. */
-export interface WaitingDrafts {
-  /** Calls the listener at once, and after each change of the drafts. */
-  subscribe(listener: () => void): Cancel
-  /** @throws The errors of the core. */
-  wouldFreeSpace(): Promise<boolean>
-}
-
 export class Merges {
   private readonly db: Database
   private readonly core: Backend
@@ -55,6 +49,7 @@ export class Merges {
   private readonly staging: Omit<HostedMerging, 'addOwn'>
   private readonly layers: LayersAbove
   private readonly drafts: () => WaitingDrafts | undefined
+  private readonly loadMerge: LoadMerge
   private readonly stop: () => void
   private running: Promise<void> | undefined
   private state: 'idle' | 'goingOn' | 'closed' = 'idle'
@@ -66,7 +61,8 @@ export class Merges {
    */
   private inFullRoom: 'waits' | 'givesWay' | undefined
 
-  constructor(db: Database, core: Backend, layers: LayersAbove, drafts: () => WaitingDrafts | undefined) {
+  constructor({ db, core, layers, drafts }: Store, loadMerge: LoadMerge) {
+    this.loadMerge = loadMerge
     this.db = db
     this.drafts = drafts
     this.core = core
@@ -169,7 +165,7 @@ export class Merges {
 
   private async *sized(): AsyncGenerator<readonly [MergeConflict, bytes: number]> {
     for (let batch = await this.staging.conflicts(undefined); batch !== undefined;) {
-      const { conflictOf } = await this.layers.transfers.loadMerge()
+      const { conflictOf } = await this.loadMerge()
       for (const item of batch.items) yield [conflictOf(this.staging, batch, item), item.value.length]
       batch = await this.staging.conflicts({ id: batch.id, next: batch.next })
     }
@@ -261,7 +257,7 @@ export class Merges {
             onEvent: layers.merges?.onEvent,
           } satisfies MergeWork)
         else {
-          const { addBatch } = await layers.transfers.loadMerge()
+          const { addBatch } = await this.loadMerge()
           await addBatch({ db, core: asPeer<Data & Merging>(core, 'merge data'), id, declared, givesWay })
         }
         onProgress()

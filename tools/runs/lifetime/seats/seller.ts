@@ -4,7 +4,7 @@ import type { ClusterStatus, Database, Draft, JoinOptions, Transaction } from '.
 import { openDrafts } from '../../../../src/app/drafts/open-drafts.ts'
 import { isHarmonyError } from '../../../../src/base/errors.ts'
 import type { SeededRandom } from '../../../../src/base/random.ts'
-import { assemble, createLivePage } from '../../../../src/index.ts'
+import { assemble, createLivePage, rooms } from '../../../../src/index.ts'
 import { decodeLink } from '../../../../src/kv/encoding/link.ts'
 import { SimulatedBrowser } from '../../workloads/tabs/browser.ts'
 import { type Context, said } from '../context.ts'
@@ -152,6 +152,7 @@ export class Seller {
         this.hasConflict ||= event.error.code === 'ROOM_CONFLICT'
       })
       const db = await assemble(core, {
+        rooms,
         layers: { collections: undefined, live: createLivePage, random },
         onEvent: undefined,
         cluster: entry === 'option' ? this.room : undefined,
