@@ -2,8 +2,9 @@
 
 import { createMemoryDirectory } from '../../platform/memory/directory.ts'
 import { nextTurn, nodeClock, nodeRandom } from '../../platform/node/host.ts'
-import { type LocalCore, openLocalCore } from '../../src/kv/peer/local-core.ts'
+import type { LocalCore } from '../../src/kv/peer/local-core.ts'
 import type { LocalCoreOptions } from '../../src/kv/peer/options.ts'
+import { openLocalCore } from '../../src/kv/peer/room/room-peer.ts'
 import type { Transport } from '../../src/platform.ts'
 
 /** A transport without any peers. */

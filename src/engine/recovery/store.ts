@@ -129,7 +129,12 @@ export interface StoreOptions {
   readonly historyBytes?: number | undefined
   /** Fail with CORRUPT if the store is damaged, even if other members have its data. */
   readonly refuseDamaged?: boolean
+  /** Asked before anything is written or removed. Opening fails with the error that it returns. */
+  readonly refusalOf?: ((found: FoundStore) => HarmonyError | undefined) | undefined
 }
+
+/** What the names of the files and the superblock tell. */
+export type FoundStore = Required<Pick<Store, 'permanentFiles' | 'generation' | 'superblock'>>
 
 /**
  * Opens or creates a store. If it is damaged and the peer is a member of a cluster with others, the
@@ -185,6 +190,9 @@ function openNewest(
     openSuperblock(pages.value, directory.encryption, opened => {
       if (!opened.ok) return finish(opened)
       const { current, store: superblock } = opened.value
+      const found = { permanentFiles: names.filter(isPermanentFile), generation: pair.generation, superblock }
+      const error = options.refusalOf?.(found)
+      if (error !== undefined) return finish({ ok: false, error })
       const isNew = current === undefined || (current.durableLsn === 0 && current.root === undefined)
       // A crash interrupted the start of a new pair: the previous pair is the store.
       if (isNew && next !== undefined)

@@ -8,18 +8,17 @@ import type { Peer } from '../../engine/cluster/peer.ts'
 import type { DataClients } from '../../engine/cluster/spaces/space-clients.ts'
 import type { StatusSnapshot } from '../ports/ports.ts'
 import { LocalSpace } from './local-space.ts'
-import type { Staging } from './merge/staging.ts'
-import type { LocalCoreOptions } from './options.ts'
-import type { Room } from './room/driver.ts'
+import type { CoreOptions } from './options.ts'
+import type { RoomFacts, StagedData } from './sharing.ts'
 import type { Turns } from './turns.ts'
 import type { WriteGate } from './writes/write-gate.ts'
 
-export interface NamedSpaceOptions extends Pick<LocalCoreOptions, 'platform' | 'heldBytesMin'> {
+export interface NamedSpaceOptions extends Pick<CoreOptions, 'platform' | 'heldBytesMin'> {
   /** The encoded name of the space. */
   readonly name: Uint8Array
   readonly lifecycle: Lifecycle
-  readonly room: Room
-  readonly staging: Staging
+  readonly room: RoomFacts
+  readonly staging: StagedData
   readonly turns: Turns
   readonly gate: WriteGate
   readonly statusSnapshot: () => StatusSnapshot
@@ -28,8 +27,8 @@ export interface NamedSpaceOptions extends Pick<LocalCoreOptions, 'platform' | '
 
 export class NamedSpace extends LocalSpace {
   protected readonly lifecycle: Lifecycle
-  protected readonly room: Room
-  protected readonly staging: Staging
+  protected readonly room: RoomFacts
+  protected readonly staging: StagedData
   private readonly options: NamedSpaceOptions
   private current: { readonly peer: Peer; readonly clients: DataClients } | undefined
 

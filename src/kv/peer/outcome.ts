@@ -37,3 +37,7 @@ export function outcome<T>(start: (done: (result: T | HarmonyError) => void) => 
 
 /** As `outcome`, but always a promise. */
 export const later = async <T>(start: (done: (result: T | HarmonyError) => void) => void): Promise<T> => outcome(start)
+
+/** For a call of the engine that has no value. */
+export const settle = (run: (done: (error: HarmonyError | undefined) => void) => void): Promise<void> =>
+  new Promise((resolve, reject) => run(error => (error === undefined ? resolve() : reject(error))))

@@ -19,16 +19,16 @@ export const hasReplica = async (core: Pick<Data, 'getMany'>): Promise<boolean> 
  * Refuses a join if the store has a replica. A damaged store may join: the room may repair it.
  * @returns Undefined if the store is known at once to have no replica.
  */
-export function refuseReplica(core: Pick<Data, 'peek' | 'getMany'>): Promise<void> | undefined {
+export function refuseReplica(core: Pick<Data, 'peek' | 'getMany'>, refusal = noPeer): Promise<void> | undefined {
   let row: PackedEntries | undefined
   try {
     row = core.peek(replicaRow)
   } catch {
     return undefined
   }
-  if (row !== undefined) return onlyOf(row) === undefined ? undefined : Promise.reject(noPeer())
+  if (row !== undefined) return onlyOf(row) === undefined ? undefined : Promise.reject(refusal())
   return hasReplica(core).then(
-    isFound => (isFound ? Promise.reject(noPeer()) : undefined),
+    isFound => (isFound ? Promise.reject(refusal()) : undefined),
     // The storage has failed, and may have a replica.
     error => (isHarmonyError(error, 'STORAGE_LOST') ? Promise.reject(error) : undefined),
   )

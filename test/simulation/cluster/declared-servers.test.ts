@@ -109,7 +109,7 @@ describe('SERVERS1', () => {
   it('of two calls of init beside a close, one succeeds, and all are answered', async () => {
     const { cluster, a } = site()
     const db = await a.open()
-    const calls = ['one', 'two'].map(room => coreOf(a).createRoom(room))
+    const calls = ['one', 'two'].map(room => coreOf(a).rooms.createRoom(room))
     const closing = Promise.race(calls).then(() => db.close())
     const ends = await cluster.run(Promise.allSettled([...calls, closing]))
     expect(ends).toMatchObject([{ status: 'fulfilled' }, { reason: { code: 'EXISTS' } }, { status: 'fulfilled' }])
@@ -132,7 +132,7 @@ describe('SERVERS1', () => {
   it('a store with data confirms nothing before its join, and a failed join fails its calls', async () => {
     const { cluster, a } = site()
     await cluster.run((await a.open()).put('seat', 'ada'))
-    const end = coreOf(a).expectJoin(coreJoin({ room: 'shop', secret, servers: 3 }))
+    const end = coreOf(a).rooms.expectJoin(coreJoin({ room: 'shop', secret, servers: 3 }))
     const calls = Promise.allSettled([a.db.put('seat', 'bob'), a.db.get('seat')])
     await cluster.advance(1000)
     expect([healthOf(a), await cluster.run(a.db.get('seat', { consistency: 'local' }))]).toEqual(['electing', 'ada'])

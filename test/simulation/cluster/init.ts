@@ -3,4 +3,4 @@ import { coreOf, type SimulatedCluster, type SimulatedPeer } from '../../../plat
 
 /** Makes an open peer the first member of the room that `SimulatedPeer.enter` joins. */
 export const initialise = (cluster: SimulatedCluster, peer: SimulatedPeer): Promise<void> =>
-  cluster.run(coreOf(peer).createRoom('simulation'))
+  cluster.run(coreOf(peer).rooms.createRoom('simulation'))

@@ -89,7 +89,7 @@ export class HostedPeers {
    * the host key.
    */
   join(core: LocalCore, room: string, isMember: boolean): Promise<void> {
-    return core.joinAsPeer({
+    return core.rooms.joinAsPeer({
       room,
       secret: '',
       rendezvous: [],
