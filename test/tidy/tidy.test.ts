@@ -33,6 +33,7 @@ import {
 import { brokenLinks, legacySamples, lostPages, missingPages, missingSources, wideLines } from './manual.ts'
 import { longPages } from './page-sizes.ts'
 import { missingPaths } from './paths.ts'
+import { roomsInStore } from './seam.ts'
 import { readTree, shown, type Tree, treeOf, type Violation } from './tree.ts'
 
 interface Sample {
@@ -138,6 +139,21 @@ const rules: readonly Rule[] = [
           'src/other/e.ts': '',
         },
         breaks: ['src/engine/raft/a.ts:2', 'src/app/live/c.ts:2', 'src/other/e.ts:1'],
+      },
+    ],
+  },
+  {
+    title: 'the store imports no value from the code of rooms',
+    check: roomsInStore,
+    samples: [
+      {
+        files: {
+          'platform/browser/worker/store-entry.ts': `import '../../../src/kv/peer/a.ts'`,
+          'src/kv/peer/a.ts': `import type { B } from './room/b.ts'\nimport('./room/b.ts')`,
+          'src/kv/peer/room/b.ts': `import '../merge/c.ts'`,
+          'src/kv/peer/merge/c.ts': '',
+        },
+        breaks: ['src/kv/peer/a.ts:2'],
       },
     ],
   },

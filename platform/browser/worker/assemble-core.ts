@@ -1,6 +1,6 @@
 /**
- * Assembles a core from the browser's parts: in the worker, or on the page for `worker: false`. This
- * file has all that a store needs. What a peer of a room adds comes from `open-core.ts`.
+ * Assembles a core from the browser's parts: in the worker, or on the page for `worker: false`.
+ * This file has all that a store needs. What a peer of a room adds comes from `open-core.ts`.
  */
 
 import { HarmonyError } from '../../../src/base/errors.ts'
@@ -158,6 +158,7 @@ async function assemble(
     clock: browserClock,
     random: browserRandom,
     transport: noTransport,
+    foundingLock: undefined,
     domain: request.profile,
     // Pages often have a policy without it, and the browser would report each attempt.
     webAssembly: 'document' in globalThis ? undefined : globalThis.WebAssembly,

@@ -9,7 +9,6 @@
  * merged after a fork, and that of a row that the room has kept (`verdicts.ts`).
  */
 
-import { isInRange } from '../../base/bytes.ts'
 import { hexDecode } from '../../base/hex.ts'
 import { systemRows } from '../../engine/raft-group/system-rows.ts'
 import { encodeValue } from '../encoding/value-encode.ts'
@@ -30,8 +29,6 @@ export interface Watermark {
 
 export const watermarkRow = (id: string): Uint8Array =>
   Uint8Array.of(...systemRows.mergeWatermarks.from, ...hexDecode(id)!)
-
-export const isWatermarkRow = (key: Uint8Array): boolean => isInRange(key, systemRows.mergeWatermarks)
 
 export const encodeWatermark = ({ next, addedAt, sweptFor }: Watermark): Uint8Array =>
   encodeValue([next, addedAt, sweptFor])

@@ -20,7 +20,9 @@ export const needsRooms = (what = 'this call concerns a room'): HarmonyError =>
 const wasInRoom = (): HarmonyError => needsRooms('this database is in a room, or has been on its way into one')
 const hasCopy = (): HarmonyError => needsRooms('this database has the copy of a hosted room')
 
-/** Only rooms leave a link or a merge, replace the first pair of files, or note a home or a fork. */
+/**
+ * Only rooms leave a link or a merge, replace the first pair of files, or note a home or a fork.
+ */
 export function refusalOfTraces({ permanentFiles, generation, superblock }: FoundStore): HarmonyError | undefined {
   const { home, sharedWith, current } = superblock
   const hasBeenAlone =

@@ -8,6 +8,7 @@
 import { compareBytes, keySuccessor } from '../../../base/bytes.ts'
 import { index, timestamp } from '../../../base/ids.ts'
 import { partitionPoint } from '../../../base/search.ts'
+import type { Watching } from '../../../engine/cluster/clients/clients.ts'
 import { StoredValues, versionOf } from '../../../engine/raft-group/versioned.ts'
 import type { EngineSnapshot, Row, View } from '../../../engine/storage/engine.ts'
 import type { Completion } from '../../../platform.ts'
@@ -16,6 +17,7 @@ import type { OwnState } from '../../merge/own-batches.ts'
 import { EntryPacker } from '../../ports/entries.ts'
 import { readFrom } from '../outcome.ts'
 import { entriesOf, pageOf } from '../reads/page-read.ts'
+import { FormerWatch, type WatchRoom } from './former-watch.ts'
 
 export interface FormerPage {
   /** The page's offset in the file. */
@@ -68,6 +70,10 @@ export class FormerState implements EngineSnapshot {
       value => done({ ok: true, value }),
       error => done({ ok: false, error }),
     )
+  }
+
+  watch(watchRoom: WatchRoom, forCaller: (room: Watching) => Watching): Watching {
+    return new FormerWatch(this, watchRoom, forCaller)
   }
 
   /** Reads see the room from now on. */

@@ -6,19 +6,21 @@
 import { HarmonyError } from '../../../base/errors.ts'
 import type { Watching } from '../../../engine/cluster/clients/clients.ts'
 import type { DataClients } from '../../../engine/cluster/spaces/space-clients.ts'
-import type { FormerState } from './former-state.ts'
 
 type Receiver = Parameters<Watching['next']>[0]
-type WatchRoom = (done: Parameters<DataClients['watch']>[3]) => void
+/** The former state. `onEnd` is undefined once it has ended. */
+type Former = { readonly onEnd: Set<() => void> | undefined }
+export type WatchRoom = (done: Parameters<DataClients['watch']>[3]) => void
 
 export class FormerWatch implements Watching {
-  private readonly former: FormerState
+  readonly isOfFormer = true
+  private readonly former: Former
   private readonly watchRoom: WatchRoom
   private readonly forCaller: (room: Watching) => Watching
   private room: Watching | undefined
   private waiting: Receiver | undefined
 
-  constructor(former: FormerState, watchRoom: WatchRoom, forCaller: (room: Watching) => Watching) {
+  constructor(former: Former, watchRoom: WatchRoom, forCaller: (room: Watching) => Watching) {
     this.former = former
     this.watchRoom = watchRoom
     this.forCaller = forCaller

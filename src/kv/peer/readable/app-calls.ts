@@ -3,8 +3,8 @@
  * import could never end (WHOLE3). These functions tell the two apart. Internal work touches no row
  * that an import replaces, or is a step of an import or a merge, or reads with `isOfStore`.
  */
-import { compareBytes, equalBytes } from '../../../base/bytes.ts'
-import { isWatermarkRow } from '../../merge/watermark.ts'
+import { compareBytes, equalBytes, isInRange } from '../../../base/bytes.ts'
+import { systemRows } from '../../../engine/raft-group/system-rows.ts'
 import type { CoreOp, CoreWrite, PeekedRange } from '../../ports/ports.ts'
 import { isHead } from '../../replacement/rows.ts'
 import { importRow, isCatalog, isReplaced, replacedRanges } from '../../rows/backup-rows.ts'
@@ -24,7 +24,8 @@ const isOfData = ({ key }: CoreOp): boolean => isReplaced(key)
 
 export const isStepOfImport = ({ ops }: Changes): boolean => ops.some(isProgress)
 
-export const isStepOfMerge = ({ ops }: Changes): boolean => ops.some(({ key }) => isWatermarkRow(key))
+export const isStepOfMerge = ({ ops }: Changes): boolean =>
+  ops.some(({ key }) => isInRange(key, systemRows.mergeWatermarks))
 
 export const changesData = (write: Changes): boolean =>
   (write.additions !== undefined || write.ops.some(isOfData)) && !isStepOfImport(write)

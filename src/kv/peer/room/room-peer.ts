@@ -1,3 +1,11 @@
+/**
+ * What makes a store a peer of a room: the `Sharing` that can join, share, move and merge. It gives
+ * the engine its network, and connects the room's state machine (`driver.ts`) and the data that
+ * wait for a merge (`../merge/staging.ts`) with the core.
+ *
+ * A *link* is the invitation to a room. A device that joins a room with data of its own first
+ * copies them to a file, and then *merges* them into the room.
+ */
 import * as advice from '../../../base/advice.ts'
 import type { Diagnosis } from '../../../base/diagnosis.ts'
 import { HarmonyError } from '../../../base/errors.ts'

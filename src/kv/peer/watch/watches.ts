@@ -16,7 +16,6 @@ import type { CoreWatch, Cursor } from '../../ports/ports.ts'
 import { packBatches } from '../../ports/watch-batches.ts'
 import { importRange } from '../../rows/backup-rows.ts'
 import type { FormerState } from '../merge/former-state.ts'
-import { FormerWatch } from '../merge/former-watch.ts'
 import { wholeWatch } from '../readable/whole-watch.ts'
 import { lastingWatch } from './lasting-watch.ts'
 
@@ -46,7 +45,7 @@ export class Watches {
 
   /** Another peer has replaced the old one, and its watches have ended. */
   clear(): void {
-    for (const watching of this.open.values()) if (watching instanceof FormerWatch) watching.close()
+    for (const watching of this.open.values()) if ('isOfFormer' in watching) watching.close()
     this.open.clear()
   }
 
@@ -84,11 +83,7 @@ export class Watches {
     const ranges = isLive ? [...asked, importRange] : asked
     const forCaller = (watching: Watching): Watching => (isLive ? wholeWatch(watching) : watching)
     if (former !== undefined && since === former.version) {
-      const watching = new FormerWatch(
-        former,
-        done => this.deps.clients().watch(ranges, undefined, timeoutMs, done),
-        forCaller,
-      )
+      const watching = former.watch(done => this.deps.clients().watch(ranges, undefined, timeoutMs, done), forCaller)
       return this.cursorOver(watching, since)
     }
     const { watching, version } = await startIn(this.deps.clients(), { ranges, since }, timeoutMs)
@@ -139,7 +134,7 @@ export class Watches {
       if (!open.has(watching)) return
       // A store that waits for the room's data makes no progress, so end the watch. Its caller then
       // reads again, and sees the data from before the merge (STAGE7).
-      if (deps.isStaging() && !(watching instanceof FormerWatch)) close()
+      if (deps.isStaging() && !('isOfFormer' in watching)) close()
       // Only live results flush, and they are of one space.
       else if ('requestProgress' in watching) watching.requestProgress()
     }
