@@ -177,7 +177,7 @@ const breaches: readonly Breach[] = [
     likely: 'merged-draft.json',
     needs: ['host', 'offline'],
     file: 'src/app/drafts/send/sender.ts',
-    edits: [['      this.retries = 0\n      this.wake()', '']],
+    edits: [['      this.retries = 0\n      if (isFirst) this.start()\n      else this.wake()', '']],
   },
   {
     promise: 'No deletion on doubt',

@@ -102,6 +102,50 @@ describe('tabs with one outbox', () => {
     expect([first.drafts.current, await first.get('video')]).toEqual([[], undefined])
   })
 
+  it('take no turn as they open, unless a draft waits', async () => {
+    const core = new MemoryCore()
+    const tab = await profile(core)
+    const mutators = { put: (tx: Transaction) => tx.put('a', 1), fail: () => Promise.reject(new Error('no')) }
+    let turns = 0
+    const counted = (outbox: Outbox): Outbox => ({
+      ...outbox,
+      exclusively: (...given) => {
+        turns++
+        return outbox.exclusively(...given)
+      },
+    })
+    const open = async () => {
+      turns = 0
+      const db = await tab(mutators, { wrap: counted })
+      await nextTurn()
+      return db
+    }
+    const first = await open()
+    expect(turns).toBe(0)
+
+    await first.mutate.fail().committed.catch(() => {})
+    const second = await open()
+    expect([turns, second.drafts.current?.map(({ state }) => state)]).toEqual([0, ['refused']])
+
+    core.partition(true)
+    await second.mutate.put().kept
+    for (const { drafts } of [first, second]) await (drafts as unknown as DatabaseDrafts).close()
+    core.partition(false)
+    const third = await open()
+    await expect.poll(() => third.get('a')).toBe(1)
+  })
+
+  it('send what another tab leaves behind, also before their first turn', async () => {
+    const tab = await profile()
+    const mutators = { put: (tx: Transaction) => tx.put('a', 1) }
+    const staying = await tab(mutators)
+    // It never gets the lock, as a page that is left right after the call.
+    const leaving = await tab(mutators, { wrap: outbox => ({ ...outbox, exclusively: () => new Promise(() => {}) }) })
+    await leaving.mutate.put().kept
+    await (leaving.drafts as unknown as DatabaseDrafts).close()
+    await expect.poll(() => staying.get('a')).toBe(1)
+  })
+
   it('leave a draft to a tab that knows its mutator, and keep the order', async () => {
     const tab = await profile()
     const log = (name: string) => async (tx: Parameters<Parameters<Database['transaction']>[0]>[0]) => {
