@@ -13,26 +13,7 @@ import { baseIn, isFullUrl, rootFrom } from './built-urls.ts'
 import { FilePlaces } from './file-places.ts'
 import { openCallsOf } from './open-calls.ts'
 import { chunkWith, partOf, workerIn } from './package-files.ts'
-
-const workerFile = 'service-worker.js'
-/** A file, because a Content Security Policy may forbid scripts in the page. */
-const registerFile = 'register-service-worker.js'
-/**
- * A browser looks for a new build only some time after a navigation. A page may meanwhile store
- * data which the stored page cannot read, so it asks at once. An outdated page asks again and
- * again, because pages are published after their hosts.
- *
- * This script may come from a CDN, but a service worker must have the origin of its page.
- */
-const registerText = `{
-  const { src, dataset } = document.currentScript
-  const root = new URL(src).origin === location.origin ? src : new URL(dataset.root, location.href)
-  const registering = navigator.serviceWorker?.register(new URL('${workerFile}', root))
-  const update = () => registering?.then(registration => registration.update()).catch(() => {})
-  if (navigator.serviceWorker?.controller) update()
-  addEventListener('harmonydb outdated', () => update() && setInterval(update, 60000), { once: true })
-}
-`
+import { registerFile, registerText, workerFile } from './registration.ts'
 
 export function serviceWorkerPlugin(): Plugin {
   let config: ResolvedConfig

@@ -46,6 +46,8 @@ export class Opening {
       if (this.waitedS++ < this.wait.limitS) timer = setTimeout(tick, 1000)
       else this.fail(this.stalled())
     }
+    // The service worker of `harmonydb/vite` waits for these marks, to leave the line to the page.
+    performance.mark('harmonydb opening')
     try {
       return await new Promise<T>((resolve, reject) => {
         this.reject = reject
@@ -57,6 +59,7 @@ export class Opening {
       throw error
     } finally {
       clearTimeout(timer!)
+      performance.mark('harmonydb opened')
     }
   }
 
