@@ -8,7 +8,7 @@ import { readSlotEntry, readStoredPeer } from '../../../src/engine/cluster/adopt
 import { storeFileKind } from '../../../src/engine/recovery/files.ts'
 import type { DatabaseEvent, EncryptionKey, OpenedCore, RpcPort, SharedPool } from '../../../src/index.ts'
 import { encryptedDirectory, encryptionFrom, masterOf } from '../../../src/kv/database/encryption.ts'
-import { needsRooms } from '../../../src/kv/peer/alone.ts'
+import { needsRooms } from '../../../src/kv/options/needs-rooms.ts'
 import { type LocalCore, openCore } from '../../../src/kv/peer/local-core.ts'
 import type { CoreOptions } from '../../../src/kv/peer/options.ts'
 import { openBridge } from '../../../src/kv/rpc/bridge.ts'
@@ -111,7 +111,7 @@ export interface Assembly {
 export type OpenPeer = (options: CoreOptions, assembly: Assembly) => Promise<LocalCore>
 
 const refuse = (): never => {
-  throw needsRooms()
+  throw needsRooms('a connection')
 }
 const noTransport: Transport = { connect: refuse, adopt: refuse, assertAdoptable: refuse, close() {} }
 

@@ -5,20 +5,18 @@
  *       refuses any other before it has written anything. So it can never commit alone on a room's
  *       copy, and never runs a peer that others wait for.
  */
-import { HarmonyError } from '../../base/errors.ts'
+import type { HarmonyError } from '../../base/errors.ts'
 import { Adoption } from '../../engine/cluster/adoption/adoption.ts'
 import { isSole, type PeerSummary } from '../../engine/cluster/peer-types.ts'
 import type { FoundStore, Store } from '../../engine/recovery/store.ts'
 import type { Result } from '../../platform.ts'
+import { needsRooms } from '../options/needs-rooms.ts'
 import { replicaRow } from '../rows/backup-rows.ts'
 import { refuseReplica } from './replica-guard.ts'
 import type { RoomFacts, Sharing, SharingDeps, StagedData } from './sharing.ts'
 
-export const needsRooms = (what = 'this call concerns a room'): HarmonyError =>
-  new HarmonyError('VALIDATION', `${what}; import openDatabase from 'harmonydb' instead of 'harmonydb/local'`)
-
-const wasInRoom = (): HarmonyError => needsRooms('this database is in a room, or has been on its way into one')
-const hasCopy = (): HarmonyError => needsRooms('this database has the copy of a hosted room')
+const wasInRoom = (): HarmonyError => needsRooms('a database that is in a room, or has begun to join one,')
+const hasCopy = (): HarmonyError => needsRooms('a database with the copy of a hosted room')
 
 /**
  * Only rooms leave a link or a merge, replace the first pair of files, or note a home or a fork.

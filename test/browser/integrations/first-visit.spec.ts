@@ -14,8 +14,7 @@ test('the service worker is installed only after a slow opening', async ({ page 
   await page.goto(url + pages[0])
   // The opening waits for a holder that never answers, until this lock is released.
   await page.evaluate(name => {
-    const { promise, resolve } = Promise.withResolvers<void>()
-    Object.assign(globalThis, { release: resolve })
+    const promise = new Promise(release => Object.assign(globalThis, { release }))
     return new Promise<void>(held => navigator.locks.request(name, () => Promise.all([held(), promise])))
   }, holderLockName('app'))
   const visiting = page.evaluate('visits()')

@@ -54,7 +54,7 @@ export class Device {
   private readonly browser: SimulatedBrowser | undefined
   private readonly profile: Profile
   private readonly running = new Map<Page, Running>()
-  private readonly counts = { pages: 0, stores: 0, queues: 0, absences: 0, backups: 0 }
+  private readonly counts = { pages: 0, stores: 0, queues: 0, absences: 0, backups: 0, cores: 0 }
   private aheadMs = 0
   /** The latest time that the clock has shown at an edit, and at one before the last restore. */
   private readonly editedMs = { ever: 0, beforeRestore: 0 }
@@ -75,7 +75,7 @@ export class Device {
     context.tell(`${name} uses ${isBrowser ? 'a browser' : 'Node'}`)
     if (!isBrowser) return
     this.browser = new SimulatedBrowser(cluster, name)
-    this.browser.startPeer = () => openStore(this.process)
+    this.browser.startPeer = () => this.openStore(this.process)
     this.browser.onError = error => {
       for (const page of this.pages) page.fail(error)
     }
@@ -147,12 +147,13 @@ export class Device {
       random,
       profile,
       onConflict,
+      isLocal: this.isLocal,
       collections: collectionsOf(release, context.installationOn(name)),
       jobs: jobsOf(context.noteJob),
       ended: new Promise<void>(resolve => {
         end = resolve
       }).then(() => line.closeSocketsOf(clock)),
-      store: () => tab?.opened ?? openStore(process),
+      store: () => tab?.opened ?? this.openStore(process),
       onEvent: event => this.onEvent(page, event),
     }
     const db =
@@ -295,6 +296,16 @@ export class Device {
   dispose(): void {
     this.kill()
     this.browser?.dispose()
+  }
+
+  /** Half of the apps that stay alone import `harmonydb/local`. */
+  private get isLocal(): boolean {
+    return this.place.type === 'alone' && this.context.plan.seed % 2 === 0
+  }
+
+  /** Every third time, a holder of the main entry serves a local app, with the same files. */
+  private openStore(process: SimulatedProcess) {
+    return openStore(process, this.isLocal && ++this.counts.cores % 3 !== 0)
   }
 
   private nextViewer() {

@@ -24,6 +24,7 @@ import {
   type Core,
   createLivePage,
   type DatabaseEvent,
+  openCore,
   openLocalCore,
   outsideCore,
   rooms,
@@ -46,15 +47,18 @@ export interface Opening extends OutboxUser {
   readonly profile: Profile
   readonly store: () => Promise<Core>
   readonly onConflict: OnConflict
+  /** The page imports `harmonydb/local`. */
+  readonly isLocal?: boolean
   /** Only a peer runs them. */
   readonly jobs?: object
   readonly onEvent: (event: DatabaseEvent) => void
 }
 
-export async function openStore(process: SimulatedProcess): Promise<SharedCore> {
+/** @param isLocal As `harmonydb/local` opens it, without the code of rooms. */
+export async function openStore(process: SimulatedProcess, isLocal = false): Promise<SharedCore> {
   if (!process.running) process.restart()
   const { platform, directory, rendezvous } = process
-  const core = await openLocalCore({
+  const options = {
     platform,
     directory,
     storageKind: 'simulation',
@@ -63,7 +67,8 @@ export async function openStore(process: SimulatedProcess): Promise<SharedCore> 
     checkpointBytes: 64 * 1024,
     mayHaveReplica: true,
     rendezvous: () => [rendezvous],
-  })
+  }
+  const core = await (isLocal ? openCore(options) : openLocalCore(options))
   core.rejoin()
   return core
 }
@@ -76,7 +81,7 @@ export async function openPeer(opening: Opening, link: string | undefined): Prom
   core.events(onEvent)
   const collections = collectionLayer(opening.collections, onEvent)
   const db = await assemble(core, {
-    rooms,
+    rooms: opening.isLocal ? undefined : rooms,
     layers: { collections, live: createLivePage, random },
     onEvent,
     cluster: link === undefined ? undefined : { link, onConflict },
