@@ -16,7 +16,17 @@ const filesOfRooms = [
   /^src\/hosting\//,
 
   // The engine.
-  /^src\/engine\/cluster\/network\/network\.ts$/,
+  /^src\/engine\/(witness|mesh)\/(?!(identity|limits)\.ts)/,
+  /^src\/engine\/cluster\/(room|divergence|revocation|traffic|witness)\//,
+  /^src\/engine\/cluster\/(peer-view|quorum-wait|refusals)\.ts$/,
+  /^src\/engine\/cluster\/network\/(?!margin\.ts)/,
+  /^src\/engine\/cluster\/voters\/(?!(deps|level-requests|voting)\.ts)/,
+  /^src\/engine\/cluster\/lifecycle\/(?!(driver|home|state|store-machine|timing)\.ts)/,
+  /^src\/engine\/cluster\/adoption\/(adopted-replica|other-slots|own-peer)\.ts$/,
+  /^src\/engine\/(raft\/message-codec|raft-group\/part-rows)\.ts$/,
+  /^src\/engine\/raft-group\/snapshot\/(?!incoming-file\.ts)/,
+  /^src\/engine\/recovery\/(lineage|lost-majority|lost-spaces)\.ts$/,
+  /^src\/base\/(compression\/|x25519\.ts$)/,
 
   // The core.
   /^src\/kv\/peer\/(room|merge|move|witness|diagnosis)\//,

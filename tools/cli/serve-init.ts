@@ -42,7 +42,7 @@ export function waitingNotice(core: NodeCore, room: string): string | undefined 
     : `this directory belongs to another room than ${room}, and waits for a member. Check --room. To give its data a new room, restore a backup into an empty directory, and run "harmonydb init" on that`
 }
 
-const viewOf = (core: NodeCore): View => core.background.peer.view(() => false)
+const viewOf = (core: NodeCore): View => core.background.peer.room!.view(() => false)
 
 const exists = (why: string): HarmonyError => new HarmonyError('EXISTS', why)
 

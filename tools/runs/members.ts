@@ -348,7 +348,7 @@ export class Member implements Struck {
   }
 
   transferLeadership(): void {
-    this.peer?.transferLeadership(undefined, () => {})
+    this.peer?.room?.transferLeadership(undefined, () => {})
   }
 
   observe(): void {

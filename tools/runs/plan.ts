@@ -4,7 +4,7 @@
  * that rare ones also occur alone. The list can be shortened, stored and run again.
  */
 import { seededRandom } from '../../src/base/random.ts'
-import type { PeerOptions } from '../../src/engine/cluster/peer-types.ts'
+import type { PeerOptions } from '../../src/engine/cluster/peer.ts'
 import { spacesMax } from './spaces.ts'
 
 /**

@@ -4,7 +4,7 @@
  */
 
 import { HarmonyError } from '../../../src/base/errors.ts'
-import { readSlotEntry, readStoredPeer } from '../../../src/engine/cluster/adoption/adopted-replica.ts'
+import { readSlotEntry, readStoredPeer } from '../../../src/engine/cluster/adoption/stored-peer.ts'
 import { storeFileKind } from '../../../src/engine/recovery/files.ts'
 import type { DatabaseEvent, EncryptionKey, OpenedCore, RpcPort, SharedPool } from '../../../src/index.ts'
 import { encryptedDirectory, encryptionFrom, masterOf } from '../../../src/kv/database/encryption.ts'

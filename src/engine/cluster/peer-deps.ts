@@ -6,7 +6,7 @@ import type { HarmonyError } from '../../base/errors.ts'
 import type { Store } from '../recovery/store.ts'
 import type { SyncWatch } from '../recovery/sync-watch.ts'
 import type { AwakeClock } from './awake-clock.ts'
-import type { State } from './lifecycle/machine.ts'
+import type { State } from './lifecycle/state.ts'
 import type { AcknowledgedCommits } from './peer-types.ts'
 
 /**

@@ -1,34 +1,18 @@
 /**
  * What a peer counts for its status: frames, and over all of its groups pending requests, locks and
- * prepared transactions. Also whether its room holds a second database.
+ * prepared transactions.
  */
-import type { ClusterId, PeerId } from '../../base/ids.ts'
+
+import type { PeerId } from '../../base/ids.ts'
 import type { Configuration, RaftStatus } from '../raft/types.ts'
 import type { Group } from './group.ts'
-import { roomPhaseIn, type State } from './lifecycle/machine.ts'
-import type { Links } from './network/links.ts'
+import type { PeerLinks } from './no-room.ts'
 import type { PeerStatus, PeerSummary } from './peer-types.ts'
 import type { Directory } from './spaces/space-list.ts'
 import type { Spaces } from './spaces/spaces.ts'
 import { type About, essentialVoters, serversOf } from './voters/voting.ts'
-import type { WitnessClient } from './witness/client.ts'
 
-/**
- * The lifecycle machine has reported a conflict with a cluster that has not given way since. A
- * rival alone is no conflict: an empty peer joins it, and a witness makes the devices of one
- * follow.
- */
-export function isInConflict(
-  { phase }: State,
-  { cluster, links, witness }: { cluster: ClusterId; links: Links; witness: WitnessClient },
-): boolean {
-  const reported = roomPhaseIn(phase)?.visit.reported
-  if (reported === undefined || reported.length === 0 || !links.open) return false
-  const isThere = (other: string): boolean => other === witness.view?.log?.cluster || links.isInRoom(other as ClusterId)
-  return reported.some(other => other !== cluster && isThere(other))
-}
-
-function votesOf(links: Links, configuration: Configuration): Pick<PeerStatus, 'servers' | 'essential'> {
+function votesOf(links: PeerLinks, configuration: Configuration): Pick<PeerStatus, 'servers' | 'essential'> {
   const about: About = id => links.about(id)
   const isReachable = (id: PeerId): boolean => links.adverts.has(id) || id === links.self
   return {
@@ -64,7 +48,7 @@ export const counts = (
   home: Group,
   spaces: Spaces,
   directory: Directory,
-  links: Links,
+  links: PeerLinks,
   { configuration }: RaftStatus,
 ): Omit<PeerStatus, keyof PeerSummary> => ({
   // A partition keeps its links for later. Only a peer outside it would end them.

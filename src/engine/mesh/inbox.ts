@@ -5,7 +5,8 @@
  */
 import { copyBytes } from '../../base/bytes.ts'
 import type { Lane } from '../../platform.ts'
-import { type Frame, messageBytesMax } from './frame.ts'
+import type { Frame } from './frame.ts'
+import { messageBytesMax } from './limits.ts'
 
 export type MessageFrame = Extract<Frame, { type: 'whole' | 'first' | 'more' }>
 

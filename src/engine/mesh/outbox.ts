@@ -22,8 +22,8 @@ import {
   frameBytes,
   framesPerMessageMax,
   headerBytes,
-  messageBytesMax,
 } from './frame.ts'
+import { messageBytesMax } from './limits.ts'
 
 /**
  * Largest channel message of the bulk lane, so that the consensus lane never waits long behind one.

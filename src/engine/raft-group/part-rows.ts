@@ -7,13 +7,13 @@
  *
  * The key has all that is known of a part, so a listing reads no value.
  */
+
 import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
 import { copyBytes } from '../../base/bytes.ts'
 import { digestBytes } from '../../base/compression/delta.ts'
 import { keyText } from '../../base/key-map.ts'
 import type { Row, View } from '../storage/engine.ts'
-
-const tag = 0x0e
+import { partTag } from './part-tag.ts'
 
 /** In bytes. */
 export interface Progress {
@@ -30,11 +30,9 @@ export interface PartRow extends Progress {
   readonly wallMs: number
 }
 
-export const isPartKey = (key: Uint8Array): boolean => key[0] === tag
-
 export function partKey(digest: Uint8Array, length: number, wallMs: number, { done, total }: Progress): Uint8Array {
   const seconds = Math.max(0, Math.floor(wallMs / 1000))
-  return new ByteWriter(48).u8(tag).raw(digest).varint(length).varint(seconds).varint(done).varint(total).finish()
+  return new ByteWriter(48).u8(partTag).raw(digest).varint(length).varint(seconds).varint(done).varint(total).finish()
 }
 
 /** Never throws. A malformed key gives zeros, so its row expires. */
@@ -48,6 +46,6 @@ export function partRowOf(key: Uint8Array): PartRow {
 export function listParts(view: View): PartRow[] {
   const rows: PartRow[] = []
   const visit = ({ key, keyBytes }: Row): boolean => rows.push(partRowOf(copyBytes(key, 0, keyBytes))) > 0
-  view.scan(Uint8Array.of(tag), Uint8Array.of(tag + 1), false, visit, true)
+  view.scan(Uint8Array.of(partTag), Uint8Array.of(partTag + 1), false, visit, true)
   return rows
 }

@@ -9,7 +9,8 @@
  * opens only stores loads no code of rooms (`test/tidy/seam.ts`).
  */
 import type { ClusterStatus, DatabaseEvent } from '../../api/types.ts'
-import type { Adoption, AdoptionOptions } from '../../engine/cluster/adoption/adoption.ts'
+import type { Adoption } from '../../engine/cluster/adoption/adoption.ts'
+import type { AdoptionOptions } from '../../engine/cluster/adoption/own-peer.ts'
 import type { LifecycleOptions } from '../../engine/cluster/lifecycle/driver.ts'
 import type { PeerJoin, PeerSummary } from '../../engine/cluster/peer-types.ts'
 import type { Store } from '../../engine/recovery/store.ts'

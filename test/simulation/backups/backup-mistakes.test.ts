@@ -57,7 +57,7 @@ describe('SAVE16: a cell', () => {
     const { id, local } = holds[0]!.room
     for (const { host } of machines) {
       const room = host.hibernation.roomOf(id)!
-      if (host !== odd.host && leads(room)) room.local.peer.transferLeadership(local.peer.id, () => {})
+      if (host !== odd.host && leads(room)) room.local.peer.room!.transferLeadership(local.peer.id, () => {})
     }
     await cell.until('that host leads a room', () => odd.host.cell.stats()!.roomsLed > 0)
     for (const { room } of holds) await cluster.run(room.db.put('n', 1))

@@ -323,7 +323,7 @@ describe('SERVERS4', () => {
     const shown = new Set<string>()
     const hasVote = (): boolean => {
       const isBack = spare.links.adverts.has(voter) && spare.links.adverts.get(voter)!.server !== true
-      if (isBack && votes(voter) && !votes(spare.id)) shown.add(spare.servers.shown('ok'))
+      if (isBack && votes(voter) && !votes(spare.id)) shown.add(spare.room!.servers.shown('ok'))
       return votes(spare.id)
     }
     await advanceUntil(cluster, hasVote, 30_000, 1)
@@ -505,8 +505,8 @@ describe('SERVERS6', () => {
     await cluster.advance(5000)
     stuck.thaw()
     await cluster.advance(200)
-    expect(insideOf(stuck)!.servers.hasHungSync).toBe(false)
+    expect(insideOf(stuck)!.room!.servers.hasHungSync).toBe(false)
     await cluster.advance(1500)
-    expect(insideOf(stuck)!.servers.hasHungSync).toBe(true)
+    expect(insideOf(stuck)!.room!.servers.hasHungSync).toBe(true)
   })
 })

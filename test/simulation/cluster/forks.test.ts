@@ -364,7 +364,7 @@ describe('the only voter is a copy from before it got the vote', () => {
     await cluster.run(laptop.db.cluster.recover({ confirmDataLoss: true }))
     await cluster.advance(8000)
     expect(await home.read(laptop)).toBe('ada')
-    expect(phone.core.peer.voteCheck.verdict).toBeUndefined()
+    expect(phone.core.peer.room!.voteCheck.verdict).toBeUndefined()
   })
 
   it('is not said of a voter that has only restarted', async () => {

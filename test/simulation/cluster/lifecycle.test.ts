@@ -141,7 +141,8 @@ function run(seed: number, story: string[]): void {
   expect([founder.join({ room: 'new', bootstrap: true }), founder.put('new', 'data')]).toEqual([undefined, 'ok'])
   for (const user of users.filter(one => !one.hasEnded)) {
     const { host } = user
-    const runs = (): boolean => host.peer.view(() => false).failure === undefined && host.status.paused === undefined
+    const runs = (): boolean =>
+      host.peer.room!.view(() => false).failure === undefined && host.status.paused === undefined
     expect(world.runUntil(runs, 40_000), `${host.name} runs`).toBe(true)
     note(user, 'moves to the new room')
     host.leave()

@@ -10,7 +10,7 @@ const leaderOf = (all: readonly Host[]): Host => all.find(host => host.status.ra
 
 function order(by: Host, what: 'promote' | 'remove', id: PeerId): HarmonyError | undefined {
   let answer: { error: HarmonyError | undefined } | undefined
-  by.peer.order(what, id, error => {
+  by.peer.room!.order(what, id, error => {
     answer = { error }
   })
   expect(by.world.runUntil(() => answer !== undefined, 30_000)).toBe(true)

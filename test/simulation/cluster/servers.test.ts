@@ -134,7 +134,7 @@ describe('a room with a server', () => {
     third.crash()
     expect(tab!.put('seat', 'ada')).toBe('ok')
     let removed: HarmonyError | undefined | 'pending' = 'pending'
-    tab!.peer.order('remove', id, error => {
+    tab!.peer.room!.order('remove', id, error => {
       removed = error
     })
     room.world.runUntil(() => removed !== 'pending', 15_000)
@@ -152,7 +152,7 @@ describe('a room with a server', () => {
     room.expectVoters([shop, ada!, bob!])
     const order = (host: Host, rule: 'everyone' | 'servers'): HarmonyError | undefined | 'pending' => {
       let answer: HarmonyError | undefined | 'pending' = 'pending'
-      host.peer.order(rule, host.peer.id, error => {
+      host.peer.room!.order(rule, host.peer.id, error => {
         answer = error
       })
       room.world.runUntil(() => answer !== 'pending', 15_000)
@@ -178,7 +178,7 @@ describe('a room with a server', () => {
     const shop = room.serve('shop')
     const [tab] = room.browser('ada', 1)
     let answer: HarmonyError | undefined
-    shop.peer.order('promote', tab!.peer.id, error => {
+    shop.peer.room!.order('promote', tab!.peer.id, error => {
       answer = error
     })
     expect(answer).toMatchObject({ code: 'VALIDATION', message: expect.stringContaining('only servers vote') })

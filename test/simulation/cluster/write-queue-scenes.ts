@@ -219,7 +219,7 @@ export const scenes: Scenes = {
     const photo = randomBytes(seededRandom(1), 2_000_000)
     const putting = follower.db.space('photos').put('photo', photo, { timeoutMs: 120_000 })
     const engine = enginePeerOf(follower) as unknown as { groups: readonly { clients: Clients }[] }
-    await advanceUntil(cluster, () => engine.groups.some(({ clients }) => clients.uploads.progress !== undefined))
+    await advanceUntil(cluster, () => engine.groups.some(({ clients }) => clients.uploads?.progress !== undefined))
     await cluster.run(leader.db.space('photos').drop())
     await cluster.run(putting)
     const stored = await cluster.run(leader.db.space('photos').get<Uint8Array>('photo'))

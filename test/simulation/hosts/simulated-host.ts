@@ -10,8 +10,8 @@ import type { AdoptionEvent } from '../../../src/engine/cluster/adoption/other-s
 import type { WriteOutcome } from '../../../src/engine/cluster/clients/write-request.ts'
 import type { Lifecycle } from '../../../src/engine/cluster/lifecycle/driver.ts'
 import { network } from '../../../src/engine/cluster/network/network.ts'
-import type { Peer } from '../../../src/engine/cluster/peer.ts'
-import type { PeerJoin, PeerOptions } from '../../../src/engine/cluster/peer-types.ts'
+import type { Peer, PeerOptions } from '../../../src/engine/cluster/peer.ts'
+import type { PeerJoin } from '../../../src/engine/cluster/peer-types.ts'
 import { payloadOf, timestampOf } from '../../../src/engine/raft-group/versioned.ts'
 import { openStore } from '../../../src/engine/recovery/store.ts'
 import { writeOf } from '../../../tools/runs/client.ts'
@@ -32,6 +32,8 @@ export class Host {
   readonly world: World
   /** Number of snapshots received in this life. */
   snapshots = 0
+  /** From the next opening on, the peer has no network. */
+  isStore = false
   private readonly options: HostOptions
   /**
    * Events of its database in this life of the process: `paused CODE`, `repaired: …`, `error CODE`.
@@ -95,7 +97,7 @@ export class Host {
       this.told.push(...store.value.repairs.map(message => `repaired: ${message}`))
       this.current = new Adoption(
         {
-          network,
+          network: this.isStore ? undefined : network,
           platform,
           storeOptions,
           ...options,

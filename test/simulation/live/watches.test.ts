@@ -155,7 +155,7 @@ describe('pitfall 28: watches', () => {
           leader.restart()
           leader.join()
         } else {
-          watched.peer.transferLeadership(undefined, () => {})
+          watched.peer.room!.transferLeadership(undefined, () => {})
           world.run(3000)
           expect(watched.put('k0', `${round} elsewhere`, 60_000)).toBe('ok')
         }

@@ -124,7 +124,7 @@ test('a learner that becomes a voter is pinged at the busy pace by the others, a
   const promoted = () => other.db.cluster.members().filter(({ role }) => role === 'voter').length === 3
   for (let waits = 0; !promoted() && waits < 100; waits++) await w.cluster.advance(200)
   await w.cluster.advance(1000)
-  const { links } = insideOf(other)!
+  const { links } = insideOf(other)!.room!
   expect([...links.neighboursOf(insideOf(w.learners[1]!)!.id)].sort()).toEqual(
     [w.laptop, first, second].map(idOf).sort(),
   )

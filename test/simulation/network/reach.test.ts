@@ -50,7 +50,7 @@ describe.each([1, 2])('REACH2 (seed %i)', seed => {
   it('MOVE6 a resting link to a server gives up its direct path, until there is work', () => {
     const { world, peers } = room(seed, 3, true, () => {})
     const [server, visitor] = peers
-    const failures = () => visitor.peer.links.reach().flatMap(({ direct }) => direct?.failure ?? [])
+    const failures = () => visitor.peer.room!.links.reach().flatMap(({ direct }) => direct?.failure ?? [])
     for (let round = 0; round < 2; round++) {
       world.run(3000)
       expect([mediaOf(server), mediaOf(visitor)]).toEqual([

@@ -323,10 +323,10 @@ export const mutations: readonly NamedMutation[] = [...ofConsensus, ...ofCluster
 export const ofSpaces: readonly (NamedMutation & { readonly run: keyof typeof runs })[] = [
   {
     name: 'a peer that leaves is told so when the database alone has changed',
-    file: 'src/engine/cluster/spaces/spaces.ts',
+    file: 'src/engine/cluster/room/room-side.ts',
     edits: [
       ['return isComplete && this.reconciler.haveFollowed(', 'return isComplete || this.reconciler.haveFollowed('],
-      ["return ids.includes(self) || (kind === 'demote' && changePending)", 'return false && ids.includes(self)'],
+      ["return ids.includes(this.peer.id) || (kind === 'demote' && changePending)", 'return false'],
     ],
     run: 'spaces keep their majority when peers leave one after the other',
   },

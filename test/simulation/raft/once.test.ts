@@ -49,7 +49,7 @@ describe('pitfall 27: exactly once', () => {
     expectWhole(world, all, rows)
     expect(all[2]!.snapshots).toBe(1)
     let moved: HarmonyError | undefined | 'pending' = 'pending'
-    leaderOf(all).peer.transferLeadership(all[2]!.peer.id, error => {
+    leaderOf(all).peer.room!.transferLeadership(all[2]!.peer.id, error => {
       moved = error
     })
     expect(world.runUntil(() => moved !== 'pending', 30_000)).toBe(true)
@@ -85,7 +85,7 @@ describe('pitfall 27: exactly once', () => {
     expect(done()).toBe(true)
     world.run(20_000)
     const before = leaderOf(others)
-    before.peer.transferLeadership(undefined, () => {})
+    before.peer.room!.transferLeadership(undefined, () => {})
     expect(world.runUntil(() => before.status.raft.role === 'follower' && before.status.health === 'ok', 30_000)).toBe(
       true,
     )

@@ -126,7 +126,7 @@ describe('an idle cluster', () => {
     world.run(15_000)
     const { peer } = role === 'leader' ? leader : others[0]!
     const answers: unknown[] = []
-    peer.order('everyone', peer.id, error => answers.push(error))
+    peer.room!.order('everyone', peer.id, error => answers.push(error))
     expect(world.runUntil(() => answers.length > 0, 30_000)).toBe(true)
     expect(answers).toEqual([undefined])
     expect(world.runUntil(() => all.every(({ status }) => status.raft.configuration.everyone === true), 1000)).toBe(
@@ -178,7 +178,7 @@ it.each(['crash', 'partition'])('QUIET5 a resting leader that loses its majority
   await cluster.advance(45_000)
   const spaceIn = (peer: SimulatedPeer) => insideOf(peer)!.spaces.list()[0]!
   const leader = peers.find(peer => spaceIn(peer).raft?.role === 'leader')!
-  if (how === 'partition') insideOf(leader)!.partition(true)
+  if (how === 'partition') insideOf(leader)!.room!.partition(true)
   else for (const peer of peers) if (peer !== leader) peer.crash()
   await cluster.advance(how === 'partition' ? 4000 : 35_000)
   expect([leader.db.cluster.status().health, spaceIn(leader).health]).toEqual(['no-quorum', 'no-quorum'])

@@ -1,4 +1,5 @@
 /** State of a replica's log while it installs a snapshot. */
+
 import { expect, it } from 'vitest'
 import { World } from '../../../platform/simulation/world.ts'
 import { ByteWriter } from '../../../src/base/byte-codec.ts'
@@ -10,6 +11,7 @@ import { defaultLimits } from '../../../src/engine/cluster/peer-types.ts'
 import type { Entry, Message } from '../../../src/engine/raft/types.ts'
 import { Checkpoints } from '../../../src/engine/raft-group/checkpoints.ts'
 import { Replica } from '../../../src/engine/raft-group/replica.ts'
+import { exchangeSnapshots } from '../../../src/engine/raft-group/snapshot/exchange.ts'
 import type { SnapshotPiece } from '../../../src/engine/raft-group/snapshot/wire.ts'
 import { encodeMetadata } from '../../../src/engine/raft-group/state-machine/apply-metadata.ts'
 import { noDecisionRecords } from '../../../src/engine/raft-group/state-machine/decision-records.ts'
@@ -79,29 +81,36 @@ function replicaOf(
   onFatal: (error: unknown) => void = rethrow,
 ): Replica {
   const { platform, directory } = world.process('p')
-  return new Replica(store.identity.id, defaultLimits, () => 7, restored, {
-    clock: platform.clock,
-    directory: watched(directory, synced),
-    wal: store.wal,
-    engine,
-    checkpoints,
-    leaseMs: 0,
-    send: () => {},
-    sendAsk: () => {},
-    sendPiece: () => {},
-    bulkBytesFrom: () => 0,
-    marginMs: () => 0,
-    tickMs: 50,
-    watched: () => [],
-    onReplaced: () => {},
-    onInstalled: () => {},
-    onRefused: problem => refused.push(problem),
-    onPhases: () => {},
-    onApplied: () => {},
-    onReadIndex: () => {},
-    onProgress: () => {},
-    onFatal,
-  })
+  return new Replica(
+    store.identity.id,
+    defaultLimits,
+    () => 7,
+    restored,
+    {
+      clock: platform.clock,
+      directory: watched(directory, synced),
+      wal: store.wal,
+      engine,
+      checkpoints,
+      leaseMs: 0,
+      send: () => {},
+      sendAsk: () => {},
+      sendPiece: () => {},
+      bulkBytesFrom: () => 0,
+      marginMs: () => 0,
+      tickMs: 50,
+      watched: () => [],
+      onReplaced: () => {},
+      onInstalled: () => {},
+      onRefused: problem => refused.push(problem),
+      onPhases: () => {},
+      onApplied: () => {},
+      onReadIndex: () => {},
+      onProgress: () => {},
+      onFatal,
+    },
+    exchangeSnapshots,
+  )
 }
 
 function pieceOf({ restored: { cluster, log } }: Store, key = 'key'): SnapshotPiece {

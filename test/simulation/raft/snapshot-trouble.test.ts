@@ -126,7 +126,7 @@ describe('while a peer receives a snapshot', () => {
       world.run(moment * 0.1)
       const { peer } = late
       const other = clusterId('7'.repeat(32))
-      peer.replaceHistory(other, () => {})
+      peer.room!.replaceHistory(other, () => {})
       world.run(1000)
       expect(peer['store'].engine.status().keys, `moment ${moment}`).toBe(0)
       expect(late.status).toMatchObject({ cluster: other, receivedBytes: undefined, hasData: false })

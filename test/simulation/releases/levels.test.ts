@@ -271,7 +271,7 @@ describe('raising the level', () => {
     await room.cluster.run(joining)
     await room.cluster.advance(20_000)
     expect(outdatedAt(newcomer)).toMatchObject([{ side: 'self', peer: member.id }])
-    expect(newcomer.core.peer.links.heard()).toMatchObject([{ id: member.id, status: 'member' }])
+    expect(newcomer.core.peer.room!.links.heard()).toMatchObject([{ id: member.id, status: 'member' }])
   })
 })
 

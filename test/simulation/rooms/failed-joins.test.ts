@@ -121,7 +121,7 @@ describe('an empty device', () => {
     const { db } = phone
     expect(await run(db.cluster.join(link, { timeoutMs: 3000, compress: false }).catch(codeOf))).toBe('TIMEOUT')
     await cluster.advance(5000)
-    expect([coreOf(phone).peer.isAdmitted, await run(buy(db))]).toEqual([false, 'NOT_MEMBER'])
+    expect([coreOf(phone).peer.room!.isAdmitted, await run(buy(db))]).toEqual([false, 'NOT_MEMBER'])
     await run(db.cluster.leave())
     expect([healthOf(db), await run(buy(db))]).toEqual(['solo', 'sold'])
   })

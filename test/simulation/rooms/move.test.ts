@@ -209,7 +209,7 @@ test('a sealed log is neither removed nor replaced, also after a restart of the 
   await run(laptop.db.cluster.move())
   await w.restart()
   await w.cluster.advance(10_000)
-  const server = insideOf(phone)!.witness.server!
+  const server = insideOf(phone)!.room!.witness.server!
   server.send({ type: 'seal' })
   await w.cluster.advance(500)
   const log = server.report!.state.log!
@@ -343,7 +343,7 @@ describe('the removal of devices that are off', () => {
 
   test('is reported if the witness does not record it', async () => {
     const w = await withLost(['phone'])
-    const server = insideOf(w.laptop)!.witness.server!
+    const server = insideOf(w.laptop)!.room!.witness.server!
     const send = server.send.bind(server)
     server.send = request => (request.type === 'dismiss' ? undefined : send(request))
     await w.remove()

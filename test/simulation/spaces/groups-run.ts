@@ -3,6 +3,7 @@
  * crashes, cut links, groups that lose their majority for a while, and groups that come and go.
  * Throws if a group ever has another state than its log gives it.
  */
+
 import type { SimulatedProcess } from '../../../platform/simulation/process.ts'
 import { World } from '../../../platform/simulation/world.ts'
 import { hexEncode } from '../../../src/base/hex.ts'
@@ -14,6 +15,7 @@ import type { Configuration } from '../../../src/engine/raft/types.ts'
 import { Checkpoints } from '../../../src/engine/raft-group/checkpoints.ts'
 import { newGroup, type RestoredGroup } from '../../../src/engine/raft-group/group-log.ts'
 import { Replica } from '../../../src/engine/raft-group/replica.ts'
+import { exchangeSnapshots } from '../../../src/engine/raft-group/snapshot/exchange.ts'
 import type { Applied } from '../../../src/engine/raft-group/state-machine/apply.ts'
 import { type Command, encodeBody, type WriteOp } from '../../../src/engine/raft-group/state-machine/command.ts'
 import { payloadOf } from '../../../src/engine/raft-group/versioned.ts'
@@ -239,42 +241,49 @@ export class GroupsRun {
     }
     const self = store.identity.id
     const random = (): number => this.random.below(2 ** 32)
-    const replica: Replica = new Replica(self, limits, random, restored, {
-      ...{ clock, directory: store.directory, wal: store.wal, engine, checkpoints, leaseMs: 0 },
-      send: message => {
-        if (message.type === 'appendReply' && message.ok) {
-          member.acknowledged.set(group, { index: message.match, term: message.term })
-        }
-        const bytes = encodeMessage(message).slice()
-        send(message.to, one => {
-          const decoded = decodeMessage(bytes)
-          if (!decoded.ok) throw decoded.error
-          const loser = one.step(decoded.value)
-          if (loser !== undefined) throw new Error(`${loser} seems to have lost entries`)
-        })
+    const replica: Replica = new Replica(
+      self,
+      limits,
+      random,
+      restored,
+      {
+        ...{ clock, directory: store.directory, wal: store.wal, engine, checkpoints, leaseMs: 0 },
+        send: message => {
+          if (message.type === 'appendReply' && message.ok) {
+            member.acknowledged.set(group, { index: message.match, term: message.term })
+          }
+          const bytes = encodeMessage(message).slice()
+          send(message.to, one => {
+            const decoded = decodeMessage(bytes)
+            if (!decoded.ok) throw decoded.error
+            const loser = one.step(decoded.value)
+            if (loser !== undefined) throw new Error(`${loser} seems to have lost entries`)
+          })
+        },
+        sendAsk: (to, ask) => send(to, one => one.snapshotAsked(self, ask)),
+        sendPiece: (to, piece) => send(to, one => one.snapshotArrived(piece)),
+        bulkBytesFrom: () => 0,
+        marginMs: () => 0,
+        tickMs: 50,
+        watched: () => [],
+        onPhases: () => {},
+        onReplaced: () => {},
+        onInstalled: () => {
+          this.installed++
+          this.compare(space, replica, engine)
+        },
+        onRefused: problem => {
+          throw new Error(`a snapshot is refused: ${problem}`)
+        },
+        onApplied: (applied, at) => space.applied(at, applied),
+        onReadIndex: () => {},
+        onProgress: () => {},
+        onFatal: error => {
+          throw error
+        },
       },
-      sendAsk: (to, ask) => send(to, one => one.snapshotAsked(self, ask)),
-      sendPiece: (to, piece) => send(to, one => one.snapshotArrived(piece)),
-      bulkBytesFrom: () => 0,
-      marginMs: () => 0,
-      tickMs: 50,
-      watched: () => [],
-      onPhases: () => {},
-      onReplaced: () => {},
-      onInstalled: () => {
-        this.installed++
-        this.compare(space, replica, engine)
-      },
-      onRefused: problem => {
-        throw new Error(`a snapshot is refused: ${problem}`)
-      },
-      onApplied: (applied, at) => space.applied(at, applied),
-      onReadIndex: () => {},
-      onProgress: () => {},
-      onFatal: error => {
-        throw error
-      },
-    })
+      exchangeSnapshots,
+    )
     if (!member.replicas.has(group)) this.compareEnd(member, restored)
     member.replicas.set(group, replica)
     this.compare(space, replica, engine)

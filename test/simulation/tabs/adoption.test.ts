@@ -317,7 +317,7 @@ describe('which replicas are adopted, and for how long', () => {
     // Another peer arrives and gets the seat, so the replica is not needed any more.
     const d = tabs.add('another browser')
     let promoted: HarmonyError | undefined | 'pending' = 'pending'
-    b.peer.order('remove', id, error => {
+    b.peer.room!.order('remove', id, error => {
       promoted = error
     })
     expect(tabs.world.runUntil(() => promoted !== 'pending', minuteMs)).toBe(true)

@@ -12,7 +12,7 @@ type World = Awaited<ReturnType<typeof witnessWorld>>
 const local = { consistency: 'local' } as const
 const recovery = { confirmDataLoss: true } as const
 const replicaOf = (device: SimulatedPeer) => insideOf(device)!.replica!
-const baseOn = (device: SimulatedPeer) => insideOf(device)!.witness.server?.report?.state.log?.base.index
+const baseOn = (device: SimulatedPeer) => insideOf(device)!.room!.witness.server?.report?.state.log?.base.index
 
 /** Writes 100 kB to each of this many keys. */
 async function fill(w: World, keys: number, device = w.laptop): Promise<Uint8Array> {
@@ -64,7 +64,7 @@ test.each([300, 1500, 2700])('WIT4 the entries stay if all machines crash %i ms 
   const value = await fill(w, 3)
   w.cluster.shape('laptop', { bytesPerMs: 60 })
   await w.cluster.advance(ms)
-  expect([insideOf(w.laptop)!.witness.isIdle, baseOn(w.laptop)]).toEqual([false, base])
+  expect([insideOf(w.laptop)!.room!.witness.isIdle, baseOn(w.laptop)]).toEqual([false, base])
   w.laptop.crash()
   await w.restart()
   const phone = await w.join('phone')
@@ -335,7 +335,7 @@ test.each(['first', 'next'])('case 9: the upload of the %s snapshot goes on in e
   } else {
     await w.run(w.laptop.db.cluster.setWitness(true))
     await w.cluster.advance(1000)
-    while (insideOf(w.laptop)!.witness.isIdle) await fill(w, 1)
+    while (insideOf(w.laptop)!.room!.witness.isIdle) await fill(w, 1)
   }
   const base = baseOn(w.laptop) ?? 0
   let commits = 0

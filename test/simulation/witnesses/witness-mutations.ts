@@ -193,7 +193,7 @@ export const witnessMutations: readonly WitnessMutation[] = [
     name: 'case 6: the leader appends what does not fit',
     foundBy: ['simulation/witnesses/witness-limits', 'each write of a burst'],
     file: 'src/engine/cluster/group.ts',
-    edits: [['deps.witness?.refusalOf(', 'undefined?.(']],
+    edits: [['side?.witness?.refusalOf(', 'undefined?.(']],
   },
   {
     name: 'case 6: the witness has no reserve',

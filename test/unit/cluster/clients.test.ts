@@ -18,7 +18,7 @@ function clientsOver<R extends { readonly applied: Index }>(replica: R) {
     hostClock: clock,
     random: { fill: (bytes: Uint8Array) => bytes.fill(7) },
     engine: new MemoryEngine(),
-    uploads: { sweeps: () => false },
+    startUploads: () => undefined,
     replica: () => ({ ...idle, ...replica, hasApplied: (at: Index) => replica.applied >= at }),
     localFrom: () => index(5),
     isSealed: () => false,

@@ -9,8 +9,8 @@ import {
   type FrameType,
   FrameWriter,
   frameCrc,
-  messageBytesMax,
 } from '../../../src/engine/mesh/frame.ts'
+import { messageBytesMax } from '../../../src/engine/mesh/limits.ts'
 import { deriveRoomKey } from '../../../src/engine/mesh/room-key.ts'
 import type { Lane } from '../../../src/platform.ts'
 import { patterned } from './mesh-kit.ts'

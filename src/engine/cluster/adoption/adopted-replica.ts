@@ -2,34 +2,19 @@
  * Opens the store of a tab that is gone, and runs its replica beside this process's peer
  * (`other-slots.ts` decides when). To the other members it is the same peer as before. It has no
  * clients, and its only event is its end.
- *
- * Opening cuts a torn tail of the log, as the owner would. It does not create, repair or replace a
- * store: an empty or damaged store, or one of another format, stays as it is.
  */
+
 import { HarmonyError } from '../../../base/errors.ts'
 import type { PeerId } from '../../../base/ids.ts'
 import { roomHash } from '../../../base/room-hash.ts'
 import type { Completion, Directory, SlotEntry, Slots } from '../../../platform.ts'
-import { pairsIn } from '../../recovery/files.ts'
-import { closeFiles, openStore, type Store, type StoreOptions } from '../../recovery/store.ts'
-import { openSuperblock } from '../../storage/page-file/superblock.ts'
+import { closeFiles, type Store } from '../../recovery/store.ts'
 import { Lifecycle, type LifecycleOptions } from '../lifecycle/driver.ts'
 import { decodeHome, isElsewhere } from '../lifecycle/home.ts'
 import { hasCaughtUp, hasNoMembers, isSole, type PeerJoin, votersInAll, votersOf } from '../peer-types.ts'
 import type { DepartureKind } from '../voters/departures.ts'
 import { EntryKeeper, entryOfStore } from './slot-list.ts'
-
-/** Small, because the replica serves no client reads. */
-const cacheBytesMax = 8 * 1024 * 1024
-
-type OwnStoreOptions = Pick<StoreOptions, 'platform' | 'cacheBytes'>
-
-const optionsFor = (directory: Directory, { platform, cacheBytes }: OwnStoreOptions): StoreOptions => ({
-  directory,
-  platform,
-  cacheBytes: Math.min(cacheBytes, cacheBytesMax),
-  refuseDamaged: true,
-})
+import { openIfStored, optionsFor } from './stored-peer.ts'
 
 /** The open store of a tab that is gone. The caller either runs it or closes it. */
 export interface LeftStore {
@@ -64,48 +49,6 @@ export function openLeftStore(directory: Directory, deps: ReplicaDeps, done: Com
       close: closed => closeFiles(store, closed),
     }
     done({ ok: true, value })
-  })
-}
-
-function openIfStored(directory: Directory, options: OwnStoreOptions, done: Completion<Store | undefined>): void {
-  readStoredPeer(directory, found => {
-    if (!found.ok) done(found)
-    else if (found.value !== undefined) openStore(optionsFor(directory, options), done)
-    else done({ ok: true, value: undefined })
-  })
-}
-
-/** Makes the entry of a store that the list of slots lacks. Undefined if the store is empty. */
-export function readSlotEntry(
-  directory: Directory,
-  options: OwnStoreOptions,
-  done: Completion<SlotEntry | undefined>,
-): void {
-  openIfStored(directory, options, store => {
-    if (!store.ok) return done(store)
-    if (store.value === undefined) return done({ ok: true, value: undefined })
-    const entry = entryOfStore(store.value, 0)
-    closeFiles(store.value, () => done({ ok: true, value: entry }))
-  })
-}
-
-/** Undefined: there is no store. Reads the superblock alone, because opening would create one. */
-export function readStoredPeer(directory: Directory, done: Completion<PeerId | undefined>): void {
-  directory.list(names => {
-    if (!names.ok) return done(names)
-    const [{ pages: name }, older] = pairsIn(names.value)
-    if (!names.value.includes(name)) return done({ ok: true, value: undefined })
-    directory.openPages(name, pages => {
-      if (!pages.ok) return done(pages)
-      openSuperblock(pages.value, directory.encryption, opened => {
-        pages.value.close(() => {
-          if (!opened.ok) return done(opened)
-          const { current } = opened.value
-          const hasLog = current !== undefined && (current.durableLsn !== 0 || current.root !== undefined)
-          done({ ok: true, value: hasLog || older !== undefined ? current?.peerId : undefined })
-        })
-      })
-    })
   })
 }
 
@@ -168,7 +111,7 @@ class AdoptedReplica {
     // The group accepts no writes during a transfer of leadership, so the successor must be nearly
     // caught up.
     const match = raft.progress.find(({ id }) => id === own)?.match ?? 0
-    if (hasCaughtUp(match, raft.lastIndex)) peer.transferLeadership(own, () => {})
+    if (hasCaughtUp(match, raft.lastIndex)) peer.room!.transferLeadership(own, () => {})
   }
 
   /** The slot is free afterwards. @param departure Default: as a tab's own peer departs. */

@@ -51,6 +51,7 @@
  * ADOPT13 Calls are not refused while the replicas that are due for adoption would restore the
  *       majority. They wait within their own timeouts. The health stays `no-quorum`.
  */
+
 import { HarmonyError } from '../../../base/errors.ts'
 import type { ClusterId, PeerId } from '../../../base/ids.ts'
 import type { Cancel, Clock, Completion, Directory, SlotEntry, SlotState, Slots } from '../../../platform.ts'
@@ -58,7 +59,7 @@ import { decodeHome, roomHashOf } from '../lifecycle/home.ts'
 import type { PeerJoin, PeerSummary } from '../peer-types.ts'
 import type { DepartureKind } from '../voters/departures.ts'
 import type { LeftStore, Replica } from './adopted-replica.ts'
-import { isListedFor } from './slot-list.ts'
+import { hasOtherData, isListedFor, otherDataEvent } from './slot-list.ts'
 
 /** How long a slot must have been free before it is opened. */
 const graceMs = {
@@ -404,11 +405,10 @@ export class OtherSlots {
       const message = 'another tab of this browser has its data, and does not answer; show that tab, or close it'
       return this.reportWait({ code: 'TIMEOUT', message })
     }
-    const isOther = entry?.hasData === true && entry.cluster !== this.deps.entry().cluster && !isAwaited
+    const isOther = hasOtherData(entry, this.deps.entry()) && !isAwaited
     if (this.deps.mode !== 'sole' || !isOther || this.reported.has(index)) return
     this.reported.add(index)
-    const message = `storage slot ${index} has other data, which a tab of its own has written. They are not part of this database, and stay as they are; open them with tabs: 'separate'`
-    this.deps.onEvent({ type: 'otherData', slot: index, message })
+    this.deps.onEvent(otherDataEvent(index))
   }
 
   /** Tells the application once why its empty peer is still waiting to join (ADOPT11). */

@@ -23,6 +23,14 @@ export function isListedFor(entry: SlotEntry, room: string): boolean {
   return entry.hasData && home.status !== 'left' && home.room === roomHash(room)
 }
 
+export const hasOtherData = (entry: SlotEntry | undefined, own: SlotEntry): boolean =>
+  entry?.hasData === true && entry.cluster !== own.cluster
+
+export function otherDataEvent(slot: number) {
+  const message = `storage slot ${slot} has other data, which a tab of its own has written. They are not part of this database, and stay as they are; open them with tabs: 'separate'`
+  return { type: 'otherData', slot, message } as const
+}
+
 /** Each term starts with an empty entry. Only applying the other commands shows if they wrote. */
 const mayHaveData = ({ log }: RestoredGroup): boolean => log.lastIndex > log.termRuns.length + log.configurations.length
 

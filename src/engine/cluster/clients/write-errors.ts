@@ -3,8 +3,7 @@ import * as advice from '../../../base/advice.ts'
 import { withDetails } from '../../../base/error-details.ts'
 import { HarmonyError } from '../../../base/errors.ts'
 import type { ReturnReason } from '../network/wire.ts'
-import { noSpacesBesideWitness } from '../refusals.ts'
-import { witnessIsFull } from '../witness/report.ts'
+import { noSpacesBesideWitness, witnessIsFull } from '../peer-errors.ts'
 
 /** The error for a write that the leader returned for good. Undefined: it is sent again. */
 export function finalRefusal(reason: ReturnReason, maybeCommitted: boolean): HarmonyError | undefined {

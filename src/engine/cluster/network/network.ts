@@ -1,10 +1,14 @@
 /**
  * What makes a store a peer of a room. The store imports none of this code, and gets it as
- * `PeerOptions.network`.
+ * `PeerOptions.network`. Each verb adds to one of the store's three outer objects.
  */
-import { recoverStore } from '../../recovery/lost-majority.ts'
-import type { Network } from './verbs.ts'
+import type { Network } from '../adoption/adoption.ts'
+import { watchOtherSlots } from '../adoption/own-peer.ts'
+import { JoinDriver } from '../room/join-driver.ts'
+import { RoomSide } from '../room/room-side.ts'
 
-export type { Network }
-
-export const network: Network = { recoverStore }
+export const network: Network = {
+  addRoomSide: (peer, options, deps) => new RoomSide(peer, options, deps),
+  driveJoins: (lifecycle, options) => new JoinDriver(lifecycle, options),
+  watchOtherSlots,
+}

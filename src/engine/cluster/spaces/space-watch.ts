@@ -11,7 +11,7 @@ import type { Cancel } from '../../../platform.ts'
 import type { Watching } from '../clients/clients.ts'
 import type { WatchedCommit } from '../clients/watchers.ts'
 import type { Group } from '../group.ts'
-import { spaceEnded } from '../refusals.ts'
+import { spaceEnded } from '../peer-errors.ts'
 
 export interface WatchedSpace {
   /** The group, if the space exists and its replica here has caught up once. */

@@ -5,7 +5,8 @@
 
 import { stagedBytesMin } from '../../../base/compression/parts.ts'
 import type { Clock } from '../../../platform.ts'
-import { isPartKey, type Progress, partRowOf } from '../../raft-group/part-rows.ts'
+import { type Progress, partRowOf } from '../../raft-group/part-rows.ts'
+import { isPartKey } from '../../raft-group/part-tag.ts'
 import type { Replica } from '../../raft-group/replica.ts'
 import type { StateFingerprint } from '../../raft-group/replica-deps.ts'
 import type { AppliedWrite } from '../../raft-group/state-machine/apply.ts'

@@ -54,7 +54,7 @@ export interface UploadPolicy {
   onProgress(): void
 }
 
-export interface UploadsDeps extends UploadPolicy {
+export interface UploadsDeps {
   readonly clock: Pick<Clock, 'now' | 'wall' | 'soon'>
   readonly engine: Pick<GroupEngine, 'read'>
   /** Waits until this replica has applied all earlier commits, as a linearizable read does. */
@@ -86,11 +86,11 @@ const plain = (ops: readonly WriteOp[]): WriteRequest => ({
 const deletes = (keys: readonly Uint8Array[]): WriteOp[] => keys.map(key => ({ type: 'delete', key }))
 
 export class Uploads {
-  private readonly deps: UploadsDeps
+  private readonly deps: UploadsDeps & UploadPolicy
   private upload: Upload | undefined
   private sweepMs = 0
 
-  constructor(deps: UploadsDeps) {
+  constructor(deps: UploadsDeps & UploadPolicy) {
     this.deps = deps
   }
 

@@ -16,7 +16,7 @@ export interface VotersDeps {
   build(): Required<Pick<Advert, 'level' | 'levelMax'>>
 }
 
-export function leaderAt(deps: VotersDeps): PeerId | undefined {
+export function leaderAt(deps: Pick<VotersDeps, 'replica'>): PeerId | undefined {
   const status = deps.replica()?.status()
   return status && leaderOf(status)
 }

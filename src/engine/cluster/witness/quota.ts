@@ -9,7 +9,8 @@
  */
 
 import { roughOps } from '../../raft-group/additions/addition.ts'
-import { isPartKey, partRowOf } from '../../raft-group/part-rows.ts'
+import { partRowOf } from '../../raft-group/part-rows.ts'
+import { isPartKey } from '../../raft-group/part-tag.ts'
 import type { WritesCommand } from '../../raft-group/state-machine/command.ts'
 import { isInRanges, systemRows } from '../../raft-group/system-rows.ts'
 import { type Answer, entryOverheadBytes, type LogSummary, reserveOf } from '../../witness/wire.ts'

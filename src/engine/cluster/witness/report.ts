@@ -1,8 +1,10 @@
 /** Derives the witness's status for the application, with its cause and remedy: a pure function. */
+
 import * as advice from '../../../base/advice.ts'
 import { HarmonyError } from '../../../base/errors.ts'
 import { hasWitnessVote, isWitnessed } from '../../raft/configuration.ts'
 import type { Replica } from '../../raft-group/replica.ts'
+import { witnessIsFull } from '../peer-errors.ts'
 import type { Finding, WitnessStatus } from './finding.ts'
 import type { WitnessSession } from './session.ts'
 
@@ -38,8 +40,6 @@ const choose = `This device keeps its data. ${advice.chooseSide}`
 const held = `the witness runs on an old copy of its files, and takes no writes while a connected device has commits that it lacks. Decide on the device whose witness status is 'lost', or close that one. ${advice.chooseSide}`
 const makeSpace =
   'Keep this device, because the witness lacks its data until there is space. After a move, the operator can free that of the sealed room with harmonydb witness delete'
-export const witnessIsFull =
-  'the witness has no space for more data of this room: delete some, write less at once, or have its limits raised'
 
 export function reportOf({ replica, finding, stage, votes, declined, ...facts }: Facts): WitnessReport {
   const { configuration } = replica.status()

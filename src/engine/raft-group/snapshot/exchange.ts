@@ -94,3 +94,7 @@ export class SnapshotExchange {
     })
   }
 }
+
+export const exchangeSnapshots = (replica: SnapshotExchangeDeps): SnapshotExchange => new SnapshotExchange(replica)
+
+export type ExchangeSnapshots = typeof exchangeSnapshots

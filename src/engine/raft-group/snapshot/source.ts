@@ -120,14 +120,6 @@ const restMsMin = 10
 /** Without load, a receiver with a shorter round trip asks for one piece at a time. */
 const fastRoundTripMs = 25
 
-/**
- * The most log that a follower replays. Beyond it, a snapshot is sent although the log has the
- * entries. One with entries of its own gets far more, because a snapshot makes its watches resync.
- * @param after The last entry that the follower has.
- */
-export const replayBytesMax = (after: number, dataBytes: number): number =>
-  Math.max(4 * dataBytes, after === 0 ? 64 * 1024 : 4 * 1024 * 1024)
-
 export class SnapshotSource {
   private readonly deps: SnapshotSourceDeps
   private held: Held | undefined

@@ -175,7 +175,7 @@ export class CellRooms {
     if (!closed.isSleep || room?.awake === undefined) return
     room.word = { ...closed, aheadMs: this.aheadOf(closed) }
     // The peers of the followers would elect a leader while their services stop.
-    if (room.awake.sleep()) room.awake.local.peer.links.close()
+    if (room.awake.sleep()) room.awake.local.peer.room!.links.close()
   }
 
   /** How far this host's clock is ahead of the sender's. Call it when the message arrives. */

@@ -205,7 +205,7 @@ export class CellOfThree implements Cell {
     const { version, wakeAtMs } = this.rooms.closing(room, core, why, ownAtMs)
     if (why !== 'delete' && isVoter(core)) this.versions.set(room.id, version)
     // A leader with links hands over its leadership.
-    if (why !== 'close') core.peer.links.close()
+    if (why !== 'close') core.peer.room!.links.close()
     await core.close()
     return finite(wakeAtMs)
   }

@@ -32,6 +32,6 @@ export function spreadLeaders(rooms: Iterable<AwakeRoom>, hosts: Iterable<string
     const to = progress.find(({ id }) => channels.hostOf(room, id) === successor)
     if (to === undefined || !configuration.voters.includes(to.id) || !hasCaughtUp(to.match, lastIndex)) continue
     if (left-- === 0) return
-    local.peer.transferLeadership(to.id, () => {})
+    local.peer.room!.transferLeadership(to.id, () => {})
   }
 }

@@ -45,9 +45,9 @@ function epochIdAt(replica: Replica | undefined, at: number): string {
 }
 
 /** Whether another cluster in the room may have the beginning of this peer's history. */
-const sharesHistory = ({ isForked, links, witness, cluster: own }: Peer): boolean =>
+const sharesHistory = ({ isForked, links, room, cluster: own }: Peer): boolean =>
   isForked ||
-  witness.finding.type === 'other' ||
+  room!.witness.finding.type === 'other' ||
   [...links.adverts.values()].some(({ cluster }) => cluster !== own && areRelated(cluster, own))
 
 export interface SpaceBranch extends Branch {

@@ -14,12 +14,12 @@ import { historyUpTo, lacksEndOf } from '../../merge/branch.ts'
 
 /** @param isWhole This peer has the whole sealed log, though it may not have applied all of it. */
 export function endOfHistory({ peer, store }: Lifecycle, isWhole: boolean): FormerRoom {
-  const { cluster, replica, witness, spaces } = peer
+  const { cluster, replica, spaces } = peer
   const { room = 0 } = decodeHome(store.superblock.home)
   // A position in space 0 says nothing about later commits in other spaces, so claim none.
   if (replica === undefined || (!isWhole && spaces.directory.spaces.byName.size > 0))
     return { room, cluster, index: 0, at: 0 }
-  const sealedIndex = (isWhole && witness.server?.report?.state.log?.last.index) || 0
+  const sealedIndex = (isWhole && peer.room!.witness.server?.report?.state.log?.last.index) || 0
   return { room, cluster, index: Math.max(sealedIndex, replica.status().commit), at: replica.stateTimestamp }
 }
 
@@ -35,8 +35,8 @@ export function isBeyond(peer: Peer, former: readonly FormerRoom[]): boolean {
 }
 
 /** Whether the witness of the new room has answered with a history that lacks this peer's end. */
-export function isContradicted({ replica, witness }: Peer): boolean {
-  const [own, room] = [replica?.position(), manifestIn(witness.server?.report)?.position]
+export function isContradicted(peer: Peer): boolean {
+  const [own, room] = [peer.replica?.position(), manifestIn(peer.room!.witness.server?.report)?.position]
   return own !== undefined && room !== undefined && lacksEndOf(historyUpTo(own.epochs, own.at), room.epochs, room.at)
 }
 

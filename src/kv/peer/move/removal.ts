@@ -32,7 +32,7 @@ export async function recordRemoval(
   const asked = new Set<object>()
   for (const endMs = clock.now() + patienceMs; clock.now() < endMs; await pause(clock, lookEveryMs)) {
     if (lifecycle.current.desired.type !== 'room') break
-    const { server } = peer.witness
+    const { server } = peer.room!.witness
     const report = server?.report
     if (report === undefined) continue
     if (asked.has(report)) {

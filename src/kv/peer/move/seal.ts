@@ -23,9 +23,10 @@
  */
 import { HarmonyError, isHarmonyError } from '../../../base/errors.ts'
 import type { Lifecycle } from '../../../engine/cluster/lifecycle/driver.ts'
-import { closed, leftWhileMoving } from '../../../engine/cluster/lifecycle/messages.ts'
+import { leftWhileMoving } from '../../../engine/cluster/lifecycle/messages.ts'
 import { stretchedMs } from '../../../engine/cluster/network/margin.ts'
 import type { Peer } from '../../../engine/cluster/peer.ts'
+import { closed } from '../../../engine/cluster/peer-errors.ts'
 import { roomHasMoved, sealRow } from '../../../engine/cluster/revocation/revocation.ts'
 import { isWitnessed } from '../../../engine/raft/configuration.ts'
 import { pause } from '../../clocks/pause.ts'
@@ -67,7 +68,7 @@ export async function seal(lifecycle: Lifecycle, rows: Rows, options: () => Seal
     if (current.phase.type === 'stopped') throw current.phase.why
     if (current.desired.type !== 'room' || wanted === undefined) throw leftWhileMoving()
     const { force, isAwaited } = wanted
-    const { witness } = peer
+    const { witness } = peer.room!
     const isOnWitness =
       witness.server?.isSealed ||
       (isWitnessed(peer.progress().raft.configuration) && witness.finding.type !== 'removed')
@@ -88,7 +89,7 @@ type Step = 'done' | HarmonyError | undefined
 
 /** @param asked Marks the connections on which `seal` was sent, so that each gets it once. */
 function stepOnWitness(peer: Peer, force: boolean, asked: Set<object>): Step {
-  const { server, report: ownReport, finding, isChecked } = peer.witness
+  const { server, report: ownReport, finding, isChecked } = peer.room!.witness
   const report = server?.report
   const by = server?.revocation?.sealedBy
   if (server?.state.type === 'sealed' && !asked.has(server.state)) {
@@ -116,7 +117,8 @@ function stepOnWitness(peer: Peer, force: boolean, asked: Set<object>): Step {
 }
 
 async function stepByCommit({ peer, clientClock }: Lifecycle, rows: Rows, force: boolean): Promise<Step> {
-  const { id, cluster, revocation, links } = peer
+  const { id, cluster } = peer
+  const { revocation, links } = peer.room!
   if (revocation.sealedBy !== undefined) {
     if (revocation.sealedBy !== id && !force) return new HarmonyError('ROOM_CONFLICT', roomHasMoved)
     peer.replica?.wake()
@@ -132,7 +134,8 @@ async function stepByCommit({ peer, clientClock }: Lifecycle, rows: Rows, force:
   } catch (error) {
     if (!isHarmonyError(error)) throw error
     // A seal fails all calls under way, including the write that has made it.
-    if (revocation.sealedBy !== undefined || peer.witness.server?.isSealed || error.code === 'CLOSED') return undefined
+    if (revocation.sealedBy !== undefined || peer.room!.witness.server?.isSealed || error.code === 'CLOSED')
+      return undefined
     return notSealed(error.code === 'TIMEOUT' ? 'NO_QUORUM' : error.code, error.message)
   }
   return undefined

@@ -6,7 +6,7 @@
 import { HarmonyError } from '../../../base/errors.ts'
 import { isGeneratedSecret } from '../../../base/secret.ts'
 import type { Lifecycle } from '../../../engine/cluster/lifecycle/driver.ts'
-import { closed } from '../../../engine/cluster/lifecycle/messages.ts'
+import { closed } from '../../../engine/cluster/peer-errors.ts'
 import { WitnessConnection } from '../../../engine/cluster/witness/connection.ts'
 import { findingOf } from '../../../engine/cluster/witness/finding.ts'
 import { WitnessKeys } from '../../../engine/cluster/witness/keys.ts'

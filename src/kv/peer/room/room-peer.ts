@@ -13,11 +13,12 @@ import { isId128, peerId } from '../../../base/ids.ts'
 import { anyLevel, formatLevels } from '../../../base/levels.ts'
 import { Adoption } from '../../../engine/cluster/adoption/adoption.ts'
 import type { Lifecycle } from '../../../engine/cluster/lifecycle/driver.ts'
-import { closed, hasRoomAlready, leftWhileJoining } from '../../../engine/cluster/lifecycle/messages.ts'
+import { hasRoomAlready, leftWhileJoining } from '../../../engine/cluster/lifecycle/messages.ts'
 import { network } from '../../../engine/cluster/network/network.ts'
 import type { Peer } from '../../../engine/cluster/peer.ts'
+import { closed, fatalError } from '../../../engine/cluster/peer-errors.ts'
 import { membershipOf, type PeerJoin, type PeerSummary, votersOf } from '../../../engine/cluster/peer-types.ts'
-import { fatalError, withOutages } from '../../../engine/cluster/refusals.ts'
+import { withOutages } from '../../../engine/cluster/refusals.ts'
 import { roomHasMoved } from '../../../engine/cluster/revocation/revocation.ts'
 import { linkFile } from '../../../engine/recovery/files.ts'
 import { formerOf, movedRoomsOf } from '../../encoding/link.ts'
@@ -234,7 +235,7 @@ class RoomPeer implements Sharing, RoomCalls {
   }
 
   move(options: CoreMove): Promise<string> {
-    const refusal = this.peer.servers.refusalToMove()
+    const refusal = this.peer.room!.servers.refusalToMove()
     if (refusal !== undefined) return Promise.reject(refusal)
     return this.roomCalls.run(() => this.room.move(options), this.options.loadTransport)
   }
@@ -263,7 +264,7 @@ class RoomPeer implements Sharing, RoomCalls {
           keepsSeeking: options.keepsSeeking,
           levelMax,
         },
-        error => done(withOutages(this.peer.witness.explain(error), this.peer.links.troubles)),
+        error => done(withOutages(this.peer.room!.witness.explain(error), this.peer.room!.links.troubles)),
       )
     })
   }
@@ -278,7 +279,7 @@ class RoomPeer implements Sharing, RoomCalls {
   }
 
   private async leaveNow(cancelled: string | undefined): Promise<void> {
-    const checkVoteIsGone = cancelled === undefined ? this.peer.servers.beginLeave() : undefined
+    const checkVoteIsGone = cancelled === undefined ? this.peer.room!.servers.beginLeave() : undefined
     const before = membershipOf(this.peer.id, this.peer.progress().raft)
     await this.room.leave(cancelled)
     if (cancelled !== undefined && this.room.isInRoom) return
@@ -324,7 +325,7 @@ class RoomPeer implements Sharing, RoomCalls {
   }
 
   adopt(remote: string, connection: unknown): Promise<void> {
-    return this.roomCalls.run(async () => this.peer.links.adopt(peerId(remote), connection))
+    return this.roomCalls.run(async () => this.peer.room!.links.adopt(peerId(remote), connection))
   }
 
   transferLeadership(to: string | undefined): Promise<void> {
@@ -332,12 +333,12 @@ class RoomPeer implements Sharing, RoomCalls {
       if (to !== undefined && !isId128(to)) {
         return done(new HarmonyError('VALIDATION', `"${to}" is not the id of a peer; see ${advice.members}`))
       }
-      this.peer.transferLeadership(to === undefined ? undefined : peerId(to), done)
+      this.peer.room!.transferLeadership(to === undefined ? undefined : peerId(to), done)
     })
   }
 
   async order(order: CoreOrder, id: string): Promise<void> {
-    await settle(done => this.peer.order(order, peerId(id), done))
+    await settle(done => this.peer.room!.order(order, peerId(id), done))
     if (order !== 'remove' || id === this.peer.id || this.rememberedLink === undefined) return
     const error = await recordRemoval(this.lifecycle, this.deps.core, peerId(id))
     if (error !== undefined) this.deps.emit({ type: 'error', error })
@@ -350,7 +351,7 @@ class RoomPeer implements Sharing, RoomCalls {
 
   async recover(): Promise<readonly Uint8Array[]> {
     // The new cluster would be open to the old link.
-    const { revocation } = this.peer
+    const { revocation } = this.peer.room!
     if (revocation.isSealed && this.room.isInRoom) throw new HarmonyError('VALIDATION', revocation.refusal().message)
     return outcome<readonly Uint8Array[]>(done => {
       this.lifecycle.recover(result => done(result instanceof HarmonyError ? result : result.lostSpaces))
@@ -358,7 +359,7 @@ class RoomPeer implements Sharing, RoomCalls {
   }
 
   partition(cut: boolean): void {
-    this.peer.partition(cut)
+    this.peer.room!.partition(cut)
   }
 
   diagnose(): Promise<Diagnosis> {
@@ -373,16 +374,16 @@ class RoomPeer implements Sharing, RoomCalls {
   shown<S extends PeerSummary>(summary: S): S {
     const { room, peer } = this
     if (room.currentJoin === undefined && room.binding === undefined) return summary
-    const health = peer.servers.shown(summary.health)
+    const health = peer.room!.servers.shown(summary.health)
     // Only the room's data say that it has a witness. `openRoom` tells why they will not come.
     const isNew = summary.witness === undefined && room.file.needsRoom && room.holding === 'nothing'
-    const witness = isNew ? peer.witness.closure : summary.witness
+    const witness = isNew ? peer.room!.witness.closure : summary.witness
     const isSame = health === summary.health && witness === summary.witness
     return asShown(isSame ? summary : { ...summary, health, witness }, {
       holding: room.holding,
       isStranger: room.isStranger,
       holdsRequests: peer.holdsRequests,
-      isDownloading: peer.isDownloading,
+      isDownloading: peer.room!.isDownloading,
     })
   }
 }

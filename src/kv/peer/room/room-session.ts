@@ -38,8 +38,8 @@ import { databaseClosed, HarmonyError } from '../../../base/errors.ts'
 import { roomHash } from '../../../base/room-hash.ts'
 import type { Lifecycle } from '../../../engine/cluster/lifecycle/driver.ts'
 import { decodeHome, type KnownHome } from '../../../engine/cluster/lifecycle/home.ts'
-import type { Decision } from '../../../engine/cluster/lifecycle/machine.ts'
 import { leftWhileJoining, notAdmitted } from '../../../engine/cluster/lifecycle/messages.ts'
+import type { Decision } from '../../../engine/cluster/lifecycle/state.ts'
 import { admissionMsMax, linkingMsMax, waitMs } from '../../../engine/cluster/lifecycle/timing.ts'
 import { membershipOf } from '../../../engine/cluster/peer-types.ts'
 import { lostVoteError } from '../../../engine/cluster/refusals.ts'
@@ -91,7 +91,7 @@ export class RoomSessions {
   get isSearching(): boolean {
     const { peer, current } = this.deps.lifecycle
     const join = this.current?.join
-    if (join?.background !== true || peer.isForked || peer.voteCheck.verdict !== undefined) return false
+    if (join?.background !== true || peer.isForked || peer.room!.voteCheck.verdict !== undefined) return false
     const status = this.statusIn(join.room)
     return status !== 'member' && (status !== 'asked' || current.phase.type === 'looking')
   }
@@ -113,10 +113,11 @@ export class RoomSessions {
     return new Promise((resolve, reject) => {
       const look = (): void => {
         const { peer } = this.deps.lifecycle
-        if (!peer.witness.isDiverged || peer.isForked || !(decides || this.statusIn(join.room) === 'member')) return
+        if (!peer.room!.witness.isDiverged || peer.isForked || !(decides || this.statusIn(join.room) === 'member'))
+          return
         this.waiting.delete(look)
         // The waiting join then repairs the fork (FORK5).
-        if (decides) peer.forked(false)
+        if (decides) peer.room!.forked(false)
         else resolve()
       }
       this.waiting.add(look)
@@ -138,7 +139,7 @@ export class RoomSessions {
     const session = this.current
     if (session === undefined) return this.deps.join(join)
     // The sole voter has lost commits (FORK7). No join can help before a member has recovered.
-    const { verdict } = this.deps.lifecycle.peer.voteCheck
+    const { verdict } = this.deps.lifecycle.peer.room!.voteCheck
     if (verdict !== undefined && join.background !== true && !this.hasConflict)
       return Promise.reject(lostVoteError('ROOM_CONFLICT', verdict))
     // A search would go on without this `onConflict`, so the join must not pass for done.
@@ -175,12 +176,12 @@ export class RoomSessions {
       const isOver = !isWanted() || lifecycle.current.phase.type === 'member'
       const { peer } = lifecycle
       // A merge loses nothing, and the witness takes no writes until this peer decides (WIT11).
-      const merges = join.onConflict === 'merge' && join.background === true && peer.witness.isDiverged
+      const merges = join.onConflict === 'merge' && join.background === true && peer.room!.witness.isDiverged
       if (!isOver && !merges && !peer.isForked) return
       this.waiting.delete(look)
       if (isOver) return
       this.decided = undefined
-      peer.forked(false)
+      peer.room!.forked(false)
       this.joinForked({ ...join, background: true }).catch(this.deps.report)
     }
     this.waiting.add(look)
@@ -203,14 +204,14 @@ export class RoomSessions {
     if (isAwaited && this.deps.lifecycle.peer.isForked) return this.joinForked(join)
     this.decideFork(join, isWanted)
     if (!isMember) return
-    if (isAwaited && this.deps.lifecycle.peer.witness.isDiverged) {
+    if (isAwaited && this.deps.lifecycle.peer.room!.witness.isDiverged) {
       // The histories of the peer and its witness differ, and no device resolves that by itself
       // (WIT6). With this call, the application has chosen the witness's.
-      this.deps.lifecycle.peer.forked(false)
+      this.deps.lifecycle.peer.room!.forked(false)
       return this.joinForked(join)
     }
     if (isAwaited && this.hasConflict) return this.giveWay(onConflict)
-    const witness = this.deps.lifecycle.peer.witness.report
+    const witness = this.deps.lifecycle.peer.room!.witness.report
     // The witness has lost data, so there is no history to adopt before a device has recovered.
     if (isAwaited && witness?.status === 'lost') throw new HarmonyError('NO_QUORUM', witness.explanation)
     // `discard-local` expires, because what is written long after the call must not be discarded.
@@ -229,7 +230,7 @@ export class RoomSessions {
     const startMs = clock.now()
     while (this.current === session && !this.hasConflict) {
       const { peer } = lifecycle
-      const { links } = peer
+      const { links } = peer.room!
       const linking = links.linking()
       const isCutOff = !links.reachable() && links.troubles.outages.length > 0
       const isSettled = peer.health() === 'ok' && clock.now() - session.sinceMs >= waitMs.discovery
@@ -242,13 +243,13 @@ export class RoomSessions {
 
   private get hasConflict(): boolean {
     const { peer } = this.deps.lifecycle
-    return peer.isForked || peer.hasRival
+    return peer.isForked || peer.room!.hasRival
   }
 
   /** The peer was admitted (LIFE10), but its cluster cannot complete the join any more. */
   private get isStranded(): boolean {
     const { peer } = this.deps.lifecycle
-    const isOver = this.hasConflict || peer.witness.report?.status === 'lost'
+    const isOver = this.hasConflict || peer.room!.witness.report?.status === 'lost'
     return isOver && this.hasOtherMembers && peer.health() === 'no-quorum'
   }
 
@@ -297,8 +298,8 @@ export class RoomSessions {
       let cancel: Cancel
       // The time limit starts again while data arrive, because a download may take much longer.
       const awaitData = (): void => {
-        const { received } = lifecycle.peer
-        const check = (): void => (lifecycle.peer.received === received ? end(notAdmitted()) : awaitData())
+        const { received } = lifecycle.peer.room!
+        const check = (): void => (lifecycle.peer.room!.received === received ? end(notAdmitted()) : awaitData())
         cancel = platform.clock.after(admissionMsMax, check, () => end(databaseClosed()))
       }
       awaitData()

@@ -60,13 +60,13 @@ export const viewOf = ({ lifecycle, platform: { random }, copy }: Seen, sessions
     return lifecycle.peer.isForked || lifecycle.current.callers.some(({ type }) => type === 'resolve')
   },
   get isSealed() {
-    return lifecycle.peer.revocation.isSealed
+    return lifecycle.peer.room!.revocation.isSealed
   },
   get isTurnedAway() {
-    return lifecycle.peer.witness.server?.isSealed === true
+    return lifecycle.peer.room!.witness.server?.isSealed === true
   },
   get isAbandoned() {
-    return lifecycle.peer.revocation.isAbandoned
+    return lifecycle.peer.room!.revocation.isAbandoned
   },
   get holdsRequests() {
     return lifecycle.peer.holdsRequests
@@ -75,7 +75,7 @@ export const viewOf = ({ lifecycle, platform: { random }, copy }: Seen, sessions
     return lifecycle.peer.hasData
   },
   get isAdmitted() {
-    return lifecycle.peer.isAdmitted
+    return lifecycle.peer.room!.isAdmitted
   },
   get hasOtherMembers() {
     return membershipOf(lifecycle.peer.id, lifecycle.peer.progress().raft).hasOtherMembers
@@ -84,7 +84,7 @@ export const viewOf = ({ lifecycle, platform: { random }, copy }: Seen, sessions
     return lifecycle.peer.progress().raft.configuration.everyone ? 'everyone' : undefined
   },
   get witness() {
-    const status = lifecycle.peer.witness.report?.status
+    const status = lifecycle.peer.room!.witness.report?.status
     return status === undefined || status === 'ok' || status === 'lost' ? status : 'other'
   },
   get copy() {

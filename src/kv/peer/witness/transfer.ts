@@ -12,7 +12,7 @@
 
 import { type ErrorCode, HarmonyError, unwrap } from '../../../base/errors.ts'
 import { formatLevels } from '../../../base/levels.ts'
-import { fatalError } from '../../../engine/cluster/refusals.ts'
+import { fatalError } from '../../../engine/cluster/peer-errors.ts'
 import { encryptManifest, notAuthentic } from '../../../engine/cluster/witness/manifest.ts'
 import {
   type StartTransfer,

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest'
 import { HarmonyError } from '../../../../src/base/errors.ts'
 import { roomHash } from '../../../../src/base/room-hash.ts'
-import { type Effect, type Event, initialState } from '../../../../src/engine/cluster/lifecycle/machine.ts'
+import { type Effect, type Event, initialState } from '../../../../src/engine/cluster/lifecycle/state.ts'
 import { joinOf, type Sight, send, viewOf } from './kit.ts'
 
 const quota = new HarmonyError('QUOTA', '')

@@ -5,6 +5,7 @@
 import { HarmonyError } from '../../../../src/base/errors.ts'
 import { roomHash } from '../../../../src/base/room-hash.ts'
 import type { Home } from '../../../../src/engine/cluster/lifecycle/home.ts'
+import { statusIn } from '../../../../src/engine/cluster/lifecycle/machine.ts'
 import {
   type Call,
   type Effect,
@@ -13,8 +14,7 @@ import {
   type Job,
   type Phase,
   type State,
-  statusIn,
-} from '../../../../src/engine/cluster/lifecycle/machine.ts'
+} from '../../../../src/engine/cluster/lifecycle/state.ts'
 import type { Failure, Repair } from '../../../../src/engine/cluster/lifecycle/view.ts'
 import type { PeerJoin } from '../../../../src/engine/cluster/peer-types.ts'
 import {

@@ -4,13 +4,8 @@
  * `discard-local`.
  */
 import type { Home } from '../../../../src/engine/cluster/lifecycle/home.ts'
-import {
-  type Effect,
-  type Event,
-  initialState,
-  type State,
-  statusIn,
-} from '../../../../src/engine/cluster/lifecycle/machine.ts'
+import { statusIn } from '../../../../src/engine/cluster/lifecycle/machine.ts'
+import { type Effect, type Event, initialState, type State } from '../../../../src/engine/cluster/lifecycle/state.ts'
 import type { PeerJoin } from '../../../../src/engine/cluster/peer-types.ts'
 import {
   advert,
