@@ -29,6 +29,8 @@ export interface Details {
   readonly awaitsData?: boolean | undefined
   /** A direct write has waited for drafts in vain. */
   readonly isBehindDrafts?: boolean | undefined
+  /** `harmonydb/local` has refused a call, an option or a database. */
+  readonly needsRooms?: boolean | undefined
   /** No call has failed with this error, so each tab prints it for the developer. */
   readonly isWarning?: boolean | undefined
 }

@@ -62,7 +62,7 @@ const modules = new Map<string, Promise<Uint8Array>>()
 const chunks = new Map<string, Uint8Array>()
 
 async function bundled(module: string): Promise<Uint8Array> {
-  const splitting = (await readFile(`${root}${module.slice(1)}`, 'utf8')).includes('/page/entry.ts')
+  const splitting = /\/page\/(local-)?entry\.ts/.test(await readFile(`${root}${module.slice(1)}`, 'utf8'))
   const { outputFiles } = await build({
     absWorkingDir: root,
     entryPoints: [`.${module}`],

@@ -116,7 +116,7 @@ export function acrossSuite(name: string, open: () => Promise<Database>): void {
       let attempts = 0
       await db.transaction(async tx => {
         const seen = (await tx.in(one).get<number>('b')) ?? 0
-        if (++attempts === 1) await one.put('b', 100)
+        if (++attempts === 1) await outsideScope(() => one.put('b', 100))
         tx.put('a', seen + 1)
       })
       expect([attempts, await db.get('a')]).toEqual([2, 101])

@@ -483,7 +483,7 @@ export function databaseSuite(name: string, open: Opening): void {
     test('leaving where there is no room does nothing', async () => {
       const db = await fresh()
       await db.put('k', 1)
-      await db.cluster.leave()
+      await (open.isLocal ? failure(db.cluster.leave(), 'VALIDATION') : db.cluster.leave())
       expect(await db.get('k')).toBe(1)
     })
 

@@ -9,6 +9,8 @@ export interface Opening {
    * again.
    */
   readonly takeBack?: (db: Database) => Promise<boolean>
+  /** The databases are of `harmonydb/local`, which refuses the calls of rooms (LOCAL3). */
+  readonly isLocal?: boolean
 }
 
 export function freshDatabases(open: Opening): {
@@ -31,4 +33,31 @@ export function freshDatabases(open: Opening): {
       await Promise.all(opened.splice(0).map(end))
     },
   }
+}
+
+/** A database with more keys is not emptied. */
+const keysMax = 500
+
+/**
+ * Starting a worker takes ten times as long as most rules. So a database that a test leaves in good
+ * order is emptied and used again.
+ */
+export function reused(opening: () => Promise<Database>): Opening & { close(): Promise<unknown> } {
+  const idle: Database[] = []
+  const takeBack = async (db: Database): Promise<boolean> => {
+    try {
+      if (db.status().transactions.active > 0 || (await db.prepared.list()).length > 0) return false
+      const entries = await db.scan({}, { limit: keysMax }).toArray()
+      if (entries.length === keysMax) return false
+      if (entries.length > 0) await db.batch(entries.map(({ key }) => ({ type: 'delete', key })))
+    } catch {
+      return false // The test has closed it.
+    }
+    idle.push(db)
+    return true
+  }
+  return Object.assign(async (unused: boolean) => (unused ? undefined : idle.pop()) ?? opening(), {
+    takeBack,
+    close: () => Promise.all(idle.map(db => db.close())),
+  })
 }

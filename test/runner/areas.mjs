@@ -4,7 +4,7 @@
  */
 export const areas = `
   api backups bench cells cli cloudflare cluster collections demo drafts encryption examples guests hosts integrations
-  laws lifetime links live locks members network package presence raft releases rooms rules simulator spaces storage
+  laws lifetime links live local locks members network package presence raft releases rooms rules simulator spaces storage
   tabs threads timers transactions witnesses`
   .trim()
   .split(/\s+/)
@@ -22,6 +22,7 @@ export const areasOfPaths = {
   'test/conformance/queries/': 'collections live',
   'test/conformance/rows': 'cloudflare witnesses',
   'test/conformance/slots': 'tabs',
+  'test/conformance/store.': 'local',
   'test/conformance/storage': 'storage',
   'test/conformance/ways/': 'api',
   'test/golden/guest': 'guests',

@@ -8,7 +8,7 @@
  */
 import type { Tree, Violation } from './tree.ts'
 
-const storeEntries = ['platform/browser/worker/store-entry.ts']
+const storeEntries = ['platform/browser/worker/store-entry.ts', 'platform/browser/page/local-entry.ts']
 
 const filesOfRooms = [
   // They name everything.
@@ -31,7 +31,8 @@ const filesOfRooms = [
   // The core.
   /^src\/kv\/peer\/(room|merge|move|witness|diagnosis)\//,
   /^src\/kv\/peer\/compress-option\.ts$/,
-  /^src\/kv\/merge\//,
+  // Collections and drafts ask these three whether a merge concerns them.
+  /^src\/kv\/merge\/(?!notes|verdicts|missing-data)/,
 
   // The database, and what apps are built with.
 
@@ -40,6 +41,8 @@ const filesOfRooms = [
   /^platform\/browser\/tabs\/transport\.ts$/,
 
   // The page.
+  /^platform\/browser\/page\/(entry|main-calls|with-rooms|rooms|rules|own-slots|profile|rtc-host|nostr.*)\.ts$/,
+  /^platform\/browser\/page\/(guest.*|link-.*|device.*|replica-store|visitor)\.ts$/,
 ]
 
 const isOfRooms = (path: string): boolean => filesOfRooms.some(files => files.test(path))

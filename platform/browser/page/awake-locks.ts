@@ -5,6 +5,10 @@
  * run, and aborting the request releases nothing. Only the end of the realm does. So these locks
  * are requested through an empty frame, which is removed when the page freezes. The promises of its
  * requests may never settle then.
+ *
+ * Adding the frame costs more than any other step of a page's start. So a visible page may take a
+ * free lock without it, by `ifAvailable`. Only the back/forward cache can freeze such a page so
+ * soon, and Chromium drops a page from that cache when another tab waits for its lock.
  */
 import { followPage, type PageChange } from './page-lifecycle.ts'
 import { addEmptyFrame, pageLocks } from './page-locks.ts'

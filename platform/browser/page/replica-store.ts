@@ -4,13 +4,12 @@ import type { DatabaseEvent } from '../../../src/api/types.ts'
 import { databaseClosed, type HarmonyError } from '../../../src/base/errors.ts'
 import { isForApp, Replica, type ReplicaDeps } from '../../../src/hosting/sync/replica/replica.ts'
 import type { ReplicaStore } from '../../../src/kv/ports/ports.ts'
-import { connectCore } from '../../../src/kv/rpc/client.ts'
 import { replicaNoteName } from '../tabs/names.ts'
 import { typed } from './host-checks.ts'
 import { forScripts, Opening } from './opening.ts'
 import { shown } from './page-lifecycle.ts'
 import { SharedTab, type SharedTabOptions } from './shared-tab.ts'
-import { loadOnPage, startInWorker } from './start-core.ts'
+import { startOwnCore } from './start-core.ts'
 import { forOthers } from './waits.ts'
 
 export interface ReplicaStoreOptions extends SharedTabOptions {
@@ -41,11 +40,9 @@ async function shared(options: ReplicaStoreOptions): Promise<ReplicaStore> {
   return tab.core
 }
 
-async function inMemory({ request, worker, opening, clock, tell }: SharedTabOptions): Promise<ReplicaStore> {
+async function inMemory({ request, source, opening, clock, tell }: SharedTabOptions): Promise<ReplicaStore> {
   opening.step(forScripts)
-  const { core, reports } = await (worker === false
-    ? (await loadOnPage(opening))(request)
-    : startInWorker(worker, request, opening, (port, how) => connectCore(port, { ...how, clock })))
+  const { core, reports } = await startOwnCore(source, request, opening, clock)
   reports.stop()
   if (tell !== undefined) core.events(tell)
   return core

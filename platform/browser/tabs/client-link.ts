@@ -31,6 +31,11 @@ export interface Shared {
   readonly generation: string | undefined
 }
 
+export interface Served extends Shared {
+  /** Only local tabs may link to it (LOCAL4). */
+  readonly isStore: boolean
+}
+
 /** The lock which says that a holder serves clients. */
 const servingLock = (name: string, holder: string): string => `${prefixOf(name)}serving/${holder}`
 const clientLock = (name: string, client: string): string => `${prefixOf(name)}client/${client}`
@@ -39,13 +44,14 @@ const clientLock = (name: string, client: string): string => `${prefixOf(name)}c
  * The holder's end: admits tabs, until the returned function is called.
  * @param serve Called with the port of each admitted tab.
  */
-export function admitTabs(shared: Shared, serve: (port: RpcPort) => void): () => void {
+export function admitTabs(shared: Served, serve: (port: RpcPort) => void): () => void {
   const holder = randomName()
   const lock = holdLock(servingLock(shared.name, holder))
   /** A knock that is repeated must not have each call executed twice. */
   const admitted = new Set<string>()
   const stopped = new AbortController()
-  const announce = (): void => void lock.held.then(() => notices.post({ type: 'serving', holder }))
+  const type = shared.isStore ? 'servingLocal' : 'serving'
+  const announce = (): void => void lock.held.then(() => notices.post({ type, holder }))
   const notices = openNotices(shared.name, notice => {
     if (notice.type === 'seeking') announce()
     if (notice.type === 'knock' && notice.holder === holder) void admit(notice)

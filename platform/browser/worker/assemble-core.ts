@@ -60,7 +60,7 @@ export interface BrowserRequest {
   /** From `harmonydb/local`: the core is a store, also in a worker that has the code of rooms. */
   readonly isLocal?: true
   /** Leads to the page's part of WebRTC (`network/rtc-host-wire.ts`). A store has none. */
-  readonly rtcPort?: HostPort
+  readonly rtcPort?: HostPort | undefined
   /** On it, the page asks whether it may terminate the worker (`page/worker-end.ts`). */
   readonly endPort?: RpcPort
   /** A Web Lock that the worker holds while it lives. The page learns that of the slot later. */
@@ -195,7 +195,12 @@ async function assemble(
     pool: core.sharedPool,
   }
   if (main === undefined) return { core, about }
-  const served = serveTabs(core, { name: request.name, key: request.encryptionKey }, main, request.script)
+  const served = serveTabs(
+    core,
+    { name: request.name, key: request.encryptionKey, isStore: about.isStore },
+    main,
+    request.script,
+  )
   onAbort(signal, () => {
     served.onClosing()
     core.lose(new HarmonyError('STORAGE_LOST', 'this tab has given up the storage'))

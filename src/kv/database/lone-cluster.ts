@@ -7,33 +7,33 @@ import type { Cluster } from '../../api/types.ts'
 import { needsRooms } from '../options/needs-rooms.ts'
 import { ClusterView } from './cluster-view.ts'
 
-function refuse(): never {
-  throw needsRooms('this call of db.cluster')
-}
-
-const reject = async (): Promise<never> => refuse()
-
 export class LoneCluster extends ClusterView implements Cluster {
-  readonly share = reject
-  readonly move = reject
-  readonly join = reject
-  readonly leave = reject
-  readonly adopt = reject
-  readonly diagnose = reject
-  readonly promote = reject
-  readonly remove = reject
-  readonly recover = reject
-  readonly setVoters = reject
-  readonly setWitness = reject
-  readonly transferLeadership = reject
-  readonly invite = reject
-  readonly guestLink = reject
-  readonly guestLinks = reject
-  readonly revoke = reject
-  readonly guests = refuse
-  readonly partition = refuse
+  private readonly refuse = (): never => {
+    this.assertOpen()
+    throw needsRooms('this call of db.cluster')
+  }
+  private readonly reject = async (): Promise<never> => this.refuse()
+
+  readonly share = this.reject
+  readonly move = this.reject
+  readonly join = this.reject
+  readonly leave = this.reject
+  readonly adopt = this.reject
+  readonly diagnose = this.reject
+  readonly promote = this.reject
+  readonly remove = this.reject
+  readonly recover = this.reject
+  readonly setVoters = this.reject
+  readonly setWitness = this.reject
+  readonly transferLeadership = this.reject
+  readonly invite = this.reject
+  readonly guestLink = this.reject
+  readonly guestLinks = this.reject
+  readonly revoke = this.reject
+  readonly guests = this.refuse
+  readonly partition = this.refuse
 
   async *conflicts(): AsyncIterableIterator<never, undefined, undefined> {
-    yield refuse()
+    yield this.refuse()
   }
 }

@@ -10,12 +10,11 @@ import { Adoption } from '../../engine/cluster/adoption/adoption.ts'
 import { isSole, type PeerSummary } from '../../engine/cluster/peer-types.ts'
 import type { FoundStore, Store } from '../../engine/recovery/store.ts'
 import type { Result } from '../../platform.ts'
-import { needsRooms } from '../options/needs-rooms.ts'
+import { needsRooms, wasInRoom } from '../options/needs-rooms.ts'
 import { replicaRow } from '../rows/backup-rows.ts'
 import { refuseReplica } from './replica-guard.ts'
 import type { RoomFacts, Sharing, SharingDeps, StagedData } from './sharing.ts'
 
-const wasInRoom = (): HarmonyError => needsRooms('a database that is in a room, or has begun to join one,')
 const hasCopy = (): HarmonyError => needsRooms('a database with the copy of a hosted room')
 
 /**

@@ -1,8 +1,7 @@
 /** Runs the conformance suites of the database in a page, through the public entry. */
 import { openDatabase } from '../../../platform/browser/page/entry.ts'
-import type { Database } from '../../../src/api/types.ts'
 import { databaseSuite } from '../../conformance/database-suite.ts'
-import type { Opening } from '../../conformance/fresh-databases.ts'
+import { type Opening, reused } from '../../conformance/fresh-databases.ts'
 import { lockingSuite } from '../../conformance/locking-suite.ts'
 import { pastSuite } from '../../conformance/past-suite.ts'
 import { preparedSuite } from '../../conformance/prepared-suite.ts'
@@ -13,8 +12,6 @@ import { type Outcome, runAll } from '../vitest-in-page.ts'
 let suites = 0
 /** A suite opens many databases, and V8 collects garbage whenever one allocates 64 MiB. */
 const smallCacheBytes = 4 * 1024 * 1024
-/** A database with more keys is not emptied. */
-const keysMax = 500
 
 const rules = {
   'the database': databaseSuite,
@@ -23,30 +20,6 @@ const rules = {
   'prepared transactions': preparedSuite,
   'past versions': pastSuite,
   watches: watchSuite,
-}
-
-/**
- * Starting a worker takes ten times as long as most rules. So a database that a test leaves in good
- * order is emptied and used again.
- */
-function reused(opening: () => Promise<Database>): Opening & { close(): Promise<unknown> } {
-  const idle: Database[] = []
-  const takeBack = async (db: Database): Promise<boolean> => {
-    try {
-      if (db.status().transactions.active > 0 || (await db.prepared.list()).length > 0) return false
-      const entries = await db.scan({}, { limit: keysMax }).toArray()
-      if (entries.length === keysMax) return false
-      if (entries.length > 0) await db.batch(entries.map(({ key }) => ({ type: 'delete', key })))
-    } catch {
-      return false // The test has closed it.
-    }
-    idle.push(db)
-    return true
-  }
-  return Object.assign(async (unused: boolean) => (unused ? undefined : idle.pop()) ?? opening(), {
-    takeBack,
-    close: () => Promise.all(idle.map(db => db.close())),
-  })
 }
 
 export async function suite(

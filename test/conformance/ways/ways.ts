@@ -37,11 +37,24 @@ const { export: _, 'conflicts of a merge': __, ...member } = guest
 /** No host answers for it. */
 const peer: Lacks = { calls: 'VALIDATION' }
 
+/** `harmonydb/local` has no code of rooms (LOCAL3). */
+const store: Lacks = {
+  ...peer,
+  'blocking guests': 'VALIDATION',
+  'list of guests': 'VALIDATION',
+  diagnosis: 'VALIDATION',
+  'conflicts of a merge': 'VALIDATION',
+  sharing: 'VALIDATION',
+  'joining by link': 'VALIDATION',
+  'leaving the room': 'VALIDATION',
+}
+
 export const ways = {
   Node: peer,
   worker: peer,
   page: peer,
   'another tab': peer,
+  store,
   follower: peer,
   'device with a witness': peer,
   'client whose holder changes': peer,

@@ -1,6 +1,6 @@
 // @vitest-environment-options { "isolated": "api/page-options" }
 import { afterEach, expect, it, vi } from 'vitest'
-import { openDatabase } from '../../../platform/browser/page/open-on-demand.ts'
+import { openDatabase } from '../../../platform/browser/page/main-calls.ts'
 
 afterEach(() => {
   vi.unstubAllGlobals()

@@ -35,6 +35,13 @@ const isRunning = ({ state: { role } }: Tab): boolean => role.is !== 'frozen' &&
 
 const releaseOf = ({ state: { level, oldest } }: Tab) => ({ protocol: 17, level, oldest })
 
+/** In Safari, a hidden tab may have asked while the store's tab was visible. It asks again. */
+function isPassedOver({ tabs }: World, { state }: Tab): boolean {
+  if (state.announcesFreeze || state.isLocal || state.role.is !== 'seeking') return false
+  const isCalm = tabs.every(({ inbox }) => inbox.length === 0)
+  return isCalm && tabs.some(({ state: other }) => other.role.is === 'holder' && other.isLocal && !other.isVisible)
+}
+
 function must(holds: boolean, rule: string): void {
   if (!holds) throw new Error(rule)
 }
@@ -48,7 +55,9 @@ function broadcast(world: World, notice: Notice, from?: number): void {
 }
 
 function announce(world: World, at: number): void {
-  broadcast(world, { type: 'serving', holder: holderName(world, at), ...releaseOf(world.tabs[at]!) }, at)
+  const tab = world.tabs[at]!
+  const type = tab.state.isLocal ? 'servingLocal' : 'serving'
+  broadcast(world, { type, holder: holderName(world, at), ...releaseOf(tab) }, at)
 }
 
 function run(world: World, at: number, effect: TabEffect): void {
@@ -105,7 +114,7 @@ function explorer(machine: Machine) {
       if (world.queue[0] === at && tab.peer === undefined) sending({ type: 'granted' })
       if (tab.link !== undefined && serverOf(world, tab.link) === undefined) sending({ type: 'unlinked' })
       else if (is === 'linking') sending({ type: 'linked' })
-      if (is === 'resting') sending({ type: 'tick' })
+      if (is === 'resting' || isPassedOver(world, tab)) sending({ type: 'tick' })
       if (tab.peer === 'starting') {
         moves.push(next => {
           next.tabs[at]!.peer = 'serving'
@@ -165,6 +174,7 @@ function checkAlways(world: World): void {
     must(isRunning(tab) || isIdle, 'SHARE2: a tab that does not run has nothing')
     const maySleep = role.is === 'client' && (announcesFreeze || !isVisible)
     must(!maySleep || !world.queue.includes(at), 'SHARE2: a client that may be frozen does not queue')
+    must(tab.state.isLocal || !serverOf(world, tab.link)?.state.isLocal, 'LOCAL4: only local tabs link to a store')
     must(
       Math.abs((serverOf(world, tab.link)?.state.level ?? level) - level) <= 1,
       'SHARE4: linked releases are neighbours',
@@ -178,14 +188,21 @@ function checkAtRest(world: World): void {
   const [holder, ...others] = running.filter(({ state }) => state.role.is === 'holder')
   must(holder !== undefined && others.length === 0, 'SHARE3: there is one holder')
   for (const tab of running.filter(tab => tab !== holder)) {
+    const { announcesFreeze, isVisible, isLocal } = tab.state
+    if (holder!.state.isLocal && !isLocal) {
+      must(!announcesFreeze && !isVisible && holder!.state.isVisible, 'LOCAL4: a store yields')
+      continue
+    }
     must(tab.state.role.is === 'client' && serverOf(world, tab.link) === holder, 'SHARE3: the others are its clients')
-    const { announcesFreeze, isVisible } = tab.state
     must(announcesFreeze || !isVisible || holder!.state.isVisible, 'SHARE3: in Safari, a visible tab holds')
   }
 }
 
-const inChromium = (level = 5): TabState => newTab({ level, oldest: level - 1, announcesFreeze: true, isVisible: true })
-const inSafari = (isVisible: boolean): TabState => newTab({ level: 5, oldest: 4, announcesFreeze: false, isVisible })
+const inChromium = (level = 5): TabState =>
+  newTab({ level, oldest: level - 1, announcesFreeze: true, isVisible: true, isLocal: false })
+const inSafari = (isVisible: boolean): TabState =>
+  newTab({ level: 5, oldest: 4, announcesFreeze: false, isVisible, isLocal: false })
+const local = (tab: TabState): TabState => ({ ...tab, isLocal: true })
 
 const setups = {
   'two tabs': [[inChromium(), inChromium()], 3],
@@ -193,10 +210,14 @@ const setups = {
   'two tabs in Safari': [[inSafari(false), inSafari(true)], 2],
   'two releases in a row': [[inChromium(5), inChromium(6)], 3],
   'a release and the one after next': [[inChromium(5), inChromium(7)], 3],
+  'two local tabs': [[local(inChromium()), local(inChromium())], 2],
+  'a local tab and another': [[local(inChromium(6)), inChromium(5)], 3],
+  'two local tabs and another': [[local(inChromium()), local(inChromium()), inChromium()], 0],
+  'a local tab and another in Safari': [[local(inSafari(true)), inSafari(false)], 2],
 } as const
 
 describe('the machine of a shared tab', () => {
-  it.each(Object.entries(setups))('keeps SHARE1 to SHARE4 in every order: %s', (_, [tabs, budget]) => {
+  it.each(Object.entries(setups))('keeps SHARE1 to SHARE4 and LOCAL4 in every order: %s', (_, [tabs, budget]) => {
     expect(explorer(step)(tabs, budget)).toBeGreaterThan(100)
   })
 
@@ -217,6 +238,22 @@ describe('the machine of a shared tab', () => {
   ] as const)('is found out if %s lacks the effect %s', (event, effect, setup, rule) => {
     const [tabs, budget] = setups[setup]
     expect(() => explorer(without(event, effect))(tabs, budget)).toThrow(rule)
+  })
+
+  const hearing =
+    (change: (notice: Notice) => Notice): Machine =>
+    (state, event) =>
+      step(state, event.type === 'heard' ? { ...event, notice: change(event.notice) } : event)
+
+  const asLocal = (notice: Notice): Notice => (notice.type === 'seeking' ? { ...notice, isLocal: true } : notice)
+  const asWhole = (notice: Notice): Notice => (notice.type === 'servingLocal' ? { ...notice, type: 'serving' } : notice)
+
+  it.each<[string, (notice: Notice) => Notice]>([
+    ['a store yields', asLocal],
+    ['only local tabs link to a store', notice => asWhole(asLocal(notice))],
+  ])('is found out unless %s', (rule, change) => {
+    const [tabs, budget] = setups['a local tab and another']
+    expect(() => explorer(hearing(change))(tabs, budget)).toThrow(`LOCAL4: ${rule}`)
   })
 
   it('tells each waiting tab once that another holder keeps the slot', () => {
