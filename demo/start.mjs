@@ -80,10 +80,10 @@ function end(text, status) {
 /** Rebuilds outputs that are older than their sources. */
 function build() {
   const shared = ['src', 'platform', 'tools', 'integrations', 'package.json', 'package-lock.json']
-  if (isStale('dist/node/cli.js', [...shared, 'scripts', 'tsup.config.ts'])) {
+  if (isStale('dist/node/cli.js', [...shared, 'scripts', 'tsdown.config.ts'])) {
     console.log('building the library')
     // The demo does not need the type declarations.
-    node('node_modules/tsup/dist/cli-default.js', '--no-dts')
+    node('node_modules/tsdown/dist/run.mjs', '--no-dts')
   }
   if (isStale('dist/demo/index.html', [...shared, 'demo'])) {
     console.log('building the demo')

@@ -67,7 +67,7 @@ export default defineConfig({
   build: {
     outDir: here('../dist/demo'),
     emptyOutDir: true,
-    target: 'es2022',
+    target: 'es2024',
     sourcemap: true,
     // In kB. The core is one chunk.
     chunkSizeWarningLimit: 1000,

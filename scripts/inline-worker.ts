@@ -2,116 +2,84 @@
  * Builds the browser's worker as one classic script, and puts it as a string into the module that
  * the page imports (`platform/browser/page/inlined-worker.ts`).
  */
-import { build, type Metafile, type Plugin } from 'esbuild'
-import { minifySync, parseSync } from 'vite'
-
-export const browserTarget = 'es2022'
+import { resolve } from 'node:path'
+import { build, type OutputChunk, type Plugin } from 'rolldown'
+import { minifySync } from 'rolldown/utils'
+import { browserTarget, withNames } from './minified.ts'
 
 export interface BuiltWorker {
   readonly source: string
-  readonly metafile: Metafile
+  readonly chunk: OutputChunk
 }
 
 /**
  * `src/index.ts` also names code of the page, which has dynamic imports. The worker calls none of
- * it, but esbuild would bundle the imported modules all the same.
+ * it, so the imported modules need not be read.
  */
 const withoutDynamicImports: Plugin = {
   name: 'without-dynamic-imports',
-  setup({ onResolve }) {
-    onResolve({ filter: /^\./ }, ({ path, kind }) => (kind === 'dynamic-import' ? { path, external: true } : undefined))
-  },
+  resolveDynamicImport: id => ({ id, external: true }),
+}
+
+const deflateModules: Readonly<Record<string, string>> = {
+  '\0lazy-deflate': `
+    export const lazyDeflate = (...given) => require('used-deflate').deflateSync(...given)
+    export function LazyInflate(...given) { return new (require('used-deflate').Inflate)(...given) }
+    export { lazyDeflate as deflateSync, LazyInflate as Inflate }`,
+  // Requiring the package itself would keep all of its exports.
+  '\0used-deflate': `export { deflateSync, Inflate } from 'fflate/browser'`,
 }
 
 /**
  * fflate computes its tables while it loads, which takes as long as all other modules together.
- * Only links need it, and esbuild runs a module that is required at the first call.
+ * Only links need it, and the bundler runs a module that is required at the first call.
  */
 const deflateOnDemand: Plugin = {
   name: 'deflate-on-demand',
-  setup({ onResolve, onLoad }) {
-    const namespace = 'deflate'
-    const modules: Record<string, string> = {
-      'fflate/browser': `
-        const lazyDeflate = (...given) => require('used').deflateSync(...given)
-        function LazyInflate(...given) { return new (require('used').Inflate)(...given) }
-        export { lazyDeflate as deflateSync, LazyInflate as Inflate }`,
-      // Requiring the package itself would keep all of its exports.
-      used: `export { deflateSync, Inflate } from 'fflate/browser'`,
-    }
-    onResolve({ filter: /^fflate\/browser$/, namespace: 'file' }, ({ path }) => ({ path, namespace }))
-    onResolve({ filter: /^used$/, namespace }, ({ path }) => ({ path, namespace }))
-    onLoad({ filter: /./, namespace }, ({ path }) => ({ contents: modules[path]!, resolveDir: process.cwd() }))
+  resolveId: {
+    filter: { id: /^(fflate\/browser|used-deflate)$/ },
+    handler(id, importer) {
+      if (importer === '\0used-deflate') return this.resolve(id, import.meta.filename)
+      return id === 'used-deflate' ? '\0used-deflate' : '\0lazy-deflate'
+    },
   },
+  load: { filter: { id: /^\0(lazy|used)-deflate$/ }, handler: id => deflateModules[id] },
 }
 
-/**
- * esbuild declares a module's constants with `var`, and the minifier inlines no `var`. So numbers
- * and strings get `let`, which saves 1 %. The rest keeps `var`, whose reads need no check.
- */
-function withInlinableConstants(bundle: string): string {
-  let [result, copied] = ['', 0]
-  for (const statement of parseSync('worker.js', bundle).program.body) {
-    if (statement.type !== 'VariableDeclaration') continue
-    result += bundle.slice(copied, statement.start)
-    for (const { init, start, end } of statement.declarations) {
-      const isInlinable = init?.type === 'Literal' || init?.type === 'BinaryExpression'
-      result += `${isInlinable ? 'let' : statement.kind} ${bundle.slice(start, end)};`
-    }
-    copied = statement.end
-  }
-  return result + bundle.slice(copied)
-}
-
-/**
- * An app's bundler cannot minify a string. The output of Vite's minifier is 3 % smaller after gzip
- * than that of esbuild. Functions and classes keep their names for stack traces, which costs 4 %.
- *
- * One character beyond Latin-1 makes a browser keep the whole script with two bytes for each. The
- * minifier escapes none in tagged templates and legal comments, so a test checks the result.
- */
+/** An app's bundler cannot minify a string. */
 function minified(script: string): string {
-  const keepNames = { function: true, class: true }
-  const { code, errors } = minifySync('worker.js', script, {
-    mangle: { keepNames },
-    compress: { target: browserTarget, keepNames },
-    codegen: { legalComments: 'inline', asciiOnly: true },
-  })
+  const { code, errors } = minifySync('worker.js', `"use strict";${script}`, withNames)
   if (errors.length > 0) throw new Error(`the worker cannot be minified: ${errors[0]!.message}`)
-  return code
-}
-
-async function buildWorker(): Promise<BuiltWorker> {
-  const { outputFiles, metafile } = await build({
-    entryPoints: ['platform/browser/worker/entry.ts'],
-    bundle: true,
-    write: false,
-    minifySyntax: true,
-    format: 'esm',
-    platform: 'browser',
-    target: browserTarget,
-    legalComments: 'inline',
-    metafile: true,
-    // Otherwise the name of each field is in the script twice.
-    tsconfigRaw: { compilerOptions: { alwaysStrict: true, useDefineForClassFields: false } },
-    plugins: [withoutDynamicImports, deflateOnDemand],
-  })
-  const script = `"use strict";(()=>{${withInlinableConstants(outputFiles[0]!.text)}})()`
-  if (/(?<![.\w$])import\("/.test(script))
+  if (/(?<![.\w$])import\(["`]\./.test(code))
     throw new Error('the worker calls import(), but a worker from blob: cannot find the files of the package')
-  return { source: `${minified(script)}\n`, metafile }
+  return `${code}\n`
 }
 
-export const inlinedWorker = (onBuilt: (worker: BuiltWorker) => void = () => {}): Plugin => ({
+export async function buildWorker(): Promise<BuiltWorker> {
+  const { output } = await build({
+    input: resolve(import.meta.dirname, '../platform/browser/worker/entry.ts'),
+    platform: 'browser',
+    tsconfig: false,
+    // Otherwise the name of each field is in the script twice.
+    transform: {
+      target: browserTarget,
+      assumptions: { setPublicClassFields: true },
+      typescript: { removeClassFieldsWithoutInitializer: true },
+    },
+    plugins: [withoutDynamicImports, deflateOnDemand],
+    write: false,
+    output: { comments: { legal: true, annotation: true, jsdoc: false } },
+  })
+  const [chunk] = output
+  return { source: minified(`(()=>{${chunk.code}\n})()`), chunk }
+}
+
+export const inlinedWorker = (built: () => Promise<BuiltWorker>): Plugin => ({
   name: 'inlined-worker',
-  setup({ onLoad }) {
-    onLoad({ filter: /platform[\\/]browser[\\/]page[\\/]inlined-worker\.ts$/ }, async () => {
-      const { source, metafile } = await buildWorker()
-      onBuilt({ source, metafile })
-      // Otherwise stack traces have a random `blob:` address.
-      const named = `${source}//# sourceURL=harmonydb/worker.js`
-      const contents = `export const workerScript = ${JSON.stringify(named)}`
-      return { contents, loader: 'js', watchFiles: Object.keys(metafile.inputs) }
-    })
+  load: {
+    filter: { id: /platform[\\/]browser[\\/]page[\\/]inlined-worker\.ts$/ },
+    // Without the comment, stack traces have a random `blob:` address.
+    handler: async () =>
+      `export const workerScript = ${JSON.stringify(`${(await built()).source}//# sourceURL=harmonydb/worker.js`)}`,
   },
 })

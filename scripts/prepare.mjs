@@ -11,7 +11,7 @@ const root = fileURLToPath(new URL('..', import.meta.url))
 const { npm_config_user_agent: agent = '', npm_package_resolved: packed } = process.env
 // npm names the package only while it packs. Other package managers have no such mark.
 const isPacking = packed !== undefined || !agent.startsWith('npm/')
-const bundler = `${root}node_modules/tsup/dist/cli-default.js`
+const bundler = `${root}node_modules/tsdown/dist/run.mjs`
 
 if (isPacking && !existsSync(`${root}dist/node/index.d.ts`) && existsSync(bundler)) {
   const { status } = spawnSync(process.execPath, [bundler], { cwd: root, stdio: 'inherit' })

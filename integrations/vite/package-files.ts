@@ -12,7 +12,7 @@ export const browserFile = (name: string): string => `${posix.dirname(workerFile
 /** The name of a module without its hash, such as `open`. Undefined for other modules. */
 export const partOf = (id: string): string | undefined =>
   posix.dirname(normalizePath(id)) === posix.dirname(workerFile())
-    ? posix.basename(normalizePath(id)).replace(/(-[A-Z\d]{8})?\.js$/, '')
+    ? posix.basename(normalizePath(id)).replace(/(-[a-z\d]{8})?\.js$/, '')
     : undefined
 
 export const chunksOf = (bundle: Rollup.OutputBundle): Rollup.OutputChunk[] =>

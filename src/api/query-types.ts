@@ -123,12 +123,12 @@ type Paths<T, Left extends readonly unknown[]> = Left extends readonly [unknown,
       : never
     : never
   : never
-type At<T, P> = unknown extends T
+type AtPath<T, P> = unknown extends T
   ? unknown
   : P extends FieldNames<T>
     ? Field<T, P>
     : P extends `${infer F}.${infer Rest}`
-      ? At<unknown extends Field<T, F> ? unknown : Nested<Field<T, F>>, Rest>
+      ? AtPath<unknown extends Field<T, F> ? unknown : Nested<Field<T, F>>, Rest>
       : never
 
 /**
@@ -144,7 +144,7 @@ type At<T, P> = unknown extends T
  */
 export type Where<T> = {
   readonly [P in Path<T> | 'or']?:
-    | (P extends Path<T> ? Test<Compared<At<T, P>>> : never)
+    | (P extends Path<T> ? Test<Compared<AtPath<T, P>>> : never)
     | ('or' extends P ? readonly Where<T>[] : never)
 }
 type Path<T> = Paths<T, [1, 2, 3, 4]>

@@ -14,9 +14,9 @@ const isForHelp = args.includes('--help') || args.includes('-h')
 if (!existsSync(join(root, 'node_modules/esbuild'))) installPackages()
 const isBuilt = ['node', 'browser'].every(name => existsSync(join(root, 'dist', name, 'index.js')))
 if (!isBuilt && !args.includes('--module') && !isForHelp) {
-  console.error('building HarmonyDB (tsup)')
-  const tsup = join(root, 'node_modules/tsup/dist/cli-default.js')
-  const { status } = spawnSync(process.execPath, [tsup], { cwd: root, stdio: ['ignore', 2, 2] })
+  console.error('building HarmonyDB (tsdown)')
+  const tsdown = join(root, 'node_modules/tsdown/dist/run.mjs')
+  const { status } = spawnSync(process.execPath, [tsdown], { cwd: root, stdio: ['ignore', 2, 2] })
   if (status !== 0) process.exit(1)
 }
 

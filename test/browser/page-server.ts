@@ -11,77 +11,58 @@ import http from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { relative, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { build, type Plugin } from 'esbuild'
-import { fewFiles } from '../../scripts/few-files.ts'
-import { inlinedWorker } from '../../scripts/inline-worker.ts'
+import { build, type Plugin } from 'rolldown'
+import { type BuiltWorker, buildWorker, inlinedWorker } from '../../scripts/inline-worker.ts'
+import { browserTarget } from '../../scripts/minified.ts'
+import { rawFiles } from '../../scripts/raw-files.ts'
+import { pageSplitting } from '../../scripts/splitting.ts'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
 
 /** In a bundle, `import.meta.url` is wrong, so each module gets its own address. */
 const ownPlaces: Plugin = {
   name: 'own-places',
-  setup({ onLoad }) {
-    onLoad({ filter: /\.ts$/ }, async ({ path }) => {
-      const text = await readFile(path, 'utf8')
-      if (!text.includes('import.meta.url')) return undefined
+  transform: {
+    filter: { id: /\.ts$/, code: 'import.meta.url' },
+    handler(text, path) {
       const place = JSON.stringify(`/${relative(root, path).split(sep).join('/')}`)
-      return { contents: text.replaceAll('import.meta.url', `new URL(${place}, import.meta.url).href`), loader: 'ts' }
-    })
+      return text.replaceAll('import.meta.url', `new URL(${place}, import.meta.url).href`)
+    },
   },
 }
 
-/** The module that contains the worker, as in the package: the tests run the worker of users. */
-async function buildWorker(): Promise<string> {
-  const { outputFiles } = await build({
-    absWorkingDir: root,
-    entryPoints: ['platform/browser/page/inlined-worker.ts'],
-    bundle: true,
-    write: false,
-    format: 'esm',
-    plugins: [inlinedWorker()],
-  })
-  return outputFiles[0]?.text ?? ''
-}
-
-let worker: Promise<string> | undefined
-
-/** Built once for all pages, because it takes longer than all else. */
-const sameWorker: Plugin = {
-  name: 'same-worker',
-  setup({ onLoad }) {
-    onLoad({ filter: /[\\/]page[\\/]inlined-worker\.ts$/ }, async () => {
-      worker ??= buildWorker()
-      return { contents: await worker, loader: 'js' }
-    })
-  },
-}
+/** The tests run the worker of users. It is built once, because it takes longer than all else. */
+let worker: Promise<BuiltWorker> | undefined
 
 /** By path. */
 const modules = new Map<string, Promise<Uint8Array>>()
-/** What esbuild has written, by path. */
+/** What the bundler has written, by path. */
 const chunks = new Map<string, Uint8Array>()
 
 async function bundled(module: string): Promise<Uint8Array> {
-  const splitting = /\/page\/(local-)?entry\.ts/.test(await readFile(`${root}${module.slice(1)}`, 'utf8'))
-  const { outputFiles } = await build({
-    absWorkingDir: root,
-    entryPoints: [`.${module}`],
-    bundle: true,
+  const isSplit = /\/page\/(local-)?entry\.ts/.test(await readFile(`${root}${module.slice(1)}`, 'utf8'))
+  const { output } = await build({
+    cwd: root,
+    input: `.${module}`,
     write: false,
-    splitting,
-    outdir: root,
-    outbase: root,
-    chunkNames: 'chunks/[name]-[hash]',
-    format: 'esm',
     platform: 'browser',
-    target: 'es2022',
+    tsconfig: 'tsconfig.base.json',
+    transform: { target: browserTarget },
     logLevel: 'silent',
-    loader: { '.css': 'text' },
-    alias: { vitest: './test/browser/vitest-in-page.ts' },
-    plugins: [sameWorker, ...(splitting ? [fewFiles] : []), ownPlaces],
+    preserveEntrySignatures: 'allow-extension',
+    resolve: { alias: { vitest: `${root}test/browser/vitest-in-page.ts` } },
+    plugins: [inlinedWorker(() => (worker ??= buildWorker())), rawFiles, ownPlaces],
+    output: {
+      codeSplitting: isSplit && pageSplitting,
+      entryFileNames: module.slice(1),
+      chunkFileNames: 'chunks/[name]-[hash].js',
+      hashCharacters: 'base36',
+      comments: false,
+    },
   })
-  for (const { path, contents } of outputFiles) chunks.set(`/${relative(root, path).split(sep).join('/')}`, contents)
-  return chunks.get(module.replace(/\.ts$/, '.js'))!
+  const encoded = (code: string) => new TextEncoder().encode(code)
+  for (const file of output) if (file.type === 'chunk') chunks.set(`/${file.fileName}`, encoded(file.code))
+  return chunks.get(module)!
 }
 
 /** The server of `modules.config.ts`, in the processes that run the tests. */

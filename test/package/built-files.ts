@@ -1,6 +1,6 @@
 /**
  * What each step makes a browser load, from the build's own list of files and modules, which
- * `tsup.config.ts` notes.
+ * `tsdown.config.ts` notes.
  */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -8,14 +8,14 @@ import { gzipSync } from 'node:zlib'
 import { root } from './packing.ts'
 
 interface BuiltFile {
-  readonly imports: readonly { readonly path: string; readonly kind: string; readonly external?: boolean }[]
-  readonly inputs: Readonly<Record<string, { readonly bytesInOutput: number }>>
-  readonly entryPoint?: string
+  readonly imports: readonly string[]
+  readonly dynamicImports: readonly string[]
+  readonly modules: Part['modules']
 }
 
 export interface Part {
   readonly gzipKiB: number
-  /** Bytes by module, counted before the names of variables are shortened. */
+  /** Bytes by module, counted before they are minified. */
   readonly modules: Readonly<Record<string, number>>
 }
 
@@ -24,18 +24,19 @@ const files = (build: 'page' | 'worker' = 'page'): Readonly<Record<string, Built
 
 /** What the browser's files import from elsewhere. */
 export const foreignImports = (): readonly string[] =>
-  [files(), files('worker')]
-    .flatMap(built => Object.values(built))
-    .flatMap(({ imports }) => imports.filter(({ external }) => external).map(({ path }) => path))
+  [files(), files('worker')].flatMap(built =>
+    Object.values(built)
+      .flatMap(({ imports, dynamicImports }) => [...imports, ...dynamicImports])
+      .filter(name => !(name in built)),
+  )
 
 /** The files that `import()` of this module loads. */
 export function filesOf(module: string): ReadonlySet<string> {
   const all = files()
-  const start = Object.keys(all).find(name => all[name]?.entryPoint === module)
-  if (start === undefined) throw new Error(`no built file begins with ${module}: npm run build first`)
+  const start = Object.keys(all).find(name => module in all[name]!.modules)
+  if (start === undefined) throw new Error(`no built file has ${module}: npm run build first`)
   const found = new Set([start])
-  for (const name of found)
-    for (const { path, kind } of all[name]?.imports ?? []) if (kind === 'import-statement') found.add(path)
+  for (const name of found) for (const imported of all[name]!.imports) found.add(imported)
   return found
 }
 
@@ -45,19 +46,14 @@ export const workerPart = (): Part => ({
   modules: modulesOf(Object.values(files('worker'))),
 })
 
-const modulesOf = (built: readonly Pick<BuiltFile, 'inputs'>[]): Part['modules'] => {
-  const modules: Record<string, number> = {}
-  for (const { inputs } of built)
-    for (const [module, { bytesInOutput }] of Object.entries(inputs))
-      if (bytesInOutput > 0) modules[module] = (modules[module] ?? 0) + bytesInOutput
-  return modules
-}
+const modulesOf = (built: readonly BuiltFile[]): Part['modules'] =>
+  Object.fromEntries(built.flatMap(({ modules }) => Object.entries(modules)).filter(([, bytes]) => bytes > 0))
 
 /** @param known Files that have been loaded before. */
 export function sizeOf(names: ReadonlySet<string>, known: ReadonlySet<string> = new Set()): Part {
   const all = files()
   const added = [...names].filter(name => !known.has(name))
-  const bytes = added.reduce((sum, name) => sum + gzipSync(readFileSync(join(root, name))).length, 0)
+  const bytes = added.reduce((sum, name) => sum + gzipSync(readFileSync(join(root, 'dist/browser', name))).length, 0)
   return { gzipKiB: bytes / 1024, modules: modulesOf(added.map(name => all[name] as BuiltFile)) }
 }
 

@@ -12,7 +12,8 @@ const folder = realpathSync(mkdtempSync(join(tmpdir(), 'harmonydb-doc-comments-'
 const entries = [...new Set(readFileSync(join(root, 'package.json'), 'utf8').match(/dist\/[\w/]+\.d\.ts/g))].map(path =>
   join(root, path),
 )
-const repeated = entries.flatMap(path => commentExamples(readFileSync(path, 'utf8')))
+const shared = join(root, 'dist/node/types.d.ts')
+const repeated = [...entries, shared].flatMap(path => commentExamples(readFileSync(path, 'utf8')))
 const examples = [...new Map(repeated.map(one => [one.text, one])).values()].map((one, at) => ({
   ...one,
   dir: join(folder, `example-${at}`),

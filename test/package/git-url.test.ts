@@ -46,12 +46,12 @@ it('npm builds it, in production too', () => {
   const bundler = join(repository, 'bundler')
   mkdirSync(join(bundler, 'dist'), { recursive: true })
   cpSync(join(root, 'scripts'), join(repository, 'scripts'), { recursive: true })
-  const devDependencies = { tsup: 'file:./bundler' }
+  const devDependencies = { tsdown: 'file:./bundler' }
   writeFileSync(join(repository, 'package.json'), JSON.stringify({ ...rest, devDependencies }))
   writeFileSync(join(repository, '.gitignore'), 'node_modules\n/dist\n')
-  writeFileSync(join(bundler, 'package.json'), '{"name":"tsup","version":"1.0.0"}')
-  const script = `const fs = require('fs'); fs.mkdirSync('dist/node', { recursive: true }); fs.writeFileSync('dist/node/index.js', '')`
-  writeFileSync(join(bundler, 'dist/cli-default.js'), script)
+  writeFileSync(join(bundler, 'package.json'), '{"name":"tsdown","version":"1.0.0"}')
+  const script = `import fs from 'node:fs'; fs.mkdirSync('dist/node', { recursive: true }); fs.writeFileSync('dist/node/index.js', '')`
+  writeFileSync(join(bundler, 'dist/run.mjs'), script)
   commit()
   expect(existsSync(join(install(join(folder, 'quick')), 'node/index.js'))).toBe(true)
   rmSync(repository, { recursive: true })

@@ -108,13 +108,21 @@ describe('the tarball', () => {
       const exported = Object.keys((await import(join(installed, `dist/${platform}/index.js`))) as object).sort()
       const declarations = readFileSync(join(installed, `dist/${platform}/index.d.ts`), 'utf8')
       const [, list = ''] = /^export \{ ([^}]*) \};?$/m.exec(declarations) ?? []
-      const values = list.split(', ').filter(name => !name.startsWith('type '))
-      const declared = values.map(name => name.replace(/^\w+ as /, ''))
-      expect(declared.sort()).toEqual(exported)
+      const passedOn = list.split(', ').filter(name => !name.startsWith('type '))
+      const own = Array.from(declarations.matchAll(/^export declare (?:const|function) (\w+)/gm), match => match[1])
+      const declared = new Set([...passedOn.map(name => name.replace(/^\S+ as /, '')), ...own])
+      expect([...declared].sort()).toEqual(exported)
       return exported
     }
     const onlyInNode = ['startSignalingServer']
     expect((await names('node')).filter(name => !onlyInNode.includes(name))).toEqual(await names('browser'))
+  })
+
+  // The bundler then also renames some uses of the key, and they mean the other type.
+  it('declares no renamed type that is also the key of a mapped type', () => {
+    const text = readFileSync(join(installed, 'dist/node/types.d.ts'), 'utf8')
+    const keys = [...text.matchAll(/\[(\w+) in /g)].map(match => match[1])
+    expect(keys.filter(key => text.includes(`${key}$1`))).toEqual([])
   })
 
   it('loads nothing of collections in Node for an app that has none (`sizes.test.ts` is about browsers)', () => {
@@ -124,7 +132,7 @@ describe('the tarball', () => {
       // Not `import()`, which loads a module only where it is called.
       for (const [, found = ''] of text.matchAll(/^(?:import|export)\b[^'"]*?["']\.\/([\w-]+\.js)["']/gm))
         loaded.add(found)
-      expect(text, name).not.toContain('class IndexBuilder')
+      expect(text, name).not.toContain('IndexBuilder')
     }
     const all = readdirSync(join(installed, 'dist/node')).filter(name => name.endsWith('.js'))
     const layer = all.filter(name => readFileSync(join(installed, 'dist/node', name), 'utf8').includes('IndexBuilder'))

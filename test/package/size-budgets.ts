@@ -6,7 +6,9 @@ export const notes = new URL('sizes.json', import.meta.url)
 
 const imported = filesOf('platform/browser/page/entry.ts')
 /** By `openRoom`, which loads a little more than `openDatabase`. */
-const opened = new Set([...filesOf('platform/browser/page/open.ts'), ...filesOf('platform/browser/page/rooms.ts')])
+const opened = new Set(
+  ['open', 'with-rooms', 'rooms'].flatMap(part => [...filesOf(`platform/browser/page/${part}.ts`)]),
+)
 export const all = new Set([...imported, ...opened])
 /** This script also has what several later parts share. */
 const withLive = filesOf('src/app/live/live-page.ts')

@@ -47,7 +47,7 @@ import { fork } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import http from 'node:http'
 import { tmpdir } from 'node:os'
-import { join, resolve } from 'node:path'
+import { basename, dirname, join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { build, transform } from 'esbuild'
 import { chromium } from 'playwright-core'
@@ -233,12 +233,15 @@ function declarations() {
     ...['locks', 'cloudflare'].map(entry => [entry, `${entry}/index.d.ts`]),
     ...['host', 'vite'].map(entry => [entry, `node/${entry}.d.ts`]),
     ...['react', 'vue'].map(entry => [entry, `bindings/${entry}.d.ts`]),
-    ['bindings', `bindings/${readdirSync(join(dist, 'bindings')).find(name => /-.*\.d\.ts$/.test(name))}`],
   ])
   const files = {}
-  for (const [name, source] of Object.entries(sources)) {
-    // The types that both bindings share are in a file with a generated name.
-    const text = readFileSync(join(dist, source), 'utf8').replace(/from '\.\/.*\.js'/, "from './bindings.js'")
+  const pending = new Map(Object.entries(sources))
+  for (const [name, source] of pending) {
+    // The types that entries share are in further files, and the fixture has no folders.
+    const text = readFileSync(join(dist, source), 'utf8').replace(/from ["'](\..*)\.js["']/g, (_, path) => {
+      pending.set(basename(path), join(dirname(source), `${path}.d.ts`))
+      return `from './${basename(path)}.js'`
+    })
     files[`${name}.d.ts`] = new TextEncoder().encode(text)
   }
   return files

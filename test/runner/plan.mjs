@@ -32,7 +32,7 @@ import { filesOf, tiers } from './selection.mjs'
  * @type {Record<string, Part>}
  */
 const parts = {
-  build: { command: ['tsup/dist/cli-default.js'] },
+  build: { command: ['tsdown/dist/run.mjs'] },
   page: { command: ['vite/bin/vite.js', 'build', 'demo', '--logLevel', 'warn'], needs: ['build'] },
   simulation: { vitest: 'simulation' },
   browser: { playwright: ['browser'], needs: ['build', 'page'] },

@@ -52,7 +52,7 @@ test('each page starts the worker from its own address, under the file names of 
 
 /** The addresses of the starter, of the worker, and of the part `open`. */
 const namedIn = (html: string) =>
-  [/src="([^"]*early-start[^"]*)"/, /data-worker="([^"]*)"/, /href="([^"]*\/)open-[A-Z\d]{8}/].map(
+  [/src="([^"]*early-start[^"]*)"/, /data-worker="([^"]*)"/, /href="([^"]*\/)open-[a-z\d]{8}/].map(
     one => one.exec(html)?.[1],
   )
 
@@ -82,7 +82,7 @@ test.each<[string, RenderBuiltAssetUrl, (string | undefined)[]]>([
   ],
   [
     'computed addresses for files that Vite names in no page',
-    file => (/open-[A-Z\d]{8}|early-start/.test(file) ? runtime : undefined),
+    file => (/open-[a-z\d]{8}|early-start/.test(file) ? runtime : undefined),
     [undefined, undefined, undefined],
   ],
 ])('a page follows a renderBuiltUrl with %s', async (_, renderBuiltUrl, named) => {

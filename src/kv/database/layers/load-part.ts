@@ -39,8 +39,10 @@ async function importAnew<T extends object>(error: Error, name: keyof T & string
     importedAnew.set(address, importing)
     importing.catch(() => importedAnew.delete(address))
   }
-  const part = (await importing) as T
-  if (!(name in part)) throw error
+  const file = await importing
+  // A file that also serves other parts has the exports of this one in an object.
+  const part = [file, ...Object.values(file)].find(one => name in Object(one))
+  if (part === undefined) throw error
   return part
 }
 

@@ -1,0 +1,79 @@
+/**
+ * Decides which modules share a built file.
+ *
+ * A bundler joins modules only if the same imports lead to them. One app would then load over
+ * thirty files. In a browser they compress badly and wait for each other's connection, and in Node
+ * each costs time at every start. So each part that most apps load gets one file, with all that it
+ * imports and that is not there yet. No such file has a module that only other parts need.
+ */
+import { resolve } from 'node:path'
+import type { ChunkingContext, CodeSplittingOptions, ModuleInfo } from 'rolldown'
+
+const source = (path: string): string => resolve(import.meta.dirname, '..', path)
+
+type Users = ReadonlyMap<string, ModuleInfo>
+
+/** The module, and all that lead to it. */
+function usersOf(module: string, graph: ChunkingContext, imports: 'static' | 'all' = 'static'): Users {
+  const [ids, users] = [new Set([module]), new Map<string, ModuleInfo>()]
+  for (const id of ids) {
+    const info = graph.getModuleInfo(id)
+    if (info === null) continue
+    users.set(id, info)
+    for (const user of imports === 'all' ? [...info.importers, ...info.dynamicImporters] : info.importers) ids.add(user)
+  }
+  return users
+}
+
+/** @param fileOf Null lets the bundler decide. An entry stays alone, to keep its exports. */
+const splitBy = (fileOf: (module: string, graph: ChunkingContext) => string | null): CodeSplittingOptions => ({
+  includeDependenciesRecursively: false,
+  groups: [{ debugName: 'parts', name: (id, graph) => (graph.getModuleInfo(id)?.isEntry ? null : fileOf(id, graph)) }],
+})
+
+const opening = source('platform/browser/page/open.ts')
+const live = source('src/app/live/live-page.ts')
+/** The main entry loads these with the opening. They must bring no later part along. */
+const withOpening = [source('platform/browser/page/with-rooms.ts'), source('platform/browser/page/rooms.ts')]
+
+/** Each of these parts, and those that no page loads without it. */
+const families = [
+  {
+    name: 'layer',
+    head: source('src/app/collections/layer.ts'),
+    others: [
+      source('src/app/collections/drafted/carried-edit.ts'),
+      source('src/app/collections/migrations/stepped-document.ts'),
+      source('src/app/collections/transfer/merge.ts'),
+      source('src/hosting/sync/replica/own-merge.ts'),
+      source('platform/browser/page/link-owner.ts'),
+    ],
+  },
+  {
+    name: 'drafts',
+    head: source('platform/browser/page/drafts.ts'),
+    others: [source('platform/browser/page/guest-drafts.ts')],
+  },
+]
+
+export const pageSplitting = splitBy((module, graph) => {
+  const users = usersOf(module, graph)
+  if (users.values().some(({ isEntry }) => isEntry)) return 'calls'
+  if (users.has(opening)) return 'open'
+  const family = families.find(({ head }) => users.has(head))
+  if (family === undefined && !users.has(live)) return null
+  if (withOpening.some(part => users.has(part))) return 'open'
+  if (family === undefined || users.has(live)) return 'live-page'
+  const parts = users.values().filter(({ dynamicImporters }) => dynamicImporters.length > 0)
+  // What other parts share with a family is small, and both families need live queries anyway.
+  return parts.every(({ id }) => id === family.head || family.others.includes(id)) ? family.name : 'live-page'
+})
+
+export const nodeSplitting = splitBy((module, graph) => {
+  if (!usersOf(module, graph).has(source('platform/node/entry.ts'))) return null
+  // The simulation runs in browsers, too.
+  return usersOf(module, graph, 'all').has(source('platform/simulation/entry.ts')) ? 'core' : 'platform'
+})
+
+/** The entries share the declarations of `src/`, so their types are the very same. */
+export const declarationSplitting = splitBy(module => (/\.tsbuild[\\/]src[\\/]/.test(module) ? 'types.d' : null))
