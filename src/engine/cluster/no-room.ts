@@ -3,18 +3,16 @@
  * peer that is alone, so that groups and the status need no case for it.
  */
 
-import type { PeerId } from '../../base/ids.ts'
 import type { Servers } from '../../base/readiness.ts'
 import type { Clock } from '../../platform.ts'
 import { Hub } from '../presence/hub.ts'
 import type { Links } from './network/links.ts'
-import type { PeerHealth } from './peer-types.ts'
+import type { LinksStatus, PeerHealth } from './peer-types.ts'
 import type { Revocation } from './revocation/revocation.ts'
 import type { WitnessClient } from './witness/client.ts'
 
 export type PeerLinks = Pick<
   Links,
-  | 'self'
   | 'open'
   | 'adverts'
   | 'pace'
@@ -23,9 +21,6 @@ export type PeerLinks = Pick<
   | 'closePresence'
   | 'end'
   | 'send'
-  | 'about'
-  | 'list'
-  | 'counters'
   | 'isCut'
   | 'qualityOf'
   | 'bulkBytesFrom'
@@ -40,19 +35,25 @@ export interface RoomParts {
   readonly servers: { status(health: PeerHealth, shown: PeerHealth): Servers | undefined }
 }
 
-export const noRoom = (self: PeerId, clock: Clock): RoomParts => ({
-  links: noLinks(self, clock),
+export const noRoom = (clock: Clock): RoomParts => ({
+  links: noLinks(clock),
   witness: {},
   revocation: { isSealed: false },
   servers: { status: nothing },
 })
 
+export const noLinksStatus = (): LinksStatus => ({
+  links: [],
+  servers: [],
+  essential: [],
+  frames: { sent: 0, received: 0, bytesSent: 0, bytesReceived: 0, bytesInFlight: 0 },
+})
+
 const nothing = (): undefined => undefined
 
-function noLinks(self: PeerId, clock: Clock): PeerLinks {
+function noLinks(clock: Clock): PeerLinks {
   let hub: Hub | undefined
   return {
-    self,
     open: false,
     adverts: new Map(),
     pace: 'busy',
@@ -71,11 +72,8 @@ function noLinks(self: PeerId, clock: Clock): PeerLinks {
     end: () => hub?.close(),
     send: () => false,
     isCut: () => false,
-    list: () => [],
-    counters: () => ({ sent: 0, received: 0, bytesSent: 0, bytesReceived: 0, bytesInFlight: 0 }),
     bulkBytesFrom: () => 0,
     unsentBulkBytes: () => 0,
-    about: nothing,
     qualityOf: nothing,
     reportOutdated: nothing,
   }

@@ -1,25 +1,9 @@
-/**
- * What a peer counts for its status: frames, and over all of its groups pending requests, locks and
- * prepared transactions.
- */
+/** What a peer counts over all of its groups: pending requests, locks and prepared transactions. */
 
-import type { PeerId } from '../../base/ids.ts'
-import type { Configuration, RaftStatus } from '../raft/types.ts'
 import type { Group } from './group.ts'
-import type { PeerLinks } from './no-room.ts'
-import type { PeerStatus, PeerSummary } from './peer-types.ts'
+import type { LinksStatus, PeerStatus, PeerSummary } from './peer-types.ts'
 import type { Directory } from './spaces/space-list.ts'
 import type { Spaces } from './spaces/spaces.ts'
-import { type About, essentialVoters, serversOf } from './voters/voting.ts'
-
-function votesOf(links: PeerLinks, configuration: Configuration): Pick<PeerStatus, 'servers' | 'essential'> {
-  const about: About = id => links.about(id)
-  const isReachable = (id: PeerId): boolean => links.adverts.has(id) || id === links.self
-  return {
-    servers: serversOf(configuration, about),
-    essential: essentialVoters(configuration, about, isReachable),
-  }
-}
 
 type Counts = Pick<
   PeerStatus,
@@ -48,13 +32,7 @@ export const counts = (
   home: Group,
   spaces: Spaces,
   directory: Directory,
-  links: PeerLinks,
-  { configuration }: RaftStatus,
-): Omit<PeerStatus, keyof PeerSummary> => ({
-  // A partition keeps its links for later. Only a peer outside it would end them.
-  links: links.isCut() ? [] : links.list(),
-  ...votesOf(links, configuration),
-  frames: links.counters(),
+): Omit<PeerStatus, keyof PeerSummary | keyof LinksStatus> => ({
   ...[...spaces.groups].map(countsOf).reduce(sum, countsOf(home)),
   spaces: spaces.list(),
   directory: directory.spaces.size,

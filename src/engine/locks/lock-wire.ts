@@ -7,13 +7,12 @@
  *   unlock    to the leader    the transaction has ended
  *   locking   to the leader    lists the peer's running transactions, and shows that it is alive
  */
+
 import type { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
 import { keyText } from '../../base/key-map.ts'
 import { type DeadlockPolicy, deadlockPolicies, type LockMode, lockModes } from './lock-kinds.ts'
 import type { Span } from './spans.ts'
-
-/** The most spans in one request, and in all requests of one transaction. */
-export const lockSpansMax = 10_000
+import { lockSpansMax } from './spans.ts'
 
 /**
  * The peer that runs a transaction numbers it, and never uses a number twice. Requests are numbered

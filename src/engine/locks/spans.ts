@@ -10,6 +10,9 @@
 import { keyText } from '../../base/key-map.ts'
 import { partitionPoint } from '../../base/search.ts'
 
+/** The most spans in one request, and in all requests of one transaction. */
+export const lockSpansMax = 10_000
+
 /** from ≤ key < to; no upper end if `to` is undefined. */
 export interface Span {
   readonly from: string

@@ -7,9 +7,11 @@
  * WIT1  The witness never leads: its Raft core gets no tick and no configuration. The caller makes
  *       the new log and its entries durable before it sends the replies.
  */
+
 import { assert } from '../../base/assert.ts'
 import { type Index, index, type PeerId, type Term, term } from '../../base/ids.ts'
 import { partitionPoint } from '../../base/search.ts'
+import { fromOthers } from '../../engine/raft/messages.ts'
 import { Raft } from '../../engine/raft/raft.ts'
 import { electionOf } from '../../engine/raft/random-terms.ts'
 import type { Entry, LogPoint, Message, RaftLimits, RestoredLog } from '../../engine/raft/types.ts'
@@ -53,7 +55,7 @@ const configuration = { voters: [], outgoing: [], learners: [], learnersNext: []
 export function stepLog(log: Log, messages: readonly Message[]): Stepped {
   const hardState = { term: log.term, vote: log.vote, commit: index(0) }
   const restored = { ...log, hardState, base: { ...log.base, configuration }, configurations: [] }
-  const raft = new Raft({ id: log.id, limits, random: () => 0, restored })
+  const raft = new Raft({ id: log.id, limits, random: () => 0, restored }, fromOthers)
   for (const message of messages) {
     const taken = forCore(message, raft.status().term)
     if (taken !== undefined) raft.step(taken)

@@ -1,7 +1,7 @@
 /** Cells of three hosts: one case for each rule. `cell-faults.test.ts` mixes the faults. */
 import { describe, expect, it } from 'vitest'
 import type { Database } from '../../../src/api/types.ts'
-import { vacantVoters } from '../../../src/engine/cluster/voters/voting.ts'
+import { vacantVoters } from '../../../src/engine/cluster/voters/vacant.ts'
 import type { MakeService } from '../../../src/hosting/host/ports.ts'
 import { type CellMachine, CellWorld } from '../../../tools/runs/hosts/cell.ts'
 import { hostKey, type MachineOptions } from '../../../tools/runs/hosts/machine.ts'

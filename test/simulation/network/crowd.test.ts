@@ -30,9 +30,9 @@ async function crowd(kind: Kind, size: number) {
     learners: peers.slice(3),
     /** What the links of this peer carry in both directions. */
     async cost(peer: SimulatedPeer, work: () => Promise<unknown>) {
-      const before = insideOf(peer)!.links.counters()
+      const before = insideOf(peer)!.room!.links.counters()
       await work()
-      const after = insideOf(peer)!.links.counters()
+      const after = insideOf(peer)!.room!.links.counters()
       return {
         messages: after.sent + after.received - before.sent - before.received,
         bytes: after.bytesSent + after.bytesReceived - before.bytesSent - before.bytesReceived,
@@ -165,7 +165,7 @@ describe('four relayed players with a witness', () => {
 
   test('send under 60 messages a second, with a move every five', async () => {
     const w = await game()
-    const sent = () => w.peers.reduce((sum, peer) => sum + insideOf(peer)!.links.counters().sent, 0)
+    const sent = () => w.peers.reduce((sum, peer) => sum + insideOf(peer)!.room!.links.counters().sent, 0)
     const before = sent()
     for (const { db } of w.peers) {
       await w.run(db.add('moves', 1))

@@ -120,7 +120,7 @@ async function hosted(seed: string, more?: Partial<Rules>) {
   return { cell, cluster, write, user, flatmate }
 }
 
-const sentBy = (peer: SimulatedPeer): number => coreOf(peer).peer.links.counters().bytesSent
+const sentBy = (peer: SimulatedPeer): number => coreOf(peer).peer.room!.links.counters().bytesSent
 
 async function bytesDuring(
   cluster: SimulatedCluster,

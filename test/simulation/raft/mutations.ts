@@ -272,8 +272,8 @@ export const elusive: readonly TestedMutation[] = [
   {
     name: 'messages of earlier terms are accepted',
     foundBy: ['golden/raft/raft', 'checkquorum.txt'],
-    file: 'src/engine/raft/raft.ts',
-    edits: [['      this.answerStale(message)\n      return\n', '      this.answerStale(message)\n']],
+    file: 'src/engine/raft/messages.ts',
+    edits: [['    answerStale(state, message)\n    return\n', '    answerStale(state, message)\n']],
   },
   {
     name: 'configurations change while a change is pending',

@@ -11,7 +11,7 @@ import { defaultLimits } from '../../../src/engine/cluster/peer-types.ts'
 import type { Entry, Message } from '../../../src/engine/raft/types.ts'
 import { Checkpoints } from '../../../src/engine/raft-group/checkpoints.ts'
 import { Replica } from '../../../src/engine/raft-group/replica.ts'
-import { exchangeSnapshots } from '../../../src/engine/raft-group/snapshot/exchange.ts'
+import { replicaNetwork } from '../../../src/engine/raft-group/replica-network.ts'
 import type { SnapshotPiece } from '../../../src/engine/raft-group/snapshot/wire.ts'
 import { encodeMetadata } from '../../../src/engine/raft-group/state-machine/apply-metadata.ts'
 import { noDecisionRecords } from '../../../src/engine/raft-group/state-machine/decision-records.ts'
@@ -109,7 +109,7 @@ function replicaOf(
       onProgress: () => {},
       onFatal,
     },
-    exchangeSnapshots,
+    replicaNetwork,
   )
 }
 

@@ -160,7 +160,10 @@ describe('a network', () => {
         expect(host.told).toEqual([])
         // A refusal would keep two peers apart for a minute.
         expect(
-          world.runUntil(() => host.peer.links.list().filter(({ state }) => state === 'linked').length === 2, 20_000),
+          world.runUntil(
+            () => host.peer.room!.links.list().filter(({ state }) => state === 'linked').length === 2,
+            20_000,
+          ),
         ).toBe(true)
       }
       expect(world.runUntil(() => all.every(({ status }) => status.health === 'ok'), 20_000)).toBe(true)

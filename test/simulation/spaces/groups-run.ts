@@ -15,7 +15,7 @@ import type { Configuration } from '../../../src/engine/raft/types.ts'
 import { Checkpoints } from '../../../src/engine/raft-group/checkpoints.ts'
 import { newGroup, type RestoredGroup } from '../../../src/engine/raft-group/group-log.ts'
 import { Replica } from '../../../src/engine/raft-group/replica.ts'
-import { exchangeSnapshots } from '../../../src/engine/raft-group/snapshot/exchange.ts'
+import { replicaNetwork } from '../../../src/engine/raft-group/replica-network.ts'
 import type { Applied } from '../../../src/engine/raft-group/state-machine/apply.ts'
 import { type Command, encodeBody, type WriteOp } from '../../../src/engine/raft-group/state-machine/command.ts'
 import { payloadOf } from '../../../src/engine/raft-group/versioned.ts'
@@ -282,7 +282,7 @@ export class GroupsRun {
           throw error
         },
       },
-      exchangeSnapshots,
+      replicaNetwork,
     )
     if (!member.replicas.has(group)) this.compareEnd(member, restored)
     member.replicas.set(group, replica)

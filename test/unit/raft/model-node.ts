@@ -3,8 +3,10 @@
  * duties of the caller (RAFT1 to RAFT4 in `src/engine/raft/types.ts`). Appends complete when the
  * test says so, and a crash loses the others.
  */
+
 import { type Index, index, type PeerId, peerId, type Term, term } from '../../../src/base/ids.ts'
 import { decodeConfiguration } from '../../../src/engine/raft/configuration.ts'
+import { fromOthers } from '../../../src/engine/raft/messages.ts'
 import { Raft } from '../../../src/engine/raft/raft.ts'
 import type {
   AppendToken,
@@ -102,14 +104,17 @@ export class ModelNode {
   }
 
   private make(): Raft {
-    return new Raft({
-      id: this.id,
-      limits: { ...limits, ...this.options.limits },
-      random: this.options.random,
-      leases: this.options.leases ?? false,
-      links: this.options.links,
-      restored: restoredLog(this.disk, this.options.birth),
-    })
+    return new Raft(
+      {
+        id: this.id,
+        limits: { ...limits, ...this.options.limits },
+        random: this.options.random,
+        leases: this.options.leases ?? false,
+        links: this.options.links,
+        restored: restoredLog(this.disk, this.options.birth),
+      },
+      fromOthers,
+    )
   }
 
   /**

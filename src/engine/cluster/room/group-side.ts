@@ -2,6 +2,7 @@
  * What a room adds to a Raft group (`../group.ts`): its messages to and from other peers and the
  * witness. Messages from a leader pass the check for forks before the replica sees them.
  */
+
 import { stagedBytesMin } from '../../../base/compression/parts.ts'
 import { HarmonyError } from '../../../base/errors.ts'
 import type { PeerId } from '../../../base/ids.ts'
@@ -10,8 +11,11 @@ import type { Message } from '../../raft/types.ts'
 import type { Loser } from '../../raft-group/lost-entries.ts'
 import type { Progress } from '../../raft-group/part-rows.ts'
 import type { Replica } from '../../raft-group/replica.ts'
-import { exchangeSnapshots } from '../../raft-group/snapshot/exchange.ts'
+import { replicaNetwork } from '../../raft-group/replica-network.ts'
 import type { AppliedWrite } from '../../raft-group/state-machine/apply.ts'
+import type { Clients } from '../clients/clients.ts'
+import { LeaderClock } from '../clients/leader-clock.ts'
+import { LeaderReads } from '../clients/leader-reads.ts'
 import { Ancestry, type Checked } from '../divergence/ancestry.ts'
 import { Comparison } from '../divergence/comparison.ts'
 import type { Group, GroupSide } from '../group.ts'
@@ -38,7 +42,9 @@ interface LinkedGroupDeps {
 }
 
 export class LinkedGroup implements GroupSide {
-  readonly exchangeSnapshots = exchangeSnapshots
+  readonly ofReplica = replicaNetwork
+  leaderClock!: LeaderClock
+  leaderReads!: LeaderReads
   readonly witness: WitnessClient | undefined
   private readonly group: Group
   private readonly deps: LinkedGroupDeps
@@ -65,6 +71,31 @@ export class LinkedGroup implements GroupSide {
     })
   }
 
+  linkClients(clients: Clients): void {
+    const { group } = this
+    const { self, clock, links } = this.deps
+    const level = { consistency: 'linearizable' } as const
+    const both = {
+      clock,
+      leader: () => (group.deps.seeks() ? undefined : group.leader),
+      canAsk: (peer: PeerId) => (links.adverts.get(peer)?.level ?? 0) >= questionsLevel,
+    }
+    this.leaderReads = new LeaderReads({
+      ...both,
+      firstId: clients.writes.own.runId,
+      shortestMs: peer => links.qualityOf(peer)?.shortestMs ?? 0,
+      send: (to, message) => links.send(to, { ...message, group: group.id }),
+      read: (timeoutMs, operation, done) => clients.read(level, timeoutMs, operation, done),
+    })
+    this.leaderClock = new LeaderClock({
+      ...both,
+      self,
+      clientClock: group.deps.clientClock,
+      send: (to, message) => links.send(to, message),
+      barrier: (timeoutMs, done) => clients.barrier(level, timeoutMs, done),
+    })
+  }
+
   replicaChanged(): void {
     const { replica } = this.group
     this.ancestry = replica && this.makeAncestry(replica)
@@ -85,10 +116,6 @@ export class LinkedGroup implements GroupSide {
   get downloaded(): Progress | undefined {
     const { group } = this
     return group.replica && this.download.progress(group.replica, () => group.size.bytes)
-  }
-
-  canAsk(peer: PeerId): boolean {
-    return (this.deps.links.adverts.get(peer)?.level ?? 0) >= questionsLevel
   }
 
   bulkBytesFrom(peer: PeerId): number {
@@ -132,7 +159,7 @@ export class LinkedGroup implements GroupSide {
         return this.comparison.received(replica, from, message.mark)
       case 'readAsk':
       case 'rows':
-        return clients.leaderReads.received(from, message)
+        return this.leaderReads.received(from, message)
       default:
         return clients.locks.received(from, message)
     }

@@ -13,6 +13,7 @@
  * It does not decide when to join or leave. The lifecycle machine (`../lifecycle/machine.ts`) does:
  * it reads `view`, and `join-driver.ts` calls the methods under "Effects".
  */
+
 import * as advice from '../../../base/advice.ts'
 import { HarmonyError } from '../../../base/errors.ts'
 import { type ClusterId, clusterId, type PeerId, peerId } from '../../../base/ids.ts'
@@ -40,6 +41,7 @@ import { type Failure, otherCluster, type Repair, type View } from '../lifecycle
 import { Links } from '../network/links.ts'
 import type { Order, PeerMessage } from '../network/wire.ts'
 import type { PeerDeps } from '../peer-deps.ts'
+import type { LinksStatus } from '../peer-types.ts'
 import {
   defaultTiming,
   initialStatus,
@@ -49,7 +51,7 @@ import {
   type PeerSettings,
   type PeerSummary,
 } from '../peer-types.ts'
-import { isInConflict, peerView, peerVitals, type Standing, standingOf } from '../peer-view.ts'
+import { isInConflict, linksStatus, peerView, peerVitals, type Standing, standingOf } from '../peer-view.ts'
 import { QuorumWait } from '../quorum-wait.ts'
 import {
   downloadingError,
@@ -332,6 +334,10 @@ export class RoomSide implements SpacesRoom {
       isSignallingDown: links.isSignallingDown(),
       isInConflict: peer.isForked ? health !== 'left' : isInConflict(state, { cluster: peer.cluster, links, witness }),
     }
+  }
+
+  status({ configuration }: RaftStatus): LinksStatus {
+    return linksStatus(this.links, configuration)
   }
 
   private get transfers(): PeerSummary['transfers'] {
@@ -724,8 +730,7 @@ export class RoomSide implements SpacesRoom {
     this.peer.ticker.rouse()
     administration.heard(from)
     if (message.type === 'committed' || message.type === 'forgotten') return this.voteCheck.received(from, message)
-    if (message.type === 'clockAsk' || message.type === 'clock')
-      return this.peer.clients.leaderClock.received(from, message)
+    if (message.type === 'clockAsk' || message.type === 'clock') return group.side?.leaderClock.received(from, message)
     if (!('group' in message)) return administration.received(from, message)
     // This peer may not know the group yet.
     const receiver = message.group === group.id ? group : this.peer.spaces.get(message.group)

@@ -61,7 +61,8 @@
 import type { PeerId } from '../../../base/ids.ts'
 import type { RequestedRole } from '../../mesh/types.ts'
 import type { Configuration, ConfigurationChange } from '../../raft/types.ts'
-import { isVacant, oddSize, spread, vacantVoters, withinDomains } from './voting.ts'
+import { isVacant, vacantVoters } from './vacant.ts'
+import { oddSize, spread, withinDomains } from './voting.ts'
 
 export interface MemberView {
   readonly id: PeerId

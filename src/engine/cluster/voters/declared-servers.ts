@@ -39,7 +39,7 @@ import type { PeerDeps } from '../peer-deps.ts'
 import type { PeerHealth } from '../peer-types.ts'
 import { isReachable, missingVoters, refusalAmong } from '../refusals.ts'
 import type { Spaces } from '../spaces/spaces.ts'
-import { isVacant } from './voting.ts'
+import { isVacant } from './vacant.ts'
 
 interface Parts {
   readonly links: Links

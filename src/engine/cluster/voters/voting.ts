@@ -4,21 +4,13 @@
  * such as the tabs of one browser. The autopilot chooses voters with these functions, and every
  * peer uses them to explain its status.
  */
-import { type PeerId, peerId } from '../../../base/ids.ts'
+import type { PeerId } from '../../../base/ids.ts'
 import type { Advert } from '../../mesh/types.ts'
 import { membersOf, votersOf } from '../../raft/configuration.ts'
 import type { Configuration } from '../../raft/types.ts'
 
 /** What a member last said about itself; undefined if this peer has never been linked to it. */
 export type About = (id: PeerId) => Pick<Advert, 'kind' | 'server' | 'domain'> | undefined
-
-/**
- * Placeholders in the configuration that never answer. They keep the majority from shrinking while
- * a real voter is missing (PILOT11, SERVERS3). No peer's key gives such an id.
- */
-export const vacantVoters = [peerId('0'.repeat(32)), peerId('1'.padStart(32, '0'))] as const
-
-export const isVacant = (id: PeerId): boolean => vacantVoters.includes(id)
 
 /** True if a server holds a vote, so that peers which are no servers cannot get one. */
 export const isForServers = (configuration: Configuration, about: About): boolean =>

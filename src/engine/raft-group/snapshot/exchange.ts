@@ -94,7 +94,3 @@ export class SnapshotExchange {
     })
   }
 }
-
-export const exchangeSnapshots = (replica: SnapshotExchangeDeps): SnapshotExchange => new SnapshotExchange(replica)
-
-export type ExchangeSnapshots = typeof exchangeSnapshots

@@ -175,7 +175,7 @@ export class CellOfThree implements Cell {
       await peers.caughtUp(core, async () => {
         if (room.row.state === 'deleting') throw noRoom(room.name)
         const empty = channels.peersOf(room.id).filter(peer => peer?.advert.status === 'newcomer')
-        if (empty.length < 2 || core.peer.links.about(core.peer.id)?.status !== 'newcomer') return
+        if (empty.length < 2 || core.peer.room!.links.about(core.peer.id)?.status !== 'newcomer') return
         // The other hosts must find that out, too, before this peer is gone.
         await peers.pause(2 * checkEveryMs)
         throw lostRoom(this.host.platform.disk, room, 'is missing or damaged, and so are those of the other hosts')

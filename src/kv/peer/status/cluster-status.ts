@@ -6,7 +6,7 @@
 import type { ClusterStatus, DatabaseEvent, Member } from '../../../api/types.ts'
 import type { PeerId } from '../../../base/ids.ts'
 import { leaderOf, membershipOf, type PeerStatus, type PeerSummary } from '../../../engine/cluster/peer-types.ts'
-import { vacantVoters } from '../../../engine/cluster/voters/voting.ts'
+import { vacantVoters } from '../../../engine/cluster/voters/vacant.ts'
 import { electionOf } from '../../../engine/raft/random-terms.ts'
 import type { Configuration } from '../../../engine/raft/types.ts'
 import type { Platform } from '../../../platform.ts'

@@ -2,9 +2,11 @@
  * Restarts from a log that starts after a checkpoint, and the consensus core of a state that is
  * newer than its term.
  */
+
 import { expect, it } from 'vitest'
 import { clusterId, index, lsn, term, timestamp } from '../../../../src/base/ids.ts'
 import { defaultLimits } from '../../../../src/engine/cluster/peer-types.ts'
+import { fromOthers } from '../../../../src/engine/raft/messages.ts'
 import { Raft } from '../../../../src/engine/raft/raft.ts'
 import { noDecisionRecords } from '../../../../src/engine/raft-group/state-machine/decision-records.ts'
 import { GroupReplay, group0 } from '../../../../src/engine/recovery/group-replay.ts'
@@ -40,7 +42,7 @@ it('a state of a later term brings its term with it', () => {
   const hardState = { term: term(1), vote: idOf(2), commit: index(0) }
   const start = { index: index(0), term: term(0), configuration: configurationOf([1, 2]) }
   const restored = { hardState, base: start, lastIndex: index(0), termRuns: [], configurations: [] }
-  const raft = new Raft({ id: idOf(1), limits: defaultLimits, random: () => 1, restored })
+  const raft = new Raft({ id: idOf(1), limits: defaultLimits, random: () => 1, restored }, fromOthers)
   raft.restore(base)
   expect(raft.status()).toMatchObject({ term: 3, vote: undefined, commit: 5, firstIndex: 6 })
   // The term is written before any message of that term is sent.
