@@ -9,14 +9,9 @@
  *   ahead. `revoke` adds this lead to its own time.
  */
 
-import {
-  blockedRow,
-  type ClockLead,
-  changeRow,
-  leadRow,
-  valuesOfRows,
-} from '../../../kv/database/cluster/guest-access.ts'
+import { type ClockLead, changeRow, leadRow, valuesOfRows } from '../../../kv/database/cluster/guest-access.ts'
 import type { Data } from '../../../kv/ports/ports.ts'
+import { blockedRow } from '../../../kv/rows/blocked-guests.ts'
 import type { LinkHolder } from './way-in.ts'
 
 export interface Admitted {

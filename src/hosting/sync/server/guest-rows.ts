@@ -7,7 +7,7 @@
  *   60 0002 | who.id              the same without tabs, for a user who has signed in
  *   60 0003                       the rules in force: version, and hashes of the files. Also the
  *                                 version of the newest write of all visitors whose rows are gone
- *   60 0004 | who.id              this guest is blocked (`kv/database/cluster/guest-access.ts`)
+ *   60 0004 | who.id              this guest is blocked (`kv/rows/blocked-guests.ts`)
  *   60 0006 | who.id | 00 | key   an `idempotencyKey` that this guest has used, and the day. The
  *                                 version of the row is that of the write. Hosts of 0.11 know only
  *                                 this row, and later ones write it for them (`besideResult`).

@@ -19,19 +19,11 @@ import { EntryReader } from '../../ports/entries.ts'
 import { coreShare } from '../../ports/join-options.ts'
 import { asPeer } from '../../ports/peers-only.ts'
 import type { Backend, Data, Joining } from '../../ports/ports.ts'
+import { blockedRow, idLengthMax, isGuestId } from '../../rows/blocked-guests.ts'
 import { loadPart } from '../layers/load-part.ts'
 
-const idLengthMax = 512
 const expiresInMsDefault = 24 * 60 * 60 * 1000
 const expiresInMsMax = 10 * 365 * expiresInMsDefault
-
-/**
- * The row of a blocked guest: 60 0004 | who.id. Its value is a time in ms since 1970: tokens that
- * were issued before are refused. Visitors without one are always refused.
- */
-export const blockedRow = (id: string): Uint8Array => concatBytes(systemRows.blockedGuests.from, encodeText(id))
-
-export const isGuestId = (id: string): boolean => /^[^:]+:../s.test(id) && id.length <= idLengthMax
 
 /** A URL has the form of an id, but blocking it would stop no guest. */
 const isRevocable = (id: string): boolean => isGuestId(id) && !/^https?:\/\//.test(id)
