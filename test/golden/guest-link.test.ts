@@ -9,8 +9,9 @@ import { doorName, keeperPlace } from '../../src/engine/mesh/door.ts'
 import { noiseOptionsOf } from '../../src/hosting/links/channel.ts'
 import { databaseNameOf } from '../../src/hosting/links/link-guest.ts'
 import { linkRow, RoomLinks } from '../../src/hosting/links/room-links.ts'
-import { blockedRow, changeRow } from '../../src/kv/database/cluster/guest-access.ts'
+import { changeRow } from '../../src/kv/database/cluster/guest-access.ts'
 import { decodeGuestLink, encodeToken } from '../../src/kv/encoding/guest-link.ts'
+import { blockedRow } from '../../src/kv/rows/blocked-guests.ts'
 import { openLoneCore } from '../support/lone-core.ts'
 
 const links = new RoomLinks({

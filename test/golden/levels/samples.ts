@@ -36,10 +36,10 @@ import {
   usedKeyRow,
   visitorRow,
 } from '../../../src/hosting/sync/server/guest-rows.ts'
-import { blockedRow } from '../../../src/kv/database/cluster/guest-access.ts'
 import { newBlob } from '../../../src/kv/encoding/blobs.ts'
 import { encodeKey } from '../../../src/kv/encoding/key.ts'
 import { encodeValue } from '../../../src/kv/encoding/value-encode.ts'
+import { blockedRow } from '../../../src/kv/rows/blocked-guests.ts'
 import { guestResultRow } from '../../../src/kv/rows/guest-result-rows.ts'
 import { pausedRow, type TimerRow, timerRow } from '../../../src/kv/rows/timer-rows.ts'
 

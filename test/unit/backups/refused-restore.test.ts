@@ -9,9 +9,9 @@ import { catalogKey, prefixOf } from '../../../src/app/collections/format/layout
 import { collectionLayer } from '../../../src/app/collections/layer.ts'
 import { blockedOf } from '../../../src/hosting/sync/server/blocked-guests.ts'
 import { claimDatabase } from '../../../src/hosting/witness/store.ts'
-import { blockedRow } from '../../../src/kv/database/cluster/guest-access.ts'
 import { encodeValue } from '../../../src/kv/encoding/value-encode.ts'
 import type { Core } from '../../../src/kv/ports/ports.ts'
+import { blockedRow } from '../../../src/kv/rows/blocked-guests.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 
 const formats = ['binary', 'jsonl'] as const

@@ -52,7 +52,7 @@ export interface ConnectionDeps {
   readonly clock: Clock
   readonly self: PeerId
   keys(): WitnessKeys
-  /** For `Peer.partition`. */
+  /** For `RoomSide.partition`. */
   isCut(): boolean
   isLeading(): boolean
   /** The log that votes, as far as this device knows. */
