@@ -36,12 +36,18 @@ const live = source('src/app/live/live-page.ts')
 /** The main entry loads these with the opening. They must bring no later part along. */
 const withOpening = [source('platform/browser/page/with-rooms.ts'), source('platform/browser/page/rooms.ts')]
 
+const features = source('src/app/collections/features.ts')
+/** They need SHA-256, which a page with only documents and `db.draft` does not. */
+const hashing = ['database/timers/receipts', 'merge/notes', 'merge/verdicts'].map(name => source(`src/kv/${name}.ts`))
+
 /** Each of these parts, and those that no page loads without it. */
 const families = [
   {
     name: 'layer',
-    head: source('src/app/collections/layer.ts'),
+    head: source('src/app/collections/make-layer.ts'),
     others: [
+      features,
+      source('src/app/collections/words/read-matches.ts'),
       source('src/app/collections/drafted/carried-edit.ts'),
       source('src/app/collections/migrations/stepped-document.ts'),
       source('src/app/collections/transfer/merge.ts'),
@@ -52,7 +58,7 @@ const families = [
   {
     name: 'drafts',
     head: source('platform/browser/page/drafts.ts'),
-    others: [source('platform/browser/page/guest-drafts.ts')],
+    others: [source('platform/browser/page/guest-drafts.ts'), source('src/app/drafts/record/room-checks.ts')],
   },
 ]
 
@@ -61,7 +67,8 @@ export const pageSplitting = splitBy((module, graph) => {
   if (users.values().some(({ isEntry }) => isEntry)) return 'calls'
   if (users.has(opening)) return 'open'
   const family = families.find(({ head }) => users.has(head))
-  if (family === undefined && !users.has(live)) return null
+  if (family === undefined && !users.has(live))
+    return hashing.some(part => users.has(part)) ? 'hashing' : users.has(features) ? 'features' : null
   if (withOpening.some(part => users.has(part))) return 'open'
   if (family === undefined || users.has(live)) return 'live-page'
   const parts = users.values().filter(({ dynamicImporters }) => dynamicImporters.length > 0)

@@ -10,8 +10,9 @@ const opened = new Set(
   ['open', 'with-rooms', 'rooms'].flatMap(part => [...filesOf(`platform/browser/page/${part}.ts`)]),
 )
 export const all = new Set([...imported, ...opened])
-/** This script also has what several later parts share. */
-const withLive = filesOf('src/app/live/live-page.ts')
+/** These two scripts have what several later parts share. The second is that of SHA-256. */
+const withLive = new Set([...filesOf('src/app/live/live-page.ts'), ...filesOf('src/kv/database/timers/receipts.ts')])
+const withFeatures = filesOf('src/app/collections/features.ts')
 const withGuest = filesOf('platform/browser/page/guest.ts')
 
 export const parts: Readonly<Record<string, { readonly budgetKiB: number; readonly part: Part }>> = {
@@ -19,7 +20,14 @@ export const parts: Readonly<Record<string, { readonly budgetKiB: number; readon
   'a page that opens a database': { budgetKiB: 121, part: sizeOf(opened, imported) },
   'the worker': { budgetKiB: 376, part: workerPart() },
   'live queries': { budgetKiB: 28, part: sizeOf(withLive, all) },
-  collections: { budgetKiB: 109, part: sizeOf(filesOf('src/app/collections/layer.ts'), withLive) },
+  collections: { budgetKiB: 109, part: sizeOf(filesOf('src/app/collections/make-layer.ts'), withLive) },
+  'features of collections': {
+    budgetKiB: 12,
+    part: sizeOf(
+      new Set([...withFeatures, ...filesOf('src/app/collections/words/read-matches.ts')]),
+      new Set([...withLive, ...filesOf('src/app/collections/make-layer.ts')]),
+    ),
+  },
   'steps of migrations': {
     budgetKiB: 10,
     part: sizeOf(
@@ -27,11 +35,18 @@ export const parts: Readonly<Record<string, { readonly budgetKiB: number; readon
         ...filesOf('src/app/collections/migrations/stepped-document.ts'),
         ...filesOf('src/app/collections/drafted/carried-edit.ts'),
       ]),
-      filesOf('src/app/collections/layer.ts'),
+      withFeatures,
     ),
   },
   'the Unicode tables': { budgetKiB: 18, part: sizeOf(filesOf('src/app/collections/words/text-rules.ts'), all) },
-  drafts: { budgetKiB: 58.5, part: sizeOf(filesOf('platform/browser/page/drafts.ts'), withLive) },
+  // With their checks for rooms.
+  drafts: {
+    budgetKiB: 58.5,
+    part: sizeOf(
+      new Set([...filesOf('platform/browser/page/drafts.ts'), ...filesOf('src/app/drafts/record/room-checks.ts')]),
+      withLive,
+    ),
+  },
   'encryption of drafts': { budgetKiB: 10, part: sizeOf(filesOf('platform/browser/page/encryption.ts'), withLive) },
   guests: { budgetKiB: 51, part: sizeOf(withGuest, withLive) },
   'the holder of a guest link': {

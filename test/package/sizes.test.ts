@@ -49,7 +49,7 @@ it('an owner of guest links loads neither drafts nor the Unicode tables by itsel
 })
 
 it('collections do not load the Unicode tables by themselves', () => {
-  const { modules } = sizeOf(filesOf('src/app/collections/layer.ts'))
+  const { modules } = sizeOf(filesOf('src/app/collections/make-layer.ts'))
   expect(Object.keys(modules)).not.toContain('src/app/collections/words/tables.ts')
 })
 

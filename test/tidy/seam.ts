@@ -34,10 +34,16 @@ const filesOfRooms = [
   // The core.
   /^src\/kv\/peer\/(room|merge|move|witness|diagnosis)\//,
   /^src\/kv\/peer\/compress-option\.ts$/,
-  // Collections and drafts ask these three whether a merge concerns them.
-  /^src\/kv\/merge\/(?!notes|verdicts|missing-data)/,
+  // A migration leaves notes for a later merge, and drafts ask whether one has taken their data.
+  /^src\/kv\/merge\/(?!notes|missing-data)/,
 
   // The database, and what apps are built with.
+  /^src\/kv\/database\/(cluster|merge)\//,
+  /^src\/kv\/(ports\/(join-options|quorum-loss)|encoding\/link)\.ts$/,
+  /^src\/app\/assembly\/(rooms|create-database|open-room|moved-room|guest-links)\.ts$/,
+  /^src\/app\/collections\/transfer\/(merge|forked-merge|three-way|verdicts)\.ts$/,
+  /^src\/app\/drafts\/(open-drafts|former-drafts|record\/room-checks|send\/own-(data|room))\.ts$/,
+  /^src\/app\/drafts\/(preview\/freed-space|screen\/(guest-.*|known-.*|loader))\.ts$/,
 
   // The worker.
   /^platform\/browser\/worker\/(open-core\.ts|rtc-transport\.ts|signaling\/)/,

@@ -1,7 +1,9 @@
 /** Drafts in browsers. `openDatabase` loads this module only if there are mutators. */
 
 import type { EncryptionKey } from '../../../src/api/types.ts'
-import { type DraftsDeps, openDrafts } from '../../../src/app/drafts/open-drafts.ts'
+import { hasMutators } from '../../../src/app/assembly/declares-features.ts'
+import { type DraftsDeps, openDraftsWith } from '../../../src/app/drafts/add-drafts.ts'
+import type { DraftParts } from '../../../src/app/drafts/driver.ts'
 import type { Outbox } from '../../../src/app/drafts/outbox/outbox.ts'
 import { loadPart } from '../../../src/kv/database/layers/load-part.ts'
 import type { Opening } from './opening.ts'
@@ -9,7 +11,7 @@ import { pageRandom as random } from './random.ts'
 import { openSharedOutbox } from './shared-outbox.ts'
 import { forOutbox } from './waits.ts'
 
-export interface PageDraftsDeps extends Omit<DraftsDeps, 'outbox' | 'random'> {
+export interface PageDraftsDeps extends Omit<DraftsDeps, 'outbox' | 'random'>, Pick<DraftParts, 'newRoomChecks'> {
   /** Learns when the scripts are there, and the outbox is waited for. */
   readonly opening?: Opening
   /** The database is a shared tab's, which goes on after its page was frozen. */
@@ -19,13 +21,20 @@ export interface PageDraftsDeps extends Omit<DraftsDeps, 'outbox' | 'random'> {
 /** @param name Of the outbox. Undefined: it is in memory. */
 export async function openPageDrafts(
   db: object,
-  { opening, isShared = false, ...host }: PageDraftsDeps,
+  { opening, isShared = false, newRoomChecks, ...host }: PageDraftsDeps,
   name: string | undefined,
   key: EncryptionKey | undefined,
 ): Promise<void> {
-  const openOutbox = await loadOutbox(name, key, isShared)
+  const [openOutbox, forTimers] = await Promise.all([
+    loadOutbox(name, key, isShared),
+    hasMutators(host) ? loadPart(() => import('../../../src/kv/database/timers/receipts.ts'), 'timerKeys') : undefined,
+  ])
   opening?.step(forOutbox)
-  await openDrafts(db, { ...host, outbox: await openOutbox(), random })
+  await openDraftsWith({ newRoomChecks, timerKeys: forTimers?.timerKeys }, db, {
+    ...host,
+    outbox: await openOutbox(),
+    random,
+  })
 }
 
 export async function loadOutbox(

@@ -1,7 +1,9 @@
 /**
  * The drafts of a guest in a page. `openDatabase` loads this module only for guests with mutators.
  */
+
 import type { EncryptionKey } from '../../../src/api/types.ts'
+import { newRoomChecks } from '../../../src/app/drafts/record/room-checks.ts'
 import type { GuestCore } from '../../../src/hosting/sync/client/guest-core.ts'
 import { draftsOf, formerDraftsOf } from '../../../src/hosting/sync/client/guest-drafts.ts'
 import { prefixOf } from '../tabs/names.ts'
@@ -23,7 +25,8 @@ export async function openGuestDrafts(
   key: EncryptionKey | undefined,
 ): Promise<void> {
   const { locks } = navigator as { readonly locks?: unknown }
-  if (locks === undefined) return openPageDrafts(db, { ...given, core, elsewhere: draftsOf(core) }, undefined, key)
+  if (locks === undefined)
+    return openPageDrafts(db, { ...given, core, newRoomChecks, elsewhere: draftsOf(core) }, undefined, key)
   given.opening?.step(forOutbox)
   const user = core.own()
   const pathOf = (room: string): string => `${prefixOf(name)}guest/${room}/${user}`
@@ -36,7 +39,7 @@ export async function openGuestDrafts(
     openOutbox,
     given.onEvent,
   )
-  await openPageDrafts(db, { ...given, core, elsewhere, former }, outbox, key).catch(async error => {
+  await openPageDrafts(db, { ...given, core, newRoomChecks, elsewhere, former }, outbox, key).catch(async error => {
     await former.close()
     throw error
   })

@@ -22,6 +22,7 @@ import {
   loadOpening,
   openInTurn,
   openWith,
+  requestHashing,
 } from './open-on-demand.ts'
 import { Opening } from './opening.ts'
 
@@ -30,8 +31,13 @@ const scripts: EntryScripts = {
   core: () => loadPart(() => import('../worker/open-core.ts'), 'openBrowserCore'),
   rooms(options) {
     const loading = loadPart(() => import('./with-rooms.ts'), 'pageRooms')
-    if (isClient(options))
-      void Promise.allSettled([import('./guest.ts'), hasDrafts(options) && import('./guest-drafts.ts')])
+    const [drafts, client] = [hasDrafts(options), isClient(options)]
+    void Promise.allSettled([
+      client && import('./guest.ts'),
+      client && drafts && import('./guest-drafts.ts'),
+      drafts && import('../../../src/app/drafts/record/room-checks.ts'),
+      (client || drafts) && requestHashing(),
+    ])
     return loading
   },
 }

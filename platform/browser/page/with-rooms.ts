@@ -24,7 +24,15 @@ import { profileId } from './profile.ts'
 import { createLocalPorts, createRtcHost } from './rtc-host.ts'
 import type { PageRtc } from './start-core.ts'
 
-export const pageRooms: PageRooms = { ofDatabase: rooms, startRtc, profileId, slotTurn, roomOfDrafts, openGuest }
+export const pageRooms: PageRooms = {
+  ofDatabase: rooms,
+  startRtc,
+  profileId,
+  slotTurn,
+  roomOfDrafts,
+  loadRoomChecks: () => loadPart(() => import('../../../src/app/drafts/record/room-checks.ts'), 'newRoomChecks'),
+  openGuest,
+}
 
 function startRtc(core: 'page' | 'worker'): PageRtc {
   const [own, port] = core === 'page' ? createLocalPorts() : portsOf(new MessageChannel())

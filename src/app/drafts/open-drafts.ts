@@ -1,18 +1,8 @@
-/** Adds drafts to a database that was opened with mutators or `offline`. Only then is it loaded. */
-
-import type { Database } from '../../api/types.ts'
-import { addDrafts, collectionLayerOf } from '../../kv/database/core-database.ts'
-import { Drafts } from './drafts.ts'
-import type { DraftsOptions } from './driver.ts'
-import type { AnyMutator } from './send/sender.ts'
-
-export interface DraftsDeps extends Omit<DraftsOptions, 'db' | 'mutators' | 'collections'> {
-  /** `OpenOptions.mutators`, validated. Only the application knows their types. */
-  readonly mutators: object
-}
+/** Drafts with all their parts, for programs that need not count their bytes. */
+import { timerKeys } from '../../kv/database/timers/receipts.ts'
+import { type DraftsDeps, openDraftsWith } from './add-drafts.ts'
+import { newRoomChecks } from './record/room-checks.ts'
 
 /** @throws The errors of the outbox. */
-export async function openDrafts(db: object, deps: DraftsDeps): Promise<void> {
-  const mutators = deps.mutators as Readonly<Record<string, AnyMutator>>
-  addDrafts(db, await Drafts.open({ ...deps, mutators, collections: collectionLayerOf(db), db: db as Database }))
-}
+export const openDrafts = (db: object, deps: DraftsDeps): Promise<void> =>
+  openDraftsWith({ timerKeys, newRoomChecks }, db, deps)

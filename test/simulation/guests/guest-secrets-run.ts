@@ -7,7 +7,7 @@
 import { z } from 'zod'
 import { type SimulatedPeer, simulate } from '../../../platform/simulation/cluster.ts'
 import { collection } from '../../../src/app/collections/define.ts'
-import { definitionsOf } from '../../../src/app/collections/schema/definitions.ts'
+import { definitionsOf } from '../../../src/app/collections/layer.ts'
 import { type IntendedEdit, type Intent, termsOf } from '../../../src/app/collections/write/intent.ts'
 import { type ByteRange, concatBytes, keySuccessor } from '../../../src/base/bytes.ts'
 import { hexEncode } from '../../../src/base/hex.ts'

@@ -18,8 +18,7 @@ import {
   renameField,
 } from '../../../platform/node/entry.ts'
 import { draftedEdit } from '../../../src/app/collections/drafted/edit.ts'
-import { collectionLayer } from '../../../src/app/collections/layer.ts'
-import { definitionsOf } from '../../../src/app/collections/schema/definitions.ts'
+import { collectionLayer, definitionsOf } from '../../../src/app/collections/layer.ts'
 import { decodeArgument, encodeArgument } from '../../../src/app/drafts/format/arguments.ts'
 import { decodeDraft } from '../../../src/kv/database/draft-format/decode.ts'
 

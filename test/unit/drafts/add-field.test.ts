@@ -1,8 +1,8 @@
 /** `addField`, in the cases that `step-laws.test.ts` does not draw. */
 import { describe, expect, it } from 'vitest'
 import { z } from 'zod'
+import { definitionsOf } from '../../../src/app/collections/layer.ts'
 import { migrated } from '../../../src/app/collections/migrations/migrated-document.ts'
-import { definitionsOf } from '../../../src/app/collections/schema/definitions.ts'
 import {
   addField,
   arrayRemove,

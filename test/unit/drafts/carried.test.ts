@@ -3,7 +3,7 @@ import * as v from 'valibot'
 import { describe, expect, it, vi } from 'vitest'
 import { z } from 'zod'
 import { draftedEdit, needsBase } from '../../../src/app/collections/drafted/edit.ts'
-import { definitionsOf } from '../../../src/app/collections/schema/definitions.ts'
+import { definitionsOf } from '../../../src/app/collections/layer.ts'
 import {
   arrayRemove,
   arrayUnion,

@@ -1,7 +1,7 @@
 /** Drafts that wait while the app gets a version with `convertDocument` (D11, D29, D38). */
 import { describe, expect, test } from 'vitest'
 import { draftedEdit, needsBase } from '../../../src/app/collections/drafted/edit.ts'
-import { definitionsOf } from '../../../src/app/collections/schema/definitions.ts'
+import { definitionsOf } from '../../../src/app/collections/layer.ts'
 import {
   convertDocument,
   type Database,

@@ -6,7 +6,7 @@ import { expect, it } from 'vitest'
 import { z } from 'zod'
 import { outputOf } from '../../../src/app/collections/drafted/output.ts'
 import type { Fields } from '../../../src/app/collections/format/layout.ts'
-import { definitionsOf } from '../../../src/app/collections/schema/definitions.ts'
+import { definitionsOf } from '../../../src/app/collections/layer.ts'
 
 const output = (schema: StandardSchemaV1, change: Fields, seen?: Fields) =>
   outputOf(definitionsOf({ rows: { schema, key: 'id' } })[0]!, 'a', change, () => seen)

@@ -5,8 +5,9 @@
  * Any peer or member may repair them, and this device may make no further call that would notice
  * it: the reads of guests do not go through their host's `db.collections`.
  */
+
 import { keySuccessor } from '../../../base/bytes.ts'
-import { failureOf, isHarmonyError } from '../../../base/errors.ts'
+import { type ErrorCode, failureOf, type HarmonyError, isHarmonyError } from '../../../base/errors.ts'
 import { readDefaults } from '../../../kv/options/options.ts'
 import { EntryReader } from '../../../kv/ports/entries.ts'
 import type { Data } from '../../../kv/ports/ports.ts'
@@ -15,7 +16,25 @@ import type { Cancel } from '../../../platform.ts'
 import type { StoredCollection } from '../format/catalog.ts'
 import { keyIn } from '../format/layout.ts'
 import { isOutdated } from '../format/stored-document.ts'
-import type { LeftDocument } from './migration.ts'
+
+/** A document that a pass has not rewritten. */
+export interface LeftDocument {
+  readonly id: Uint8Array
+  readonly error: HarmonyError
+}
+
+const ofDocuments: readonly ErrorCode[] = [
+  'VALIDATION',
+  'UNIQUE',
+  'ABSENT',
+  'TOO_LARGE',
+  'INVALID_KEY',
+  'INVALID_VALUE',
+]
+
+/** Whether the next attempt with the same document would meet this error again. */
+export const isOfDocument = (error: unknown): error is HarmonyError =>
+  isHarmonyError(error) && ofDocuments.includes(error.code)
 
 /** Short, because a pending retry keeps a process alive after `close`. */
 const backoff = { minMs: 200, maxMs: 1000 } as const

@@ -10,8 +10,9 @@
  */
 
 import { equalBytes } from '../../../base/bytes.ts'
-import { type ErrorCode, type HarmonyError, isHarmonyError } from '../../../base/errors.ts'
+import { isHarmonyError } from '../../../base/errors.ts'
 import type { WriteCheck } from '../../../engine/raft-group/state-machine/command.ts'
+import { decodeOrigin, encodeOrigin, originOf, originRow } from '../../../kv/merge/notes.ts'
 import { EntryReader } from '../../../kv/ports/entries.ts'
 import { pagesOf } from '../../../kv/ports/pages.ts'
 import type { CoreOp } from '../../../kv/ports/ports.ts'
@@ -24,16 +25,19 @@ import {
   withState,
 } from '../format/catalog.ts'
 import { isRewritten } from '../format/index-state.ts'
-import { catalogKey, entryKeys, keyIn, prefixBytes, prefixOf, rowsOf } from '../format/layout.ts'
+import { catalogKey, encodeId, entryKeys, type Fields, keyIn, prefixBytes, prefixOf, rowsOf } from '../format/layout.ts'
 import { isOutdated, storedFields } from '../format/stored-document.ts'
 import { isSame } from '../format/values.ts'
 import { documentOf, orStored } from '../migrations/migrated-document.ts'
 import type { Definition } from '../schema/definitions.ts'
+import { unrepeatableIn } from '../schema/migration-memory.ts'
 import { loadTextRules } from '../words/loaded.ts'
 import type { UniqueEntry } from '../write/change.ts'
+import { rewriteOf } from '../write/edits.ts'
 import { uniqueIndexesOf } from '../write/reserved-values.ts'
-import { rewriteIn, type WriteTarget } from '../write/write.ts'
+import { applyEdits, look, resultOf, type WriteTarget } from '../write/write.ts'
 import type { Background } from './background.ts'
+import { isOfDocument, type LeftDocument } from './left-documents.ts'
 
 const documentsAtOnce = 64
 /**
@@ -42,27 +46,10 @@ const documentsAtOnce = 64
  */
 const leftMax = 10
 
-const ofDocuments: readonly ErrorCode[] = [
-  'VALIDATION',
-  'UNIQUE',
-  'ABSENT',
-  'TOO_LARGE',
-  'INVALID_KEY',
-  'INVALID_VALUE',
-]
-
-/** Whether the next attempt with the same document would meet this error again. */
-export const isOfDocument = (error: unknown): error is HarmonyError =>
-  isHarmonyError(error) && ofDocuments.includes(error.code)
-
 /** The index has failed, because the two documents with these ids have the same values in it. */
 type OnDuplicate = (index: StoredIndex, ids: readonly [Uint8Array, Uint8Array]) => void
 
-/** A document that a pass has not rewritten. */
-export interface LeftDocument {
-  readonly id: Uint8Array
-  readonly error: HarmonyError
-}
+export type NewMigration = (...given: ConstructorParameters<typeof Migration>) => Migration
 
 export class Migration {
   private readonly background: Background
@@ -166,19 +153,44 @@ export class Migration {
 }
 
 /**
- * Stores the migrated form of documents for a read that is about to return them. It stops when
- * writes fail for other reasons than a document, and never rejects.
+ * Stores a document of an older version as this code knows it. Does nothing if it is gone or
+ * newer. A metadata row (`kv/merge/notes.ts`) tells a later merge that this was no edit.
+ * @throws UNIQUE, VALIDATION, and the errors of the target.
  */
-export async function rewriteSome(
-  target: WriteTarget,
+async function rewriteIn(target: WriteTarget, definition: Definition, id: Uint8Array): Promise<void> {
+  const key = originRow(definition.name, id)
+  const seen = await look(target, definition, id, [key])
+  if (seen.stored === undefined || !isOutdated(seen.stored, definition)) return
+  const { owner, at } = seen.entries.get(key)!
+  const write: WriteTarget['write'] = (planned, ranges) => {
+    // The second condition is the version of the document.
+    const value = encodeOrigin(originOf(planned.checks[1]!.at, decodeOrigin(owner, at)))
+    return target.write({ ...planned, ops: [...planned.ops, { type: 'put', key, value }] }, ranges)
+  }
+  resultOf(await applyEdits({ ...target, write }, definition, { edits: [rewriteOf(id)] }))
+  definition.migrated?.forget(seen.stored)
+}
+
+/**
+ * For a read that is about to return these documents: stores those that another peer would migrate
+ * to other values, and says whether there are any. It stops when writes fail for other reasons than
+ * a document, and never rejects.
+ */
+export async function storeUnrepeatable(
+  writing: () => WriteTarget,
   definition: Definition,
-  ids: readonly Uint8Array[],
-): Promise<void> {
+  documents: readonly (Fields | undefined)[],
+): Promise<boolean> {
+  const { key } = definition
+  const ids = (await unrepeatableIn(documents)).map(document => encodeId(document[key], key))
+  if (ids.length === 0) return false
+  const target = writing()
   for (let from = 0; from < ids.length; from += documentsAtOnce) {
     const some = ids.slice(from, from + documentsAtOnce)
     const results = await Promise.allSettled(some.map(id => rewriteIn(target, definition, id)))
-    if (results.some(result => result.status === 'rejected' && !isHarmonyError(result.reason, 'UNIQUE'))) return
+    if (results.some(result => result.status === 'rejected' && !isHarmonyError(result.reason, 'UNIQUE'))) break
   }
+  return true
 }
 
 /**

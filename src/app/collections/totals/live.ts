@@ -13,7 +13,8 @@ import { readOptions } from '../../../kv/options/options.ts'
 import type { CoreOp, CoreSnapshot, Data } from '../../../kv/ports/ports.ts'
 import { catalogKey, rowsOf } from '../format/layout.ts'
 import type { CollectionSpace } from '../space.ts'
-import { type Asked, locate, sumIn, totalOf, zeroOf } from './read.ts'
+import type { Asked } from './asked.ts'
+import { locate, sumIn, totalOf, zeroOf } from './read.ts'
 
 const local = readOptions({ consistency: 'local' })
 const only = (key: Uint8Array): ByteRange => ({ from: key, to: keySuccessor(key) })

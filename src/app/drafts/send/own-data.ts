@@ -4,7 +4,7 @@
  * data. A merge marks each row that the room has kept against the device's with a *verdict* (D41).
  *
  * D40  A draft is refused if it edits or deletes a document that `discard-local` has dropped for an
- *      unrelated database. `../record/seen-data.ts` marks it while the document is still there.
+ *      unrelated database. `../record/room-checks.ts` marks it while the document is still there.
  *      After the drop, each document looks absent until the room's data arrive. A put or an upsert
  *      of that time is refused if it would replace values of the room's document.
  */
@@ -19,7 +19,7 @@ import type { StatusSnapshot } from '../../../kv/ports/ports.ts'
 import { catalogRow } from '../../../kv/rows/backup-rows.ts'
 import { rawRows } from '../../../kv/rows/own-row.ts'
 import { decodeBuiltIn } from '../format/built-in.ts'
-import { emptiedHistory, roomDigitsOf, seenBy } from '../format/draft-id.ts'
+import { emptiedHistory, seenBy } from '../format/draft-id.ts'
 import type { Call } from '../lifecycle/call.ts'
 
 const keysAtOnce = 1000
@@ -29,17 +29,6 @@ export type DataIn = (catalog: Uint8Array | undefined) => (key: Uint8Array) => b
 
 /** Whether an earlier draft has written this row. */
 type IsDrafted = (space: string, key: Uint8Array) => boolean
-
-/**
- * Whether the draft was made on another cluster than the present one and its predecessor. A draft
- * of release 0.6 tells only its room.
- */
-export function isOfOtherData({ id }: Call, status: StatusSnapshot): boolean {
-  const [seen, room] = [seenBy(id), roomDigitsOf(id)]
-  const { clusterId } = status.cluster
-  if (seen !== undefined) return seen.history !== historyIn(clusterId) && !clusterId.endsWith(seen.history)
-  return room !== '' && room !== status.draftRooms?.current?.toString(16)
-}
 
 export function isOfDropped({ id }: Call, { draftData }: StatusSnapshot): boolean {
   const history = seenBy(id)?.history

@@ -2,8 +2,9 @@
  * Plays one case of the laws of steps. A user makes drafts that stay pending over some releases,
  * while another user writes in the first release and in the last.
  */
+
+import { definitionsOf } from '../../../../src/app/collections/layer.ts'
 import { migrated as migratedDocument } from '../../../../src/app/collections/migrations/migrated-document.ts'
-import { definitionsOf } from '../../../../src/app/collections/schema/definitions.ts'
 import {
   addField,
   convertField,
