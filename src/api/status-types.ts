@@ -185,7 +185,7 @@ export type DatabaseEvent =
   /**
    * Newer code has changed the schema of this collection, so calls fail with `VERSION_MISMATCH`.
    * Ask the user to reload. `collection` is empty if a page and its host are more than one release
-   * of HarmonyDB apart.
+   * of HarmonyDB apart, or if another tab has taken a database of `harmonydb/local` into a room.
    */
   | { type: 'outdated'; collection: string }
   /**

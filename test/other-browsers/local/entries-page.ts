@@ -54,6 +54,13 @@ export const draft = async () => void (await db.mutate.count(undefined).committe
 export const list = async () => (await local.listDatabases()).map(({ name }) => name)
 export const remove = () => local.deleteDatabase('notes')
 
+let resumed: Promise<string>
+/** The write waits for the tab's next holder. */
+export function putWhenResumed(key: string, value: unknown): void {
+  resumed = new Promise(resolve => document.addEventListener('resume', () => resolve(tryPut(key, value))))
+}
+export const resumedPut = () => resumed
+
 /** Resolves when this tab has the turn to send. It never gives that up by itself. */
 export async function holdDraft(): Promise<void> {
   const isSending = new Promise<void>(resolve => {

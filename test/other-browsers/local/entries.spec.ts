@@ -61,6 +61,28 @@ for (const entry of ['main', 'released'] as const) {
   })
 }
 
+for (const holder of ['is still open', 'has closed'] as const)
+  test(`LOCAL4 a local tab that was frozen during a join writes nothing: the other ${holder} @chromium`, async ({
+    engine,
+    newTab,
+    sources,
+  }) => {
+    test.skip(engine !== 'chromium', 'no other engine can be told to freeze a tab')
+    const tab = await newTab(sources)
+    const [former, next] = [pageOf(tab), pageOf(await newTab(sources))]
+    await former.start('local')
+    await former.putWhenResumed('note', 'tea')
+    await tab.freeze()
+    await next.start('main')
+    expect(await next.tryShare()).toBe('done')
+    if (holder === 'has closed') await next.close()
+    await tab.resume()
+    expect(await former.resumedPut()).toMatch(/^VERSION_MISMATCH: /)
+    expect(await former.eventTypes()).toContain('outdated')
+    await next.start('main')
+    expect(await next.get('note')).toBeUndefined()
+  })
+
 test('LOCAL4 a local tab closes when a member of a host makes its copy @everywhere', async ({ newTab, sources }) => {
   const host = await startAppHost('member')
   try {

@@ -1,4 +1,5 @@
 /** LOCAL1: `harmonydb/local` passes the conformance suites on each storage, with one tab or two. */
+import { isDeep } from '../../support/seeds.ts'
 import { expect, test } from '../fixtures.ts'
 import type { Setup } from './suites-page.ts'
 
@@ -6,12 +7,15 @@ const alone = { isEncrypted: false, isClient: false } as const
 
 const setups: Record<string, Setup> = {
   OPFS: { ...alone, storage: 'opfs' },
-  IndexedDB: { ...alone, storage: 'indexeddb' },
-  memory: { ...alone, storage: 'memory' },
-  'memory on the page': { ...alone, storage: 'memory', worker: false },
-  'encrypted OPFS': { ...alone, storage: 'opfs', isEncrypted: true },
-  'OPFS in a second tab': { ...alone, storage: 'opfs', isClient: true },
   'encrypted IndexedDB in a second tab': { storage: 'indexeddb', isEncrypted: true, isClient: true },
+  // Each setup starts some hundred workers.
+  ...(isDeep && {
+    IndexedDB: { ...alone, storage: 'indexeddb' },
+    memory: { ...alone, storage: 'memory' },
+    'memory on the page': { ...alone, storage: 'memory', worker: false },
+    'encrypted OPFS': { ...alone, storage: 'opfs', isEncrypted: true },
+    'OPFS in a second tab': { ...alone, storage: 'opfs', isClient: true },
+  }),
 }
 
 for (const [name, setup] of Object.entries(setups))

@@ -267,15 +267,18 @@ for (const [lock, worker] of [
     const [frozen, other] = [sharedPage(tab), sharedPage(await newTab(sources))]
     await frozen.grantWhenFrozen(lock)
     await frozen.startLater({ worker })
+    // Only a tab with a draft asks for the turn to send.
+    const drafts = lock.endsWith('outbox') ? 1 : 0
+    if (drafts > 0) await frozen.started().then(() => frozen.keepDraft())
     await expect.poll(() => other.waitersFor(lock)).toBe(1)
     await tab.freeze()
     await other.start()
     await other.keepDraft()
-    await expect.poll(() => other.get('drafted')).toBe(1)
+    await expect.poll(() => other.get('drafted')).toBe(drafts + 1)
     await tab.resume()
     await frozen.started()
     await frozen.draft()
-    expect(await other.get('drafted')).toBe(2)
+    expect(await other.get('drafted')).toBe(drafts + 2)
   })
 }
 
