@@ -35,6 +35,7 @@ const wordsMax: Readonly<Record<string, number>> = {
   'internals/host': 1600,
   'internals/network': 1400,
   'internals/pitfalls': 1800,
+  'internals/local-tabs': 350,
   'internals/platforms': 2150,
   'internals/raft': 2200,
   'internals/simulation': 1750,
