@@ -34,6 +34,7 @@ const filesOfRooms = [
   // The core.
   /^src\/kv\/peer\/(room|merge|move|witness|diagnosis)\//,
   /^src\/kv\/peer\/compress-option\.ts$/,
+  /^src\/kv\/rpc\/(shared-room|signaling)\.ts$/,
   // A migration leaves notes for a later merge, and drafts ask whether one has taken their data.
   /^src\/kv\/merge\/(?!notes|missing-data)/,
 

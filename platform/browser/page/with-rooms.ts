@@ -36,8 +36,10 @@ export const pageRooms: PageRooms = {
 
 function startRtc(core: 'page' | 'worker'): PageRtc {
   const [own, port] = core === 'page' ? createLocalPorts() : portsOf(new MessageChannel())
-  return { ...createRtcHost(own), port }
+  return { ...createRtcHost(own), port, loadSignaling }
 }
+
+const loadSignaling = () => loadPart(() => import('../../../src/kv/rpc/signaling.ts'), 'offerSignaling')
 
 const portsOf = ({ port1, port2 }: MessageChannel) => [port1, port2] as const
 

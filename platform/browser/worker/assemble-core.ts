@@ -20,6 +20,7 @@ import { bridgeVersion, otherBuild } from '../../network/opening-wire.ts'
 import { giveUpDatabase } from '../../network/page-cached.ts'
 import type { HostPort } from '../../network/rtc-host-wire.ts'
 import { serveTabs } from '../tabs/holder.ts'
+import type { Main } from '../tabs/list.ts'
 import { deletedError } from '../tabs/names.ts'
 import { holdLock, randomName } from '../tabs/presence.ts'
 import { claimMainSlot, claimSlot, type ReadStore, type Slot } from '../tabs/slots.ts'
@@ -107,8 +108,15 @@ export interface Assembly {
   readonly hasSlot: boolean
 }
 
+/** A core that can join a room, and what serving its joins to pages needs. */
+interface Peer extends Required<Pick<OpenedCore, 'signalingBehind'>> {
+  readonly core: LocalCore
+  /** For a holder: keeps the join for the next one. */
+  shareRoom(main: Main): OpenedCore['room']
+}
+
 /** Starts a core that can join a room. If this fails, it has closed the directory. */
-export type OpenPeer = (options: CoreOptions, assembly: Assembly) => Promise<LocalCore>
+export type OpenPeer = (options: CoreOptions, assembly: Assembly) => Promise<Peer>
 
 const refuse = (): never => {
   throw needsRooms('a connection')
@@ -179,8 +187,8 @@ async function assemble(
     ...(slots && { slots, adoption: !request.adopt ? 'none' : request.tabs === 'shared' ? 'sole' : 'voters' }),
   }
   // If this fails, it has closed the directory, which releases the lock.
-  const core = await (openPeer?.(options, { request, lend, progress, hasSlot: slot !== undefined }) ??
-    openCore(options))
+  const peer = await openPeer?.(options, { request, lend, progress, hasSlot: slot !== undefined })
+  const core = peer?.core ?? (await openCore(options))
   if (slot !== undefined) {
     const message = `the storage of "${request.name}" is no longer this tab's: other code has stolen its Web Lock; open the database again`
     slot.onLost = () => core.lose(new HarmonyError('STORAGE_LOST', message))
@@ -194,13 +202,11 @@ async function assemble(
     lockName: lock?.storeName,
     pool: core.sharedPool,
   }
-  if (main === undefined) return { core, about }
-  const served = serveTabs(
-    core,
-    { name: request.name, key: request.encryptionKey, isStore: about.isStore },
-    main,
-    request.script,
-  )
+  if (main === undefined) return { core, about, signalingBehind: peer?.signalingBehind }
+  const served = serveTabs(core, { name: request.name, key: request.encryptionKey, isStore: about.isStore }, main, {
+    script: request.script,
+    room: peer?.shareRoom(main),
+  })
   onAbort(signal, () => {
     served.onClosing()
     core.lose(new HarmonyError('STORAGE_LOST', 'this tab has given up the storage'))

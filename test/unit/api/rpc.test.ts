@@ -10,6 +10,7 @@ import type { Core, CoreJoin, CoreScan, StatusSnapshot } from '../../../src/kv/p
 import { connectCore } from '../../../src/kv/rpc/client.ts'
 import { isPush, openingCall, protocolVersion, type RpcPort } from '../../../src/kv/rpc/protocol.ts'
 import { exposeCore } from '../../../src/kv/rpc/service.ts'
+import { offerSignaling, signalingBehind } from '../../../src/kv/rpc/signaling.ts'
 import { MemoryCore, testClock } from '../../conformance/memory-core.ts'
 import { patiently } from '../../support/patiently.ts'
 import { sleep } from '../../support/waiting.ts'
@@ -35,9 +36,10 @@ const write = { ...put, idempotencyKey: undefined, timeoutMs: 1000 }
 
 async function connected(core: Core = new MemoryCore()) {
   const { near, far } = channel()
-  exposeCore(asPort(far), async () => ({ core, about: 'hello' }))
+  exposeCore(asPort(far), async () => ({ core, about: 'hello', signalingBehind }))
   let lost: (reason: string) => void = () => {}
   const { core: remote } = await connectCore(asPort(near), {
+    loadSignaling: async () => ({ offerSignaling }),
     request: {},
     clock: testClock,
     watch: report => {
