@@ -2,7 +2,8 @@
  * Builds what `npm pack` ships:
  *
  *   dist/node/index.js, cli.js   Node. Packages stay imports, and npm installs them.
- *   dist/node/host.js            `harmonydb/host`. It shares its modules with them.
+ *   dist/node/local.js           `harmonydb/local`. It shares its modules with them.
+ *   dist/node/host.js            `harmonydb/host`. So does this.
  *   dist/node/vite.js            `harmonydb/vite`. So does this.
  *   dist/simulation/index.js     `harmonydb/simulation`. So does this, but none that needs Node.
  *   dist/level/index.js          `harmonydb/level`.
@@ -13,7 +14,10 @@
  *                                of `harmonydb inspect`.
  *   dist/browser/index.js        The page's part, with dynamic imports. Packages are bundled in, so
  *                                that it works from any server, bundler and import map.
+ *   dist/browser/local.js        `harmonydb/local`. It shares the store's files with that.
  *   dist/browser/early-start.js  The script by which `harmonydb/vite` starts the worker early.
+ *   dist/browser/store.js        The worker of `harmonydb/local`, which `harmonydb/vite` emits.
+ *   dist/browser/rooms.js        What the main entry's worker adds to it.
  *   dist/browser/worker.js       `harmonydb/worker`: one self-contained module.
  *
  * `dist/node/types.d.ts` has the declarations that the entries share.
@@ -30,13 +34,14 @@ import { relative, sep } from 'node:path'
 import { build, type OutputChunk, type Plugin } from 'rolldown'
 import { defineConfig, type UserConfig } from 'tsdown'
 import manifest from './package.json' with { type: 'json' }
-import { buildWorker, inlinedWorker } from './scripts/inline-worker.ts'
-import { browserTarget, importsForBundlers, withNames } from './scripts/minified.ts'
+import { buildWholeWorker, buildWorkerFiles, inlinedWorker } from './scripts/inline-worker.ts'
+import { browserTarget, forBrowsers, importsForBundlers, withNames } from './scripts/minified.ts'
 import { rawFiles } from './scripts/raw-files.ts'
 import { declarationSplitting, nodeSplitting, pageSplitting } from './scripts/splitting.ts'
 
 const nodeTarget = 'node26'
 const comments = { legal: true, annotation: true, jsdoc: false }
+const inputOptions = { preserveEntrySignatures: 'allow-extension' } as const
 const outputOptions = { comments, hashCharacters: 'base36' } as const
 
 /** Notes which modules are in which built file, for `test/package/built-files.ts`. */
@@ -50,20 +55,31 @@ function noteFiles(name: string, chunks: readonly OutputChunk[]): void {
   writeFileSync(`.tsbuild/files/${name}.json`, JSON.stringify(Object.fromEntries(files)))
 }
 
-const worker = buildWorker()
+const workers = Promise.all([buildWorkerFiles(), buildWholeWorker()])
 
-/** `harmonydb/worker` is the script of the inlined worker, marked as a module. */
+/**
+ * Chromium caches only the functions that it has compiled together with their module, and this line
+ * makes it compile all. A string has no cache, and most code of rooms is not needed at a start. So
+ * anywhere else the line would only cost time.
+ */
+const compileHint = '//# allFunctionsCalledOnLoad\n'
+
+/** The worker's scripts as files, each marked as a module. */
 const workerFiles: Plugin = {
   name: 'worker-files',
   async generateBundle(_, bundle) {
-    const { source, chunk } = await worker
-    noteFiles(
-      'page',
-      Object.values(bundle).filter(file => file.type === 'chunk'),
-    )
-    noteFiles('worker', [chunk])
-    this.emitFile({ type: 'asset', fileName: 'worker.js', source: `${source}export {}\n` })
-    this.emitFile({ type: 'asset', fileName: 'worker.d.ts', source: 'export {}\n' })
+    const [{ store, rooms }, whole] = await workers
+    const texts = {
+      'store.js': compileHint + store.text,
+      'rooms.js': rooms.text,
+      'worker.js': whole.text,
+      'worker.d.ts': '',
+    }
+    for (const [fileName, text] of Object.entries(texts))
+      this.emitFile({ type: 'asset', fileName, source: `${text}export {}\n` })
+    const chunks = Object.values(bundle).filter(file => file.type === 'chunk')
+    noteFiles('page', chunks)
+    noteFiles('worker', [store.chunk, rooms.chunk])
   },
 }
 
@@ -83,6 +99,12 @@ const poolThreadSource: Plugin = {
   },
 }
 
+/** Lets a bundler drop the package `diff` from an app without `useField`. */
+const pureDiff: Plugin = {
+  name: 'pure-diff',
+  renderChunk: code => code.replace('new ArrayDiff()', '/* @__PURE__ */ $&'),
+}
+
 const everywhere = {
   tsconfig: 'tsconfig.base.json',
   dts: false,
@@ -91,7 +113,7 @@ const everywhere = {
   logLevel: 'warn',
   outExtensions: () => ({ js: '.js', dts: '.d.ts' }),
   checks: { bundlerTimings: false, ineffectiveDynamicImport: false },
-  inputOptions: { preserveEntrySignatures: 'allow-extension' },
+  inputOptions,
   outputOptions,
 } satisfies UserConfig
 
@@ -111,6 +133,7 @@ const scripts: UserConfig[] = [
     ...everywhere,
     entry: {
       'node/index': 'platform/node/entry.ts',
+      'node/local': 'platform/node/local-entry.ts',
       'node/host': 'platform/node/hosting/entry.ts',
       'node/vite': 'integrations/vite/entry.ts',
       'node/cli': 'tools/cli/main.ts',
@@ -121,9 +144,9 @@ const scripts: UserConfig[] = [
     deps: { neverBundle: true },
     define: { 'process.env.HARMONYDB_VERSION': JSON.stringify(manifest.version) },
     plugins: [poolThreadSource],
-    // Names and lines stay, for stack traces.
+    // Lines stay, too, for stack traces. So does the comment that names each module.
     minify: {
-      mangle: false,
+      mangle: { ...withNames.mangle, toplevel: false },
       compress: { ...withNames.compress, target: nodeTarget, joinVars: false, sequences: false, unused: false },
       codegen: { removeWhitespace: false },
     },
@@ -136,11 +159,12 @@ const scripts: UserConfig[] = [
   },
   {
     ...selfContained,
-    entry: { index: 'platform/browser/page/entry.ts' },
+    entry: { index: 'platform/browser/page/entry.ts', local: 'platform/browser/page/local-entry.ts' },
     outDir: 'dist/browser',
     platform: 'browser',
     minify: withNames,
-    plugins: [inlinedWorker(() => worker), importsForBundlers, workerFiles],
+    inputOptions: { ...inputOptions, ...forBrowsers },
+    plugins: [inlinedWorker(async () => (await workers)[0]), importsForBundlers, workerFiles],
     outputOptions: {
       ...outputOptions,
       comments: { ...comments, annotation: false },
@@ -162,6 +186,8 @@ const scripts: UserConfig[] = [
     ...selfContained,
     entry: { react: 'integrations/bindings/react.ts', vue: 'integrations/bindings/vue.ts' },
     outDir: 'dist/bindings',
+    inputOptions: { treeshake: forBrowsers.treeshake },
+    plugins: [pureDiff],
   },
   // Each is one file.
   ...Object.entries({ index: 'entry', production: 'production', inspect: 'inspect-page' }).map(([name, source]) => ({
@@ -175,8 +201,8 @@ const scripts: UserConfig[] = [
 
 /** For each project: its built entries that have declarations, and their modules in it. */
 const declared: Readonly<Record<string, Readonly<Record<string, string>>>> = {
-  'platform/node': { 'node/index': 'entry', 'node/host': 'hosting/entry' },
-  'platform/browser/page': { 'browser/index': 'entry' },
+  'platform/node': { 'node/index': 'entry', 'node/local': 'local-entry', 'node/host': 'hosting/entry' },
+  'platform/browser/page': { 'browser/index': 'entry', 'browser/local': 'local-entry' },
   'platform/simulation': { 'simulation/index': 'entry' },
   'platform/cloudflare': { 'cloudflare/index': 'entry' },
   'integrations/vite': { 'node/vite': 'entry' },

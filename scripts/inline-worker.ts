@@ -1,16 +1,23 @@
 /**
- * Builds the browser's worker as one classic script, and puts it as a string into the module that
- * the page imports (`platform/browser/page/inlined-worker.ts`).
+ * Builds the browser's worker as classic scripts: in two files, and as a whole.
+ *
+ * `store.js` runs alone, and `rooms.js` adds to it. A worker from `blob:` can import nothing, and an
+ * app's bundler renames the files. So the store leaves its exports in a global array, from which the
+ * rooms take them by position. The two may run in either order, or be joined into one text.
  */
+import { createHash } from 'node:crypto'
 import { resolve } from 'node:path'
 import { build, type OutputChunk, type Plugin } from 'rolldown'
 import { minifySync } from 'rolldown/utils'
-import { browserTarget, withNames } from './minified.ts'
+import { forBrowsers, withNames } from './minified.ts'
+import { unlinked } from './unlinked.ts'
 
-export interface BuiltWorker {
-  readonly source: string
+export interface WorkerScript {
+  readonly text: string
   readonly chunk: OutputChunk
 }
+
+export type WorkerFiles = Readonly<Record<'store' | 'rooms', WorkerScript>>
 
 /**
  * `src/index.ts` also names code of the page, which has dynamic imports. The worker calls none of
@@ -55,31 +62,58 @@ function minified(script: string): string {
   return `${code}\n`
 }
 
-export async function buildWorker(): Promise<BuiltWorker> {
+/** One chunk for each of these entries, in their order. */
+async function bundled(...entries: string[]): Promise<OutputChunk[]> {
   const { output } = await build({
-    input: resolve(import.meta.dirname, '../platform/browser/worker/entry.ts'),
+    input: entries.map(name => resolve(import.meta.dirname, `../platform/browser/worker/${name}.ts`)),
     platform: 'browser',
-    tsconfig: false,
-    // Otherwise the name of each field is in the script twice.
-    transform: {
-      target: browserTarget,
-      assumptions: { setPublicClassFields: true },
-      typescript: { removeClassFieldsWithoutInitializer: true },
-    },
+    preserveEntrySignatures: 'allow-extension',
+    ...forBrowsers,
     plugins: [withoutDynamicImports, deflateOnDemand],
     write: false,
     output: { comments: { legal: true, annotation: true, jsdoc: false } },
   })
-  const [chunk] = output
-  return { source: minified(`(()=>{${chunk.code}\n})()`), chunk }
+  if (output.length !== entries.length) throw new Error(`the worker has ${output.length} files`)
+  return entries.map(name => output.find(file => file.fileName === `${name}.js`) as OutputChunk)
 }
 
-export const inlinedWorker = (built: () => Promise<BuiltWorker>): Plugin => ({
+export async function buildWholeWorker(): Promise<WorkerScript> {
+  const [chunk] = (await bundled('entry')) as [OutputChunk]
+  return { text: minified(`(()=>{${unlinked(chunk.code).body}\n})()`), chunk }
+}
+
+const otherBuild = 'store.js and rooms.js of HarmonyDB are of different builds; reload the page'
+
+export async function buildWorkerFiles(): Promise<WorkerFiles> {
+  const [first, second] = (await bundled('store-entry', 'rooms-entry')) as [OutputChunk, OutputChunk]
+  const [store, rooms] = [unlinked(first.code), unlinked(second.code)]
+  const build = `'${createHash('sha256').update(first.code).update(second.code).digest('base64url').slice(0, 12)}'`
+  const given = [...rooms.imports.keys()].map(name => store.exports.get(name))
+  const storeText = `(()=>{${store.body}
+    self.harmonydbStore = [${build}, ${given}]
+    self.harmonydbRooms?.()
+  })()`
+  // The parentheses make V8 compile the function with its file, and so keep it in the cache.
+  const roomsText = `self.harmonydbRooms = (function () {
+    const [harmonydbBuild, ${[...rooms.imports.values()]}] = self.harmonydbStore
+    if (harmonydbBuild !== ${build}) throw new Error('${otherBuild}');
+    ${rooms.body}
+  })
+  if (self.harmonydbStore) self.harmonydbRooms()`
+  return { store: { text: minified(storeText), chunk: first }, rooms: { text: minified(roomsText), chunk: second } }
+}
+
+const inlined = /platform[\\/]browser[\\/]page[\\/]inlined-(store|rooms)\.ts$/
+
+/** Puts each file as a string into the module by which the page loads it. */
+export const inlinedWorker = (built: () => Promise<WorkerFiles>): Plugin => ({
   name: 'inlined-worker',
   load: {
-    filter: { id: /platform[\\/]browser[\\/]page[\\/]inlined-worker\.ts$/ },
-    // Without the comment, stack traces have a random `blob:` address.
-    handler: async () =>
-      `export const workerScript = ${JSON.stringify(`${(await built()).source}//# sourceURL=harmonydb/worker.js`)}`,
+    filter: { id: inlined },
+    async handler(id) {
+      const { text } = (await built())[inlined.exec(id)![1] as keyof WorkerFiles]
+      // Without the comment, stack traces have a random `blob:` address.
+      return `export const workerScript = ${JSON.stringify(`${text}//# sourceURL=harmonydb/worker.js`)}`
+    },
   },
 })

@@ -1,7 +1,20 @@
 /** How the code for browsers is minified. */
-import type { MinifyOptions, Plugin } from 'rolldown'
+import type { InputOptions, MinifyOptions, Plugin } from 'rolldown'
 
 export const browserTarget = 'es2024'
+
+export const forBrowsers = {
+  // No bundled package has side effects, but the bundler misses some of the notes that say so.
+  treeshake: { moduleSideEffects: [{ test: /node_modules/, sideEffects: false }] },
+  optimization: { inlineConst: { mode: 'all', pass: 3 } },
+  // Otherwise the name of each field is in the script twice. A tsconfig would overrule this.
+  tsconfig: false,
+  transform: {
+    target: browserTarget,
+    assumptions: { setPublicClassFields: true },
+    typescript: { removeClassFieldsWithoutInitializer: true },
+  },
+} satisfies InputOptions
 
 /** Functions and classes keep their names for stack traces, which costs 4 %. */
 const keepNames = { function: true, class: true }

@@ -31,6 +31,7 @@ const splitBy = (fileOf: (module: string, graph: ChunkingContext) => string | nu
   groups: [{ debugName: 'parts', name: (id, graph) => (graph.getModuleInfo(id)?.isEntry ? null : fileOf(id, graph)) }],
 })
 
+const local = source('platform/browser/page/local-entry.ts')
 const opening = source('platform/browser/page/open.ts')
 const live = source('src/app/live/live-page.ts')
 /** The main entry loads these with the opening. They must bring no later part along. */
@@ -64,12 +65,11 @@ const families = [
 
 export const pageSplitting = splitBy((module, graph) => {
   const users = usersOf(module, graph)
-  if (users.values().some(({ isEntry }) => isEntry)) return 'calls'
-  if (users.has(opening)) return 'open'
   const family = families.find(({ head }) => users.has(head))
-  if (family === undefined && !users.has(live))
-    return hashing.some(part => users.has(part)) ? 'hashing' : users.has(features) ? 'features' : null
-  if (withOpening.some(part => users.has(part))) return 'open'
+  const isOfStore = family !== undefined || [local, opening, live].some(part => users.has(part))
+  if (users.values().some(({ isEntry }) => isEntry)) return isOfStore ? 'calls' : 'main-calls'
+  if (!isOfStore) return hashing.some(part => users.has(part)) ? 'hashing' : users.has(features) ? 'features' : null
+  if ([opening, ...withOpening].some(part => users.has(part))) return 'open'
   if (family === undefined || users.has(live)) return 'live-page'
   const parts = users.values().filter(({ dynamicImporters }) => dynamicImporters.length > 0)
   // What other parts share with a family is small, and both families need live queries anyway.

@@ -6,8 +6,13 @@
 import type { Rollup } from 'vite'
 import { partOf } from './package-files.ts'
 
+/** By the names of their files: `harmonydb`, and `harmonydb/local`. */
+const entries = ['index', 'local'] as const
+type Entry = (typeof entries)[number]
+
 export interface OpenCall {
   readonly module: string
+  readonly entry: Entry
   /** The names of the options, and those inside `cluster` after a dot. Undefined: unknown. */
   readonly options: readonly string[] | undefined
 }
@@ -60,13 +65,13 @@ function usesIn(node: Node, names: readonly unknown[]): OpenCall['options'][] {
   return isCall ? [optionsOf(node.arguments![0]), ...uses] : uses
 }
 
-async function callsIn(context: Rollup.PluginContext, module: string): Promise<OpenCall['options'][]> {
+async function callsIn(context: Rollup.PluginContext, module: string, entry: Entry): Promise<OpenCall['options'][]> {
   const program = context.parse(context.getModuleInfo(module)!.code!) as unknown as Node & { body: Node[] }
   const names: unknown[] = []
   let isImported = false
   for (const { type, source, specifiers = [] } of program.body) {
     const resolved = source && (await context.resolve(`${source.value}`, module))
-    if (!resolved || partOf(resolved.id) !== 'index') continue
+    if (!resolved || partOf(resolved.id) !== entry) continue
     if (type !== 'ImportDeclaration' || specifiers.some(one => one.imported === undefined)) return [undefined]
     isImported = true
     names.push(...specifiers.filter(one => nameOf(one.imported) === 'openDatabase').map(one => one.local!.name))
@@ -74,16 +79,18 @@ async function callsIn(context: Rollup.PluginContext, module: string): Promise<O
   return isImported ? usesIn(program, names) : [undefined]
 }
 
-/** Call it when all modules are known. */
-export async function openCallsOf(context: Rollup.PluginContext): Promise<OpenCall[]> {
-  const entry = [...context.getModuleIds()].find(id => partOf(id) === 'index')
-  if (entry === undefined) return []
-  const { importers, dynamicImporters, isEntry } = context.getModuleInfo(entry)!
-  const calls: OpenCall[] = [...dynamicImporters, ...(isEntry ? [entry] : [])].map(module => ({
-    module,
-    options: undefined,
-  }))
+async function callsOf(context: Rollup.PluginContext, entry: Entry): Promise<OpenCall[]> {
+  const id = [...context.getModuleIds()].find(id => partOf(id) === entry)
+  if (id === undefined) return []
+  const { importers, dynamicImporters, isEntry } = context.getModuleInfo(id)!
+  const unknown = [...dynamicImporters, ...(isEntry ? [id] : [])]
+  const calls: OpenCall[] = unknown.map(module => ({ module, entry, options: undefined }))
   for (const module of importers)
-    for (const options of await callsIn(context, module).catch(() => [undefined])) calls.push({ module, options })
+    for (const options of await callsIn(context, module, entry).catch(() => [undefined]))
+      calls.push({ module, entry, options })
   return calls
 }
+
+/** Call it when all modules are known. */
+export const openCallsOf = async (context: Rollup.PluginContext): Promise<OpenCall[]> =>
+  (await Promise.all(entries.map(entry => callsOf(context, entry)))).flat()

@@ -4,14 +4,20 @@ import { posix } from 'node:path'
 import { normalizePath, type Rollup } from 'vite'
 
 let resolved: string | undefined
-export const workerFile = (): string =>
-  (resolved ??= normalizePath(createRequire(import.meta.url).resolve('harmonydb/worker')))
+const browserFolder = (): string =>
+  (resolved ??= posix.dirname(normalizePath(createRequire(import.meta.url).resolve('harmonydb/worker'))))
 
-export const browserFile = (name: string): string => `${posix.dirname(workerFile())}/${name}`
+export const browserFile = (name: string): string => `${browserFolder()}/${name}`
+
+/** The two files of the worker. `harmonydb/local` has only the first. */
+export const workerParts = ['store', 'rooms'] as const
+export type WorkerPart = (typeof workerParts)[number]
+
+export const workerPath = (part: WorkerPart): string => browserFile(`${part}.js`)
 
 /** The name of a module without its hash, such as `open`. Undefined for other modules. */
 export const partOf = (id: string): string | undefined =>
-  posix.dirname(normalizePath(id)) === posix.dirname(workerFile())
+  posix.dirname(normalizePath(id)) === browserFolder()
     ? posix.basename(normalizePath(id)).replace(/(-[a-z\d]{8})?\.js$/, '')
     : undefined
 
@@ -31,8 +37,8 @@ export function withImports(bundle: Rollup.OutputBundle, chunks: readonly Rollup
   return [...found]
 }
 
-/** Undefined if the app has no worker, or has had it inlined. */
-export const workerIn = (bundle: Rollup.OutputBundle, root: string, file = workerFile()): string | undefined =>
+/** Undefined if the app has no such file, or has had it inlined. */
+export const workerIn = (bundle: Rollup.OutputBundle, root: string, file: string): string | undefined =>
   Object.values(bundle).find(
     one =>
       one.type === 'asset' &&

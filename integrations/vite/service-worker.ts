@@ -2,8 +2,9 @@
  * Adds a service worker to a build. It stores all files of the build, because the database loads
  * its parts only when it needs them, which may be without a network.
  *
- * A build has the database's core three times. Only the worker's file is stored: the same text as a
- * string is made on request, and the core for `worker: false` is left out if no call can use it.
+ * A build has the database's core three times. Only the worker's files are stored: the same texts
+ * as strings are made on request, and the core for `worker: false` is left out if no call can use
+ * it.
  */
 import { createHash } from 'node:crypto'
 import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
@@ -12,7 +13,7 @@ import type { Plugin, ResolvedConfig, Rollup } from 'vite'
 import { baseIn, isFullUrl, rootFrom } from './built-urls.ts'
 import { FilePlaces } from './file-places.ts'
 import { openCallsOf } from './open-calls.ts'
-import { chunkWith, partOf, workerIn } from './package-files.ts'
+import { chunksOf, chunkWith, partOf, workerIn, workerParts, workerPath } from './package-files.ts'
 import { registerFile, registerText, workerFile } from './registration.ts'
 
 export function serviceWorkerPlugin(): Plugin {
@@ -44,8 +45,8 @@ export function serviceWorkerPlugin(): Plugin {
     writeBundle({ dir, entryFileNames, chunkFileNames, assetFileNames }, bundle) {
       const folder = resolve(config.root, dir ?? config.build.outDir)
       writeFileSync(join(folder, registerFile), registerText)
-      const onPage = mayRunOnPage ? undefined : fileOfPart(bundle, 'open-core')
-      const files = filesIn(folder).filter(file => file !== onPage)
+      const onPage = mayRunOnPage ? [] : filesOfParts(bundle, ['open-core', 'assemble-core'])
+      const files = filesIn(folder).filter(file => !onPage.includes(file))
       const read = (file: string): Buffer => readFileSync(join(folder, file))
       const hash = createHash('sha256').update(workerText)
       for (const file of files) hash.update(file).update(read(file))
@@ -56,6 +57,10 @@ export function serviceWorkerPlugin(): Plugin {
       const copied = immutable.filter(file => bundle[file]!.type === 'chunk' || !/\.m?js$/.test(file))
       const namedIn = (page: Buffer) => immutable.map(file => posix.basename(file)).filter(name => page.includes(name))
       const urlsOf = (file: string) => (isPage(file) ? [] : places.urlsOf(config, file, bundle[file]?.type === 'chunk'))
+      const workers = workerParts.flatMap(part => {
+        const file = workerIn(bundle, config.root, workerPath(part))
+        return file === undefined ? [] : { file, inlined: filesOfParts(bundle, [`inlined-${part}`])[0] }
+      })
       const build = {
         id: hash.digest('hex').slice(0, 16),
         files,
@@ -65,8 +70,7 @@ export function serviceWorkerPlugin(): Plugin {
         ),
         computed: immutable.filter(file => places.isComputed(config, file)),
         digests: Object.fromEntries(copied.map(file => [file, digestOf(read(file))])),
-        worker: workerIn(bundle, config.root),
-        inlinedWorker: fileOfPart(bundle, 'inlined-worker'),
+        workers,
         required: built.filter(file => /\.(html|m?js|css|wasm)$/.test(file)),
         pages: Object.fromEntries(files.filter(isPage).map(file => [file, namedIn(read(file))])),
       }
@@ -75,13 +79,20 @@ export function serviceWorkerPlugin(): Plugin {
   }
 }
 
-/** Undefined if the app's own chunking has put other code into that file. */
-function fileOfPart(bundle: Rollup.OutputBundle, part: string): string | undefined {
-  const chunk = chunkWith(bundle, part)
-  const isImported = Object.values(bundle).some(
-    one => one.type === 'chunk' && one.imports.includes(`${chunk?.fileName}`),
-  )
-  return !isImported && chunk?.moduleIds.every(partOf) && chunk.facadeModuleId ? chunk.fileName : undefined
+/**
+ * The files that only `import()` of these parts loads. One is missing if the app's own chunking has
+ * put other code into it.
+ * @param parts None imports an earlier one.
+ */
+function filesOfParts(bundle: Rollup.OutputBundle, parts: readonly string[]): string[] {
+  const files: string[] = []
+  for (const chunk of parts.flatMap(part => chunkWith(bundle, part) ?? [])) {
+    const isImported = chunksOf(bundle).some(
+      one => !files.includes(one.fileName) && one.imports.includes(chunk.fileName),
+    )
+    if (!isImported && chunk.moduleIds.every(partOf) && chunk.isDynamicEntry) files.push(chunk.fileName)
+  }
+  return files
 }
 
 const digestBytes = 9
@@ -125,14 +136,14 @@ const isFallback = (file, { headers }) => !(file in build.pages) && /^text.html/
 
 oninstall = event => event.waitUntil(install())
 async function install() {
-  const responseFor = file => (file === build.inlinedWorker && build.worker ? undefined : download(file))
+  const responseFor = file => (build.workers.some(({ inlined }) => inlined === file) ? undefined : download(file))
   const responses = await Promise.all(build.files.map(responseFor))
   // After a rollback this build's cache already exists. Recreating it makes it the newest.
   await caches.delete(own)
   const cache = await caches.open(own)
   await Promise.all(responses.map((response, i) => response && cache.put(addressOf(build.files[i]), response)))
   // A later build does not know these names, but serves this one's tabs.
-  if (build.inlinedWorker && build.worker) await cache.put(addressOf(build.inlinedWorker + '.from'), new Response(build.worker))
+  for (const { file, inlined } of build.workers) if (inlined) await cache.put(addressOf(inlined + '.from'), new Response(file))
   await skipWaiting()
 }
 
@@ -151,7 +162,7 @@ async function download(file) {
 async function downloadFrom(url, file) {
   const response = await fetch(url, { cache: 'no-cache' })
   // Chromium keeps the worker's compiled code only with a response that was fetched.
-  const original = file === build.worker && !response.redirected ? response.clone() : undefined
+  const original = build.workers.some(one => one.file === file) && !response.redirected ? response.clone() : undefined
   // A download that breaks off fails here, before any cache has changed.
   const body = await response.blob()
   const text = file in build.pages ? await body.text() : undefined
@@ -171,7 +182,8 @@ async function inlined(cacheName, file) {
   const from = await entryIn(cacheName, file + '.from')
   const worker = from && (await entryIn(cacheName, await from.text()))
   if (worker === undefined) return undefined
-  const script = (await worker.text()).replace(/export ?{};?\\s*$/, '')
+  // A string has no cache of compiled code, so it loses the hint in the first line.
+  const script = (await worker.text()).replace(/^\\/\\/#.*\\n/, '').replace(/export ?{};?\\s*$/, '')
   const headers = { 'content-type': 'text/javascript; charset=utf-8' }
   return new Response('export const workerScript = ' + JSON.stringify(script), { headers })
 }

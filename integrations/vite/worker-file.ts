@@ -1,14 +1,15 @@
 /**
- * Adds the database's worker to a build as a file. With an address, the browser can keep its
- * compiled code (`platform/browser/page/launch.ts`).
+ * Adds the database's worker to a build as files: `store.js`, and `rooms.js` if the app imports the
+ * main entry. With an address, the browser can keep their compiled code
+ * (`platform/browser/page/launch.ts`).
  */
 import { posix } from 'node:path'
 import type { Plugin } from 'vite'
-import { browserFile, partOf, workerFile } from './package-files.ts'
+import { browserFile, partOf, type WorkerPart, workerPath } from './package-files.ts'
 
-/** Takes the place of `platform/browser/page/inlined-worker.ts`, whose built name follows. */
+/** Takes the place of a module such as `page/inlined-store.ts`, whose built name follows. */
 const addressModule = 'virtual:harmonydb-worker/'
-const inlinedImport = /import\("\.\/(inlined-worker-\w+\.js)"\)/
+const inlinedImport = /import\("\.\/(inlined-(store|rooms)-\w+\.js)"\)/
 
 export function workerFilePlugin(): Plugin {
   return {
@@ -18,23 +19,24 @@ export function workerFilePlugin(): Plugin {
     transform: {
       filter: { code: inlinedImport },
       handler(code, id, options) {
-        const inlined = inlinedImport.exec(code)?.[1]
-        if (inlined === undefined || options?.ssr) return undefined
         // Another copy of the package keeps its own worker.
-        if (partOf(id) === undefined) return undefined
+        if (options?.ssr || partOf(id) === undefined) return undefined
         // A static import saves a round trip. The padding keeps source maps valid.
-        const replaced = code.replace(new RegExp(inlinedImport, 'g'), ({ length }) =>
-          'harmonydbWorker.load()'.padEnd(length),
-        )
-        return { code: `${replaced}\nimport * as harmonydbWorker from '${addressModule}${inlined}'\n`, map: null }
+        const imports = new Set<string>()
+        const replaced = code.replace(new RegExp(inlinedImport, 'g'), ({ length }: string, inlined, part) => {
+          imports.add(`import * as harmonydb_${part} from '${addressModule}${inlined}'`)
+          return `harmonydb_${part}.load()`.padEnd(length)
+        })
+        return imports.size === 0 ? undefined : { code: [replaced, ...imports].join('\n'), map: null }
       },
     },
     resolveId: id => (id.startsWith(addressModule) ? `\0${id}` : undefined),
     load(id) {
       if (!id.startsWith(`\0${addressModule}`)) return undefined
       const inlined = browserFile(posix.basename(id))
+      const part = posix.basename(id).split('-')[1] as WorkerPart
       // A page from `blob:` or `data:` cannot resolve a path.
-      return `import address from ${JSON.stringify(`${workerFile()}?url`)}
+      return `import address from ${JSON.stringify(`${workerPath(part)}?url`)}
         const loadInlined = () => import(${JSON.stringify(inlined)})
         export const load = async () => {
           try {

@@ -12,8 +12,8 @@ import type { AddressInfo } from 'node:net'
 import { relative, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { build, type Plugin } from 'rolldown'
-import { type BuiltWorker, buildWorker, inlinedWorker } from '../../scripts/inline-worker.ts'
-import { browserTarget } from '../../scripts/minified.ts'
+import { buildWorkerFiles, inlinedWorker, type WorkerFiles } from '../../scripts/inline-worker.ts'
+import { forBrowsers } from '../../scripts/minified.ts'
 import { rawFiles } from '../../scripts/raw-files.ts'
 import { pageSplitting } from '../../scripts/splitting.ts'
 
@@ -32,7 +32,7 @@ const ownPlaces: Plugin = {
 }
 
 /** The tests run the worker of users. It is built once, because it takes longer than all else. */
-let worker: Promise<BuiltWorker> | undefined
+let worker: Promise<WorkerFiles> | undefined
 
 /** By path. */
 const modules = new Map<string, Promise<Uint8Array>>()
@@ -46,12 +46,11 @@ async function bundled(module: string): Promise<Uint8Array> {
     input: `.${module}`,
     write: false,
     platform: 'browser',
-    tsconfig: 'tsconfig.base.json',
-    transform: { target: browserTarget },
+    ...forBrowsers,
     logLevel: 'silent',
     preserveEntrySignatures: 'allow-extension',
     resolve: { alias: { vitest: `${root}test/browser/vitest-in-page.ts` } },
-    plugins: [inlinedWorker(() => (worker ??= buildWorker())), rawFiles, ownPlaces],
+    plugins: [inlinedWorker(() => (worker ??= buildWorkerFiles())), rawFiles, ownPlaces],
     output: {
       codeSplitting: isSplit && pageSplitting,
       entryFileNames: module.slice(1),

@@ -10,6 +10,7 @@ import { asJavaScript, root } from '../manual/markdown.ts'
 /** What a bundler does: names of the package become addresses of its files. */
 const imports = {
   harmonydb: '/dist/browser/index.js',
+  'harmonydb/local': '/dist/browser/local.js',
   'harmonydb/worker?worker': '/worker-class.js',
 }
 const workerClass = `export default class extends Worker {

@@ -14,6 +14,9 @@ import { putFiles } from '../released/fixture.ts'
 
 export const pages = ['index.html', 'sub/index.html']
 
+/** Matches the two files of the worker, as Vite names them. */
+export const workerName = /(^|\/)(store|rooms)-[\w-]{8}\.js$/
+
 export interface App {
   readonly config: (cdn: string) => InlineConfig
   /** Which server has a file of the build. By default the site has all. */

@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { build, type InlineConfig, type Plugin, type PreviewServer, preview } from 'vite'
 import type * as plugin from '../../integrations/vite/entry.ts'
+import { workerName } from '../browser/vite-site.ts'
 import { test } from './fixtures.ts'
 
 const servers: PreviewServer[] = []
@@ -14,7 +15,7 @@ interface App extends plugin.HarmonyPluginOptions {
   readonly main?: string
   readonly base?: string
   readonly headers?: Record<string, string>
-  /** This many requests for the worker get a script without content. */
+  /** This many requests for `store.js` get a script without content. */
   readonly emptyAnswers?: number
 }
 
@@ -24,7 +25,7 @@ function emptyWorkers(count: number): Plugin {
     name: 'empty-workers',
     configurePreviewServer({ middlewares }) {
       middlewares.use(({ url }, response, next) => {
-        if (!url?.includes('/worker-') || ++answered > count) return next()
+        if (workerName.exec(`${url}`)?.[2] !== 'store' || ++answered > count) return next()
         response.writeHead(200, { 'content-type': 'text/javascript' }).end()
       })
     },
@@ -59,7 +60,7 @@ export async function serveApp(app: App = {}) {
   const all = new Set<string>()
   server.httpServer!.prependListener('request', ({ url }) => {
     all.add(url)
-    if (/worker-.*\.js/.test(url)) requested.add(url)
+    if (workerName.test(url) || url.includes('worker-own')) requested.add(url)
   })
   return { url: server.resolvedUrls!.local[0]!, assets: join(root, 'dist/assets'), requested, all }
 }

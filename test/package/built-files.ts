@@ -40,10 +40,10 @@ export function filesOf(module: string): ReadonlySet<string> {
   return found
 }
 
-/** The worker inside the package, which the build puts into a module as a string. */
-export const workerPart = (): Part => ({
-  ...sizeOf(filesOf('platform/browser/page/inlined-worker.ts')),
-  modules: modulesOf(Object.values(files('worker'))),
+/** These files of the worker, which the build puts into modules as strings. */
+export const workerPart = (...parts: ('store' | 'rooms')[]): Part => ({
+  ...sizeOf(new Set(parts.flatMap(part => [...filesOf(`platform/browser/page/inlined-${part}.ts`)]))),
+  modules: modulesOf(parts.map(part => files('worker')[`${part}-entry.js`]!)),
 })
 
 const modulesOf = (built: readonly BuiltFile[]): Part['modules'] =>

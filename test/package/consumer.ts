@@ -288,7 +288,7 @@ run().then(
 )
 `
 
-export const pages: Readonly<Record<string, { readonly html: string; readonly main: string }>> = {
+const mainPages = {
   'the inlined worker': { html: page, main: browserProgram('', `{ name: 'app' }`) },
   'a worker of its own, under script-src self': {
     html: strictPage,
@@ -298,4 +298,15 @@ export const pages: Readonly<Record<string, { readonly html: string; readonly ma
     ),
   },
   'no worker': { html: strictPage, main: browserProgram('', `{ name: 'app', worker: false }`) },
+}
+
+/** Each of those, also with `harmonydb/local`. */
+export const pages: Readonly<Record<string, { readonly html: string; readonly main: string }>> = {
+  ...mainPages,
+  ...Object.fromEntries(
+    Object.entries(mainPages).map(([name, { html, main }]) => [
+      `${name}, local`,
+      { html, main: main.replace("'harmonydb'", "'harmonydb/local'") },
+    ]),
+  ),
 }

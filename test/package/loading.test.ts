@@ -32,17 +32,28 @@ it('no script creates an error while it loads', () => {
   expect(JSON.parse(created)).toEqual([])
 })
 
-// `scripts/inline-worker.ts` says why.
-it('the worker has only ASCII characters, and keeps its legal comments', () => {
-  const script = readFileSync(join(root, 'dist/browser/worker.js'), 'utf8')
+const textOf = (name: string): string => readFileSync(join(root, 'dist/browser', name), 'utf8')
+
+// `scripts/minified.ts` says why.
+it.each([[['worker.js']], [['store.js', 'rooms.js']]])('%j: only ASCII characters, and the legal comments', names => {
+  const script = names.map(textOf).join('')
   expect(script.match(/\P{ASCII}.{0,40}/gu)).toBeNull()
   expect(script).toContain('/*! noble-ed25519 - MIT License')
   expect(script).toContain('/*! scure-base - MIT License')
 })
 
+it('the compile hint is the first line of store.js, and in no other file', () => {
+  const hint = 'allFunctionsCalledOnLoad'
+  expect(textOf('store.js').split('\n', 1)).toEqual([`//# ${hint}`])
+  expect(readdirSync(join(root, 'dist/browser')).filter(name => textOf(name).includes(hint))).toEqual(['store.js'])
+})
+
 it.each([
   ['browser/index.js', []],
+  ['browser/local.js', []],
   ['browser/worker.js', []],
+  ['browser/store.js', []],
+  ['browser/rooms.js', []],
   ['locks/index.js', []],
   ['devtools/index.js', []],
   ['devtools/production.js', []],

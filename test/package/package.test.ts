@@ -293,7 +293,7 @@ describe('in a Vite app', () => {
           return title.startsWith('{') ? JSON.parse(title) : title
         }
         // Only workers can use the origin private file system.
-        const storage = name === 'no worker' ? 'indexeddb' : 'opfs'
+        const storage = name.startsWith('no worker') ? 'indexeddb' : 'opfs'
         expect(await visit()).toEqual({ before: null, after: 1, refused: true, storage })
         expect(await visit()).toEqual({ before: 1, after: 2, refused: true, storage })
         expect(problems).toEqual([])

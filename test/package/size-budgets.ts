@@ -14,11 +14,22 @@ export const all = new Set([...imported, ...opened])
 const withLive = new Set([...filesOf('src/app/live/live-page.ts'), ...filesOf('src/kv/database/timers/receipts.ts')])
 const withFeatures = filesOf('src/app/collections/features.ts')
 const withGuest = filesOf('platform/browser/page/guest.ts')
+/** All that an app of `harmonydb/local` with collections and drafts loads beside the worker. */
+export const localPage = new Set(
+  [
+    'platform/browser/page/local-entry.ts',
+    'platform/browser/page/open.ts',
+    'src/app/collections/make-layer.ts',
+    'platform/browser/page/drafts.ts',
+  ].flatMap(module => [...filesOf(module)]),
+)
 
 export const parts: Readonly<Record<string, { readonly budgetKiB: number; readonly part: Part }>> = {
   'a page that imports the package': { budgetKiB: 7, part: sizeOf(imported) },
   'a page that opens a database': { budgetKiB: 121, part: sizeOf(opened, imported) },
-  'the worker': { budgetKiB: 376, part: workerPart() },
+  'the worker': { budgetKiB: 376, part: workerPart('store', 'rooms') },
+  "the store's worker": { budgetKiB: 240, part: workerPart('store') },
+  'a local page with collections and drafts': { budgetKiB: 290, part: sizeOf(localPage) },
   'live queries': { budgetKiB: 28, part: sizeOf(withLive, all) },
   collections: { budgetKiB: 109, part: sizeOf(filesOf('src/app/collections/make-layer.ts'), withLive) },
   'features of collections': {

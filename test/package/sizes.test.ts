@@ -10,9 +10,10 @@ import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { transformSync } from 'esbuild'
 import { expect, it } from 'vitest'
-import { filesOf, grown, type Part, sizeOf } from './built-files.ts'
+import { isOfRooms } from '../tidy/seam.ts'
+import { filesOf, grown, type Part, sizeOf, workerPart } from './built-files.ts'
 import { root } from './packing.ts'
-import { all, notes, parts } from './size-budgets.ts'
+import { all, localPage, notes, parts } from './size-budgets.ts'
 
 const noted = JSON.parse(readFileSync(notes, 'utf8')) as Record<string, Part['modules']>
 
@@ -66,4 +67,13 @@ it('a page lists and deletes databases without the code of their files', () => {
 it("the drafts of a peer do not load a guest's screen", () => {
   const { modules } = sizeOf(filesOf('platform/browser/page/drafts.ts'))
   expect(Object.keys(modules).filter(module => /\/screen\/(known-|guest-|loader)/.test(module))).toEqual([])
+})
+
+it('a local page loads a few files, which have no code of rooms', () => {
+  expect(localPage.size).toBeLessThanOrEqual(7)
+  expect(Object.keys(sizeOf(localPage).modules).filter(isOfRooms)).toEqual([])
+})
+
+it("the store's worker has no code of rooms", () => {
+  expect(Object.keys(workerPart('store').modules).filter(isOfRooms)).toEqual([])
 })

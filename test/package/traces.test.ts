@@ -37,9 +37,10 @@ it('in Node', () => {
 })
 
 it.each([
-  ['the inlined worker', ''],
-  ['harmonydb/worker', `worker: () => new Worker('/worker.js', { type: 'module' })`],
-])('in a page, and in %s', async (_, options) => {
+  ['the inlined worker', '/index.js', ''],
+  ['the inlined store', '/local.js', ''],
+  ['harmonydb/worker', '/index.js', `worker: () => new Worker('/worker.js', { type: 'module' })`],
+])('in a page, and in %s', async (_, entry, options) => {
   const executablePath = findChromium()
   if (executablePath === undefined) throw new Error(chromiumAdvice)
   const build = { outDir: join(root, 'dist/browser') }
@@ -49,7 +50,7 @@ it.each([
   onTestFinished(() => browser.close())
   const page = await browser.newPage()
   await page.goto(`${server.resolvedUrls?.local[0]}index.js`)
-  const stacks = await page.evaluate<Stacks>(failures('/index.js', options))
+  const stacks = await page.evaluate<Stacks>(failures(entry, options))
   expectNames(stacks)
   expect(stacks.past).toContain('/worker.js:')
 })

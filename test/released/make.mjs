@@ -210,7 +210,7 @@ async function writeManual() {
 
 async function writeCode() {
   writeFixture(join(target, 'types'), declarations())
-  const isScript = ([name]) => name.endsWith('.js') && name !== 'worker.js'
+  const isScript = ([name]) => name.endsWith('.js') && !['worker.js', 'store.js', 'rooms.js'].includes(name)
   writeFixture(
     join(target, 'browser'),
     Object.fromEntries(Object.entries(filesIn(join(dist, 'browser'))).filter(isScript)),

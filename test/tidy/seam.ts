@@ -55,7 +55,7 @@ const filesOfRooms = [
   /^platform\/browser\/page\/(guest.*|link-.*|device.*|replica-store|visitor)\.ts$/,
 ]
 
-const isOfRooms = (path: string): boolean => filesOfRooms.some(files => files.test(path))
+export const isOfRooms = (path: string): boolean => filesOfRooms.some(files => files.test(path))
 
 export function roomsInStore(tree: Tree): Violation[] {
   const found: Violation[] = []

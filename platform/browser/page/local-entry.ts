@@ -33,7 +33,7 @@ export {
 export { deleteDatabase, listDatabases } from './open-on-demand.ts'
 
 const scripts: EntryScripts = {
-  worker: () => loadPart(() => import('./inlined-worker.ts'), 'workerScript'),
+  worker: () => loadPart(() => import('./inlined-store.ts'), 'workerScript'),
   async core() {
     const { assembleCore, portTo } = await loadPart(() => import('../worker/assemble-core.ts'), 'assembleCore')
     return { openBrowserCore: assembleCore, portTo }

@@ -14,6 +14,7 @@ import type {
 } from '../../../src/api/types.ts'
 import { loadPart } from '../../../src/kv/database/layers/load-part.ts'
 import { inOrder } from './call-order.ts'
+import { withRooms } from './launch.ts'
 import {
   deleteDatabase,
   type EntryScripts,
@@ -27,7 +28,13 @@ import {
 import { Opening } from './opening.ts'
 
 const scripts: EntryScripts = {
-  worker: () => loadPart(() => import('./inlined-worker.ts'), 'workerScript'),
+  async worker() {
+    const [store, rooms] = await Promise.all([
+      loadPart(() => import('./inlined-store.ts'), 'workerScript'),
+      loadPart(() => import('./inlined-rooms.ts'), 'workerScript'),
+    ])
+    return { workerScript: withRooms(store.workerScript, rooms.workerScript) }
+  },
   core: () => loadPart(() => import('../worker/open-core.ts'), 'openBrowserCore'),
   rooms(options) {
     const loading = loadPart(() => import('./with-rooms.ts'), 'pageRooms')

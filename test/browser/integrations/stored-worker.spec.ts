@@ -3,11 +3,9 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import type { ServerResponse } from 'node:http'
 import { expect, type Page, test } from '@playwright/test'
 import type { Plugin } from 'vite'
-import { type App, pages, publish, stopSites } from '../vite-site.ts'
+import { type App, pages, publish, stopSites, workerName } from '../vite-site.ts'
 
 test.afterEach(stopSites)
-
-const workerName = /\/worker-[\w-]+\.js$/
 
 async function visit(page: Page, app: Partial<App> = {}): Promise<void> {
   const { url } = await publish({ config: () => ({}), ...app }, { serviceWorker: true })
@@ -39,30 +37,37 @@ interface TraceEvent {
   readonly args?: { readonly data?: { url?: string; consumedCacheSize?: number; cacheRejected?: boolean } }
 }
 
-/** Reloads and opens. Returns how many bytes of the worker's compiled code came from the cache. */
-async function cachedCodeBytes(page: Page): Promise<number> {
+/** Reloads and opens. Returns how many bytes of each file's compiled code came from the cache. */
+async function cachedCodeBytes(page: Page) {
   const browser = page.context().browser()!
   await browser.startTracing(page, { categories: ['v8'] })
   await page.reload()
   await page.evaluate('visits()')
   const events: TraceEvent[] = JSON.parse(`${await browser.stopTracing()}`).traceEvents
-  const ofWorker = events.flatMap(({ args }) => args?.data ?? []).filter(({ url }) => workerName.test(`${url}`))
-  return Math.max(0, ...ofWorker.map(one => (one.cacheRejected ? 0 : (one.consumedCacheSize ?? 0))))
+  const cached = events.flatMap(({ args }) => args?.data ?? []).filter(({ cacheRejected }) => !cacheRejected)
+  const bytesOf = (part: string): number => {
+    const ofFile = cached.filter(({ url }) => workerName.exec(`${url}`)?.[2] === part)
+    return Math.max(0, ...ofFile.map(one => one.consumedCacheSize ?? 0))
+  }
+  return { store: bytesOf('store'), rooms: bytesOf('rooms') }
 }
 
 /** Chromium stores compiled code only for a script that it has seen before. */
-async function untilCached(page: Page): Promise<void> {
-  let bytes = 0
-  for (let reloads = 0; reloads < 6 && bytes === 0; reloads++) bytes = await cachedCodeBytes(page)
-  expect(bytes).toBeGreaterThan(100_000)
+async function untilCached(page: Page, storeBytesMin = 100_000): Promise<void> {
+  let bytes = { store: 0, rooms: 0 }
+  for (let reloads = 0; reloads < 6 && !(bytes.store && bytes.rooms); reloads++) bytes = await cachedCodeBytes(page)
+  expect(bytes.store).toBeGreaterThan(storeBytesMin)
+  expect(bytes.rooms).toBeGreaterThan(100_000)
 }
 
 test('reloads take the compiled worker from the cache, also offline after an update', async ({ page }) => {
+  // Only with the compile hint does the cache have every function of the store.
+  const allFunctionsBytes = 1_000_000
   await visit(page)
-  await untilCached(page)
+  await untilCached(page, allFunctionsBytes)
   expect(await update(page)).toBe('activated')
   stopSites()
-  await untilCached(page)
+  await untilCached(page, allFunctionsBytes)
 })
 
 test('a worker from a CDN, which another plugin has rewritten, is cached too', async ({ page }) => {
@@ -84,14 +89,16 @@ const badAnswers: Record<string, (response: ServerResponse) => void> = {
   'is missing': response => response.writeHead(404).end(),
 }
 
-test('a bad download of the worker fails an update, and changes no cache', async ({ page }) => {
+test('a bad download of either file of the worker fails an update, and changes no cache', async ({ page }) => {
   let answer: (typeof badAnswers)[string] | undefined
-  await visit(page, { intercept: (url, response) => workerName.test(url) && answer?.(response) })
+  let part: string | undefined
+  await visit(page, { intercept: (url, response) => workerName.exec(url)?.[2] === part && answer?.(response) })
   const before = await page.evaluate('caches.keys()')
-  for (const [fault, bad] of Object.entries(badAnswers)) {
-    answer = bad
-    expect([await update(page), await page.evaluate('caches.keys()')], fault).toEqual(['redundant', before])
-  }
+  for (part of ['store', 'rooms'])
+    for (const [fault, bad] of Object.entries(badAnswers)) {
+      answer = bad
+      expect([await update(page), await page.evaluate('caches.keys()')], fault).toEqual(['redundant', before])
+    }
   stopSites()
   await page.reload()
   expect(await page.evaluate('visits()')).toBe(1)
@@ -113,8 +120,10 @@ for (const [detour, app] of Object.entries(detours))
     await visit(page, app)
     stopSites()
     await page.reload()
-    const address = new URL((await page.locator('[data-worker]').getAttribute('data-worker'))!, page.url()).href
-    const answer = await page.evaluate(url => fetch(url).then(one => [one.url, one.redirected]), address)
-    expect(answer).toEqual([address, false])
+    for (const name of ['data-worker', 'data-rooms']) {
+      const address = new URL((await page.locator(`[${name}]`).getAttribute(name))!, page.url()).href
+      const answer = await page.evaluate(url => fetch(url).then(one => [one.url, one.redirected]), address)
+      expect(answer).toEqual([address, false])
+    }
     expect(await page.evaluate('visits()')).toBe(1)
   })

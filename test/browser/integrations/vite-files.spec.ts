@@ -1,10 +1,10 @@
 /** Vite apps that choose what their pages preload, and where each file is. */
 import { expect, test } from '@playwright/test'
-import { type App, pages, publish, stopSites } from '../vite-site.ts'
+import { type App, pages, publish, stopSites, workerName } from '../vite-site.ts'
 
 test.afterEach(stopSites)
 
-const isWorker = (file: string): boolean => file.startsWith('assets/worker-')
+const isWorker = (file: string): boolean => workerName.test(file)
 
 const placed: Record<string, App> = {
   'all but the worker on a CDN': {
@@ -34,7 +34,7 @@ for (const [title, app] of Object.entries(placed))
 test('an app without preloads gets the database only when it opens it', async ({ page }) => {
   const config = () => ({ build: { modulePreload: { resolveDependencies: () => [] } } })
   const { url, htmlOf } = await publish({ config })
-  for (const name of pages) expect(htmlOf(name)).not.toMatch(/modulepreload"|worker-/)
+  for (const name of pages) expect(htmlOf(name)).not.toMatch(/modulepreload"|data-worker/)
   await page.goto(url + pages[0])
   expect(await page.evaluate('visits()')).toBe(1)
 })

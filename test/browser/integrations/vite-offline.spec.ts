@@ -1,6 +1,6 @@
 /** With the plugin's service worker, an app opens without its servers, wherever its files are. */
 import { expect, type Page, test } from '@playwright/test'
-import { type App, pages, publish, stopSites } from '../vite-site.ts'
+import { type App, pages, publish, stopSites, workerName } from '../vite-site.ts'
 
 test.afterEach(stopSites)
 
@@ -42,7 +42,7 @@ async function storedWorkers(): Promise<string[]> {
   for (const name of await caches.keys()) {
     const cache = await caches.open(name)
     for (const request of await cache.keys())
-      if ((await (await cache.match(request))!.blob()).size > 500_000) found.push(request.url)
+      if ((await (await cache.match(request))!.blob()).size > 400_000) found.push(request.url)
   }
   return found
 }
@@ -52,7 +52,10 @@ for (const [title, app] of Object.entries(apps))
     const { url, missed } = await publish(app, { serviceWorker: true })
     await page.goto(url + pages[1])
     await untilActivated(page)
-    expect(await page.evaluate(storedWorkers)).toEqual([expect.stringMatching(/\/worker-/)])
+    expect(await page.evaluate(storedWorkers)).toEqual([
+      expect.stringMatching(workerName),
+      expect.stringMatching(workerName),
+    ])
     expect(missed).toEqual([])
     stopSites()
     await context.setOffline(true)

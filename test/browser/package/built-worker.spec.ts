@@ -168,7 +168,12 @@ test('the copy of the script is freed if no worker can be created', async ({ pag
 
 // Scripts are requested long before they are needed, and each step until then starts the time anew.
 // So the clock advances only after the last of those steps.
-for (const [script, lastStep] of Object.entries({ open: undefined, 'inlined-worker': 'slots', drafts: 'persist' })) {
+for (const [script, lastStep] of Object.entries({
+  open: undefined,
+  'inlined-store': 'slots',
+  'inlined-rooms': 'slots',
+  drafts: 'persist',
+})) {
   test(`open gives up on a script that never arrives: ${script}`, async ({ page }) => {
     await page.clock.install()
     const requested = new Promise(resolve => void page.route(new RegExp(`/${script}-\\w+\\.js$`), resolve))

@@ -80,9 +80,9 @@ for (const [first, second] of bothOrders) {
     const client = await start(context, second, { name: 'own', storage: 'opfs' })
     const link = await call(client, 'share', site.signal(await site.listen()))
     // A client loads no script of its own, because it can talk to that of the holder.
-    const hasScript = () => performance.getEntriesByType('resource').some(({ name }) => name.includes('inlined-w'))
+    const hasScript = () => performance.getEntriesByType('resource').some(({ name }) => name.includes('inlined-'))
     expect(await client.evaluate(hasScript)).toBe(false)
-    await client.route('**/inlined-worker*', route => route.abort())
+    await client.route('**/inlined-*', route => route.abort())
     await holder.close()
     const laptop = await site.peer(await built<NodeBuild>('index'), 'laptop')
     await laptop.cluster.join(link as string, { role: 'learner' })

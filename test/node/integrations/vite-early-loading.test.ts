@@ -45,7 +45,9 @@ test('each page starts the worker from its own address, under the file names of 
   for (const name of Object.keys(pages)) {
     const source = htmlOf(name)
     const base = name.includes('/') ? '../' : './'
-    expect.soft(source, name).toContain(`src="${base}js/early-start.js" data-worker="${base}js/worker.js"`)
+    expect
+      .soft(source, name)
+      .toContain(`src="${base}js/early-start.js" data-worker="${base}js/store.js" data-rooms="${base}js/rooms.js"`)
     expect.soft(source, name).toContain(`href="${base}assets/open-`)
   }
 })
@@ -61,19 +63,19 @@ const runtime = { runtime: 'globalThis.address' }
 test.each<[string, RenderBuiltAssetUrl, (string | undefined)[]]>([
   [
     'a place for each file',
-    file => (file.includes('worker') ? undefined : `https://${file.split('/')[0]}.example/${file}`),
-    ['https://js.example/js/early-start.js', '/app/js/worker.js', 'https://assets.example/assets/'],
+    file => (/(store|rooms)\.js/.test(file) ? undefined : `https://${file.split('/')[0]}.example/${file}`),
+    ['https://js.example/js/early-start.js', '/app/js/store.js', 'https://assets.example/assets/'],
   ],
   [
     'a place for each host',
     (file, { hostType, hostId }) => `/${hostType === 'html' ? hostId : hostType}/${file}`,
-    ['/sub/index.html/js/early-start.js', '/js/js/worker.js', '/sub/index.html/assets/'],
+    ['/sub/index.html/js/early-start.js', '/js/js/store.js', '/sub/index.html/assets/'],
   ],
-  ['relative addresses', () => ({ relative: true }), ['/app/js/early-start.js', '/app/js/worker.js', '/app/assets/']],
+  ['relative addresses', () => ({ relative: true }), ['/app/js/early-start.js', '/app/js/store.js', '/app/assets/']],
   [
     'relative addresses in scripts only',
     (file, { hostType }) => (hostType === 'js' ? { relative: true } : foreign + file),
-    [`${foreign}js/early-start.js`, `${foreign}js/worker.js`, `${foreign}assets/`],
+    [`${foreign}js/early-start.js`, `${foreign}js/store.js`, `${foreign}assets/`],
   ],
   [
     'computed addresses in scripts',
@@ -91,7 +93,7 @@ test.each<[string, RenderBuiltAssetUrl, (string | undefined)[]]>([
 })
 
 test('resolveDependencies decides for each page on the scripts and the worker', async () => {
-  const unwanted: Record<string, RegExp> = { 'index.html': /worker/, 'own.html': /open-/, 'late.html': /./ }
+  const unwanted: Record<string, RegExp> = { 'index.html': /rooms\.js/, 'own.html': /open-/, 'late.html': /./ }
   const resolveDependencies = (_: string, files: string[], { hostId }: { hostId: string }) => [
     ...files.filter(file => !unwanted[hostId]?.test(file)),
     `${foreign}added.js`,
@@ -99,8 +101,8 @@ test('resolveDependencies decides for each page on the scripts and the worker', 
   const htmlOf = await built({ base: '/', build: { modulePreload: { resolveDependencies } } })
   expect(Object.keys(pages).map(page => namedIn(htmlOf(page)))).toEqual([
     [undefined, undefined, '/assets/'],
-    ['/js/early-start.js', '/js/worker.js', '/assets/'],
-    ['/js/early-start.js', '/js/worker.js', undefined],
+    ['/js/early-start.js', '/js/store.js', '/assets/'],
+    ['/js/early-start.js', '/js/store.js', undefined],
     [undefined, undefined, undefined],
   ])
   for (const page of Object.keys(pages)) expect(htmlOf(page).split(`"${foreign}added.js"`), page).toHaveLength(2)

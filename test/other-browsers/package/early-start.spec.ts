@@ -1,6 +1,7 @@
 /** What a page of Vite loads before its first rows, and what its service worker stores. */
-import { readFileSync, writeFileSync } from 'node:fs'
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { workerName } from '../../browser/vite-site.ts'
 import type { Tab } from '../driver/tab.ts'
 import { expect, test } from '../fixtures.ts'
 import { serveApp, stopServers } from '../vite-app.ts'
@@ -62,7 +63,7 @@ test('the page loads all for its call and starts the worker, before that call @e
   expect(await tab.run(() => workers)).toEqual({ started: 1, ended: 0 })
   const html = readFileSync(join(assets, '../index.html'), 'utf8')
   const named = scriptsIn(html.split('"'))
-  expect(named.length).toBeLessThanOrEqual(12)
+  expect(named.filter(name => !workerName.test(name)).length).toBeLessThanOrEqual(13)
   expect(named).toEqual(expect.arrayContaining(scriptsIn(await tab.run(() => loadedToOpen))))
 
   const second = await newTab(url)
@@ -92,8 +93,8 @@ test('the service worker downloads the core once, also if the page may not fetch
   const { url, assets, all } = await serveApp({ main: literal(), serviceWorker: true })
   const tab = await newTab(url)
   await untilControlled(tab)
-  const large = scriptsIn(all).filter(path => readFileSync(join(assets, '..', path.slice(5))).length > 500_000)
-  expect(large).toEqual([expect.stringMatching(/\/worker-/)])
+  const large = scriptsIn(all).filter(path => readFileSync(join(assets, '..', path.slice(5))).length > 400_000)
+  expect(large).toEqual([expect.stringMatching(workerName), expect.stringMatching(workerName)])
   await goOffline(tab)
   expect(await tab.run(() => visits())).toBe(1)
 
@@ -101,7 +102,7 @@ test('the service worker downloads the core once, also if the page may not fetch
   const main = `const { fetch: usualFetch, Blob: UsualBlob } = globalThis
     globalThis.fetch = () => Promise.reject(new TypeError('refused'))
     globalThis.Blob = class extends UsualBlob {
-      constructor(parts, ...rest) { super(/^import\\(/.test(parts?.[0]) ? ['postMessage(false)'] : parts, ...rest) }
+      constructor(parts, ...rest) { super(/^Promise.all\\(.import/.test(parts?.[0]) ? ['postMessage(false)'] : parts, ...rest) }
     }
     ${literal('cluster: usual.cluster')}`
   const strict = await newTab((await serveApp({ main, serviceWorker: true })).url)
@@ -120,3 +121,45 @@ for (const [how, main] of Object.entries({
     await goOffline(tab)
     expect(await tab.run(() => visits())).toBe(1)
   })
+
+const fromLocal = (main: string): string => main.replace("'harmonydb'", "'harmonydb/local'")
+
+test('an app of harmonydb/local has no file of rooms, and starts its store early @everywhere', async ({ newTab }) => {
+  const { url, assets } = await serveApp({ main: fromLocal(literal()), headers: { 'cache-control': 'max-age=60' } })
+  expect(readdirSync(assets).filter(name => /rooms|guest-drafts|link-|open-core|nostr/.test(name))).toEqual([])
+  prepend(assets, countWorkers)
+  const tab = await newTab(url)
+  await expect.poll(() => tab.run(() => workers)).toEqual({ started: 1, ended: 0 })
+  expect(await tab.run(() => visits())).toBe(1)
+  expect(await tab.run(() => workers)).toEqual({ started: 1, ended: 0 })
+  const named = scriptsIn(readFileSync(join(assets, '../index.html'), 'utf8').split('"'))
+  expect(named).toEqual(expect.arrayContaining(scriptsIn(await tab.run(() => loadedToOpen))))
+})
+
+test('an app of harmonydb/local stores only its store, and opens offline @everywhere', async ({ newTab }) => {
+  const { url, assets, all } = await serveApp({ main: fromLocal(literal()), serviceWorker: true })
+  const tab = await newTab(url)
+  await untilControlled(tab)
+  const large = scriptsIn(all).filter(path => readFileSync(join(assets, '..', path.slice(5))).length > 400_000)
+  expect(large).toEqual([expect.stringMatching(/\/store-/)])
+  await goOffline(tab)
+  expect(await tab.run(() => visits())).toBe(1)
+})
+
+test('an app that imports both entries opens each offline @everywhere', async ({ newTab }) => {
+  const main = `${fromLocal(literal())}
+    import { collection as same, openDatabase as openPeer } from 'harmonydb'
+    const { visits: ofStore } = globalThis
+    globalThis.visits = async () => {
+      const db = await openPeer('peer')
+      await db.cluster.join({ room: 'room', secret: 'a secret for this test' })
+      return same === collection && ofStore()
+    }`
+  const { url, assets, all } = await serveApp({ main, serviceWorker: true })
+  const tab = await newTab(url)
+  await untilControlled(tab)
+  const large = scriptsIn(all).filter(path => readFileSync(join(assets, '..', path.slice(5))).length > 400_000)
+  expect(large).toEqual([expect.stringMatching(workerName), expect.stringMatching(workerName)])
+  await goOffline(tab)
+  expect(await tab.run(() => visits())).toBe(1)
+})

@@ -2,6 +2,7 @@
 import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type * as api from '../../../platform/browser/page/entry.ts'
+import { workerName } from '../../browser/vite-site.ts'
 import type { Tab } from '../driver/tab.ts'
 import { expect, test } from '../fixtures.ts'
 import { serveApp, stopServers } from '../vite-app.ts'
@@ -28,30 +29,35 @@ const visits = (tab: Tab, options: api.OpenOptions = { name: 'app' }, worker = '
     worker,
   )
 
-const workersIn = (folder: string): string[] => readdirSync(folder).filter(name => name.startsWith('worker-'))
+/** `rooms.js`, and then `store.js`. */
+const workersIn = (folder: string): string[] =>
+  readdirSync(folder)
+    .filter(name => workerName.test(name))
+    .sort()
 
 function removeWorkers(folder: string): void {
-  for (const name of readdirSync(folder)) if (name.includes('worker-')) rmSync(join(folder, name))
+  for (const name of readdirSync(folder))
+    if (workerName.test(name) || name.startsWith('inlined-')) rmSync(join(folder, name))
 }
 
-const hasCopy = (tab: Tab) =>
-  expect
-    .poll(() => tab.run(() => performance.getEntriesByType('resource').some(({ name }) => /worker-/.test(name))))
-    .toBe(true)
+const loadedBy = (tab: Tab) => tab.run(() => performance.getEntriesByType('resource').map(({ name }) => name))
 
-test('tabs load one file of the worker, and keep it over a deploy that removes it @everywhere', async ({ newTab }) => {
+const hasCopy = (tab: Tab) =>
+  expect.poll(async () => (await loadedBy(tab)).filter(name => workerName.test(name))).toHaveLength(2)
+
+test('tabs load the worker as files, and keep them over a deploy that removes them @everywhere', async ({ newTab }) => {
   const { url, assets, requested } = await serveApp()
   const [holder, client, late] = [await newTab(url), await newTab(url), await newTab(url)]
   expect([await visits(holder), await visits(client)]).toEqual([1, 2])
   const workers = workersIn(assets)
-  expect(workers).toEqual([expect.stringMatching(/^worker-/)])
-  expect([...requested]).toEqual([`/app/assets/${workers[0]}`])
+  expect(workers).toEqual([expect.stringMatching(/^rooms-/), expect.stringMatching(/^store-/)])
+  expect([...requested].sort()).toEqual(workers.map(name => `/app/assets/${name}`))
   for (const tab of [holder, client]) await hasCopy(tab)
   removeWorkers(assets)
   expect(await visits(holder, { name: 'other' })).toBe(1)
   await holder.close()
   expect(await client.run(() => db.get('visits'))).toBe(2)
-  expect(await visits(late, { name: 'third' })).toMatch(/^TIMEOUT .*worker-.*reload the page/)
+  expect(await visits(late, { name: 'third' })).toMatch(/^TIMEOUT .*(store|rooms)-.*reload the page/)
 })
 
 test('the service worker has the worker for a reload without a network @everywhere', async ({ newTab }) => {
@@ -64,6 +70,31 @@ test('the service worker has the worker for a reload without a network @everywhe
 
 test('a worker that arrives empty is loaded again, and so is its copy @everywhere', async ({ newTab }) => {
   expect(await visits(await newTab((await serveApp({ emptyAnswers: 2 })).url))).toBe(1)
+})
+
+test('two files of different builds are refused @everywhere', async ({ newTab }) => {
+  const { url, assets } = await serveApp()
+  const store = join(assets, workersIn(assets)[1]!)
+  writeFileSync(store, readFileSync(store, 'utf8').replace('harmonydbStore=[`', '$&other'))
+  expect(await visits(await newTab(url))).toMatch(/^VALIDATION .*different builds/)
+})
+
+test('a copy of the worker lacks the hint to compile all of it @chromium', async ({ newTab }) => {
+  const tab = await newTab((await serveApp({ emptyAnswers: 1 })).url)
+  const texts = await tab.run(async () => {
+    const [blobs, { createObjectURL }] = [[] as Blob[], URL]
+    URL.createObjectURL = blob => {
+      blobs.push(blob as Blob)
+      return createObjectURL(blob)
+    }
+    await harmony.openDatabase('app')
+    const texts = await Promise.all(blobs.map(blob => blob.text()))
+    return texts.map(text => [text.length > 1e6, text.includes('allFunctionsCalledOnLoad')])
+  })
+  expect(texts).toEqual([
+    [false, false],
+    [true, false],
+  ])
 })
 
 test('live queries need no script once a database with drafts is open @everywhere', async ({ newTab }) => {
@@ -80,12 +111,15 @@ test('the files may be on another origin @everywhere', async ({ newTab }) => {
   const html = readFileSync(join(cdn.assets, '../index.html'), 'utf8')
   writeFileSync(page, html.replaceAll('"./assets/', `"${cdn.url}assets/`))
   expect(await visits(await newTab(url))).toBe(1)
-  expect([[...cdn.requested], [...requested]]).toEqual([[`/assets/${workersIn(cdn.assets)[0]}`], []])
+  expect([[...cdn.requested].sort(), [...requested]]).toEqual([
+    workersIn(cdn.assets).map(name => `/assets/${name}`),
+    [],
+  ])
 })
 
 test('a policy that allows only the chunks of the page is enough @everywhere', async ({ newTab }) => {
   const { url, assets } = await serveApp()
-  const chunks = readdirSync(assets).filter(name => !name.startsWith('worker-'))
+  const chunks = readdirSync(assets).filter(name => !workerName.test(name))
   const sources = chunks.map(name => `${url}assets/${name}`).join(' ')
   const policy = `default-src 'none'; script-src ${sources}; worker-src blob:`
   const page = join(assets, '../index.html')
@@ -160,7 +194,9 @@ test('a reload amid reads and writes of the disk leaves the storage usable @webk
 
 test('a separate tab gets its slot back although its last checkpoint is slow @chromium', async ({ newTab }) => {
   const { url, assets } = await serveApp()
-  const slowDisk = `import './${workersIn(assets)[0]}'
+  const slowDisk = `${workersIn(assets)
+    .map(name => `import './${name}'`)
+    .join(';')}
     const { prototype } = FileSystemSyncAccessHandle, { flush } = prototype
     const channel = new BroadcastChannel('slow')
     channel.onmessage = () => {

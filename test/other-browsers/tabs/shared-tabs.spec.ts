@@ -85,7 +85,7 @@ test('five tabs store the data once, and only the holder loads a worker @everywh
   for (const page of pages) await page.draft()
   expect(await Promise.all(pages.map(page => page.get('drafted')))).toEqual([5, 5, 5, 5, 5])
   expect(await Promise.all(pages.map(page => page.workerCount()))).toEqual([1, 0, 0, 0, 0])
-  const loadsWorker = () => performance.getEntriesByType('resource').some(({ name }) => name.includes('inlined-worker'))
+  const loadsWorker = () => performance.getEntriesByType('resource').some(({ name }) => name.includes('inlined-'))
   expect(await Promise.all(tabs.map(tab => tab.run(loadsWorker)))).toEqual([true, false, false, false, false])
   expect((await pages[4]!.stored()).filter(name => /\/\d+$/.test(name))).toEqual(['harmonydb/notes/0'])
   expect(await pages[4]!.list()).toEqual([{ name: 'notes', bytes: expect.any(Number) }])
