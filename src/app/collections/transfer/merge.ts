@@ -60,6 +60,9 @@ export async function addBatch(adding: Adding): Promise<void> {
   const tx = await outsideScope(() => db.begin({ timeoutMs }))
   try {
     const home = tx as unknown as Part & CoreTransaction
+    // Live results show the former data until the merge ends (STAGE7). While the user types, their
+    // drafts keep them busy, and a commit that waited for them would stall until its time limit.
+    home.awaitsLiveResults = false
     const stored = await home.entriesOf([watermarkRow(id)], storeReads, undefined)
     const watermark = watermarkIn(stored)
     const batch = await core.mergePiece(id, watermark.next)
