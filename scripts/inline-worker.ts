@@ -1,16 +1,17 @@
 /**
  * Builds the browser's worker as classic scripts: in two files, and as a whole.
  *
- * `store.js` runs alone, and `rooms.js` adds to it. A worker from `blob:` can import nothing, and an
- * app's bundler renames the files. So the store leaves its exports in a global array, from which the
- * rooms take them by position. The two may run in either order, or be joined into one text.
+ * `store.js` runs alone, and `rooms.js` adds to it. A worker from `blob:` can import nothing, and
+ * an app's bundler renames the files. So the store leaves its exports in a global array, from which
+ * the rooms take them by position. The two may run in either order, or be joined into one text.
+ * Functions of the store's modules that only rooms call go to `rooms.js`, too.
  */
 import { createHash } from 'node:crypto'
 import { resolve } from 'node:path'
 import { build, type OutputChunk, type Plugin } from 'rolldown'
 import { minifySync } from 'rolldown/utils'
 import { forBrowsers, withNames } from './minified.ts'
-import { unlinked } from './unlinked.ts'
+import { partedByUse, type Statement, unlinked } from './unlinked.ts'
 
 export interface WorkerScript {
   readonly text: string
@@ -82,21 +83,33 @@ export async function buildWholeWorker(): Promise<WorkerScript> {
   return { text: minified(`(()=>{${unlinked(chunk.code).body}\n})()`), chunk }
 }
 
+const textOf = (statements: readonly Statement[]): string => statements.map(({ text }) => text).join('')
+
 const otherBuild = 'store.js and rooms.js of HarmonyDB are of different builds; reload the page'
 
 export async function buildWorkerFiles(): Promise<WorkerFiles> {
   const [first, second] = (await bundled('store-entry', 'rooms-entry')) as [OutputChunk, OutputChunk]
   const [store, rooms] = [unlinked(first.code), unlinked(second.code)]
   const build = `'${createHash('sha256').update(first.code).update(second.code).digest('base64url').slice(0, 12)}'`
-  const given = [...rooms.imports.keys()].map(name => store.exports.get(name))
-  const storeText = `(()=>{${store.body}
-    self.harmonydbStore = [${build}, ${given}]
+  const { own, spare } = partedByUse(store.body)
+  const moved = new Set(spare.flatMap(({ declares }) => declares))
+  const imports = [...rooms.imports].map(([name, local]) => ({ name: store.exports.get(name)!, local }))
+  const [kept, carried] = [
+    imports.filter(({ name }) => !moved.has(name)),
+    imports.filter(({ name }) => moved.has(name)),
+  ]
+  const forSpare = own.flatMap(({ declares }) => declares).filter(name => spare.some(({ uses }) => uses.has(name)))
+  const storeText = `(()=>{${textOf(own)}
+    self.harmonydbStore = [${build}, [${forSpare}], ${kept.map(({ name }) => name)}]
     self.harmonydbRooms?.()
   })()`
   // The parentheses make V8 compile the function with its file, and so keep it in the cache.
   const roomsText = `self.harmonydbRooms = (function () {
-    const [harmonydbBuild, ${[...rooms.imports.values()]}] = self.harmonydbStore
-    if (harmonydbBuild !== ${build}) throw new Error('${otherBuild}');
+    const [harmonydbBuild, harmonydbForSpare, ${kept.map(({ local }) => local)}] = self.harmonydbStore
+    if (harmonydbBuild !== ${build}) throw new Error('${otherBuild}')
+    const [${carried.map(({ local }) => local)}] = (function ([${forSpare}]) {${textOf(spare)}
+      return [${carried.map(({ name }) => name)}]
+    })(harmonydbForSpare);
     ${rooms.body}
   })
   if (self.harmonydbStore) self.harmonydbRooms()`

@@ -62,8 +62,19 @@ it.runIf(process.env.DEEP === '1')('it is complete and runs', { timeout: 1_200_0
   commit()
   const project = join(folder, 'whole')
   const dist = install(project)
-  for (const file of ['node/index.js', 'node/index.d.ts', 'node/cli.js', 'browser/index.js', 'browser/worker.js'])
+  for (const file of [
+    'node/index.js',
+    'node/index.d.ts',
+    'node/cli.js',
+    'browser/index.js',
+    'browser/local.js',
+    'browser/store.js',
+    'browser/worker.js',
+  ])
     expect(existsSync(join(dist, file)), file).toBe(true)
-  writeFileSync(join(project, 'program.mjs'), nodeProgram)
-  expect(JSON.parse(command(process.execPath, ['program.mjs'], project))).toMatchObject({ count: 3, desk: '1' })
+  for (const entry of ['harmonydb', 'harmonydb/local']) {
+    rmSync(join(project, 'shop.harmony'), { recursive: true, force: true })
+    writeFileSync(join(project, 'program.mjs'), nodeProgram.replace("'harmonydb'", `'${entry}'`))
+    expect(JSON.parse(command(process.execPath, ['program.mjs'], project))).toMatchObject({ count: 3, desk: '1' })
+  }
 })

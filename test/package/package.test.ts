@@ -104,9 +104,9 @@ describe('the tarball', () => {
   })
 
   it('exports to browsers what it exports to Node, servers aside, and declares exactly that', async () => {
-    const names = async (platform: string): Promise<string[]> => {
-      const exported = Object.keys((await import(join(installed, `dist/${platform}/index.js`))) as object).sort()
-      const declarations = readFileSync(join(installed, `dist/${platform}/index.d.ts`), 'utf8')
+    const names = async (entry: string): Promise<string[]> => {
+      const exported = Object.keys((await import(join(installed, `dist/${entry}.js`))) as object).sort()
+      const declarations = readFileSync(join(installed, `dist/${entry}.d.ts`), 'utf8')
       const [, list = ''] = /^export \{ ([^}]*) \};?$/m.exec(declarations) ?? []
       const passedOn = list.split(', ').filter(name => !name.startsWith('type '))
       const own = Array.from(declarations.matchAll(/^export declare (?:const|function) (\w+)/gm), match => match[1])
@@ -115,7 +115,8 @@ describe('the tarball', () => {
       return exported
     }
     const onlyInNode = ['startSignalingServer']
-    expect((await names('node')).filter(name => !onlyInNode.includes(name))).toEqual(await names('browser'))
+    expect((await names('node/index')).filter(name => !onlyInNode.includes(name))).toEqual(await names('browser/index'))
+    expect(await names('node/local')).toEqual(await names('browser/local'))
   })
 
   // The bundler then also renames some uses of the key, and they mean the other type.

@@ -28,8 +28,8 @@ export const parts: Readonly<Record<string, { readonly budgetKiB: number; readon
   'a page that imports the package': { budgetKiB: 7, part: sizeOf(imported) },
   'a page that opens a database': { budgetKiB: 121, part: sizeOf(opened, imported) },
   'the worker': { budgetKiB: 376, part: workerPart('store', 'rooms') },
-  "the store's worker": { budgetKiB: 240, part: workerPart('store') },
-  'a local page with collections and drafts': { budgetKiB: 290, part: sizeOf(localPage) },
+  "the store's worker": { budgetKiB: 230, part: workerPart('store') },
+  'a local page with collections and drafts': { budgetKiB: 275, part: sizeOf(localPage) },
   'live queries': { budgetKiB: 28, part: sizeOf(withLive, all) },
   collections: { budgetKiB: 109, part: sizeOf(filesOf('src/app/collections/make-layer.ts'), withLive) },
   'features of collections': {
