@@ -8,7 +8,7 @@
  */
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { timestamp } from '../../base/ids.ts'
-import { firstReference } from '../../engine/cluster/clients/chained-checks.ts'
+import { firstReference } from '../../engine/cluster/clients/session-limits.ts'
 import type { WriteCheck } from '../../engine/raft-group/state-machine/command.ts'
 import { parseVersion } from '../../engine/raft-group/versioned.ts'
 import { invalid, type Name, nameText, shown } from '../options/options.ts'

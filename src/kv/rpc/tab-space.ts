@@ -20,7 +20,7 @@
  */
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { SerialWindow } from '../../base/serial-window.ts'
-import { outcomesLeftMax } from '../../engine/cluster/clients/write-request.ts'
+import { outcomesLeftMax } from '../../engine/cluster/clients/session-limits.ts'
 import { hasFound } from '../../engine/raft-group/versioned.ts'
 import { timeoutMsDefault } from '../options/options.ts'
 import { overtaken } from '../ports/conflicts.ts'

@@ -24,8 +24,8 @@ import { fieldsOf } from '../schema/field-tree.ts'
 import { mapChange, merged } from '../schema/operators.ts'
 import { withStripped } from '../schema/parts.ts'
 import type { Place } from '../schema/watched-fields.ts'
+import { filterFields } from './filter-fields.ts'
 import { defaultsAt } from './names.ts'
-import { filterFields } from './step-places.ts'
 
 /** Only a later release needs the recorded effects, so a draft must not grow too large by them. */
 const bytesMax = 4096

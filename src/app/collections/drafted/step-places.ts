@@ -1,13 +1,12 @@
 /**
- * Finds, replaces and filters the parts of a document or a change that a path such as `items.*.qty`
+ * Finds and replaces the parts of a document or a change that a path such as `items.*.qty`
  * leads to, also inside operators. Translating a pending write over the steps of a migration needs
  * that, because each step names its fields by such a path.
  */
 import { isOperator, isTextEdit, operatorOf } from '../../../kv/encoding/operator.ts'
-import { valueDepthMax } from '../../../kv/encoding/value-format.ts'
 import { isArray } from '../../../kv/options/options.ts'
 import type { Fields } from '../format/layout.ts'
-import { isRecord, type Path } from '../format/values.ts'
+import { isRecord } from '../format/values.ts'
 import type { StepPath } from '../migrations/steps.ts'
 import type { Place } from '../schema/watched-fields.ts'
 
@@ -39,21 +38,4 @@ export function placesAt(change: Fields, path: StepPath): ReadonlySet<string> {
   const places = new Set<string>()
   mapAt(change, path, (_, place) => places.add(JSON.stringify(place)))
   return places
-}
-
-/** Keeps the fields that pass the test, in objects, lists and patches down to this depth. */
-export function filterFields(
-  fields: Fields,
-  isKept: (path: Path, value: unknown) => boolean,
-  depthMax = valueDepthMax,
-): Fields {
-  const visit = (value: unknown, path: Path): unknown => {
-    if (path.length >= depthMax) return value
-    if (isOperator(value)) return value.kind === 'patch' ? operatorOf('patch', visit(value.operand, path)) : value
-    if (isArray(value)) return value.map((one, i) => visit(one, [...path, i]))
-    if (!isRecord(value)) return value
-    const kept = Object.entries(value).filter(([name, one]) => isKept([...path, name], one))
-    return Object.fromEntries(kept.map(([name, one]) => [name, visit(one, [...path, name])]))
-  }
-  return visit(fields, []) as Fields
 }

@@ -137,3 +137,7 @@ function timeIn(value: unknown): number | string | undefined {
   if (typeof value === 'string') return /^\d{4}-\d\d-\d\d/.test(value) ? value : undefined
   return Object.prototype.toString.call(value) === '[object Date]' ? Number(value) : undefined
 }
+
+/** An object with only these fields. */
+export const picked = (fields: unknown, names: readonly string[]): Fields =>
+  Object.fromEntries(names.map(name => [name, fieldOf(fields, name)]))

@@ -12,8 +12,8 @@
  */
 import type { HarmonyError } from '../../../base/errors.ts'
 import { invalid } from '../../../kv/options/options.ts'
-import { DeclaredFields } from '../schema/declared-fields.ts'
 import type { Definition } from '../schema/definitions.ts'
+import { DeclaredFields } from '../schema/read-fields.ts'
 import { carries, type Migration } from './steps.ts'
 
 const changesMeaning = ({ steps }: Migration): boolean =>

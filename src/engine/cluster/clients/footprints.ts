@@ -4,7 +4,8 @@
  * checks. The leader keeps such sets for writes that its state machine does not know yet.
  */
 import type { Index } from '../../../base/ids.ts'
-import { keySpan, rangeSpan, SpanIndex, type Spanned } from '../../locks/spans.ts'
+import { SpanIndex, type Spanned } from '../../locks/span-index.ts'
+import { keySpan, rangeSpan } from '../../locks/spans.ts'
 import type { Write } from '../../raft-group/state-machine/command.ts'
 
 interface Mark extends Spanned {

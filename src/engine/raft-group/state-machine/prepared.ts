@@ -48,7 +48,8 @@ import { assert } from '../../../base/assert.ts'
 import { copyBytes, equalBytes } from '../../../base/bytes.ts'
 import type { Timestamp } from '../../../base/ids.ts'
 import { keyText } from '../../../base/key-map.ts'
-import { isEmpty, keySpan, rangeSpan, type Span, SpanIndex, type Spanned } from '../../locks/spans.ts'
+import { SpanIndex, type Spanned } from '../../locks/span-index.ts'
+import { isEmpty, keySpan, rangeSpan, type Span } from '../../locks/spans.ts'
 import type { Command, RangeCheck, Write, WriteOp } from './command.ts'
 import {
   type Decide,
