@@ -7,7 +7,7 @@
  */
 
 import { keySuccessor } from '../../../base/bytes.ts'
-import { type ErrorCode, failureOf, type HarmonyError, isHarmonyError } from '../../../base/errors.ts'
+import { failureOf, type HarmonyError, isHarmonyError } from '../../../base/errors.ts'
 import { readDefaults } from '../../../kv/options/options.ts'
 import { EntryReader } from '../../../kv/ports/entries.ts'
 import type { Data } from '../../../kv/ports/ports.ts'
@@ -22,19 +22,6 @@ export interface LeftDocument {
   readonly id: Uint8Array
   readonly error: HarmonyError
 }
-
-const ofDocuments: readonly ErrorCode[] = [
-  'VALIDATION',
-  'UNIQUE',
-  'ABSENT',
-  'TOO_LARGE',
-  'INVALID_KEY',
-  'INVALID_VALUE',
-]
-
-/** Whether the next attempt with the same document would meet this error again. */
-export const isOfDocument = (error: unknown): error is HarmonyError =>
-  isHarmonyError(error) && ofDocuments.includes(error.code)
 
 /** Short, because a pending retry keeps a process alive after `close`. */
 const backoff = { minMs: 200, maxMs: 1000 } as const

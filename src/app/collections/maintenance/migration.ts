@@ -10,21 +10,26 @@
  */
 
 import { equalBytes } from '../../../base/bytes.ts'
-import { isHarmonyError } from '../../../base/errors.ts'
+import { type HarmonyError, isHarmonyError } from '../../../base/errors.ts'
 import type { WriteCheck } from '../../../engine/raft-group/state-machine/command.ts'
 import { decodeOrigin, encodeOrigin, originOf, originRow } from '../../../kv/merge/notes.ts'
 import { EntryReader } from '../../../kv/ports/entries.ts'
 import { pagesOf } from '../../../kv/ports/pages.ts'
 import type { CoreOp } from '../../../kv/ports/ports.ts'
+import type { Cancel } from '../../../platform.ts'
 import {
   collectionIn,
   encodeCatalog,
   type StoredCollection,
   type StoredIndex,
+  unusedIn,
+  withMigrated,
+  withNewerSchema,
   withRewritten,
   withState,
 } from '../format/catalog.ts'
 import { isRewritten } from '../format/index-state.ts'
+import type { KnownCatalog } from '../format/known-catalog.ts'
 import { catalogKey, encodeId, entryKeys, type Fields, keyIn, prefixBytes, prefixOf, rowsOf } from '../format/layout.ts'
 import { isOutdated, storedFields } from '../format/stored-document.ts'
 import { isSame } from '../format/values.ts'
@@ -37,7 +42,8 @@ import { rewriteOf } from '../write/edits.ts'
 import { uniqueIndexesOf } from '../write/reserved-values.ts'
 import { applyEdits, look, resultOf, type WriteTarget } from '../write/write.ts'
 import type { Background } from './background.ts'
-import { isOfDocument, type LeftDocument } from './left-documents.ts'
+import { isOfDocument } from './document-errors.ts'
+import { type LeftDocument, whenRepaired } from './left-documents.ts'
 
 const documentsAtOnce = 64
 /**
@@ -49,27 +55,71 @@ const leftMax = 10
 /** The index has failed, because the two documents with these ids have the same values in it. */
 type OnDuplicate = (index: StoredIndex, ids: readonly [Uint8Array, Uint8Array]) => void
 
+/** What a migration needs of the builder that runs it. */
+interface Builder {
+  readonly onDuplicate: OnDuplicate
+  report(error: HarmonyError): void
+  /** Lets the builder fill this index without waiting for another peer. */
+  adopt(index: StoredIndex): void
+  /** Undefined for a space: a watch would keep it open, and each of its readers has a builder. */
+  readonly resume: (() => Promise<void>) | undefined
+}
+
 export type NewMigration = (...given: ConstructorParameters<typeof Migration>) => Migration
 
 export class Migration {
   private readonly background: Background
   private readonly writing: () => WriteTarget
   private readonly definition: Definition
-  private readonly onDuplicate: OnDuplicate
+  private readonly builder: Builder
+  /** Ends the watch of the documents that were left. */
+  private stopWatching: Cancel | undefined
   /**
    * The documents that the last whole pass has left. `of` identifies the collection's state then.
    */
   private last: { readonly left: readonly LeftDocument[]; readonly of: string } | undefined
 
-  constructor(background: Background, writing: () => WriteTarget, definition: Definition, onDuplicate: OnDuplicate) {
+  constructor(background: Background, writing: () => WriteTarget, definition: Definition, builder: Builder) {
     this.background = background
     this.writing = writing
     this.definition = definition
-    this.onDuplicate = onDuplicate
+    this.builder = builder
+  }
+
+  /**
+   * Takes the next step: raises the version in the catalog, or runs a pass and ends the migration.
+   * `stuck`: documents are left, and the same step would fail again.
+   */
+  async advance(known: KnownCatalog, collection: StoredCollection): Promise<'next' | 'stuck'> {
+    const { background, builder, definition } = this
+    const { name, version } = definition
+    if (collection.version < version) {
+      await background.writeCatalog(withNewerSchema(known.catalog, definition), known)
+      return 'next'
+    }
+    const left = await this.run(collection)
+    for (const { error } of left) builder.report(error)
+    if (left.length > 0 && builder.resume !== undefined) {
+      this.stopWatching?.()
+      this.stopWatching = whenRepaired(background.core, collection, left, builder.resume)
+    }
+    const now = await background.readCatalog()
+    const migrated = collectionIn(now.catalog, name)
+    if (migrated?.version !== version) return 'next'
+    if (left.length === 0) {
+      const gone = [...unusedIn(migrated, definition), ...(migrated.totals ?? [])].filter(
+        ({ state }) => state === 'failed',
+      )
+      for (const index of gone) if (!(await background.clear(index, now))) return 'next'
+      if (!(await background.writeCatalog(withMigrated(now.catalog, name, gone), now))) return 'next'
+    }
+    // No peer builds an index during a migration, so there is no other builder to wait for.
+    for (const index of migrated.indexes) builder.adopt(index)
+    return left.length === 0 ? 'next' : 'stuck'
   }
 
   /** Returns the first few documents that are left. */
-  async run(collection: StoredCollection): Promise<readonly LeftDocument[]> {
+  private async run(collection: StoredCollection): Promise<readonly LeftDocument[]> {
     const { background, definition, last } = this
     const timeline = background.catalogs.timeline()
     const nameOf = (isMarked: boolean): string => `${timeline} ${collection.number} ${isMarked}`
@@ -108,7 +158,7 @@ export class Migration {
           return await rewriteIn(this.writing(), definition, id)
         } catch (error) {
           if (!isHarmonyError(error, 'UNIQUE') || left === 0) throw error
-          while (!(await madeRoom(background, definition, id, this.onDuplicate))) {}
+          while (!(await madeRoom(background, definition, id, this.builder.onDuplicate))) {}
         }
       }
     }
