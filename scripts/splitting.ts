@@ -34,8 +34,9 @@ const splitBy = (fileOf: (module: string, graph: ChunkingContext) => string | nu
 const local = source('platform/browser/page/local-entry.ts')
 const opening = source('platform/browser/page/open.ts')
 const live = source('src/app/live/live-page.ts')
+const withRooms = source('platform/browser/page/with-rooms.ts')
 /** The main entry loads these with the opening. They must bring no later part along. */
-const withOpening = [source('platform/browser/page/with-rooms.ts'), source('platform/browser/page/rooms.ts')]
+const withOpening = [withRooms, source('platform/browser/page/rooms.ts')]
 
 const features = source('src/app/collections/features.ts')
 /** They need SHA-256, which a page with only documents and `db.draft` does not. */
@@ -63,12 +64,20 @@ const families = [
   },
 ]
 
+/** A part that is requested with the opening imports no file that would take another round trip. */
+function besideStore(module: string, users: Users, graph: ChunkingContext): string | null {
+  if (users.has(withRooms)) return usersOf(module, graph, 'all').has(local) ? 'open' : 'with-rooms'
+  if (hashing.some(part => users.has(part))) return 'hashing'
+  if (!users.has(features)) return null
+  return withOpening.some(part => users.has(part)) ? 'open' : 'features'
+}
+
 export const pageSplitting = splitBy((module, graph) => {
   const users = usersOf(module, graph)
   const family = families.find(({ head }) => users.has(head))
   const isOfStore = family !== undefined || [local, opening, live].some(part => users.has(part))
   if (users.values().some(({ isEntry }) => isEntry)) return isOfStore ? 'calls' : 'main-calls'
-  if (!isOfStore) return hashing.some(part => users.has(part)) ? 'hashing' : users.has(features) ? 'features' : null
+  if (!isOfStore) return besideStore(module, users, graph)
   if ([opening, ...withOpening].some(part => users.has(part))) return 'open'
   if (family === undefined || users.has(live)) return 'live-page'
   const parts = users.values().filter(({ dynamicImporters }) => dynamicImporters.length > 0)

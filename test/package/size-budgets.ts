@@ -33,7 +33,7 @@ export const parts: Readonly<Record<string, { readonly budgetKiB: number; readon
   'live queries': { budgetKiB: 28, part: sizeOf(withLive, all) },
   collections: { budgetKiB: 109, part: sizeOf(filesOf('src/app/collections/make-layer.ts'), withLive) },
   'features of collections': {
-    budgetKiB: 12,
+    budgetKiB: 13,
     part: sizeOf(
       new Set([...withFeatures, ...filesOf('src/app/collections/words/read-matches.ts')]),
       new Set([...withLive, ...filesOf('src/app/collections/make-layer.ts')]),
@@ -59,7 +59,10 @@ export const parts: Readonly<Record<string, { readonly budgetKiB: number; readon
     ),
   },
   'encryption of drafts': { budgetKiB: 10, part: sizeOf(filesOf('platform/browser/page/encryption.ts'), withLive) },
-  guests: { budgetKiB: 51, part: sizeOf(withGuest, withLive) },
+  guests: {
+    budgetKiB: 51,
+    part: sizeOf(withGuest, new Set([...withLive, ...filesOf('platform/browser/page/with-rooms.ts')])),
+  },
   'the holder of a guest link': {
     budgetKiB: 27,
     part: sizeOf(filesOf('platform/browser/page/link-guest.ts'), withGuest),
