@@ -213,23 +213,31 @@ const declared: Readonly<Record<string, Readonly<Record<string, string>>>> = {
 }
 
 /** The native compiler writes the declarations, and they are only joined here. */
-function declarations(): UserConfig {
+function declarations(): UserConfig[] {
   const compiler = 'node_modules/typescript-native/bin/tsc'
   execFileSync(process.execPath, [compiler, '-b', ...Object.keys(declared)], { stdio: 'inherit' })
   const entries = Object.entries(declared).flatMap(([project, modules]) =>
     Object.entries(modules).map(([name, module]) => [name, `./.tsbuild/${project}/${module}.d.ts`]),
   )
-  return {
+  const joined = {
     ...everywhere,
-    entry: Object.fromEntries(entries),
     dts: { dtsOnly: true, generator: 'oxc' },
     // For projects whose `lib` lacks AsyncDisposable.
     banner: '/// <reference lib="esnext.disposable" />',
-    outputOptions: { codeSplitting: declarationSplitting, chunkFileNames: 'node/[name].ts' },
-  }
+  } satisfies UserConfig
+  // Cloudflare's entry has no database, and so needs none of the shared types.
+  const { 'cloudflare/index': cloudflare, ...sharing } = Object.fromEntries(entries)
+  return [
+    {
+      ...joined,
+      entry: sharing,
+      outputOptions: { codeSplitting: declarationSplitting, chunkFileNames: 'node/[name].ts' },
+    },
+    { ...joined, entry: { 'cloudflare/index': cloudflare }, outputOptions: {} },
+  ]
 }
 
 for (const folder of manifest.files.filter(path => path.startsWith('dist/')))
   rmSync(folder, { recursive: true, force: true })
 
-export default defineConfig([...scripts, ...(process.argv.includes('--no-dts') ? [] : [declarations()])])
+export default defineConfig([...scripts, ...(process.argv.includes('--no-dts') ? [] : declarations())])
