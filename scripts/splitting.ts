@@ -39,6 +39,7 @@ const withRooms = source('platform/browser/page/with-rooms.ts')
 const withOpening = [withRooms, source('platform/browser/page/rooms.ts')]
 
 const features = source('src/app/collections/features.ts')
+const steps = source('src/app/collections/migrations/stepped-document.ts')
 /** They need SHA-256, which a page with only documents and `db.draft` does not. */
 const hashing = ['database/timers/receipts', 'merge/notes', 'merge/verdicts'].map(name => source(`src/kv/${name}.ts`))
 
@@ -51,7 +52,7 @@ const families = [
       features,
       source('src/app/collections/words/read-matches.ts'),
       source('src/app/collections/drafted/carried-edit.ts'),
-      source('src/app/collections/migrations/stepped-document.ts'),
+      steps,
       source('src/app/collections/transfer/merge.ts'),
       source('src/hosting/sync/replica/own-merge.ts'),
       source('platform/browser/page/link-owner.ts'),
@@ -68,7 +69,7 @@ const families = [
 function besideStore(module: string, users: Users, graph: ChunkingContext): string | null {
   if (users.has(withRooms)) return usersOf(module, graph, 'all').has(local) ? 'open' : 'with-rooms'
   if (hashing.some(part => users.has(part))) return 'hashing'
-  if (!users.has(features)) return null
+  if (!users.has(features)) return users.has(steps) ? 'steps' : null
   return withOpening.some(part => users.has(part)) ? 'open' : 'features'
 }
 

@@ -25,7 +25,7 @@ import {
 import { noDecisionRecords } from '../../../src/engine/raft-group/state-machine/decision-records.ts'
 import type { Phase } from '../../../src/engine/raft-group/state-machine/phase.ts'
 import { tableOf } from '../../../src/engine/raft-group/state-machine/prepared.ts'
-import { StoredValues } from '../../../src/engine/raft-group/versioned.ts'
+import { StoredValues } from '../../../src/engine/raft-group/stored-values.ts'
 import { HostKeys } from '../../../src/hosting/host/host-keys.ts'
 import { markerOf } from '../../../src/hosting/host/marker.ts'
 import { type StoredResult, tabResultRow } from '../../../src/hosting/sync/server/call-results.ts'
