@@ -39,7 +39,7 @@ it.each([[['worker.js']], [['store.js', 'rooms.js']]])('%j: only ASCII character
   const script = names.map(textOf).join('')
   expect(script.match(/\P{ASCII}.{0,40}/gu)).toBeNull()
   expect(script).toContain('/*! noble-ed25519 - MIT License')
-  expect(script).toContain('/*! noble-ciphers - MIT License')
+  expect(script).toContain('/*! scure-base - MIT License')
 })
 
 it('the compile hint is the first line of store.js, and in no other file', () => {

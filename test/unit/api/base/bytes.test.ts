@@ -1,14 +1,8 @@
 import * as fc from 'fast-check'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { base64Decode, base64Encode, base64UrlDecode, base64UrlEncode } from '../../../../src/base/base64.ts'
 import { compareBytes, concatBytes, copyBytes, equalBytes, firstNonZero } from '../../../../src/base/bytes.ts'
 import { hexDecode, hexEncode, id128Text } from '../../../../src/base/hex.ts'
-
-function hideForTest(owner: object, name: string): void {
-  const descriptor = Object.getOwnPropertyDescriptor(owner, name)!
-  Reflect.deleteProperty(owner, name)
-  onTestFinished(() => void Object.defineProperty(owner, name, descriptor))
-}
 
 describe('bytes', () => {
   it('compare and equal agree with Buffer', async () => {
@@ -40,12 +34,7 @@ describe('bytes', () => {
     }
   })
 
-  const runtimes = ['Node', 'Firefox 126']
-  it.each(runtimes)('in %s, hex and base64 agree with Buffer, and refuse every other text', async runtime => {
-    if (runtime !== 'Node') {
-      hideForTest(Uint8Array, 'fromBase64')
-      for (const name of ['toBase64', 'toHex']) hideForTest(Uint8Array.prototype, name)
-    }
+  it('hex and base64 agree with Buffer, round trip, and refuse every other text', async () => {
     await fc.assert(
       fc.property(fc.uint8Array(), bytes => {
         expect(hexEncode(bytes)).toBe(Buffer.from(bytes).toString('hex'))
