@@ -7,6 +7,7 @@ import { assert } from '../../src/base/assert.ts'
 import { index } from '../../src/base/ids.ts'
 import type { Group } from '../../src/engine/cluster/group.ts'
 import type { Peer } from '../../src/engine/cluster/peer.ts'
+import type { LinkedGroup } from '../../src/engine/cluster/room/group-side.ts'
 import { decodeConfiguration, isJoint } from '../../src/engine/raft/configuration.ts'
 import type { Entry, Message, RaftStatus } from '../../src/engine/raft/types.ts'
 import { decodeCommand, type Write } from '../../src/engine/raft-group/state-machine/command.ts'
@@ -48,7 +49,8 @@ export function listen(
 ): void {
   const core = insideOf(peer)
   if (core === undefined) return
-  for (const { deps } of [core.group, ...core.spaces.groups]) Object.assign(deps, { trace, traceReceived })
+  for (const { side } of [core.group, ...core.spaces.groups])
+    Object.assign((side as LinkedGroup).deps, { trace, traceReceived })
 }
 
 /** By replica and offset in its log file. Without it, views take longer than the run. */

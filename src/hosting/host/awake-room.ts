@@ -15,6 +15,7 @@
  */
 
 import type { Database, DatabaseEvent } from '../../api/types.ts'
+import { rooms } from '../../app/assembly/rooms.ts'
 import { transfers } from '../../app/assembly/transfers.ts'
 import { collectionLayer } from '../../app/collections/layer.ts'
 import { provideTextRules } from '../../app/collections/words/loaded.ts'
@@ -23,6 +24,7 @@ import { createLivePage } from '../../app/live/live-page.ts'
 import { assert } from '../../base/assert.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { markPermanent } from '../../base/permanent-damage.ts'
+import type { LayersAbove } from '../../kv/database/layers/layers-above.ts'
 import type { LocalCore } from '../../kv/peer/local-core.ts'
 import type { Core } from '../../kv/ports/ports.ts'
 import { LimitError } from '../sync/protocol/errors.ts'
@@ -147,7 +149,7 @@ export class HostedRoom implements AwakeRoom {
     provideTextRules(textRules)
     const onEvent = (event: DatabaseEvent): void => this.onEvent(event)
     const print = printOnceFor(deps.rules, warning => deps.print(warning))
-    this.database = new RoomDatabase(this.core, undefined, {
+    const layers: LayersAbove = {
       collections: collections && collectionLayer(collections, onEvent, true, undefined, print),
       live: createLivePage,
       transfers,
@@ -155,7 +157,8 @@ export class HostedRoom implements AwakeRoom {
       random: deps.platform.random,
       importSource: deps.platform.importSource,
       ...(deps.platform.spool && { spool: deps.platform.spool }),
-    })
+    }
+    this.database = new RoomDatabase(this.core, undefined, layers, rooms)
     local.limitBytes = () => this.limits.bytes
     local.onDamaged = error => {
       // Once for each wake, and not for each read.

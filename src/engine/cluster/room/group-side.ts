@@ -47,7 +47,8 @@ export class LinkedGroup implements GroupSide {
   leaderReads!: LeaderReads
   readonly witness: WitnessClient | undefined
   private readonly group: Group
-  private readonly deps: LinkedGroupDeps
+  /** The Engine page of the demo sets its traces. */
+  readonly deps: LinkedGroupDeps
   private readonly download = new Download()
   private readonly comparison = new Comparison(error => this.deps.diverged(error, 'none'))
   /** The check for forks. Each replica gets a new one. */
