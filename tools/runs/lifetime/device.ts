@@ -300,7 +300,8 @@ export class Device {
 
   /** Half of the apps that stay alone import `harmonydb/local`. */
   private get isLocal(): boolean {
-    return this.place.type === 'alone' && this.context.plan.seed % 2 === 0
+    const { setup, seed } = this.context.plan
+    return setup === 'alone' && seed % 2 === 0
   }
 
   /** Every third time, a holder of the main entry serves a local app, with the same files. */
