@@ -326,9 +326,10 @@ start (not on Windows)
     floor: a worker that only reads one file. The last two are installed as for app.
   Cases: ${startCaseNames.join(', ')}
     first-visit     at 100 ms and 10 Mbit/s, with the KiB and the scripts that it loads
+    local           the same with harmonydb/local
     service-worker  the same with HarmonyDB's service worker, and all that it stores
     member          the same as a member of a host's room, with the service worker
-    reload, service-worker-reload, member-reload: later reloads of these three
+    reload, local-reload, service-worker-reload, member-reload: later reloads of these four
     --seconds N is the quiet time before each reload. Lines of --json are those of app, or have kiB.
 
 transactions

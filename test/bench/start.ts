@@ -10,7 +10,7 @@ import { inNewBrowser, installedBrowsers, useStorageAndWorker } from './app/brow
 import { type Gzipped, gzipped, type Site, startSite } from './app/site.ts'
 import { median } from './measure.ts'
 import { aligned } from './report.ts'
-import { buildApp, type SetUp, type StartPage, shownRows } from './start/apps.ts'
+import { buildApp, hasServiceWorker, type SetUp, type StartPage, shownRows } from './start/apps.ts'
 import { attachHost } from './start/host.ts'
 import { type Report, rotated, type SuiteOptions } from './suite-options.ts'
 import { shownMs, type Timed, timeLines, timeTable } from './times.ts'
@@ -18,6 +18,7 @@ import { shownMs, type Timed, timeLines, timeTable } from './times.ts'
 /** The cases of each set-up: its first visit, and its later reloads. */
 const setUps: readonly { readonly setUp: SetUp; readonly first: string; readonly later: string }[] = [
   { setUp: 'plain', first: 'first-visit', later: 'reload' },
+  { setUp: 'local', first: 'local', later: 'local-reload' },
   { setUp: 'service-worker', first: 'service-worker', later: 'service-worker-reload' },
   { setUp: 'member', first: 'member', later: 'member-reload' },
 ]
@@ -83,7 +84,7 @@ export async function reportStart(given: SuiteOptions, sizes: readonly number[])
         }
         const visit = async (tab: Tab, site: Site): Promise<void> => {
           note(first, await untilRows(tab, 0))
-          if (setUp !== 'plain') await tab.run(async () => void (await navigator.serviceWorker.ready))
+          if (hasServiceWorker(setUp)) await tab.run(async () => void (await navigator.serviceWorker.ready))
           noteLoaded(first, engine, site)
           if (cases.includes(later)) note(later, await laterReloads(tab, site, options))
         }

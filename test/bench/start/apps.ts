@@ -9,7 +9,9 @@ import type { SuiteOptions } from '../suite-options.ts'
 export const shownRows = 50
 
 /** A host's `member` has the service worker, too. Other engines than HarmonyDB are only `plain`. */
-export type SetUp = 'plain' | 'service-worker' | 'member'
+export type SetUp = 'plain' | 'local' | 'service-worker' | 'member'
+
+export const hasServiceWorker = (setUp: SetUp): boolean => setUp === 'service-worker' || setUp === 'member'
 
 export const membership = { host: '/db', room: 'list', token: 'ann' }
 
@@ -102,7 +104,10 @@ export async function buildApp(options: SuiteOptions, engine: string, setUp: Set
   mkdirSync(root, { recursive: true })
   // The plugin reads the options in the call's text, so they are written out.
   const script =
-    common + main.replace('...MORE_OPTIONS', setUp === 'member' ? `cluster: ${JSON.stringify(membership)}` : '')
+    common +
+    main
+      .replace("'harmonydb'", setUp === 'local' ? "'harmonydb/local'" : '$&')
+      .replace('...MORE_OPTIONS', setUp === 'member' ? `cluster: ${JSON.stringify(membership)}` : '')
   const written = { 'package.json': '{}', 'app.html': page, 'main.js': script, 'worker.js': worker }
   for (const [name, text] of Object.entries(written)) writeFileSync(join(root, name), text)
   if (needs !== undefined) {
@@ -113,10 +118,11 @@ export async function buildApp(options: SuiteOptions, engine: string, setUp: Set
   const plugins = []
   if (engine.startsWith('harmonydb')) {
     const dist = distOf(options, engine)
+    if (setUp === 'local' && !existsSync(join(dist, 'browser/local.js'))) return 'it has no harmonydb/local'
     install(join(options.root, 'package.json'), 'harmonydb/package.json')
     for (const part of ['node', 'browser']) install(join(dist, part), `harmonydb/dist/${part}`)
     const address = pathToFileURL(join(root, 'node_modules/harmonydb/dist/node/vite.js'))
-    plugins.push(((await import(address.href)) as typeof plugin).harmonydb({ serviceWorker: setUp !== 'plain' }))
+    plugins.push(((await import(address.href)) as typeof plugin).harmonydb({ serviceWorker: hasServiceWorker(setUp) }))
   }
   const { build } = await import('vite')
   const [resolve, input] = [{ alias: { zod: join(options.root, 'node_modules/zod') } }, join(root, 'app.html')]
