@@ -5,17 +5,21 @@
  */
 import { posix } from 'node:path'
 import type { Plugin } from 'vite'
-import { browserFile, partOf, type WorkerPart, workerPath } from './package-files.ts'
+import { browserFile, chunkWith, partOf, type WorkerPart, workerIn, workerPath } from './package-files.ts'
 
 /** Takes the place of a module such as `page/inlined-store.ts`, whose built name follows. */
 const addressModule = 'virtual:harmonydb-worker/'
 const inlinedImport = /import\("\.\/(inlined-(store|rooms)-\w+\.js)"\)/
 
 export function workerFilePlugin(): Plugin {
+  let root: string
   return {
     name: 'harmonydb:worker-file',
     // A library does not know where its files will be.
     apply: ({ build }, { command }) => command === 'build' && !build?.lib,
+    configResolved(config) {
+      root = config.root
+    },
     transform: {
       filter: { code: inlinedImport },
       handler(code, id, options) {
@@ -29,6 +33,12 @@ export function workerFilePlugin(): Plugin {
         })
         return imports.size === 0 ? undefined : { code: [replaced, ...imports].join('\n'), map: null }
       },
+    },
+    // A module of schemas may take `collection` from the main entry. Its file is emitted before the
+    // bundler finds that nothing starts it.
+    generateBundle(_, bundle) {
+      const rooms = workerIn(bundle, root, workerPath('rooms'))
+      if (rooms !== undefined && chunkWith(bundle, 'inlined-rooms') === undefined) delete bundle[rooms]
     },
     resolveId: id => (id.startsWith(addressModule) ? `\0${id}` : undefined),
     load(id) {

@@ -52,7 +52,7 @@ const filesOfRooms = [
 
   // The page.
   /^platform\/browser\/page\/(entry|main-calls|with-rooms|rooms|rules|own-slots|profile|rtc-host|nostr.*)\.ts$/,
-  /^platform\/browser\/page\/(guest.*|link-.*|device.*|replica-store|visitor)\.ts$/,
+  /^platform\/browser\/page\/(guest.*|left-drafts|link-.*|device.*|replica-store|visitor)\.ts$/,
 ]
 
 export const isOfRooms = (path: string): boolean => filesOfRooms.some(files => files.test(path))

@@ -1,4 +1,4 @@
-/** Drafts in browsers. `openDatabase` loads this module only if there are mutators. */
+/** Drafts in browsers. `openDatabase` loads this module only for `mutators` or `offline`. */
 
 import type { EncryptionKey } from '../../../src/api/types.ts'
 import { hasMutators } from '../../../src/app/assembly/declares-features.ts'

@@ -47,7 +47,8 @@ export class Opening {
       else this.fail(this.stalled())
     }
     // The service worker of `harmonydb/vite` waits for these marks, to leave the line to the page.
-    performance.mark('harmonydb opening')
+    // jsdom has no marks, and must get the error that says what to do.
+    performance.mark?.('harmonydb opening')
     try {
       return await new Promise<T>((resolve, reject) => {
         this.reject = reject
@@ -59,7 +60,7 @@ export class Opening {
       throw error
     } finally {
       clearTimeout(timer!)
-      performance.mark('harmonydb opened')
+      performance.mark?.('harmonydb opened')
     }
   }
 

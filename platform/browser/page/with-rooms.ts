@@ -5,6 +5,7 @@ import { rooms } from '../../../src/app/assembly/rooms.ts'
 import { roomOfDrafts } from '../../../src/kv/database/cluster/joins.ts'
 import type { CoreDatabase } from '../../../src/kv/database/core-database.ts'
 import { loadPart } from '../../../src/kv/database/layers/load-part.ts'
+import { isByLink } from '../../../src/kv/ports/join-options.ts'
 import { hearOfDeletion } from './deletion.ts'
 import { assertStorage } from './host-checks.ts'
 import {
@@ -32,6 +33,15 @@ export const pageRooms: PageRooms = {
   roomOfDrafts,
   loadRoomChecks: () => loadPart(() => import('../../../src/app/drafts/record/room-checks.ts'), 'newRoomChecks'),
   openGuest,
+  onShared(call, cluster) {
+    if (cluster !== undefined && !isByLink(cluster) && cluster.onConflict !== 'discard-local') void sendLeftDrafts(call)
+  },
+}
+
+/** Never rejects: the drafts stay, and the next opening tries again. */
+async function sendLeftDrafts(call: OpenCall): Promise<void> {
+  if (call.options.mutators === undefined || call.options.storage === 'memory') return
+  await import('./left-drafts.ts').then(part => part.sendLeftDrafts(call)).catch(() => {})
 }
 
 function startRtc(core: 'page' | 'worker'): PageRtc {
@@ -55,6 +65,8 @@ async function openGuest(
   const [{ openPageGuest }, storageFailure] = await Promise.all([
     loadPart(() => import('./guest.ts'), 'openPageGuest'),
     hearOfDeletion(name, opening, () => endDeleted(call)).finally(onDeletable),
+    // They change the device's own data, so they come before the merge.
+    cluster.onConflict === 'merge' && sendLeftDrafts(call),
   ])
   if (storageFailure !== undefined && mutators !== undefined) throw storageFailure
   const storage = assertStorage(options.storage)

@@ -5,6 +5,8 @@ import type { CollectionLayer } from '../../kv/database/layers/collection-layer.
 import { features } from './features.ts'
 import { layerWith } from './make-layer.ts'
 import { type Definition, definitionsWith } from './schema/definitions.ts'
+import { lazyMatches } from './words/loaded-search.ts'
+import { matchesIn } from './words/read-matches.ts'
 
 /** As `layerWith`. */
 export const collectionLayer = <C extends CollectionDefinitions>(
@@ -13,7 +15,11 @@ export const collectionLayer = <C extends CollectionDefinitions>(
   builds?: boolean,
   onWarning?: (message: string) => void,
   print?: (message: string) => void,
-): CollectionLayer<C> => layerWith(features, given, onEvent, builds, onWarning, print)
+): CollectionLayer<C> => {
+  // A host may outlive its files, which the next `npm install` replaces.
+  lazyMatches.loaded = matchesIn
+  return layerWith(features, given, onEvent, builds, onWarning, print)
+}
 
 /** As `definitionsWith`. */
 export const definitionsOf = (

@@ -13,12 +13,16 @@ export interface Setup extends Pick<OpenOptions, 'storage' | 'cluster' | 'tabs'>
 const ownWorker = () =>
   new Worker(new URL('../../../platform/browser/worker/entry.ts', import.meta.url), { type: 'module' })
 
+/** The host of the tests lets its members write this key. */
+const drafted = ['k', 'drafted']
+export const draftCount = () => db.get(drafted)
+
 /** While it is set, the draft that is being sent does not return. */
 let gate: (() => Promise<never>) | undefined
 const count: Mutator<undefined> = async tx => {
-  const counted = (await tx.get<number>('drafted')) ?? 0
+  const counted = (await tx.get<number>(drafted)) ?? 0
   await gate?.()
-  tx.put('drafted', counted + 1)
+  tx.put(drafted, counted + 1)
 }
 
 const events: DatabaseEvent[] = []

@@ -46,7 +46,7 @@ for (const entry of ['main', 'released'] as const) {
     expect(await next.tryShare()).toBe('done')
     await expect.poll(() => former.eventTypes()).toEqual(expect.arrayContaining(['outdated', 'peerOutdated']))
     expect(await former.tryPut('note', 'tea')).toMatch(/^VERSION_MISMATCH: .*reload/)
-    await expect.poll(() => next.get('drafted')).toBe(1)
+    await expect.poll(() => next.draftCount()).toBe(1)
     expect(await next.get('note')).toBe('milk')
     await next.close()
     await expect.poll(() => next.lockCount()).toBe(0)
@@ -83,6 +83,32 @@ for (const holder of ['is still open', 'has closed'] as const)
     expect(await next.get('note')).toBeUndefined()
   })
 
+for (const way of ['room', 'host'])
+  test(`LOCAL4 the draft of a local tab is sent by a build that opens with a ${way} @everywhere`, async ({
+    newTab,
+    sources,
+  }) => {
+    const host = await startAppHost('member')
+    try {
+      const cluster =
+        way === 'room'
+          ? { room: 'notes', secret, bootstrap: true }
+          : { guest: host.address, token: await host.invite({ sub: 'ada' }), onConflict: 'merge' as const }
+      const [former, next] = [pageOf(await newTab(sources)), pageOf(await newTab(sources))]
+      await former.start('local')
+      await former.holdDraft()
+      await next.start('main', { cluster })
+      await expect.poll(() => former.eventTypes()).toContain('outdated')
+      await next.close()
+      await next.start('main', { cluster })
+      await expect.poll(() => next.draftCount()).toBe(1)
+      await next.close()
+      await expect.poll(() => next.lockCount()).toBe(0)
+    } finally {
+      await host.close()
+    }
+  })
+
 test('LOCAL4 a local tab closes when a member of a host makes its copy @everywhere', async ({ newTab, sources }) => {
   const host = await startAppHost('member')
   try {
@@ -109,7 +135,7 @@ for (const worker of [undefined, false, 'own'] as const)
     expect([await page.health(), await page.tryShare()]).toEqual(['solo', expect.stringMatching(refusal)])
     await page.close()
     await page.start('main', { worker })
-    expect([await page.get('drafted'), await page.tryShare()]).toEqual([1, 'done'])
+    expect([await page.draftCount(), await page.tryShare()]).toEqual([1, 'done'])
     await page.close()
     const before = await page.files()
     expect(await page.tryStart('local', { worker })).toMatch(refusal)
@@ -120,7 +146,7 @@ for (const worker of [undefined, false, 'own'] as const)
     expect(await page.list()).toEqual(['notes'])
     await page.remove()
     await page.start('local', { worker })
-    expect(await page.get('drafted')).toBeUndefined()
+    expect(await page.draftCount()).toBeUndefined()
   })
 
 test('LOCAL3 the options of rooms are refused, and nothing is stored @everywhere', async ({ newTab, sources }) => {
@@ -140,6 +166,6 @@ test('one page may use both entries @everywhere', async ({ newTab, sources }) =>
   await page.start('local')
   await page.draft()
   await page.start('main')
-  expect([await page.get('drafted'), await page.tryShare()]).toEqual([1, 'done'])
+  expect([await page.draftCount(), await page.tryShare()]).toEqual([1, 'done'])
   await expect.poll(() => page.eventTypes()).toContain('outdated')
 })

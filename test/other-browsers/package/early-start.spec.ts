@@ -136,6 +136,14 @@ test('an app of harmonydb/local has no file of rooms, and starts its store early
   expect(named).toEqual(expect.arrayContaining(scriptsIn(await tab.run(() => loadedToOpen))))
 })
 
+test('a module of schemas that imports the main entry brings no rooms along @everywhere', async () => {
+  const main = `${fromLocal(literal())}
+    import { anyOf } from 'harmonydb'
+    globalThis.anyOf = anyOf`
+  const { assets } = await serveApp({ main })
+  expect(readdirSync(assets).filter(name => /rooms/.test(name))).toEqual([])
+})
+
 test('an app of harmonydb/local stores only its store, and opens offline @everywhere', async ({ newTab }) => {
   const { url, assets, all } = await serveApp({ main: fromLocal(literal()), serviceWorker: true })
   const tab = await newTab(url)
