@@ -101,7 +101,7 @@ export interface OpenedBrowserCore extends OpenedCore {
 }
 
 /** What the opening has so far, when the core is to start. */
-export interface Assembly {
+export interface PeerStart {
   readonly request: BrowserRequest
   readonly lend: OnPage['lend']
   readonly progress: Progress
@@ -116,7 +116,7 @@ interface Peer extends Required<Pick<OpenedCore, 'signalingBehind'>> {
 }
 
 /** Starts a core that can join a room. If this fails, it has closed the directory. */
-export type OpenPeer = (options: CoreOptions, assembly: Assembly) => Promise<Peer>
+export type OpenPeer = (options: CoreOptions, start: PeerStart) => Promise<Peer>
 
 const refuse = (): never => {
   throw needsRooms('a connection')

@@ -8,13 +8,13 @@ import { invalid, shown } from '../options/options.ts'
 import type { Backend, StatusSnapshot } from '../ports/ports.ts'
 import { outsideCore } from './callbacks.ts'
 import { Handle } from './handle.ts'
-import type { Store } from './rooms.ts'
+import type { DatabaseParts } from './rooms.ts'
 
 export class ClusterView extends Handle {
   protected readonly core: Backend
   protected readonly assertOpen: () => void
 
-  constructor({ core, assertOpen }: Store) {
+  constructor({ core, assertOpen }: DatabaseParts) {
     super()
     this.core = core
     this.assertOpen = assertOpen

@@ -14,11 +14,11 @@ export interface Rooms {
   /** Checks the option `cluster` of `openDatabase`. @throws VALIDATION */
   assertOption(cluster: NonNullable<OpenOptions['cluster']>): void
   /** Called once for each database, from its constructor. */
-  attach(store: Store): RoomPart
+  attach(store: DatabaseParts): RoomPart
 }
 
 /** What a database shows to the code of rooms. */
-export interface Store {
+export interface DatabaseParts {
   readonly db: Database
   readonly core: Backend
   readonly layers: LayersAbove

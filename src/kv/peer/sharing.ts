@@ -141,5 +141,5 @@ export interface SharingDeps {
   untilImported(): Promise<void>
 }
 
-/** Makes a store a peer of a room. */
-export type Rooms = (deps: SharingDeps) => Sharing
+/** Starts the peer of a core, alone or with the code of rooms. */
+export type StartSharing = (deps: SharingDeps) => Sharing

@@ -1,6 +1,7 @@
 /** Runs in the page: an app that begins with `harmonydb/local`, and later changes its import. */
 import * as main from '../../../platform/browser/page/entry.ts'
 import * as local from '../../../platform/browser/page/local-entry.ts'
+import { hasDrafts } from '../../../platform/browser/tabs/list.ts'
 import type { Database, DatabaseEvent, Mutator, OpenOptions } from '../../../src/api/types.ts'
 import { sleep } from '../../support/waiting.ts'
 
@@ -22,10 +23,13 @@ let gate: (() => Promise<never>) | undefined
 const count: Mutator<undefined> = async tx => {
   const counted = (await tx.get<number>(drafted)) ?? 0
   await gate?.()
+  if (await tx.get('closed')) throw new Error('the count is closed')
   tx.put(drafted, counted + 1)
 }
 
 const events: DatabaseEvent[] = []
+export const dismissRefused = () => events.findLast(event => event.type === 'refused')!.draft.dismiss()
+export const hasLeftDrafts = () => hasDrafts('harmonydb/notes/0')
 export const eventTypes = (): string[] => events.map(({ type }) => type)
 
 const shown = (error: unknown): string =>

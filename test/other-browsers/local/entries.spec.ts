@@ -109,6 +109,28 @@ for (const way of ['room', 'host'])
     }
   })
 
+test('LOCAL4 each opening reports a left draft that was refused, until it is dismissed @everywhere', async ({
+  newTab,
+  sources,
+}) => {
+  const cluster = { room: 'notes', secret, bootstrap: true }
+  const [former, next] = [pageOf(await newTab(sources)), pageOf(await newTab(sources))]
+  const refusals = async () => (await next.eventTypes()).filter(type => type === 'refused').length
+  await former.start('local')
+  await former.holdDraft()
+  await former.tryPut('closed', true)
+  await next.start('main', { cluster })
+  await expect.poll(refusals).toBe(1)
+  await next.close()
+  await expect.poll(() => next.lockCount()).toBe(0)
+  await next.start('main', { cluster })
+  await expect.poll(refusals).toBe(2)
+  expect(await next.hasLeftDrafts()).toBe(true)
+  await next.dismissRefused()
+  await expect.poll(() => next.hasLeftDrafts()).toBe(false)
+  expect(await next.draftCount()).toBeUndefined()
+})
+
 test('LOCAL4 a local tab closes when a member of a host makes its copy @everywhere', async ({ newTab, sources }) => {
   const host = await startAppHost('member')
   try {

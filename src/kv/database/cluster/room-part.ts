@@ -3,11 +3,11 @@ import { isPeer } from '../../ports/peers-only.ts'
 import { quorumLoss } from '../../ports/quorum-loss.ts'
 import type { LoadMerge } from '../merge/adding.ts'
 import { Merges } from '../merge/merges.ts'
-import type { RoomPart, Store } from '../rooms.ts'
+import type { DatabaseParts, RoomPart } from '../rooms.ts'
 import { ClusterFacade } from './cluster.ts'
 import { Joins, joinOnOpen, warnOfJoins } from './joins.ts'
 
-export function roomPartOf(store: Store, loadMerge: LoadMerge): RoomPart {
+export function roomPartOf(store: DatabaseParts, loadMerge: LoadMerge): RoomPart {
   const { core, layers } = store
   const merges = core.isPeer || core.merging !== undefined ? new Merges(store, loadMerge) : undefined
   const joins = new Joins(core)

@@ -26,7 +26,7 @@ import { asPeer } from '../../ports/peers-only.ts'
 import type { Backend, Data, HostedMerging, MergeConflicts, Merging, StatusSnapshot } from '../../ports/ports.ts'
 import type { LayersAbove } from '../layers/layers-above.ts'
 import { untilOnScreen } from '../live/live-query-registry.ts'
-import type { Store, WaitingDrafts } from '../rooms.ts'
+import type { DatabaseParts, WaitingDrafts } from '../rooms.ts'
 import type { LoadMerge } from './adding.ts'
 import type { MergeWork } from './hosted.ts'
 
@@ -61,7 +61,7 @@ export class Merges {
    */
   private inFullRoom: 'waits' | 'givesWay' | undefined
 
-  constructor({ db, core, layers, drafts }: Store, loadMerge: LoadMerge) {
+  constructor({ db, core, layers, drafts }: DatabaseParts, loadMerge: LoadMerge) {
     this.loadMerge = loadMerge
     this.db = db
     this.drafts = drafts
