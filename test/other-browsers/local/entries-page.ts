@@ -30,6 +30,7 @@ const count: Mutator<undefined> = async tx => {
 const events: DatabaseEvent[] = []
 export const dismissRefused = () => events.findLast(event => event.type === 'refused')!.draft.dismiss()
 export const hasLeftDrafts = () => hasDrafts('harmonydb/notes/0')
+export const storage = () => events.findLast(event => event.type === 'opened')?.storage
 export const eventTypes = (): string[] => events.map(({ type }) => type)
 
 const shown = (error: unknown): string =>

@@ -163,8 +163,8 @@ for (const worker of [undefined, false, 'own'] as const)
     expect(await page.tryStart('local', { worker })).toMatch(refusal)
     await expect.poll(() => page.lockCount()).toBe(0)
     expect(await page.files()).toEqual(before)
-    // A page keeps its data in IndexedDB.
-    expect(Object.keys(before).length > 0).toBe(worker !== false)
+    // A page keeps its data in IndexedDB, and so does WebKitGTK.
+    expect(await page.storage()).toBe(Object.keys(before).length > 0 ? 'opfs' : 'indexeddb')
     expect(await page.list()).toEqual(['notes'])
     await page.remove()
     await page.start('local', { worker })
