@@ -88,7 +88,7 @@ const textOf = (statements: readonly Statement[]): string => statements.map(({ t
 const otherBuild = 'store.js and rooms.js of HarmonyDB are of different builds; reload the page'
 
 export async function buildWorkerFiles(): Promise<WorkerFiles> {
-  const [first, second] = (await bundled('store-entry', 'rooms-entry')) as [OutputChunk, OutputChunk]
+  const [first, second] = (await bundled('store-entry', 'entry')) as [OutputChunk, OutputChunk]
   const [store, rooms] = [unlinked(first.code), unlinked(second.code)]
   const build = `'${createHash('sha256').update(first.code).update(second.code).digest('base64url').slice(0, 12)}'`
   const { own, spare } = partedByUse(store.body)

@@ -43,7 +43,7 @@ export function filesOf(module: string): ReadonlySet<string> {
 /** These files of the worker, which the build puts into modules as strings. */
 export const workerPart = (...parts: ('store' | 'rooms')[]): Part => ({
   ...sizeOf(new Set(parts.flatMap(part => [...filesOf(`platform/browser/page/inlined-${part}.ts`)]))),
-  modules: modulesOf(parts.map(part => files('worker')[`${part}-entry.js`]!)),
+  modules: modulesOf(parts.map(part => files('worker')[part === 'store' ? 'store-entry.js' : 'entry.js']!)),
 })
 
 const modulesOf = (built: readonly BuiltFile[]): Part['modules'] =>

@@ -22,11 +22,7 @@ export async function sendLeftDrafts({ options, opening, source, rooms, tell }: 
   const main = await readMain(options.name)
   if (main === undefined || !(await hasDrafts(storeNameOf(options.name, main.slot)))) return
   // The database may have been deleted meanwhile, and must not be created again.
-  let isWanted = true
-  opening.onEnd(() => {
-    isWanted = false
-  })
-  if (!isWanted) return
+  if (opening.hasEnded) return
 
   const { cluster, jobs, actions, onEvent, ...alone } = options
   const prepared = { scripts: source.scripts, rooms, early: new EarlyWorker() }

@@ -64,11 +64,15 @@ export class Opening {
     }
   }
 
+  get hasEnded(): boolean {
+    return this.undo === undefined
+  }
+
   /**
    * Names the next step's wait. @throws If it has ended, so that steps that were late do not go on.
    */
   step(wait: Wait): void {
-    if (this.undo === undefined) throw new HarmonyError('CLOSED', 'this opening has ended')
+    if (this.hasEnded) throw new HarmonyError('CLOSED', 'this opening has ended')
     this.progress(wait)
   }
 

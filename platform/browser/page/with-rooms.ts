@@ -14,8 +14,8 @@ import {
   endDeleted,
   type OpenCall,
   type PageRooms,
-  pageClock,
   requestOf,
+  tabOptionsOf,
   warn,
   withServiceWorker,
 } from './open.ts'
@@ -59,7 +59,7 @@ async function openGuest(
   cluster: GuestOptions | HostedOptions,
   onDeletable: () => void,
 ): Promise<CoreDatabase> {
-  const { options, opening, tell, source } = call
+  const { options, opening, tell } = call
   const { name, mutators, offline, encryptionKey } = options
   opening.step(forScripts)
   const [{ openPageGuest }, storageFailure] = await Promise.all([
@@ -72,12 +72,7 @@ async function openGuest(
   const storage = assertStorage(options.storage)
   const store = {
     request: requestOf(call, storage, 'shared'),
-    source,
-    clock: pageClock,
-    opening,
-    tell,
-    isClosing: () => call.opened?.db.ended() !== undefined,
-    onDeleted: () => endDeleted(call),
+    ...tabOptionsOf(call),
     storageFailure,
     onStored: () => askToPersist(options),
   }

@@ -14,7 +14,7 @@ import { withinThisTask } from './storage/opfs/turns.ts'
 
 let openPeer: OpenPeer | undefined
 
-/** For `rooms-entry.ts`, which runs before the first message. */
+/** For `entry.ts`, which runs before the first message. */
 export function addRooms(open: OpenPeer): void {
   openPeer = open
 }
