@@ -55,7 +55,7 @@ export function ownerOn(platform: OwnerPlatform, db: Database, options: OwnerOpt
     else print(error.message)
   }
   const rules = (options.rules as Rules | undefined) ?? builtInRules(options.collections)
-  const rulesPut = options.rules && putRulesFirst(core, database.context, { version: rules.version, hash: rulesHash })
+  const rulesPut = options.rules && putRulesFirst(core, database, { version: rules.version, hash: rulesHash })
   const keeper = new Keeper({ ...platform, db, core, rules, rulesPut, report, print })
   const calls = new LinkCalls(database, keeper, platform.random, options.rules !== undefined)
   return {

@@ -4,14 +4,15 @@
  * that a new release of an app writes would reach the readers from whom its rules hide it.
  *
  * GRANT11 The writes of an owner with newer rules than its room wait until those are in force. Each
- *         keeps its own time limit (BLOB3).
+ *         keeps its own time limit (BLOB3). So does an import.
  */
 import { isHarmonyError } from '../../base/errors.ts'
 import { pause } from '../../kv/clocks/pause.ts'
 import { changeRow } from '../../kv/database/cluster/guest-access.ts'
+import { outgoingOf } from '../../kv/database/writes/outgoing.ts'
 import { readOptions } from '../../kv/options/options.ts'
 import { EntryReader } from '../../kv/ports/entries.ts'
-import type { CoreContext, Data } from '../../kv/ports/ports.ts'
+import type { Data } from '../../kv/ports/ports.ts'
 import { nextRow } from '../../kv/rows/own-row.ts'
 import { type RulesInForce, rulesRow } from '../sync/server/guest-rows.ts'
 
@@ -19,13 +20,11 @@ const retryMs = 250
 
 /**
  * Resolves when the writes may go on. Never rejects.
- * @param context That of the core through which the app writes.
+ * @param database The core through which the app writes.
  */
-export function putRulesFirst(core: Data, context: CoreContext, own: RulesInForce): Promise<void> {
-  const done: Promise<void> = Promise.allSettled([context.lastDelayedWrite, putInForce(core, own)]).then(() => {
-    if (context.lastDelayedWrite === done) context.lastDelayedWrite = undefined
-  })
-  context.lastDelayedWrite = done
+export function putRulesFirst(core: Data, database: Data, own: RulesInForce): Promise<void> {
+  const done = putInForce(core, own).catch(() => {})
+  outgoingOf(database).hold('rules', done)
   return done
 }
 

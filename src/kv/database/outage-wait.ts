@@ -5,6 +5,7 @@
 import type { AbortSignalLike } from '../../api/types.ts'
 import { databaseClosed } from '../../base/errors.ts'
 import type { Cancel } from '../../platform.ts'
+import { readDefaults } from '../options/options.ts'
 import type { Data } from '../ports/ports.ts'
 import { unlessAborted } from './abort.ts'
 
@@ -13,6 +14,13 @@ export const lookEveryMs = 250
 const readEveryLooks = 20
 
 export const lacksQuorum = (core: Data): boolean => core.statusSnapshot().cluster.health === 'no-quorum'
+
+/** Resolves with the newest version, once a majority has confirmed that. @throws As a read. */
+export async function confirmedVersion(core: Data, options = readDefaults): Promise<string> {
+  const { name, version } = await core.snapshot(options)
+  core.release(name)
+  return version
+}
 
 interface Waiter {
   readonly sinceMs: number

@@ -18,7 +18,7 @@ import type { LiveQueryRegistry } from './live/live-query-registry.ts'
 import { rememberSpaceRef } from './space-ref.ts'
 import type { TransactionNumbers } from './transaction/call.ts'
 import { refuseInnerWrite } from './transaction/inner-writes.ts'
-import { inOrder } from './writes/blob-writes.ts'
+import { outgoingOf } from './writes/outgoing.ts'
 
 /** @throws INVALID_KEY, TOO_LARGE */
 export function encodeSpaceName(name: Key): Uint8Array {
@@ -48,9 +48,10 @@ export class CoreSpace extends CoreKeySpace<Data> implements Space {
 
   constructor(options: SpaceOptions) {
     const { core, name, numbers, layers, liveRegistries } = options
-    super(core.space(name), numbers, layers, liveRegistries)
+    const space = core.space(name)
+    space.context.database = core
+    super(space, numbers, layers, liveRegistries)
     rememberSpaceRef(this, { name: keyText(name), core: this.core, database: core, documents: () => this.documents })
-    this.core.context.database = core
     this.options = options
     this.name = partsOf(name)
   }
@@ -78,7 +79,11 @@ export class CoreSpace extends CoreKeySpace<Data> implements Space {
     const given = optionsOf(options, callNames)
     const signal = signalOf(given)
     const { core, name } = this.options
-    const dropping = inOrder(core, [], timeoutOf(given), ({ timeoutMs }) => core.dropSpace(name, timeoutMs))
+    const dropping = outgoingOf(core).inOrder(core, {
+      ops: [],
+      timeoutMs: timeoutOf(given),
+      send: ({ timeoutMs }) => core.dropSpace(name, timeoutMs),
+    })
     await unlessAborted(dropping, signal, true)
   }
 }

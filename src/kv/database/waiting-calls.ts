@@ -9,7 +9,7 @@
 import type { Status } from '../../api/status-types.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { timeoutMsDefault } from '../options/options.ts'
-import type { CoreContext, Data } from '../ports/ports.ts'
+import type { Data } from '../ports/ports.ts'
 import { lacksQuorum } from './outage-wait.ts'
 
 const callsMax = 10_000
@@ -30,13 +30,7 @@ export class BacklogError extends HarmonyError {
   }
 }
 
-const all = new WeakMap<CoreContext, WaitingCalls>()
-
-export function waitingCallsOf(database: Data): WaitingCalls {
-  if (!all.has(database.context)) all.set(database.context, new WaitingCalls(database))
-  return all.get(database.context)!
-}
-
+/** The gate of the database has the only one (`writes/outgoing.ts`). */
 export class WaitingCalls {
   private readonly database: Data
   /** The oldest first. */

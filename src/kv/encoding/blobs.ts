@@ -137,6 +137,12 @@ export function hasBlob(value: Uint8Array): boolean {
   return value[value[0] === versioned ? headOf(value, 0, value.length).from : 0] === blobFormatVersion
 }
 
+type Op = { readonly key?: Uint8Array; readonly value?: Uint8Array }
+
+export const hasBlobs = (ops: readonly Op[]): boolean => ops.some(isBlobWrite)
+
+const isBlobWrite = ({ value }: Op): boolean => value !== undefined && hasBlob(value)
+
 /**
  * Reads the Blobs of an encoded value into its gaps. Undefined if it has none.
  * @throws INVALID_VALUE

@@ -51,8 +51,8 @@ const faults: readonly Fault[] = [
     title: 'a write overtakes one whose Blob is being read (BLOB3)',
     mutations: [
       {
-        file: 'src/kv/database/writes/blob-writes.ts',
-        edits: [['databaseOf(core).context.lastDelayedWrite === undefined', 'true']],
+        file: 'src/kv/database/writes/outgoing.ts',
+        edits: [['this.first === undefined', 'true']],
       },
     ],
     way: 'Node',

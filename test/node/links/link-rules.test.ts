@@ -12,8 +12,11 @@ import {
   type RoomOptions,
   type Transaction,
 } from '../../../platform/node/entry.ts'
+import { spaceRefOf } from '../../../src/kv/database/space-ref.ts'
+import { backgroundOf } from '../../../src/kv/ports/peers-only.ts'
 import { codeOf } from '../../support/outcomes.ts'
 import { refusal } from '../../support/refusal.ts'
+import { sleep } from '../../support/waiting.ts'
 import { type Device, errorsOf, game, healthOf, shownBy, startRoom } from './link-kit.ts'
 
 const note = z.object({ id: z.string(), by: z.string() })
@@ -192,4 +195,46 @@ test("GRANT11 an owner's first write comes after its rules, which hide it from a
   await master.put(['title'], 'Quiz')
   await expect.poll(() => view.cluster.status().guest?.rules).toBe(1)
   expect([titles[0], shown.includes('Jupiter')]).toEqual(['Final', false])
+})
+
+/** An owner that has just opened with newer rules. Its write of them is stuck until `release`. */
+async function withStuckRules() {
+  const { full, open } = await startRoom({ rules: undefined })
+  const earlier = await open('master', { link: full, role: 'learner' })
+  await earlier.put('solution', 'Jupiter', { timeoutMs: Infinity })
+  const backup = await new Response(earlier.export()).blob()
+  await earlier.close()
+  const master = await open('master', { link: full, rules: game, role: 'learner' })
+  const { database } = spaceRefOf(master)
+  const background = backgroundOf(database)
+  const { write } = background
+  const [stuck, released] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+  vi.spyOn(background, 'write').mockImplementationOnce(async request => {
+    stuck.resolve()
+    await released.promise
+    return write(request)
+  })
+  await stuck.promise
+  return { master, backup, appWrites: vi.spyOn(database, 'write'), release: released.resolve }
+}
+
+test('GRANT11 an import right after openRoom waits for the newer rules', async () => {
+  const { master, backup, appWrites, release } = await withStuckRules()
+  const importing = master.import(backup, { replace: true })
+  await Promise.race([importing, sleep(500)])
+  expect(appWrites).not.toHaveBeenCalled()
+  release()
+  await importing
+  expect(await master.get('solution')).toBe('Jupiter')
+})
+
+test('GRANT11 a write that times out behind newer rules says so, and a signal ends an import there', async () => {
+  const { master, backup, release } = await withStuckRules()
+  const [options, message] = [{ timeoutMs: 20 }, expect.stringMatching(/rules.*was not sent/)]
+  for (const write of [() => master.put('k', 1, options), () => master.space('s').put('k', 1, options)])
+    await expect(write()).rejects.toMatchObject({ code: 'TIMEOUT', maybeCommitted: false, message })
+  const importing = master.import(backup, { replace: true, signal: AbortSignal.timeout(50) })
+  await expect(importing).rejects.toMatchObject({ code: 'ABORTED', maybeCommitted: false })
+  release()
+  await master.put('k', 2)
 })

@@ -225,7 +225,7 @@ export const transactionMutations: readonly TransactionMutation[] = [
   {
     name: 'the home does not keep the idempotency key of a transaction across spaces',
     file: 'src/kv/database/transaction/across-spaces.ts',
-    edits: [['keyed.write(atHome, commit)', 'commit({ ...atHome, idempotencyKey: undefined })']],
+    edits: [['keyed.writeBy(atHome, commit)', 'commit({ ...atHome, idempotencyKey: undefined })']],
     workload: 'spaces-once',
     isolation: 'serializable',
   },

@@ -32,9 +32,9 @@ testScenes('test/simulation/transactions/waiting-scenes.ts', scenes, [
   ),
   mutation(
     'an ordinary write waits behind it',
-    'src/kv/database/writes/blob-writes.ts',
-    'reachable ?? confirmed',
-    '(Promise.resolve(confirmed).catch(() => {}), reachable)',
+    'src/kv/database/writes/outgoing.ts',
+    'if (!patience && this.waitsForQuorum())',
+    'if (false)',
     'an ordinary write',
   ),
   mutation(

@@ -7,7 +7,7 @@ import type { DirectCallOptions, UntypedCalls } from '../../../api/types.ts'
 import { decodeArgument, encodeArgument } from '../../../app/drafts/format/arguments.ts'
 import { byName } from '../../../app/drafts/format/by-name.ts'
 import { unlessAborted } from '../../../kv/database/abort.ts'
-import { inOrder } from '../../../kv/database/writes/blob-writes.ts'
+import { outgoingOf } from '../../../kv/database/writes/outgoing.ts'
 import { optionsOf } from '../../../kv/options/option-names.ts'
 import { aborted, idempotencyKeyOf, invalid, signalOf, timeoutOf } from '../../../kv/options/options.ts'
 import type { Data } from '../../../kv/ports/ports.ts'
@@ -32,7 +32,11 @@ export function directCalls(
     if (name.length > callNameLengthMax) throw invalid(`the name of a call has at most ${callNameLengthMax} characters`)
     if (signal?.aborted) throw aborted(signal, false)
     const call = { name, args: encodeArgument(args), idempotencyKey: idempotencyKeyOf(options) }
-    const sending = inOrder(core, [{ value: call.args }], timeoutOf(options), ({ timeoutMs }) => send(call, timeoutMs))
+    const sending = outgoingOf(core).inOrder(core, {
+      ops: [{ value: call.args }],
+      timeoutMs: timeoutOf(options),
+      send: ({ timeoutMs }) => send(call, timeoutMs),
+    })
     return decodeArgument(await unlessAborted(sending, signal, true))
   })
 }

@@ -17,7 +17,8 @@ import { parseVersion } from '../../../engine/raft-group/versioned.ts'
 import { readDefaults } from '../../options/options.ts'
 import type { Data } from '../../ports/ports.ts'
 import { newKey } from '../new-key.ts'
-import { confirmedVersion, type Patience } from '../patience.ts'
+import { confirmedVersion } from '../outage-wait.ts'
+import type { Patience } from '../patience.ts'
 
 /** A space keeps 4 MiB of keys. That is more than this many, even if all are as long as allowed. */
 const commitsWithKeyKept = 4096
@@ -40,21 +41,23 @@ export interface KeyedCommit<T> {
 }
 
 export const commitByKey = <T>(patience: Patience, commit: KeyedCommit<T>): Promise<T> =>
-  patience.write(async () => {
-    const { home, key = newKey(home, patience.deps.random) } = commit
-    await patience.untilReachable(home)
-    const isKeyKept = await keyKeptFromNow(patience, home)
-    try {
-      return await commit.send(key)
-    } catch (error) {
-      if (!isHarmonyError(error) || !error.maybeCommitted) throw error
-      const found = await findOutcome(patience, commit, key, isKeyKept, error).catch(why => {
-        throw isHarmonyError(why) ? asMaybeCommitted(why) : why
-      })
-      if ('refusal' in found) throw found.refusal
-      return found.committed
-    }
-  })
+  patience.outcomeOf(sendByKey(patience, commit))
+
+async function sendByKey<T>(patience: Patience, commit: KeyedCommit<T>): Promise<T> {
+  const { home, key = newKey(home, patience.deps.random) } = commit
+  await patience.untilReachable(home)
+  const isKeyKept = await keyKeptFromNow(patience, home)
+  try {
+    return await commit.send(key)
+  } catch (error) {
+    if (!isHarmonyError(error) || !error.maybeCommitted) throw error
+    const found = await findOutcome(patience, commit, key, isKeyKept, error).catch(why => {
+      throw isHarmonyError(why) ? asMaybeCommitted(why) : why
+    })
+    if ('refusal' in found) throw found.refusal
+    return found.committed
+  }
+}
 
 /** Returns the test of STAY6 for a commit that is sent now. It waits for the room. */
 async function keyKeptFromNow(patience: Patience, home: Data): Promise<() => Promise<boolean>> {
