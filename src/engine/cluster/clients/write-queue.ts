@@ -34,9 +34,12 @@ import type { HarmonyError } from '../../../base/errors.ts'
 import { partitionPoint } from '../../../base/search.ts'
 import type { Write } from '../../raft-group/state-machine/command.ts'
 import { backlogError, behindPreparedError, busyError, timeoutError } from './write-errors.ts'
-import type { GuardedObstacle, WriteRequest, WriteResult } from './write-request.ts'
+import type { WriteName, WriteRequest, WriteResult } from './write-request.ts'
 
 export const queuedBytesMax = 64 * 1024 * 1024
+
+/** The obstacles that belong to the layer above: the copy for a merge, and an import. */
+export type GuardedObstacle = 'staging' | 'import'
 
 export type Obstacle = GuardedObstacle | 'upload' | 'prepared' | 'lock' | 'order' | 'window'
 
@@ -46,14 +49,25 @@ export interface Sent {
   readonly writes: readonly QueuedWrite[]
 }
 
-/** A command may still refer to this object after a refusal, so the repetition gets a new one. */
-export interface QueuedWrite extends Write, WriteRequest {
+/**
+ * The one record of a write, from its call to its answer. Commands carry it as their `Write`. One
+ * may still refer to it after a refusal, so the repetition gets a new record.
+ */
+export interface QueuedWrite extends Write {
+  /** As it was called. The next four fields say how it is sent. */
+  readonly request: WriteRequest
   serial: number
   ops: Write['ops']
   checks: Write['checks']
   idempotencyKey: Write['idempotencyKey']
   isWhole: boolean
   readonly isOrdered: boolean
+  readonly isUrgent: boolean
+  readonly name: WriteName | undefined
+  /** Only a write of the app has one. */
+  readonly guard: WriteGuard | undefined
+  /** `admitted`: from the moment at which it meets no obstacle, until it ends or waits again. */
+  admission: 'new' | 'admitted' | 'withdrawn'
   /** Rises with each call, in whichever session. */
   readonly order: number
   readonly bytes: number
@@ -75,6 +89,19 @@ export interface QueuedWrite extends Write, WriteRequest {
   mayBeMissed: boolean
   /** The number of copies that were sent and not returned by a leader. Each may be executed. */
   copies: number
+}
+
+/** Connects the writes of the app with the owners of the guarded obstacles. Writes share it. */
+export interface WriteGuard {
+  readonly isStaging: boolean
+  obstacleTo(write: QueuedWrite): GuardedObstacle | undefined
+  /** Calls `resume` when the obstacle may have ended, once however often it is passed. */
+  whenOver(obstacle: GuardedObstacle, resume: () => void): void
+  /** Sets the checks and the key with which the write is sent, or returns why it has to fail. */
+  admit(write: QueuedWrite): HarmonyError | undefined
+  /** A write that it has admitted has its answer, or waits again. */
+  withdraw(): void
+  lateError(obstacle: GuardedObstacle): HarmonyError
 }
 
 export interface ObstacleOwners {
@@ -214,7 +241,10 @@ export class WriteQueue {
   }
 
   withdraw(write: QueuedWrite): void {
-    write.guard?.withdraw()
+    if (write.admission === 'admitted') {
+      write.admission = 'withdrawn'
+      write.guard?.withdraw()
+    }
     this.deps.owners.onWithdrawn(write)
   }
 
@@ -289,7 +319,7 @@ export class WriteQueue {
   }
 
   private obstacleTo(write: QueuedWrite): Obstacle | undefined {
-    const guarded = write.guard?.obstacle()
+    const guarded = write.guard?.obstacleTo(write)
     // A repeated write may have been executed before the import, and only the log can tell.
     if (guarded === 'staging' || (guarded === 'import' && !write.everSent)) return guarded
     if (!write.isWhole && this.deps.owners.awaitsUpload(write)) return 'upload'
@@ -339,11 +369,9 @@ export class WriteQueue {
     // A transaction runs again instead of waiting, so that its caller can still abort it.
     const by = write.isOrdered ? undefined : this.holderOf(write)
     if (by !== undefined) return { outcome: { type: 'held', by } }
-    const error = write.guard?.admit()
+    const error = write.guard?.admit(write)
     if (error !== undefined) return { error }
-    const { checks, idempotencyKey } = write.guard ?? write
-    write.checks = checks
-    write.idempotencyKey = idempotencyKey
+    write.admission = 'admitted'
     write.isWhole = true
     write.obstacle = 'window'
     this.ready.push(write)

@@ -4,9 +4,9 @@
  */
 
 import type { HarmonyError } from '../../../base/errors.ts'
-import type { GuardedObstacle, WriteGuard, WriteOutcome } from '../../../engine/cluster/clients/write-request.ts'
+import type { GuardedObstacle, QueuedWrite, WriteGuard } from '../../../engine/cluster/clients/write-queue.ts'
+import type { WriteRequest } from '../../../engine/cluster/clients/write-request.ts'
 import { leftWhileWaiting } from '../../ports/left-while-waiting.ts'
-import type { CoreWrite } from '../../ports/ports.ts'
 import { putsResult } from '../../rows/result-rows.ts'
 import type { ReadableState } from '../readable/readable-state.ts'
 import { stagingError, type WriteGate } from './write-gate.ts'
@@ -15,7 +15,6 @@ import { stagingError, type WriteGate } from './write-gate.ts'
 export interface GuardedSpace {
   readonly gate: WriteGate
   readonly readable: ReadableState
-  cluster(): string
   room(): string | undefined
   /** Whether an import has undone the write with this key, as far as this peer can tell at once. */
   isUndone(idempotencyKey: string): boolean
@@ -23,44 +22,31 @@ export interface GuardedSpace {
    * Why the write must not be made, if it depends on data that this peer has given up.
    * @param cluster That of the call.
    */
-  refusal(write: CoreWrite, cluster: string, isRepeated: boolean): HarmonyError | undefined
+  refusal(request: WriteRequest, cluster: string): HarmonyError | undefined
 }
 
+/** Keeps where the peer was at the call. All writes that are called there can share one. */
 export class SpaceGuard implements WriteGuard {
-  checks: CoreWrite['checks']
-  idempotencyKey: string | undefined
   private readonly space: GuardedSpace
-  private readonly write: CoreWrite
-  private readonly cluster: string
+  readonly cluster: string
   /**
-   * That of the call, if the write may wait long. A leave fails all queues, but a write whose space
-   * is being created is in none yet (STAY4).
+   * Set if the write may wait long. A leave fails all queues, but a write whose space is being
+   * created is in none yet (STAY4).
    */
   private readonly room: string | undefined
-  /** An earlier process may have sent the write, with conditions of its own. */
-  private readonly isRepeated: boolean
-  private state: 'new' | 'admitted' | 'withdrawn' = 'new'
 
-  constructor(space: GuardedSpace, write: CoreWrite, isRepeated: boolean) {
+  constructor(space: GuardedSpace, cluster: string, room?: string) {
     this.space = space
-    this.write = write
-    this.checks = write.checks
-    this.idempotencyKey = write.idempotencyKey
-    this.cluster = space.cluster()
-    this.room = write.timeoutMs === Infinity || space.gate.isShut ? space.room() : undefined
-    this.isRepeated = isRepeated
-  }
-
-  get wasAdmitted(): boolean {
-    return this.state !== 'new'
+    this.cluster = cluster
+    this.room = room
   }
 
   get isStaging(): boolean {
     return this.space.gate.isShut
   }
 
-  obstacle(): GuardedObstacle | undefined {
-    return this.isStaging ? 'staging' : this.space.readable.holdsBack(this.write) ? 'import' : undefined
+  obstacleTo({ request }: QueuedWrite): GuardedObstacle | undefined {
+    return this.isStaging ? 'staging' : this.space.readable.holdsBack(request) ? 'import' : undefined
   }
 
   whenOver(obstacle: GuardedObstacle, resume: () => void): void {
@@ -68,28 +54,21 @@ export class SpaceGuard implements WriteGuard {
     else this.space.readable.whenWhole(resume)
   }
 
-  admit(): HarmonyError | undefined {
-    const { space, write } = this
-    if (this.room !== undefined && this.room !== space.room()) return leftWhileWaiting(this.isRepeated)
-    const refusal = space.refusal(write, this.cluster, this.isRepeated)
+  admit(write: QueuedWrite): HarmonyError | undefined {
+    const { space } = this
+    const { request, name } = write
+    if (this.room !== undefined && this.room !== space.room()) return leftWhileWaiting(name?.isRepeated === true)
+    const refusal = space.refusal(request, this.cluster)
     if (refusal !== undefined) return refusal
-    this.checks = space.readable.checksOf(write)
+    write.checks = space.readable.checksOf(request)
     // ONCE4. Its caller would send it again without the key, but then behind later writes.
-    if (putsResult(write) && space.isUndone(write.idempotencyKey!)) this.idempotencyKey = undefined
-    this.state = 'admitted'
+    if (putsResult(request) && space.isUndone(request.idempotencyKey!)) write.idempotencyKey = undefined
     space.gate.enter()
     return undefined
   }
 
   withdraw(): void {
-    if (this.state !== 'admitted') return
-    this.state = 'withdrawn'
     this.space.gate.leave()
-  }
-
-  /** The condition that no import has begun comes first (WHOLE2). */
-  hasMetImport(outcome: WriteOutcome): boolean {
-    return outcome.type === 'conflict' && outcome.check === 0 && (this.checks !== this.write.checks || this.isRepeated)
   }
 
   lateError(obstacle: GuardedObstacle): HarmonyError {

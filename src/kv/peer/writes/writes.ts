@@ -11,7 +11,8 @@ import { HarmonyError, isHarmonyError, withoutStack } from '../../../base/errors
 import type { Timestamp } from '../../../base/ids.ts'
 import type { Clients } from '../../../engine/cluster/clients/clients.ts'
 import { decisionOf } from '../../../engine/cluster/clients/prepared-deadlines.ts'
-import type { WriteRequest, WriteResult } from '../../../engine/cluster/clients/write-request.ts'
+import type { WriteGuard } from '../../../engine/cluster/clients/write-queue.ts'
+import type { WriteName, WriteRequest, WriteResult } from '../../../engine/cluster/clients/write-request.ts'
 import { noRanges } from '../../../engine/raft-group/state-machine/command.ts'
 import type { Prepare } from '../../../engine/raft-group/state-machine/phase.ts'
 import { fitsAlone } from '../../../engine/raft-group/state-machine/prepared.ts'
@@ -23,45 +24,31 @@ import { putsResult } from '../../rows/result-rows.ts'
 
 type Answered = Exclude<WriteResult, { error: unknown }>
 type Way = Pick<Clients, 'write' | 'prepared'>
+type Writer = Pick<Clients, 'write'>
+type Named = WriteRequest & { readonly name: WriteName }
+type Written = Promise<CoreWritten>
 
 /**
- * Sends a write. Resolves with its version, or rejects with the reason why it had no effect.
+ * Sends a write. Resolves with its version, or rejects with the reason why it had no effect. A
+ * client that has named it by a session and a serial may be told to send it again (WRITE5).
  * @param id Id of the transaction that is prepared or decided.
  */
-export function settled(
-  clients: Pick<Clients, 'write'>,
-  request: WriteRequest,
-  timeoutMs: number,
-  id?: string,
-): Promise<CoreWritten> {
-  return new Promise((resolve, reject) => {
-    clients.write(request, timeoutMs, result => {
-      if ('error' in result) return reject(result.error)
-      const { outcome } = result
-      if (outcome.type === 'committed') resolve(written(request, outcome.at, result))
-      else reject(withoutStack(() => refusalOf(outcome, (request.guard ?? request).checks, id)))
-    })
-  })
-}
-
-/** Like `settled`, for a write that its client has named by a session and a serial (WRITE5). */
-export function settledNamed(
-  clients: Pick<Clients, 'write'>,
-  request: WriteRequest,
-  timeoutMs: number,
-  id?: string,
-): Promise<NamedAnswer> {
-  return new Promise((resolve, reject) => {
-    clients.write(request, timeoutMs, result => {
+export function settled(to: Writer, request: Named, ms: number, guard?: WriteGuard, id?: string): Promise<NamedAnswer>
+export function settled(to: Writer, request: WriteRequest, ms: number, guard?: WriteGuard, id?: string): Written
+export function settled(to: Writer, request: WriteRequest, ms: number, guard?: WriteGuard, id?: string) {
+  const { name } = request
+  return new Promise<NamedAnswer>((resolve, reject) => {
+    const done = (result: WriteResult): void => {
       // Only an outcome from the state machine tells what became of an earlier attempt.
-      if ('error' in result) return reject(request.name?.isRepeated ? asUnknown(result.error) : result.error)
-      const { outcome } = result
+      if ('error' in result) return reject(name?.isRepeated ? asUnknown(result.error) : result.error)
+      const { outcome, checks = [] } = result
       const { type } = outcome
-      if (type === 'committed') resolve(id === undefined ? written(request, outcome.at, result) : { id })
-      else if (type === 'outdated') resolve({ unexecuted: 'busy' })
-      else if (type === 'noSession' || (type === 'busy' && id === undefined)) resolve({ unexecuted: type })
-      else reject(withoutStack(() => refusalOf(outcome, (request.guard ?? request).checks, id)))
-    })
+      if (type === 'committed') resolve(name && id !== undefined ? { id } : written(request, outcome.at, result))
+      else if (name && type === 'outdated') resolve({ unexecuted: 'busy' })
+      else if (name && (type === 'noSession' || (type === 'busy' && id === undefined))) resolve({ unexecuted: type })
+      else reject(withoutStack(() => refusalOf(outcome, checks, id)))
+    }
+    to.write(request, ms, done, guard)
   })
 }
 
@@ -89,15 +76,11 @@ export function preparationOf(request: CoreWrite, { id, ...as }: PrepareAs): Wri
   return write
 }
 
-export async function prepareIn(
-  clients: Pick<Clients, 'write'>,
-  request: CoreWrite,
-  as: PrepareAs,
-): Promise<{ readonly id: string }> {
+export async function prepareIn(clients: Writer, request: CoreWrite, as: PrepareAs): Promise<{ readonly id: string }> {
   const { id } = as
   const write = preparationOf(request, as)
   const what = `it may be prepared as ${JSON.stringify(id)}; use prepared.rollback or prepared.commit to decide it`
-  await explained(settled(clients, write, request.timeoutMs, id), what)
+  await explained(settled(clients, write, request.timeoutMs, undefined, id), what)
   return { id }
 }
 
@@ -106,7 +89,7 @@ export async function decideIn(
   { id: of, commit, timeoutMs }: CoreDecide,
 ): Promise<{ readonly version: string }> {
   const id = idOf(of)
-  const deciding = settled(clients, decisionOf(id, commit ? 'committed' : 'rolledBack'), timeoutMs, id)
+  const deciding = settled(clients, decisionOf(id, commit ? 'committed' : 'rolledBack'), timeoutMs, undefined, id)
   return explained(deciding, 'repeat the call to find out: the first decision counts and is remembered')
 }
 

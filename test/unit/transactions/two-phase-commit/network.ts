@@ -127,7 +127,7 @@ export class Sender {
       this.sessions.set(group, session)
       group.open(session.id)
     }
-    return { session: session.id, write: { ...request, serial: session.nextSerial++ } }
+    return { session: session.id, write: { ...request, ranges: request.ranges ?? [], serial: session.nextSerial++ } }
   }
 
   private send(pending: Pending): void {
