@@ -62,6 +62,9 @@ export class RoomCore implements Core {
   find(...args: Of<'find'>) {
     return this.local.find(...args)
   }
+  leadsHere() {
+    return this.local.leadsHere()
+  }
   scan(...args: Of<'scan'>) {
     return this.local.scan(...args)
   }
