@@ -18,7 +18,7 @@ const mutations: readonly SceneMutation[] = [
   {
     name: 'a chained run does not wait for a doubtful commit',
     file: 'src/kv/database/transaction/chained-run.ts',
-    edits: [['if (doubtful !== undefined) {', 'if (false) {']],
+    edits: [['if (doubtful !== undefined) return', 'if (false) return']],
     scene: 'calm',
   },
   {

@@ -104,7 +104,7 @@ export const transactionMutations: readonly TransactionMutation[] = [
   {
     name: 'a commit writes only a part',
     file: 'src/kv/database/transaction/transaction.ts',
-    edits: [['const write = {\n      ops,', 'const write = { ops: ops.slice(0, 1),']],
+    edits: [['return {\n      ops,', 'return { ops: ops.slice(0, 1),']],
     workload: 'bank',
     isolation: 'serializable',
   },
