@@ -154,7 +154,7 @@ export function checkedFiles(files: Files, directory: string, mark: string, lock
     },
     size: file => files.size(file),
     read: (file, bytes, position) => files.read(file, bytes, position),
-    zero: (file, from, to, done) => files.zero(file, from, to, done),
+    zero: (file, from, to, done, pieceBytes) => files.zero(file, from, to, done, pieceBytes),
     truncate: (file, bytes) => files.truncate(file, bytes),
     gather: begin => files.gather(begin),
     datasyncNow: file => files.datasyncNow(file),

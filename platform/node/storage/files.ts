@@ -21,8 +21,8 @@ export interface Files {
   read(file: number, bytes: Uint8Array, position: number): number
   /** Writes all bytes. */
   write(file: number, bytes: Uint8Array, position: number): void
-  /** Writes zeros to [from, to) in another thread. Errors go to the callback. */
-  zero(file: number, from: number, to: number, done: (error: unknown) => void): void
+  /** Writes zeros to [from, to) in another thread, in pieces. Errors go to the callback. */
+  zero(file: number, from: number, to: number, done: (error: unknown) => void, pieceBytes?: number): void
   truncate(file: number, bytes: number): void
   /**
    * Calls back once content and length are on the device, never before it returns. Errors go to the
@@ -143,11 +143,17 @@ export function patiently(run: () => void): void {
 
 export const zeros = new Uint8Array(256 * 1024)
 
-function writeZeros(file: number, from: number, to: number, done: (error: unknown) => void): void {
+function writeZeros(
+  file: number,
+  from: number,
+  to: number,
+  done: (error: unknown) => void,
+  pieceBytes = zeros.length,
+): void {
   if (from >= to) return done(undefined)
-  fs.write(file, zeros, 0, Math.min(zeros.length, to - from), from, (error, count) => {
+  fs.write(file, zeros, 0, Math.min(pieceBytes, to - from), from, (error, count) => {
     if (error !== null) done(error)
-    else writeZeros(file, from + count, to, done)
+    else writeZeros(file, from + count, to, done, pieceBytes)
   })
 }
 

@@ -146,7 +146,7 @@ class NodeLogFile implements LogFile {
         this.place.files.write(segment.file, bytes.subarray(part, part + length), position)
         this.dirty.add(segment)
       })
-      this.prepareIfHalfFull()
+      this.prepareIfHalfFull(bytes.length)
     })
   }
 
@@ -293,13 +293,13 @@ class NodeLogFile implements LogFile {
     return { number: last.number + 1, base, dataBytes: Math.min(fileBytesMax, fileBytes) - headBytes }
   }
 
-  private prepareIfHalfFull(): void {
+  private prepareIfHalfFull(appendBytes: number): void {
     const { files, directory, name } = this.place
     const last = this.segments.at(-1)!
     if (this.preparing || this.prepared !== undefined) return
     if (last.dataBytes < firstDataBytes || this.to - last.base < last.dataBytes / 2) return
     this.preparing = true
-    prepareSegment(files, directory, name, this.nextFields(), prepared => {
+    prepareSegment(files, directory, name, this.nextFields(), appendBytes, prepared => {
       this.preparing = false
       this.prepared = prepared
       const waiting = this.whenPrepared

@@ -39,6 +39,7 @@ import { type Files, zeros } from './files.ts'
 
 export const headBytes = 4096
 const usedHeadBytes = 64
+const smallPieceBytes = 16 * 1024
 const magic = new Uint8Array([0x48, 0x72, 0x6d, 0x79, 0x4c, 0x6f, 0x67, 0x0a])
 const version = 1
 const aheadForm = /^[a-z0-9-]{1,32}\.\d{8,15}\.ahead\.new$/
@@ -133,12 +134,14 @@ export interface PreparedSegment extends Segment {
 /**
  * Calls back with undefined if preparing failed. The log then creates the segment when it needs it,
  * and reports the error.
+ * @param appendBytes The size of the log's recent appends.
  */
 export function prepareSegment(
   files: Files,
   directory: string,
   log: string,
   fields: Pick<Segment, 'number' | 'base' | 'dataBytes'>,
+  appendBytes: number,
   done: (prepared: PreparedSegment | undefined) => void,
 ): void {
   const path = segmentPath(directory, log, fields.number)
@@ -159,10 +162,15 @@ export function prepareSegment(
   } catch {
     return giveUp()
   }
-  files.zero(file, headBytes, headBytes + fields.dataBytes, failed => {
+  const zeroed = (failed: unknown): void => {
     if (failed !== undefined) return giveUp()
     files.datasync(file, error => (error === undefined ? done(prepared) : giveUp()))
-  })
+  }
+  // Linux caches a file in pieces as large as the writes that have made them, and each later append
+  // and sync works through a whole piece. But small pieces would be too slow for a log that fills
+  // quickly, because each takes a turn of the event loop.
+  const pieceBytes = appendBytes <= smallPieceBytes / 16 ? smallPieceBytes : zeros.length
+  files.zero(file, headBytes, headBytes + fields.dataBytes, zeroed, pieceBytes)
 }
 
 /** @throws The system's errors. */
