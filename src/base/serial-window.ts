@@ -25,7 +25,8 @@ export class SerialWindow<T> {
   }
 
   get(serial: number): T | undefined {
-    return this.items[serial - this.first]
+    // V8 would look a negative index up as a name, which is slow.
+    return serial < this.first ? undefined : this.items[serial - this.first]
   }
 
   /** @returns Whether the item was there. */
@@ -60,7 +61,7 @@ export class SerialWindow<T> {
   }
 
   private restart(serial: number): void {
-    this.items.length = 0
+    this.items = []
     this.first = serial
     this.head = 0
   }

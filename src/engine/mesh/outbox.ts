@@ -13,7 +13,7 @@
  *   holds at most that plus one message.
  * - `message` and `control` keep the given bytes without a copy: the caller must not change them.
  */
-import { assert } from '../../base/assert.ts'
+import { assert, bug } from '../../base/assert.ts'
 import type { Endpoint, Lane } from '../../platform.ts'
 import {
   type FrameType,
@@ -140,7 +140,7 @@ export class Outbox {
 
   /** @param isUrgent Counts only in the consensus lane. */
   message(lane: Lane, bytes: Uint8Array, isUrgent = false): 'sent' | 'full' | 'overflow' {
-    assert(bytes.length <= messageBytesMax[lane], `a message of ${bytes.length} bytes is too long for the ${lane} lane`)
+    if (bytes.length > messageBytesMax[lane]) bug(`a message of ${bytes.length} bytes is too long for the ${lane} lane`)
     if (lane === 'bulk') {
       if (this.queues.bulk.bytes >= bulkQueueBytesMax) {
         this.drainOwed = true

@@ -192,7 +192,6 @@ export class ProgressTracker {
   private others: readonly Progress[] = []
   private voters: readonly Progress[] = []
   private outgoing: readonly Progress[] = []
-  private readonly scratch: number[] = []
 
   constructor(self: PeerId, limits: RaftLimits, links: LinkMeasures) {
     this.links = links
@@ -227,13 +226,7 @@ export class ProgressTracker {
 
   /** The largest value that a majority (of each half) has reached. */
   private reached(measure: (peer: Progress) => number): number {
-    return Math.min(this.reachedBy(this.voters, measure), this.reachedBy(this.outgoing, measure))
-  }
-
-  private reachedBy(half: readonly Progress[], measure: (peer: Progress) => number): number {
-    this.scratch.length = 0
-    for (const peer of half) this.scratch.push(measure(peer))
-    return majorityReached(this.scratch)
+    return Math.min(majorityReached(this.voters.map(measure)), majorityReached(this.outgoing.map(measure)))
   }
 
   /** Whether these peers, with this one, are a majority (of each half). */

@@ -2,7 +2,7 @@
  * The terms of a log as a short list of runs (first index, term), which works because terms only
  * grow along a log. A lookup is a binary search, and the newest run answers at once.
  */
-import { assert } from '../../base/assert.ts'
+import { assert, bug } from '../../base/assert.ts'
 
 export class TermRuns {
   private readonly froms: number[] = []
@@ -54,7 +54,7 @@ export class TermRuns {
   /** Term of the base, or of an index after it. */
   termOf(index: number): number {
     const run = this.runOf(index)
-    assert(run >= 0, `the term of entry ${index} was forgotten`)
+    if (run < 0) bug(`the term of entry ${index} was forgotten`)
     return this.terms[run]!
   }
 

@@ -151,8 +151,8 @@ export const ofConsensus: readonly NamedMutation[] = [
     file: 'src/engine/raft/progress.ts',
     edits: [
       [
-        'Math.min(this.reachedBy(this.voters, measure), this.reachedBy(this.outgoing, measure))',
-        'this.reachedBy(this.voters, measure)',
+        'Math.min(majorityReached(this.voters.map(measure)), majorityReached(this.outgoing.map(measure)))',
+        'majorityReached(this.voters.map(measure))',
       ],
     ],
   },
