@@ -42,9 +42,13 @@ interface HotPlan {
   /** The calls come in bursts, so that fast ones also meet the end of a fault. */
   readonly bursts: number
   readonly callsPerBurst: number
+  /** So many calls are made at the same moment, so that they queue in a leader's line. */
+  readonly callsAtOnce: number
   /** This device makes `busyShare` of the calls, and any device the rest. */
   readonly busy: 'leader' | 'follower' | 'browser'
   readonly busyShare: number
+  /** In each burst, the device that leads at its start is the busy one. */
+  readonly followsLeader?: true
   /** One for each burst, as far as they last. None: a calm run. */
   readonly faults: readonly Fault[]
   /** Changes each errand that is drawn, for example to leave a kind of call out. */
@@ -83,6 +87,7 @@ function drawPlan(seed: number): HotPlan {
     roundTripMs: random.pick([40, 70, 100]),
     bursts: 3,
     callsPerBurst: 40,
+    callsAtOnce: 1,
     busyShare: random.pick([0.3, 0.8, 0.95]),
     faults: random.shuffle([...faults]),
   }
@@ -122,8 +127,9 @@ class HotRoom {
     const { cluster, plan, calls, adds } = this
     try {
       await this.setUp()
-      const busy = this.deviceOf(plan.busy)
-      for (let n = 0; n < plan.bursts; n++) await this.burst(busy, plan.faults[n])
+      const first = this.deviceOf(plan.busy)
+      for (let n = 0; n < plan.bursts; n++)
+        await this.burst(plan.followsLeader ? this.deviceOf('leader') : first, plan.faults[n])
       const endMs = cluster.nowMs + drainMsMax
       await advanceUntil(cluster, () => this.open.size === 0 || cluster.nowMs >= endMs, Infinity, 100)
       // An `add` that succeeds after the last read has begun may be missing from it.
@@ -179,7 +185,8 @@ class HotRoom {
       if (n === faultAt && fault !== undefined) healed = this.inflict(fault, busy)
       const isBusy = random.chance(plan.busyShare)
       this.callFrom(random.pick(this.handles.filter(({ device }) => !isBusy || device === busy)))
-      await cluster.advance((2000 * random.unit()) / plan.callsPerSecond)
+      if ((n + 1) % plan.callsAtOnce === 0)
+        await cluster.advance((2000 * random.unit() * plan.callsAtOnce) / plan.callsPerSecond)
     }
     await cluster.run(healed)
     await cluster.advance(random.below(3000))
@@ -309,6 +316,17 @@ function expectContention({ calls, committed, answered, runs }: HotCounts): void
   expect(Math.min(committed, answered, runs - calls)).toBeGreaterThan(0)
 }
 
+/** The leader makes many calls at once, and loses its leadership while they are in its line. */
+export const runInLine = (seed: number): Promise<HotCounts> =>
+  runHotLists(seed, {
+    followsLeader: true,
+    busyShare: 0.95,
+    callsPerSecond: 200,
+    callsAtOnce: 8,
+    callsPerBurst: 64,
+    faults: seededRandom(`${seed}/line`).shuffle(['hand-over', 'cut leader', 'hand-over']),
+  })
+
 export const scenes: Scenes = {
   async 'hot lists keep their laws in a calm room'() {
     for (const seed of seedsOf(3, 40)) expectContention(await runHotLists(seed, { faults: [] }))
@@ -316,5 +334,9 @@ export const scenes: Scenes = {
 
   async 'hot lists keep their laws under faults'() {
     for (const seed of seedsOf(6, 80)) expectContention(await runHotLists(seed))
+  },
+
+  async 'hot lists keep their laws in the line of a leader that is replaced'() {
+    for (const seed of seedsOf(4, 80)) expectContention(await runInLine(seed))
   },
 }

@@ -18,6 +18,8 @@ import { keepList } from './settler.ts'
 import { GivenUp, type Step, type Workload } from './workload.ts'
 
 const clientsOfPeer = 2
+/** How many calls a crowd makes at once. */
+const crowdSize = 8
 /**
  * Errors that a call may end with under faults. Any other error is a bug of the database or the
  * workload.
@@ -38,6 +40,10 @@ export interface RunOfWorkload {
   readonly workload: Workload
   readonly recorder: Recorder
   readonly random: SeededRandom
+  /**
+   * The chance that a client of the leader makes many calls at once, which then queue in its line.
+   */
+  readonly crowdChance: number
   /** Clients start no further calls. */
   stopped: boolean
   /** A member has strayed. */
@@ -357,8 +363,18 @@ export class Member implements Struck {
     for (;;) {
       await this.pause(5 + this.random.below(200))
       if (this.run.stopped || this.isAstray) return
-      if (!(await this.call(name, this.run.workload.step())) || life !== this.life) return
+      const { crowdChance, workload } = this.run
+      const isCrowd = crowdChance > 0 && this.isLeader && this.random.chance(crowdChance)
+      await (isCrowd ? this.crowd(name) : this.call(name, workload.step()))
+      if (life !== this.life) return
     }
+  }
+
+  /** Makes many calls at once, and sometimes hands over the leadership amid them. */
+  private crowd(name: string): Promise<unknown> {
+    const calls = Array.from({ length: crowdSize }, (_, n) => this.call(`${name}.${n}`, this.run.workload.step()))
+    if (this.random.chance(0.25)) this.transferLeadership()
+    return Promise.all(calls)
   }
 
   /** By the process's own clock. Never ends if the process dies. */

@@ -90,6 +90,8 @@ export async function runWorkload(
     workload,
     recorder,
     random: seededRandom(`${seed}/clients`),
+    // Only serializable transactions wait in a line.
+    crowdChance: isolation === 'serializable' && seed % 2 === 0 ? 0.5 : 0,
     stopped: false,
     hasOtherRoom: false,
     violate: text => {
