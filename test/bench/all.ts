@@ -16,24 +16,19 @@ interface Run {
   readonly minutes: number
 }
 
-const embedded = 'harmonydb,harmonydb-pessimistic,lmdb,better-sqlite3'
+const embedded = 'harmonydb,harmonydb-pessimistic,lmdb,better-sqlite3,raw'
 
 const runs: Readonly<Record<string, Run>> = {
   'app-chromium': { suite: 'app', flags: { browser: 'chromium', rounds: '3', seconds: '1' }, minutes: 6 },
   documents: { suite: 'documents', flags: {}, minutes: 2 },
   start: { suite: 'start', flags: { rounds: '3' }, minutes: 8 },
-  storage: { suite: 'storage', flags: {}, minutes: 6 },
+  storage: { suite: 'storage', flags: {}, minutes: 14 },
   scale: { suite: 'storage', flags: { scale: true }, minutes: 14 },
   'app-firefox': { suite: 'app', flags: { browser: 'firefox', rounds: '3', seconds: '1' }, minutes: 9 },
   transactions: {
     suite: 'transactions',
     flags: { rounds: '3', seconds: '1', engines: embedded, cases: transactionCaseNames.join(',') },
-    minutes: 2,
-  },
-  'transactions-single': {
-    suite: 'transactions',
-    flags: { rounds: '7', seconds: '1', engines: embedded, cases: 'increment-1,transfer-1' },
-    minutes: 2,
+    minutes: 6,
   },
   queries: { suite: 'queries', flags: {}, minutes: 1 },
   'storage-browser': { suite: 'storage-browser', flags: {}, minutes: 8 },
@@ -41,7 +36,7 @@ const runs: Readonly<Record<string, Run>> = {
   'transactions-three': {
     suite: 'transactions',
     flags: { rounds: '1', seconds: '1', cases: threeCaseNames.filter(name => name.includes('-64')).join(',') },
-    minutes: 2,
+    minutes: 3,
   },
   'transactions-one': {
     suite: 'transactions',

@@ -11,7 +11,7 @@ import { openNodeCore } from '../../platform/node/open.ts'
 import { createDatabase } from '../../src/app/assembly/create-database.ts'
 import { createLivePage } from '../../src/app/live/live-page.ts'
 import { secret } from '../support/room-secret.ts'
-import { type Measured, measure } from './measure.ts'
+import { type Measured, turnsOf, warmUp } from './measure.ts'
 
 const changesPerSecond = 100
 const seats = 1000
@@ -70,9 +70,11 @@ async function host(dir: string): Promise<(order: Order) => Promise<void>> {
   answer({ type: 'address', address: `ws://127.0.0.1:${(server.address() as AddressInfo).port}/guest#${guests.key}` })
   return async order => {
     if (order.type !== 'measure') return
-    const before = process.cpuUsage()
     const work = { operate: (i: number) => db.put(['member', i % 10_000], value), check() {} }
-    const measured = await measure(work, callers, order.seconds)
+    const turns = turnsOf(work, callers)
+    await warmUp(turns, order.seconds)
+    const before = process.cpuUsage()
+    const measured = await turns({ seconds: order.seconds })
     const { user, system } = process.cpuUsage(before)
     answer({ type: 'measured', measured, cpuMs: (user + system) / 1000, rssBytes: process.memoryUsage().rss })
   }

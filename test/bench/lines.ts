@@ -8,9 +8,19 @@ export interface More {
   /** For transactions: failed attempts and waits for a lock, for each committed transaction. */
   readonly retriesPerOp?: number
   readonly waitsPerOp?: number
+  /** The rate of the first calls. The other figures are then warm (`measure.ts`). */
+  readonly coldOpsPerSecond?: number
+  readonly warmUpCalls?: number
+  /** The processor time of one call. */
+  readonly processorUs?: number
+  /** For puts on three nodes: the processor time of a follower, to that of the leader. */
+  readonly followerToLeader?: number
   /** For the suite `endurance`: the figures of each case, by name. */
   readonly found?: Readonly<Record<string, number>>
 }
+
+/** The figures that are means over the calls. */
+export const meansOfCalls = ['retriesPerOp', 'waitsPerOp', 'processorUs', 'followerToLeader'] as const
 
 export interface Measurement {
   readonly case: string
@@ -54,8 +64,6 @@ export function linesOf({ suite, records, caseNames }: Suite, results: readonly 
       const rates = rounds.map(({ opsPerSecond }) => opsPerSecond)
       const bytes = rounds.flatMap(one => one.bytes ?? [])
       const fileBytes = rounds.flatMap(one => one.fileBytes ?? [])
-      const retries = rounds.flatMap(one => one.retriesPerOp ?? [])
-      const waits = rounds.flatMap(one => one.waitsPerOp ?? [])
       lines.push({
         suite,
         case: name,
@@ -70,13 +78,18 @@ export function linesOf({ suite, records, caseNames }: Suite, results: readonly 
         opsPerSecondMin: rounded(Math.min(...rates)),
         opsPerSecondMax: rounded(Math.max(...rates)),
         ...(bytes.length > 0 && { bytes: median(bytes), fileBytes: median(fileBytes) }),
-        ...(retries.length > 0 && { retriesPerOp: rounded(median(retries)) }),
-        ...(waits.length > 0 && { waitsPerOp: rounded(median(waits)) }),
+        ...mediansOf(rounds),
         ...foundOf(rounds),
       })
     }
   }
   return lines
+}
+
+function mediansOf(rounds: readonly More[]): Record<string, number> {
+  const names = ['coldOpsPerSecond', 'warmUpCalls', ...meansOfCalls] as const
+  const known = names.filter(name => rounds.some(one => one[name] !== undefined))
+  return Object.fromEntries(known.map(name => [name, rounded(median(rounds.flatMap(one => one[name] ?? [])))]))
 }
 
 function foundOf(rounds: readonly More[]): Record<string, number> {

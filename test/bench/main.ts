@@ -23,8 +23,8 @@ import { reportStart, startCaseNames } from './start.ts'
 import { endRunning, runStorage } from './storage.ts'
 import { browserCaseNames, browserEngineNames, endBrowser, runStorageBrowser } from './storage-browser.ts'
 import { caseNames } from './storage-cases.ts'
-import { engineNames } from './storage-child.ts'
-import type { Outcome, Report, SuiteOptions } from './suite-options.ts'
+import { engineNames } from './stores/engines.ts'
+import { type Outcome, otherEngine, type Report, type SuiteOptions } from './suite-options.ts'
 import { reportSync, syncCaseNames, syncEngineNames } from './sync.ts'
 import { endThreads, runThreads, threadCaseNames, threadEngineNames } from './threads.ts'
 import { reportTraffic, trafficCaseNames, trafficEngineNames } from './traffic.ts'
@@ -71,6 +71,7 @@ const suites: Readonly<Record<string, Suite>> = {
     seconds: 1,
     modulePath: 'dist/node/index.js',
     compared: 'HarmonyDB',
+    takesOther: true,
     run: runStorage,
     end: endRunning,
   },
@@ -124,6 +125,7 @@ const suites: Readonly<Record<string, Suite>> = {
     seconds: 2,
     modulePath: 'dist/node/index.js',
     compared: 'HarmonyDB',
+    takesOther: true,
     run: runTransactions,
     end: endTransactions,
   },
@@ -144,6 +146,7 @@ const suites: Readonly<Record<string, Suite>> = {
     seconds: 2,
     modulePath: 'dist/node/index.js',
     compared: 'HarmonyDB',
+    takesOther: true,
     run: runReplication,
     end: endReplication,
   },
@@ -275,13 +278,13 @@ All but threads and guests measure the build in dist/ through its public interfa
   --engine NAME     run only this engine; repeatable, or --engines NAME,NAME
   --rounds N        number of rounds, over which medians are taken (default: 3;
                     app, documents and start 5; traffic, endurance and --scale 1)
-  --seconds N       time for each case in a round, after a quarter of it to warm up. Default:
+  --seconds N       time for each case in a round, after its warm-up. Default:
                     ${defaults('seconds')}
   --dir DIR         directory for the data (default: in node_modules/.cache);
                     on a RAM disk, durable writes cost nothing
   --module FILE     the build to measure (default: dist/node/index.js, dist/browser/index.js)
-  --other DIR       app, documents, start: the dist folder of another build, as the engine
-                    harmonydb-other
+  --other DIR       app, documents, start, storage, transactions, replication: the dist folder of
+                    another build, as the engine harmonydb-other
   --browser NAME    app, start: only this browser (${browserNames.join(', ')}); repeatable
   --help            show this help
 
@@ -292,6 +295,8 @@ storage
     better-sqlite3-transaction: the puts of 64 callers, combined into transactions
     raw: write and fdatasync in an existing file, the limit of the disk
   Cases: ${caseNames.join(', ')}
+    Cases with calls have two rows: NAME-cold for the first 10,000 calls of a new process, and
+    NAME-warm after 50,000 more. In --json these are coldOpsPerSecond and opsPerSecond of one line.
 
 storage-browser
   Engines: ${browserEngineNames.join(', ')}
@@ -338,12 +343,14 @@ transactions
     harmonydb-pessimistic, -wound-wait, -wait-die: with locks, and one of the deadlock policies
     harmonydb-spaces: each transfer is a transaction across two spaces
     harmonydb-follower: callers in the process of a follower
+    raw: only a write and a fdatasync for all callers that wait, the limit of the disk
     etcd: compare-and-swap
   Cases: ${transactionsCaseNames.join(', ')}
     increment-N     N callers; a transaction adds one to a counter
     transfer-N      N callers; a transaction takes one from a counter and adds it to another
     NAME-hot        with only 16 counters, so that callers conflict all the time
     three-NAME      on three nodes, cold and warm, as in replication
+  Rows are cold and warm, as in storage. runs: how often the function ran for each call.
   retriesPerOp: failed attempts for each committed transaction; waitsPerOp: waits for a lock.
 
 threads
@@ -363,7 +370,7 @@ replication
     get-local-N     N callers; reads may be stale
     failover-…      the longest time without an acknowledged write when the leader is killed
                     (kill -9), closes (etcd: SIGTERM), or leaves the cluster
-    Cases with calls report NAME-cold for new nodes, and NAME-warm after 8 times --seconds of work.
+    Cases with calls report NAME-cold for new nodes, and NAME-warm after 50,000 calls.
 
 guests
   Engines: ${guestEngineNames.join(', ')}
@@ -484,7 +491,7 @@ export async function main({ root, childScript, scratchDir }: Environment, args:
     dir,
     otherModulePath: values.other && resolve(values.other, relative('dist', suite.modulePath)),
     browsers: values.browser,
-    engines: [...(parsed.engines ?? suite.engineNames), ...(values.other === undefined ? [] : ['harmonydb-other'])],
+    engines: [...(parsed.engines ?? suite.engineNames), ...(values.other === undefined ? [] : [otherEngine])],
     isChosen: parsed.engines !== undefined,
     cases: parsed.cases ?? suite.caseNames,
     records: 0,

@@ -1,6 +1,10 @@
 /**
  * Runs operations from concurrent callers for a given time, and measures throughput and latency, in
  * Node and in browsers.
+ *
+ * V8 needs about 40,000 calls until it has compiled their code. A short script never gets that far,
+ * and a server is far beyond it. So each case has two figures: *cold*, of its first calls, and
+ * *warm*, after a warm-up.
  */
 
 export interface Work {
@@ -26,16 +30,54 @@ const { performance } = globalThis
 const samplesMax = 4_000_000
 const samples = new Float32Array(samplesMax)
 
-/**
- * Each caller waits for its operation before it starts the next.
- * @param warmsUp A warm-up of a quarter of the time comes first, and is not measured.
- */
-export async function measure(work: Work, callers: number, seconds: number, warmsUp = true): Promise<Measured> {
-  if (warmsUp) await run(work, callers, seconds / 4, 0)
-  return run(work, callers, seconds, 1 << 16)
+/** A turn ends at the first of these limits. */
+export interface Span {
+  readonly seconds: number
+  readonly callsMax?: number
 }
 
-async function run(work: Work, callers: number, seconds: number, from: number): Promise<Measured> {
+/** Goes on with a case for one turn. */
+export type Turns<M extends Measured = Measured> = (span: Span) => Promise<M>
+
+export const coldSpan = (seconds: number): Span => ({ seconds, callsMax: 10_000 })
+
+const warmUpCalls = 50_000
+
+/**
+ * The time limit is for a slow engine, or one caller who waits for the disk. Compiled code matters
+ * little to those.
+ * @returns The number of calls.
+ */
+export async function warmUp(turns: Turns, secondsMax: number): Promise<number> {
+  const first = await turns({ seconds: secondsMax, callsMax: warmUpCalls })
+  // The fastest cases are through before the compiler's thread is.
+  return first.ops + (await turns({ seconds: secondsMax / 40 })).ops
+}
+
+/** Measures one engine alone: cold, and warm after a warm-up of at most four times `seconds`. */
+export async function measure(
+  work: Work,
+  callers: number,
+  seconds: number,
+): Promise<Measured & { readonly coldOpsPerSecond: number }> {
+  const turns = turnsOf(work, callers)
+  const cold = await turns(coldSpan(seconds))
+  await warmUp(turns, 4 * seconds)
+  return { ...(await turns({ seconds })), coldOpsPerSecond: cold.opsPerSecond }
+}
+
+/** Each caller waits for its operation before it starts the next. */
+export function turnsOf(work: Work, callers: number): Turns {
+  let done = 0
+  return async span => {
+    const measured = await run(work, callers, span, done)
+    done += measured.ops
+    return measured
+  }
+}
+
+async function run(work: Work, callers: number, span: Span, from: number): Promise<Measured> {
+  const { seconds, callsMax = samplesMax - callers } = span
   let next = from
   let ops = 0
   const begunMs = performance.now()
@@ -52,7 +94,7 @@ async function run(work: Work, callers: number, seconds: number, from: number): 
       const nowMs = performance.now()
       samples[ops++] = nowMs - lastMs
       lastMs = nowMs
-    } while (lastMs < endMs && ops < samplesMax)
+    } while (lastMs < endMs && next - from < callsMax)
   }
   await Promise.all(Array.from({ length: callers }, call))
   return summary(samples.subarray(0, ops), (performance.now() - begunMs) / 1000, ops)

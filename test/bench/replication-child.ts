@@ -5,16 +5,19 @@
 import { mkdirSync } from 'node:fs'
 import { etcdClient, etcdGateway } from './clusters/etcd-client.ts'
 import { harmonyMember } from './clusters/harmonydb-member.ts'
+import { answerRequests } from './clusters/node-process.ts'
 import { enduranceHandlers } from './endurance-member.ts'
-import { measure } from './measure.ts'
+import { type Turns, turnsOf } from './measure.ts'
 import { buffers, Records } from './records.ts'
 import { loads, loadWork } from './replication-cases.ts'
-import type { Answer, Replica, RequestMessage, Requests } from './replication-requests.ts'
+import type { Replica, Requests } from './replication-requests.ts'
 import { spacesEngine } from './stores/harmonydb-spaces.ts'
-import { checkSum, measureTransactions } from './transaction-cases.ts'
+import { checkSum, type TransactionsMeasured, transactionTurns } from './transaction-cases.ts'
 
 const batchRows = 100
 
+const loadTurns = new Map<string, Turns>()
+const countingTurns = new Map<string, Turns<TransactionsMeasured>>()
 let replica: Replica
 let records: Records | undefined
 let writing: Promise<void> | undefined
@@ -60,14 +63,15 @@ const handlers: Requests = {
       await batch(Array.from({ length }, (_, i) => ({ key: all.key(from + i), value: all.value(from + i, 0) })))
     }
   },
-  async measure({ name, seed, seconds, warmsUp, records: count }) {
+  async measure({ name, seed, records: count, ...span }) {
     const all = await loaded(count)
-    return measure(loadWork(name, replica, all, seed), loads[name], seconds, warmsUp)
+    return loadTurns.getOrInsertComputed(name, () => turnsOf(loadWork(name, replica, all, seed), loads[name]))(span)
   },
-  async transact({ name, engine, seed, seconds, warmsUp, records: count }) {
+  async transact({ name, engine, seed, records: count, ...span }) {
     const { lockWaits } = replica
     const store = { transact: replica.transactAs(engine), ...(lockWaits !== undefined && { lockWaits }) }
-    return measureTransactions(name, store, await loaded(count), seed, seconds, warmsUp)
+    const all = await loaded(count)
+    return countingTurns.getOrInsertComputed(`${name} ${engine}`, () => transactionTurns(name, store, all, seed))(span)
   },
   checkSum: ({ records: count, increments, engine }) => checkSum(recordsOf(count), dataOf(engine).get, increments),
   async beginWrites(loading) {
@@ -113,19 +117,4 @@ async function writeOn(all: Records): Promise<void> {
   }
 }
 
-async function answer({ id, name, argument }: RequestMessage): Promise<Answer> {
-  try {
-    return { id, value: await handlers[name](argument as never) }
-  } catch (error) {
-    return { id, error: error instanceof Error ? (error.stack ?? error.message) : String(error) }
-  }
-}
-
-process.on('message', async message => {
-  const request = message as RequestMessage
-  const answered = await answer(request)
-  // Native modules may keep the process alive.
-  process.send!(answered, () => request.name === 'close' && process.exit())
-})
-// The parent process has ended.
-process.on('disconnect', () => process.exit())
+answerRequests(handlers)

@@ -1,7 +1,7 @@
 /** The requests that the suites with three nodes send to their processes, and the answers. */
 import type { JoinOptions } from '../../src/api/types.ts'
 import type { EnduranceRequests, EnduringMember } from './endurance-requests.ts'
-import type { Measured } from './measure.ts'
+import type { Measured, Span } from './measure.ts'
 import type { LoadName, ReplicatedStore } from './replication-cases.ts'
 import type { TransactionCase, TransactionsMeasured } from './transaction-cases.ts'
 
@@ -43,11 +43,9 @@ export interface LoadingFor extends Loading {
   readonly engine?: string
 }
 
-/** One run of a case. */
-export interface Turn extends Loading {
+/** One turn of a case. The first one's seed holds for all. */
+export interface Turn extends Loading, Span {
   readonly seed: number
-  readonly seconds: number
-  readonly warmsUp: boolean
 }
 
 /** All requests by name. */
@@ -72,10 +70,3 @@ export interface Requests extends EnduranceRequests {
   leave(nothing: null): Promise<void>
   close(nothing: null): Promise<void>
 }
-
-export interface RequestMessage {
-  readonly id: number
-  readonly name: keyof Requests
-  readonly argument: unknown
-}
-export type Answer = { readonly id: number } & ({ readonly value: unknown } | { readonly error: string })

@@ -6,7 +6,18 @@ import { isStart, type Line } from './lines.ts'
 
 const isOurs = (engine: string): boolean => engine === 'harmonydb' || engine === 'owner'
 
-export function table(lines: readonly Line[]): string {
+/** A line with a cold figure has two rows. */
+function rowsOf(line: Line): Line[] {
+  if (line.coldOpsPerSecond === undefined) return [line]
+  const { retriesPerOp: _, ...rest } = line
+  return [
+    { ...rest, case: `${line.case}-cold`, opsPerSecond: line.coldOpsPerSecond },
+    { ...line, case: `${line.case}-warm` },
+  ]
+}
+
+export function table(given: readonly Line[]): string {
+  const lines = given.flatMap(rowsOf)
   const engines = [...new Set(lines.map(line => line.engine))]
   const cases = [...new Set(lines.map(line => line.case))]
   const rows = cases.map(name => {
@@ -29,8 +40,9 @@ export function table(lines: readonly Line[]): string {
 function cell(line: Line | undefined, ours: Line | undefined): string {
   if (line === undefined) return '–'
   const figure = figureOf(line)
-  if (ours === undefined || ours === line) return figure
-  return `${figure} (${shownRatio(ratio(line, ours))})`
+  const runs = line.retriesPerOp === undefined ? '' : `, ${(1 + line.retriesPerOp).toFixed(2)} runs`
+  if (ours === undefined || ours === line) return figure + runs
+  return `${figure} (${shownRatio(ratio(line, ours))})${runs}`
 }
 
 function figureOf({ case: name, opsPerSecond, p50Ms, bytes }: Line): string {

@@ -30,6 +30,7 @@ try {
     entryPoints: [
       'main.ts',
       'child.ts',
+      'case-child.ts',
       'documents-child.ts',
       'threads-worker.ts',
       'replication-child.ts',

@@ -3,7 +3,7 @@ import type { Work } from './measure.ts'
 import { compareBytes, picks, type Records, randomOf, recordOf, uniform, zipf } from './records.ts'
 import type { Store } from './stores/store.ts'
 
-/** In the order of the report. They run in the order of `measureOrder`. */
+/** In the order of the report. In a browser, they run in the order of `measureOrder`. */
 export const caseNames = [
   'put-1',
   'put-64',

@@ -1,5 +1,5 @@
-/** Loads a store and measures the cases on it, in Node and in browsers. */
-import { type Measured, measure, summary } from './measure.ts'
+/** Loads a store in Node or a browser, and measures the cases on it in a browser. */
+import { type Measured, measure, summary, turnsOf } from './measure.ts'
 import type { Records } from './records.ts'
 import { callersOf, Inserted, type MeasuredCase, measureOrder, workOf } from './storage-cases.ts'
 import type { Store } from './stores/store.ts'
@@ -47,27 +47,22 @@ export interface Trial<B extends Uint8Array> {
   /** For each case. */
   readonly seconds: number
   wanted(name: MeasuredCase): boolean
-  /** Whether the store can only write, and many callers can only use `putTogether`. */
-  readonly isRaw: boolean
   /** @param isTogether Whether `putTogether` was measured. */
   onMeasured(name: MeasuredCase, measured: Measured, isTogether: boolean): Promise<void>
 }
 
 export async function measureCases<B extends Uint8Array>(trial: Trial<B>): Promise<void> {
-  const { store, records, round, seconds, isRaw, wanted, onMeasured } = trial
+  const { store, records, round, seconds, wanted, onMeasured } = trial
   const inserted = new Inserted(records)
-  if (!isRaw && measureOrder.some(wanted)) {
+  if (measureOrder.some(wanted)) {
     // Warms the caches, and gives the engine time for work that it deferred while loading.
-    await measure(workOf('get', { store, records, inserted, seed: round }, store.put), 1, seconds)
+    await turnsOf(workOf('get', { store, records, inserted, seed: round }, store.put), 1)({ seconds })
   }
   for (const [i, name] of measureOrder.entries()) {
     if (!wanted(name)) continue
     const stage = { store, records, inserted, seed: round * 1000 + i }
     const together = name === 'put-64' ? store.putTogether : undefined
-    if (!isRaw || together === undefined) {
-      const work = workOf(name, stage, store.put)
-      await onMeasured(name, await measure(work, callersOf(name), seconds), false)
-    }
+    await onMeasured(name, await measure(workOf(name, stage, store.put), callersOf(name), seconds), false)
     if (together !== undefined) {
       const work = workOf(name, stage, together)
       await onMeasured(name, await measure(work, callersOf(name), seconds), true)

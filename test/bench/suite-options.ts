@@ -22,6 +22,11 @@ export interface SuiteOptions {
   progress(text: string): void
 }
 
+export const otherEngine = 'harmonydb-other'
+
+export const moduleOf = ({ modulePath, otherModulePath }: SuiteOptions, engine: string): string =>
+  engine === otherEngine ? otherModulePath! : modulePath
+
 export interface Outcome {
   readonly lines: readonly Line[]
   /** Each was already printed to stderr. */

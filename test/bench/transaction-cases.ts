@@ -5,7 +5,7 @@
  * Single counters may wrap at 32 bits, which does not change the sum modulo 2^32.
  */
 import type { More } from './lines.ts'
-import { type Measured, measure, type Work } from './measure.ts'
+import { type Measured, type Turns, turnsOf, type Work } from './measure.ts'
 import { picks, type Records, randomOf, uniform, versionOf } from './records.ts'
 import type { Store, Transact } from './stores/store.ts'
 
@@ -36,7 +36,7 @@ export const isTransaction = (name: string): name is TransactionCase => Object.h
 
 export interface Counting {
   readonly work: Work
-  /** Completed transactions. All counts here include the warm-up. */
+  /** Completed transactions. */
   done(): number
   increments(): number
   /** How often the engine retried a transaction. */
@@ -83,30 +83,30 @@ export function countingWork(
 }
 
 export interface TransactionsMeasured extends Measured, More {
-  /** Acknowledged increments, including those of the warm-up. */
+  /** Acknowledged increments. */
   readonly increments: number
 }
 
 /** @throws Error if the engine has no transactions. */
-export async function measureTransactions(
+export function transactionTurns(
   name: TransactionCase,
   { transact, lockWaits }: Pick<Store, 'transact' | 'lockWaits'>,
   records: Records,
   seed: number,
-  seconds: number,
-  warmsUp = true,
-): Promise<TransactionsMeasured> {
+): Turns<TransactionsMeasured> {
   if (transact === undefined) throw new Error('this engine has no transactions')
   const counting = countingWork(name, records, transact, seed)
-  const waitedBefore = lockWaits?.()
-  const measured = await measure(counting.work, transactionCases[name].callers, seconds, warmsUp)
-  const waited = lockWaits?.()
-  return {
-    ...measured,
-    increments: counting.increments(),
-    retriesPerOp: counting.retries() / counting.done(),
-    ...(waitedBefore !== undefined &&
-      waited !== undefined && { waitsPerOp: (waited - waitedBefore) / counting.done() }),
+  const turns = turnsOf(counting.work, transactionCases[name].callers)
+  return async span => {
+    const [increments, retries, waitedBefore] = [counting.increments(), counting.retries(), lockWaits?.()]
+    const measured = await turns(span)
+    const waited = lockWaits?.()
+    return {
+      ...measured,
+      increments: counting.increments() - increments,
+      retriesPerOp: (counting.retries() - retries) / measured.ops,
+      ...(waitedBefore !== undefined && waited !== undefined && { waitsPerOp: (waited - waitedBefore) / measured.ops }),
+    }
   }
 }
 

@@ -1,8 +1,8 @@
 /** The suite `transactions`: first embedded engines, then clusters of three nodes. */
 import { endReplication, runThreeTransactions, threeEngineNames } from './replication.ts'
 import { endRunning, runEmbeddedTransactions } from './storage.ts'
-import { embeddedEngineNames } from './storage-child.ts'
-import type { Outcome, SuiteOptions } from './suite-options.ts'
+import { embeddedEngineNames } from './stores/engines.ts'
+import { type Outcome, otherEngine, type SuiteOptions } from './suite-options.ts'
 import { threeCaseNames, transactionCaseNames } from './transaction-cases.ts'
 
 export const transactionsCaseNames: readonly string[] = [...transactionCaseNames, ...threeCaseNames]
@@ -16,7 +16,7 @@ export async function runTransactions(options: SuiteOptions): Promise<Outcome> {
   const outcomes: Outcome[] = []
   for (const { run, caseNames, engineNames } of parts) {
     const cases = options.cases.filter(name => (caseNames as readonly string[]).includes(name))
-    const engines = options.engines.filter(name => engineNames.includes(name))
+    const engines = options.engines.filter(name => engineNames.includes(name) || name === otherEngine)
     if (cases.length > 0 && engines.length > 0) outcomes.push(await run({ ...options, cases, engines }))
   }
   return {

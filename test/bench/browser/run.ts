@@ -62,7 +62,6 @@ async function measureLoaded(task: BrowserTask, engine: Engine, report: SendRepo
     round,
     seconds,
     wanted: name => task.cases.includes(name),
-    isRaw: false,
     onMeasured: (name, measured, isTogether) =>
       report({
         type: 'measured',

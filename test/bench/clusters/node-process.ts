@@ -1,6 +1,33 @@
-/** Starts a process of `replication-child.ts`, sends it requests and returns its answers. */
+/** Starts a process that calls `answerRequests`, sends it requests and returns its answers. */
 import { type ChildProcess, fork } from 'node:child_process'
-import type { Answer, RequestMessage, Requests } from '../replication-requests.ts'
+import type { Requests } from '../replication-requests.ts'
+
+type Handler = (argument: never) => Promise<unknown>
+
+interface RequestMessage {
+  readonly id: number
+  readonly name: PropertyKey
+  readonly argument: unknown
+}
+type Answer = { readonly id: number } & ({ readonly value: unknown } | { readonly error: string })
+
+/** For the child process. It ends after the request `close`, or with its parent. */
+export function answerRequests<All extends Record<keyof All, Handler>>(handlers: All): void {
+  const answer = async ({ id, name, argument }: RequestMessage): Promise<Answer> => {
+    try {
+      return { id, value: await handlers[name as keyof All](argument as never) }
+    } catch (error) {
+      return { id, error: error instanceof Error ? (error.stack ?? error.message) : String(error) }
+    }
+  }
+  process.on('message', async message => {
+    const request = message as RequestMessage
+    const answered = await answer(request)
+    // Native modules may keep the process alive.
+    process.send!(answered, () => request.name === 'close' && process.exit())
+  })
+  process.on('disconnect', () => process.exit())
+}
 
 const answerMsMax = 10 * 60_000
 
@@ -10,7 +37,7 @@ export const killNodeProcesses = (): void => {
   for (const child of running) child.kill('SIGKILL')
 }
 
-export class NodeProcess {
+export class NodeProcess<All extends Record<keyof All, Handler> = Requests> {
   private readonly child: ChildProcess
   private readonly waiting = new Map<number, { resolve: (value: unknown) => void; reject: (error: Error) => void }>()
   private nextId = 1
@@ -37,11 +64,11 @@ export class NodeProcess {
     })
   }
 
-  request<R extends keyof Requests>(name: R, argument: Parameters<Requests[R]>[0]): ReturnType<Requests[R]> {
+  request<R extends keyof All>(name: R, argument: Parameters<All[R]>[0]): ReturnType<All[R]> {
     const id = this.nextId++
     const answered = new Promise((resolve, reject) => {
       if (this.gone !== undefined) return reject(new Error(this.gone))
-      const timer = setTimeout(() => reject(new Error(`no answer to ${name}`)), answerMsMax)
+      const timer = setTimeout(() => reject(new Error(`no answer to ${String(name)}`)), answerMsMax)
       const settled =
         <T>(settle: (value: T) => void) =>
         (value: T): void => {
@@ -51,7 +78,7 @@ export class NodeProcess {
       this.waiting.set(id, { resolve: settled(resolve), reject: settled(reject) })
       this.child.send({ id, name, argument } satisfies RequestMessage)
     })
-    return answered as ReturnType<Requests[R]>
+    return answered as ReturnType<All[R]>
   }
 
   /** Stops the process (SIGSTOP) until `thaw`. It does not notice that it was stopped. */

@@ -3,9 +3,10 @@
  * figures mean nothing.
  */
 import { spawn } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { type Bundle, bundle } from '../cli-kit.ts'
 
@@ -51,6 +52,7 @@ test('--json prints one line for each case and engine, with rate, median and 99t
     expect(line.p99Ms).toBeGreaterThanOrEqual(Number(line.p50Ms))
     if (line.case === 'disk') expect(line.bytes).toBeGreaterThan(200 * 116)
     else expect(line).not.toHaveProperty('bytes')
+    if (line.case !== 'disk') expect(line.coldOpsPerSecond).toBeGreaterThan(0)
   }
 })
 
@@ -127,10 +129,22 @@ test('transactions: optimistic and locking, with the numbers of retries and wait
   )
   for (const line of lines) expect(line).toMatchObject({ suite: 'transactions', retriesPerOp: expect.any(Number) })
   const [optimistic, pessimistic, lmdb, alone] = lines
-  expect(optimistic!.retriesPerOp).toBeGreaterThan(0)
+  expect(optimistic!.waitsPerOp).toBe(0)
   expect(pessimistic!.waitsPerOp).toBeGreaterThan(0)
   expect(lmdb).not.toHaveProperty('waitsPerOp')
   expect(alone!.retriesPerOp).toBe(0)
+})
+
+test('transactions: cold and warm, beside the bare disk and another build', async () => {
+  const dist = mkdtempSync(join(tmpdir(), 'harmonydb-bench-'))
+  onTestFinished(() => rmSync(dist, { recursive: true }))
+  mkdirSync(join(dist, 'node'))
+  writeFileSync(join(dist, 'node/index.js'), `export * from '${pathToFileURL(built.index)}'`)
+  const chosen = ['--case', 'increment-1', '--engines', 'harmonydb,raw', '--other', dist, '--module', built.index]
+  const { status, out, err } = await bench('transactions', ...tiny, ...chosen)
+  expect(status, err).toBe(0)
+  expect(out).toMatch(/\| harmonydb +\| raw \(ratio\) +\| harmonydb-other \(ratio\)/)
+  expect(out).toMatch(/\| increment-1-cold .*\n\| increment-1-warm +\| [\d.k]+\/s, 1\.00 runs/)
 })
 
 test.each([
