@@ -29,6 +29,8 @@ import { reportSync, syncCaseNames, syncEngineNames } from './sync.ts'
 import { endThreads, runThreads, threadCaseNames, threadEngineNames } from './threads.ts'
 import { reportTraffic, trafficCaseNames, trafficEngineNames } from './traffic.ts'
 import { endTransactions, runTransactions, transactionsCaseNames, transactionsEngineNames } from './transactions.ts'
+import { wayCaseNames } from './ways/work.ts'
+import { runWays, wayNames } from './ways.ts'
 import { reportWitnesses, witnessCaseNames, witnessEngineNames } from './witnesses.ts'
 
 interface SuiteBase {
@@ -128,6 +130,18 @@ const suites: Readonly<Record<string, Suite>> = {
     takesOther: true,
     run: runTransactions,
     end: endTransactions,
+  },
+  ways: {
+    caseNames: wayCaseNames,
+    engineNames: wayNames,
+    records: 5_000,
+    seconds: 0.5,
+    rounds: 1,
+    modulePath: 'dist/node/index.js',
+    compared: 'HarmonyDB',
+    takesOther: true,
+    run: runWays,
+    end: endRunning,
   },
   threads: {
     caseNames: threadCaseNames,
@@ -249,6 +263,7 @@ const help = `npm run bench -- SUITE [options]
   documents         the same documents in Node: HarmonyDB and better-sqlite3
   start             until the first rows of a small app that Vite has built, and what it loads
   transactions      transactions of HarmonyDB, optimistic and with locks, and of other stores
+  ways              puts and transactions by keys, collections, a page, a host's calls and a leader
   threads           HarmonyDB's tree in memory, used by one thread and by several (needs no build)
   replication       three nodes of HarmonyDB over WebRTC, and three of etcd: reads, writes, failover
   guests            writes on a peer that also serves 1,000 guests (needs no build)
@@ -277,14 +292,14 @@ All but threads and guests measure the build in dist/ through its public interfa
   --case NAME       run only this case; repeatable, or --cases NAME,NAME
   --engine NAME     run only this engine; repeatable, or --engines NAME,NAME
   --rounds N        number of rounds, over which medians are taken (default: 3;
-                    app, documents and start 5; traffic, endurance and --scale 1)
+                    app, documents and start 5; traffic, endurance, ways and --scale 1)
   --seconds N       time for each case in a round, after its warm-up. Default:
                     ${defaults('seconds')}
   --dir DIR         directory for the data (default: in node_modules/.cache);
                     on a RAM disk, durable writes cost nothing
   --module FILE     the build to measure (default: dist/node/index.js, dist/browser/index.js)
-  --other DIR       app, documents, start, storage, transactions, replication: the dist folder of
-                    another build, as the engine harmonydb-other
+  --other DIR       app, documents, start, storage, transactions, replication, ways: the dist
+                    folder of another build, as the engine harmonydb-other
   --browser NAME    app, start: only this browser (${browserNames.join(', ')}); repeatable
   --help            show this help
 
@@ -352,6 +367,11 @@ transactions
     three-NAME      on three nodes, cold and warm, as in replication
   Rows are cold and warm, as in storage. runs: how often the function ran for each call.
   retriesPerOp: failed attempts for each committed transaction; waitsPerOp: waits for a lock.
+
+ways
+  Engines: ${wayNames.join(', ')}
+    They choose the ways, which are rows. The columns are this build, and that of --other.
+  Cases: ${wayCaseNames.join(', ')}
 
 threads
   Engines: ${threadEngineNames.join(', ')}

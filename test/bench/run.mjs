@@ -36,6 +36,7 @@ try {
       'replication-child.ts',
       'guests-child.ts',
       'host-child.ts',
+      'ways/way-child.ts',
       'traffic/worker.ts',
       'sync/leader.ts',
       'sync/lone-device.ts',

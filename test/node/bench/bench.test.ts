@@ -159,6 +159,16 @@ test.each([
   for (const line of lines) expect(line.opsPerSecond).toBeGreaterThan(0)
 })
 
+test('ways: the same case through keys and documents', async () => {
+  const ways = ['keys', 'collections', 'updates']
+  const chosen = ['--case', 'increment-64-hot', '--engines', ways.join(','), '--module', built.index]
+  const { status, out, err } = await bench('ways', '--json', ...tiny, ...chosen)
+  expect(status, err).toBe(0)
+  expect(parsed(out)).toMatchObject(
+    ways.map(way => ({ case: `${way}: increment-64-hot`, retriesPerOp: expect.any(Number) })),
+  )
+})
+
 test('guests: the same callers without guests and with them', async () => {
   const few = ['--records', '100', '--rounds', '1', '--seconds', '0.1']
   const { status, out, err } = await bench('guests', '--json', ...few)
