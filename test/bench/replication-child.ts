@@ -16,8 +16,8 @@ import { checkSum, type TransactionsMeasured, transactionTurns } from './transac
 
 const batchRows = 100
 
-const loadTurns = new Map<string, Turns>()
-const countingTurns = new Map<string, Turns<TransactionsMeasured>>()
+const loadTurns: Record<string, Turns> = {}
+const countingTurns: Record<string, Turns<TransactionsMeasured>> = {}
 let replica: Replica
 let records: Records | undefined
 let writing: Promise<void> | undefined
@@ -65,13 +65,16 @@ const handlers: Requests = {
   },
   async measure({ name, seed, records: count, ...span }) {
     const all = await loaded(count)
-    return loadTurns.getOrInsertComputed(name, () => turnsOf(loadWork(name, replica, all, seed), loads[name]))(span)
+    loadTurns[name] ??= turnsOf(loadWork(name, replica, all, seed), loads[name])
+    return loadTurns[name](span)
   },
   async transact({ name, engine, seed, records: count, ...span }) {
     const { lockWaits } = replica
     const store = { transact: replica.transactAs(engine), ...(lockWaits !== undefined && { lockWaits }) }
     const all = await loaded(count)
-    return countingTurns.getOrInsertComputed(`${name} ${engine}`, () => transactionTurns(name, store, all, seed))(span)
+    const key = `${name} ${engine}`
+    countingTurns[key] ??= transactionTurns(name, store, all, seed)
+    return countingTurns[key](span)
   },
   checkSum: ({ records: count, increments, engine }) => checkSum(recordsOf(count), dataOf(engine).get, increments),
   async beginWrites(loading) {
