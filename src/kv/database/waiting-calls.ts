@@ -43,16 +43,16 @@ export class WaitingCalls {
 
   /** @throws BacklogError */
   add(call: WaitingCall): void {
-    if (this.calls.size >= callsMax || this.bytes >= bytesMax) this.refuseIfHeldUp(this.calls.size)
+    if (this.calls.size >= callsMax || this.bytes >= bytesMax) this.refuseIfHeldUp(call)
     this.calls.set(call, { sinceMs: this.database.clock.now(), bytes: 0 })
   }
 
-  /** Sets the size of the call's writes. @throws BacklogError, if the call is new. */
+  /** Sets the size of the call's writes. @throws BacklogError, which ends a new call. */
   weigh(call: WaitingCall, bytes: number): void {
     const entry = this.calls.get(call)
     if (entry === undefined) return
     const total = this.bytes - entry.bytes + bytes
-    if (total > bytesMax && this.database.clock.now() - entry.sinceMs < newMs) this.refuseIfHeldUp(this.calls.size - 1)
+    if (total > bytesMax && this.database.clock.now() - entry.sinceMs < newMs) this.refuseIfHeldUp(call)
     this.bytes = total
     entry.bytes = bytes
   }
@@ -73,10 +73,13 @@ export class WaitingCalls {
     return queues
   }
 
-  private refuseIfHeldUp(count: number): void {
+  private refuseIfHeldUp(call: WaitingCall): void {
     const { database } = this
     const [oldest] = this.calls.values()
     const isLate = oldest !== undefined && database.clock.now() - oldest.sinceMs > timeoutMsDefault
-    if (isLate || lacksQuorum(database)) throw new BacklogError(count, this.bytes)
+    const isHeldUp = isLate || lacksQuorum(database)
+    if (!isHeldUp) return
+    this.delete(call)
+    throw new BacklogError(this.calls.size, this.bytes)
   }
 }

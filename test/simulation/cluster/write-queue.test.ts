@@ -45,7 +45,7 @@ testScenes('test/simulation/cluster/write-queue-scenes.ts', scenes, [
   {
     name: 'every burst is refused',
     file: 'src/kv/database/waiting-calls.ts',
-    edits: [['if (isLate || ', 'if (true || ']],
+    edits: [['= isLate || ', '= true || ']],
     scene: 'healthy room',
   },
 ])

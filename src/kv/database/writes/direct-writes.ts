@@ -2,7 +2,7 @@
  * The way of a *direct write*, which is a `put`, `delete`, `add` or `batch` outside a transaction.
  * Its bytes and its options become one request, and that goes to the gate (`outgoing.ts`).
  */
-import type { AbortSignalLike, WriteOptions } from '../../../api/types.ts'
+import type { WriteOptions } from '../../../api/types.ts'
 import { giveBackCopy } from '../../../base/spare-memory.ts'
 import { lentBytesMin } from '../../encoding/value-encode.ts'
 import { idempotencyKeyOf, signalOf, timeoutOf, transferMs } from '../../options/options.ts'
@@ -54,7 +54,8 @@ export class DirectWrites {
     const transferredMs = given.timeoutMs === undefined ? this.aheadMs + ownMs : 0
     const timeoutMs = waits ? Infinity : timeoutOf(given) + transferredMs
     const signal = signalOf(given)
-    const patience = waits ? this.patienceFor(ops, signal) : undefined
+    const patience = waits ? new Patience(this.keyedCalls.deps, signal) : undefined
+    patience?.weigh(ops)
     const keyed =
       idempotencyKey === undefined
         ? undefined
@@ -70,18 +71,6 @@ export class DirectWrites {
     if (patience !== undefined) answer = patience.outcomeOf(answer).finally(patience.end)
     else if (signal !== undefined) answer = unlessAborted(answer, signal, true)
     return keyed === undefined && summed === undefined ? answer : this.resultOf(answer, keyed, summed)
-  }
-
-  /** @throws TOO_LARGE (STAY8) */
-  private patienceFor(ops: readonly CoreOp[], signal: AbortSignalLike | undefined): Patience {
-    const patience = new Patience(this.keyedCalls.deps, signal)
-    try {
-      patience.weigh(ops)
-    } catch (error) {
-      patience.end()
-      throw error
-    }
-    return patience
   }
 
   private sendOnce(request: CoreWrite, patience: Patience | undefined, keyed: KeyedCall): Promise<CoreWritten> {
