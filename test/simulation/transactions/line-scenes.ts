@@ -2,6 +2,7 @@
 import { expect, vi } from 'vitest'
 import { simulate } from '../../../platform/simulation/entry.ts'
 import { createDatabase, type Database, type Transaction } from '../../../src/index.ts'
+import { lentBytesMin } from '../../../src/kv/encoding/value-encode.ts'
 import type { LocalCore } from '../../../src/kv/peer/local-core.ts'
 import type { Core } from '../../../src/kv/ports/ports.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
@@ -46,7 +47,7 @@ class HotHandle {
   private readonly held: Partial<Record<'write' | 'snapshot', Promise<void>>> = {}
 
   constructor(core: LocalCore) {
-    const delayed = <T>(verb: 'write' | 'snapshot', ask: () => T) => this.held[verb]?.then(ask) ?? ask()
+    const delayed = <T>(verb: 'write' | 'snapshot', ask: () => T) => (this.held[verb]?.then(ask) ?? ask()) as T
     const after: Core['clock']['after'] = (ms, run, onClosed) => {
       const fire = (): void => {
         this.fired.set(ms, (this.fired.get(ms) ?? 0) + 1)
@@ -94,13 +95,13 @@ class HotHandle {
 
   /** Later calls pass, and those that wait go on waiting. */
   pass(verb: 'write' | 'snapshot'): void {
-    this.held[verb] = undefined
+    delete this.held[verb]
   }
 }
 
 async function withHandle(scene: (handle: HotHandle) => Promise<void>): Promise<void> {
   // Without turns of the event loop, a scene takes the same steps on a slow machine.
-  const handle = new HotHandle(await openLoneCore({ nextTurn: undefined }))
+  const handle = new HotHandle(await openLoneCore({ nextTurn: queueMicrotask }))
   try {
     // The second round has no conflicts, so that the line runs without turns.
     for (const count of [8, 200]) await Promise.all(upTo(count).map(() => handle.db.transaction(increment('warm'))))
@@ -292,6 +293,43 @@ export const scenes: Scenes = {
       ]
       await Promise.all(upTo(40).map(n => handle.run(ways[n % ways.length]!)))
       expect(handle.runs).toBe(40)
+    }),
+
+  'CHAIN7 the head reads a pending put, batch or delete': () =>
+    withHandle(async handle => {
+      const { db } = handle
+      const writes = [
+        () => db.put('n', 10),
+        () => db.batch([{ type: 'put', key: 'n', value: 20 }]),
+        () => db.delete('n'),
+      ]
+      const counts: Promise<number>[] = []
+      const written: Promise<unknown>[] = []
+      for (const write of writes) {
+        written.push(write())
+        counts.push(handle.run(increment('n')))
+        // The function has sent its commit by then, and the batch has not closed.
+        for (let steps = 0; steps < 20; steps++) await undefined
+      }
+      await Promise.all(written)
+      expect([await Promise.all(counts), handle.runs]).toEqual([[11, 21, 1], 3])
+    }),
+
+  'CHAIN7 but no value in a buffer that is used again': () =>
+    withHandle(async ({ db }) => {
+      const bytes = (fill: number) => new Uint8Array(lentBytesMin + 1).fill(fill)
+      const first = db.put('file', bytes(1))
+      const second = first.then(() => db.put('other file', bytes(2)))
+      const seen: (number | undefined)[] = []
+      await Promise.all([
+        db.transaction(async tx => {
+          await tx.get('cold')
+          await second
+          seen.push((await tx.get<Uint8Array>('file'))?.[0])
+        }),
+        first,
+      ])
+      expect(seen).toEqual([undefined])
     }),
 
   'CHAIN5 the head reads no pending write that is bound to lose': () =>

@@ -1,10 +1,11 @@
 /** Hot transactions at a leader run one after the other, and each runs once. */
+import { posix } from 'node:path'
 import { type SceneMutation, testScenes } from '../scenes.ts'
 import { scenes } from './line-scenes.ts'
 
 const mutation = (name: string, file: string, scene: string, ...edits: [string, string][]): SceneMutation => ({
   name,
-  file: `src/kv/database/transaction/${file}.ts`,
+  file: posix.join('src/kv/database/transaction', `${file}.ts`),
   edits,
   scene,
 })
@@ -16,8 +17,8 @@ testScenes('test/simulation/transactions/line-scenes.ts', scenes, [
     '    this.leave()\n',
   ]),
   mutation('LINE1 the function waits, too', 'call', 'starts at its call', [
-    '    void this.attempt(this.begin(reads, undefined, mayWait ? this.deps.line : undefined))',
-    '    queueMicrotask(() => this.attempt(this.begin(reads, undefined, mayWait ? this.deps.line : undefined)))',
+    '    void this.attempt(this.begin(reads, undefined, mayWait ? this.deps.lineToJoin() : undefined))',
+    '    queueMicrotask(() => this.attempt(this.begin(reads, undefined, mayWait ? this.deps.lineToJoin() : undefined)))',
   ]),
   mutation('LINE1 the read of an attempt that has ended fails', 'transaction-reads', 'a read is answered', [
     'this.joinable === undefined ? take()',
@@ -72,5 +73,13 @@ testScenes('test/simulation/transactions/line-scenes.ts', scenes, [
   mutation('CHAIN5 the head joins the chain after a scan', 'transaction-reads', 'has scanned', [
     '    this.joinable = undefined\n    this.place?.leave()',
     '    this.place?.leave()',
+  ]),
+  mutation('CHAIN7 direct writes stay out of the chain', 'transactions', 'a pending put', [
+    'this.directLeft === 0',
+    'true',
+  ]),
+  mutation('CHAIN7 a borrowed value is recorded', '../writes/direct-writes', 'used again', [
+    'keyed || borrows',
+    'keyed',
   ]),
 ])

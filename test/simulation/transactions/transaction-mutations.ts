@@ -104,7 +104,9 @@ export const transactionMutations: readonly TransactionMutation[] = [
   {
     name: 'a commit writes only a part',
     file: 'src/kv/database/transaction/transaction.ts',
-    edits: [['return {\n      ops,', 'return { ops: ops.slice(0, 1),']],
+    edits: [
+      ['const { ops, additions } = this.writes', 'const [ops, additions] = [this.writes.ops.slice(0, 1), undefined]'],
+    ],
     workload: 'bank',
     isolation: 'serializable',
   },

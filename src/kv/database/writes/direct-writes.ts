@@ -11,6 +11,7 @@ import { unlessAborted } from '../abort.ts'
 import type { KeyedCall, KeyedCalls } from '../keyed-call.ts'
 import { onceShown } from '../live/live-query-registry.ts'
 import { isPatient, Patience } from '../patience.ts'
+import type { Transactions } from '../transaction/transactions.ts'
 import { withFirstSum } from './additions.ts'
 import { type Outgoing, outgoingOf } from './outgoing.ts'
 
@@ -22,6 +23,7 @@ export class DirectWrites {
   private readonly core: Data
   private readonly outgoing: Outgoing
   private readonly keyedCalls: KeyedCalls
+  private readonly transactions: Pick<Transactions, 'chainFor'>
   /** Counts the writes, so that one can tell whether a later one has left. */
   private count = 0
   /**
@@ -30,10 +32,11 @@ export class DirectWrites {
    */
   private aheadMs = 0
 
-  constructor(keyedCalls: KeyedCalls) {
+  constructor(keyedCalls: KeyedCalls, transactions: DirectWrites['transactions']) {
     this.core = keyedCalls.deps.core
     this.outgoing = outgoingOf(this.core)
     this.keyedCalls = keyedCalls
+    this.transactions = transactions
   }
 
   /**
@@ -62,12 +65,17 @@ export class DirectWrites {
         : this.keyedCalls.begin(idempotencyKey, '', { timeoutMs, signal, patience })
     this.count++
 
-    const request = { ops, additions, checks, isOrdered: true, idempotencyKey, timeoutMs }
+    const plain = { ops, additions, checks, isOrdered: true, idempotencyKey, timeoutMs }
+    // A transaction may read the value after the answer, when a borrowed buffer is in use again.
+    const borrows = ops.some(isLent)
+    const chain = keyed || borrows ? undefined : this.transactions.chainFor(plain)
+    const request = chain?.tagged(plain) ?? plain
     let answer = keyed ? this.sendOnce(request, patience, keyed) : this.outgoing.write(core, request, patience)
+    chain?.addDirect(request, answer)
 
     // The rest is the way back. A plain put skips all of it, and returns the promise of the core.
     if (core.context.screen !== undefined) answer = onceShown(core, request, answer)
-    if (ownMs > 0 || ops.some(isLent)) this.trackLarge(ops, ownMs, answer)
+    if (ownMs > 0 || borrows) this.trackLarge(ops, ownMs, answer)
     if (patience !== undefined) answer = patience.outcomeOf(answer).finally(patience.end)
     else if (signal !== undefined) answer = unlessAborted(answer, signal, true)
     return keyed === undefined && summed === undefined ? answer : this.resultOf(answer, keyed, summed)
