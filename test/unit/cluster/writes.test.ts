@@ -5,11 +5,13 @@
 import { expect, it, vi } from 'vitest'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { groupId, timestamp } from '../../../src/base/ids.ts'
+import { AppendedStamps } from '../../../src/engine/cluster/clients/chained-checks.ts'
 import { decideOf } from '../../../src/engine/cluster/clients/commit-requests.ts'
 import { decisionOf } from '../../../src/engine/cluster/clients/prepared-deadlines.ts'
+import { firstReference } from '../../../src/engine/cluster/clients/session-limits.ts'
 import type { WriteResult } from '../../../src/engine/cluster/clients/write-request.ts'
 import { Writes } from '../../../src/engine/cluster/clients/writes.ts'
-import type { Command } from '../../../src/engine/raft-group/state-machine/command.ts'
+import type { Command, WritesCommand } from '../../../src/engine/raft-group/state-machine/command.ts'
 import type { Clock } from '../../../src/platform.ts'
 
 const clock: Clock = { now: () => 0, wall: () => 0, after: () => () => {}, soon: run => run() }
@@ -101,4 +103,19 @@ it('fails thousands of writes in one pass over the queue', () => {
   splices.mockRestore()
   expect([failed.length, failed[0], failed.at(-1), length]).toEqual([5000, 0, 4999, 0])
   expect([writes.count, writes.bytes]).toEqual([0, 0])
+})
+
+it('replaces a reference only by the timestamp of that very write, and only in a copy (CHAIN2)', () => {
+  const commandOf = (session: string, serials: number[], reads: number[] = []): WritesCommand => {
+    const checks = reads.map(serial => ({ key: Uint8Array.of(40), at: timestamp(firstReference + serial) }))
+    const writes = serials.map(serial => ({ serial, checks, ranges: [], ops: [], idempotencyKey: undefined }))
+    return { type: 'writes', session, floor: 0, writes }
+  }
+  const stamps = new AppendedStamps()
+  stamps.add(commandOf('ours', [1, 2, 4, 6]), 10)
+  stamps.add(commandOf('theirs', [2, 3]), 20)
+  const command = commandOf('ours', [7, 8], [2, 3, 4, 7])
+  const versionsIn = ({ writes }: WritesCommand) => writes[1]!.checks.map(({ at }) => at)
+  expect(versionsIn(stamps.resolved(command, timestamp(30)))).toEqual([11, firstReference + 3, 12, 30])
+  expect(versionsIn(command)).toEqual([2, 3, 4, 7].map(serial => firstReference + serial))
 })
