@@ -194,7 +194,7 @@ describe('where the answer to a write does not tell whether it is a repetition',
   test('STAY5 a full disk fails a call as one without a key, and a patient one ends as unknown', async () => {
     const { core } = await database()
     const full = () => Promise.reject(new HarmonyError('QUOTA', 'no space is left'))
-    const db = changed(core, { getMany: full })
+    const db = changed(core, { getMany: full, find: () => undefined })
     const options = { idempotencyKey: 'a', timeoutMs: Number.POSITIVE_INFINITY }
     await expect(db.transaction(tx => tx.get('a'), options)).rejects.toMatchObject({
       code: 'QUOTA',
