@@ -112,3 +112,16 @@ it('lets the deadlines of a burst expire with linear work', () => {
   }
   expect(looksEach(20_000)).toBeLessThan(1.5 * looksEach(5000))
 })
+
+it('keeps a queue that moves for most of the time of its calls', async () => {
+  const clock = new HandClock()
+  const contended = new ContendedKeys(clock)
+  const turns = Array.from({ length: 200 }, () => contended.take([{ key: 'a', isWritten: true }], 10_000))
+  for (const taking of turns) {
+    const turn = await taking
+    expect(turn).toBeDefined()
+    clock.goTo(clock.nowMs + 40)
+    contended.keep(turn!)
+    contended.leave(turn!)
+  }
+})
