@@ -118,4 +118,8 @@ it('replaces a reference only by the timestamp of that very write, and only in a
   const versionsIn = ({ writes }: WritesCommand) => writes[1]!.checks.map(({ at }) => at)
   expect(versionsIn(stamps.resolved(command, timestamp(30)))).toEqual([11, firstReference + 3, 12, 30])
   expect(versionsIn(command)).toEqual([2, 3, 4, 7].map(serial => firstReference + serial))
+  // The release of outcomes repeats the last serial, below its floor (WRITE11).
+  stamps.add(command, 30)
+  stamps.add({ ...commandOf('ours', [8]), floor: 9 }, 32)
+  expect(versionsIn(stamps.resolved(commandOf('ours', [9, 10], [8]), timestamp(33)))).toEqual([31])
 })
