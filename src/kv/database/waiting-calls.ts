@@ -41,6 +41,10 @@ export class WaitingCalls {
     this.database = database
   }
 
+  get isEmpty(): boolean {
+    return this.calls.size === 0
+  }
+
   /** @throws BacklogError */
   add(call: WaitingCall): void {
     if (this.calls.size >= callsMax || this.bytes >= bytesMax) this.refuseIfHeldUp(call)

@@ -1,6 +1,7 @@
 /** The line at a leader in this thread, for its test and for its mutations. */
 import { expect, vi } from 'vitest'
 import { simulate } from '../../../platform/simulation/entry.ts'
+import { referableMax } from '../../../src/engine/cluster/clients/session-limits.ts'
 import { createDatabase, type Database, type Transaction } from '../../../src/index.ts'
 import { lentBytesMin } from '../../../src/kv/encoding/value-encode.ts'
 import type { LocalCore } from '../../../src/kv/peer/local-core.ts'
@@ -9,6 +10,7 @@ import { openLoneCore } from '../../support/lone-core.ts'
 import { sleepIn } from '../../support/virtual-time.ts'
 import { sleep } from '../../support/waiting.ts'
 import type { Scenes } from '../scenes.ts'
+import { room } from '../tabs/shared-tabs-setup.ts'
 
 type Fn<T> = (tx: Transaction) => T | Promise<T>
 
@@ -250,6 +252,45 @@ export const scenes: Scenes = {
       expect([read, await other.get('n')]).toEqual([5, 6])
     }),
 
+  'LINE4 a reader that waits after its read still runs once': () =>
+    withHandle(async handle => {
+      const { db } = handle
+      const { promise: work, resolve } = Promise.withResolvers<void>()
+      const before = db.transaction(increment('n'))
+      const report = handle.run(tx => tx.get('n').finally(() => work))
+      await Promise.all([before, db.transaction(increment('n'))])
+      resolve()
+      expect([await report, handle.runs]).toEqual([1, 1])
+    }),
+
+  'LINE4 but what it reads after the wait is confirmed, too, however much has been committed': () =>
+    withHandle(async handle => {
+      const { db, other } = handle
+      const { promise: work, resolve } = Promise.withResolvers<void>()
+      const seen: unknown[] = []
+      const before = db.transaction(both(increment('n'), increment('m')))
+      const report = handle.run(async tx => {
+        const n = await tx.get('n')
+        await work
+        return seen[seen.push([n, ...(await tx.getMany(['m', 'late']))]) - 1]
+      })
+      await Promise.all([before, ...upTo(3000).map(() => db.transaction(increment('warm'))), other.put('late', 1)])
+      resolve()
+      expect([await report, seen[0]]).toEqual([
+        [1, 1, 1],
+        [1, 1, undefined],
+      ])
+    }),
+
+  'LINE5 a full chain that stands still holds up no reader for ever': () =>
+    withHandle(async handle => {
+      const go = handle.hold('write')
+      const writers = Promise.all(upTo(referableMax).map(() => handle.run(increment('n'))))
+      const read = await handle.db.transaction(readCold, { timeoutMs: 5000 }).catch(error => error)
+      go()
+      expect([await writers, read]).toEqual([upTo(referableMax), undefined])
+    }),
+
   'LINE5 a burst that is longer than the chain runs once, too': () =>
     withHandle(async handle => {
       expect(await Promise.all(upTo(5000).map(() => handle.run(increment('n'))))).toEqual(upTo(5000))
@@ -265,22 +306,34 @@ export const scenes: Scenes = {
       expect(handle.runs).toBeLessThan(510)
     }),
 
-  async 'a slow function is not starved by the line'() {
-    const cluster = simulate('slow beside the line')
-    const db = await cluster.peer('alone').open()
-    const slow: Fn<number> = async tx => {
-      const count = await increment('n')(tx)
-      await sleepIn(cluster, 12)
-      return count
+  async 'the line starves no call that is slow, locks, or has a weaker level'() {
+    const cluster = simulate('locks beside the line')
+    const names = ['p0', 'p1', 'p2']
+    const peers = names.map(name => cluster.peer(name))
+    for (const peer of peers) {
+      await peer.open()
+      await peer.join(room)
     }
-    const calls: Promise<number>[] = []
-    for (const round of upTo(120)) {
-      // By then the line has had no conflict for long.
-      if (round === 30) calls.push(db.transaction(slow, { retries: 2 }))
-      calls.push(...upTo(10).map(() => db.transaction(increment('n'))))
-      await cluster.advance(5)
+    for (const name of names) cluster.shape(name, { roundTripMs: 10 })
+    await cluster.advance(4000)
+    const { db } = peers.find(peer => peer.db.cluster.status().role === 'leader')!
+    const slow: Fn<number> = tx => Promise.resolve(increment('n')(tx)).finally(() => sleepIn(cluster, 12))
+    const others: (() => Promise<unknown>)[] = [
+      () => db.transaction(slow, { retries: 3 }),
+      () => db.transaction(increment('n'), { retries: 3, locking: 'pessimistic' }),
+      () => db.transaction(increment('n'), { retries: 3, isolation: 'snapshot' }),
+    ]
+    // Several calls in each round trip, so that the key always has a pending commit.
+    const calls: Promise<unknown>[] = []
+    for (const step of upTo(700)) {
+      const call = step % 200 === 0 ? others[step / 200 - 1]!() : db.transaction(increment('n'))
+      calls.push(call.catch(error => error))
+      await cluster.advance(3)
     }
-    expect(new Set(await cluster.run(Promise.all(calls))).size).toBe(1201)
+    const counts = await cluster.run(Promise.all(calls))
+    // Each count says how many calls have committed before this one.
+    const overtaken = counts.filter((count, at) => !(Number(count) < at + 50))
+    expect([overtaken, await cluster.run(db.get('n'))]).toEqual([[], 700])
   },
 
   'CHAIN3 a transaction on other keys may scan, lock and look at versions': () =>
@@ -293,6 +346,56 @@ export const scenes: Scenes = {
       ]
       await Promise.all(upTo(40).map(n => handle.run(ways[n % ways.length]!)))
       expect(handle.runs).toBe(40)
+    }),
+
+  'CHAIN6 a run that scans after a pending write sees one state, and none of its steps fails': () =>
+    withHandle(async handle => {
+      const { db } = handle
+      const seen: unknown[] = []
+      const steps: Promise<unknown>[] = []
+      const audit: Fn<unknown> = async tx => {
+        const a = await tx.get('a')
+        const [scan, entry] = [tx.scan({ start: 'b', end: 'c' }).toArray(), tx.getEntry('b')]
+        steps.push(scan, entry, tx.in(db.space('other')).get('x'))
+        await Promise.all(steps)
+        seen.push([a, (await scan)[0]?.value, (await entry)?.value])
+        return (await entry)?.version
+      }
+      const [, version] = await Promise.all([db.transaction(transfer('a', 'b')), db.transaction(audit)])
+      expect([seen[0], version]).toEqual([[-1, 1, 1], (await db.getEntry('b'))?.version])
+    }),
+
+  'CHAIN6 such a run commits nothing': () =>
+    withHandle(async ({ db }) => {
+      const copy: Fn<void> = async tx => {
+        await tx.get('n')
+        tx.put('copy', (await tx.getEntry('n'))!.version)
+      }
+      await Promise.all([db.transaction(increment('n')), db.transaction(copy)])
+      expect(await db.get('copy')).toBe((await db.getEntry('n'))?.version)
+    }),
+
+  'CHAIN7 no pending put covers a later write that the snapshot has': () =>
+    withHandle(async ({ db }) => {
+      const seen: unknown[] = []
+      // The first answer comes when all three writes are applied, and before the other two answers.
+      const reading = db.put('first', 1).then(() => db.transaction(async tx => seen.push(await tx.getMany(['b', 'c']))))
+      const later = [{ type: 'put', key: 'b', value: 0 } as const, { type: 'add', key: 'c', delta: 2 } as const]
+      await Promise.all([reading, db.put('b', 1), db.batch(later)])
+      expect(seen).not.toContainEqual([1, 2])
+    }),
+
+  'CHAIN7 a put that waits for a prepared transaction holds up no reader of its key': () =>
+    withHandle(async handle => {
+      const { db } = handle
+      const held = await db.begin()
+      held.put('seat', await held.get('price').then(() => 'Ada'))
+      await held.prepare({ id: 'order' })
+      const put = db.put('price', 11, { timeoutMs: Infinity })
+      const copied = handle.run(async tx => tx.put('copy', (await tx.get('price')) ?? 10), { retries: 1 })
+      const failure = await copied.catch(error => error)
+      await Promise.all([db.prepared.commit('order'), put])
+      expect([failure, handle.runs]).toEqual([undefined, 1])
     }),
 
   'CHAIN7 the head reads a pending put, batch or delete': () =>

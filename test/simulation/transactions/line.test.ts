@@ -54,7 +54,7 @@ testScenes('test/simulation/transactions/line-scenes.ts', scenes, [
     ' && this.turns.grants === this.grants',
     '',
   ]),
-  mutation('the line takes no notice of turns', 'call', 'not starved', [
+  mutation('the line takes no notice of turns', 'call', 'starves no call', [
     'tx.isInLine && !this.deps.turns.isIdle',
     'false',
   ]),
@@ -81,5 +81,42 @@ testScenes('test/simulation/transactions/line-scenes.ts', scenes, [
   mutation('CHAIN7 a borrowed value is recorded', '../writes/direct-writes', 'used again', [
     'keyed || borrows',
     'keyed',
+  ]),
+  mutation('LINE4 a reader that waits is confirmed only at its end', 'transaction-reads', 'still runs once', [
+    'this.chained?.confirmEarly()',
+    'void 0',
+  ]),
+  mutation('LINE4 early checks also confirm later reads', 'chained-run', 'after the wait', [
+    'early?.count === attempt.reads.checks.length',
+    'early',
+  ]),
+  mutation('CHAIN5 a run misses the commits that the chain has forgotten', 'chained-run', 'after the wait', [
+    'newestIn(this.links!, keyText(key), this.isOnTop) ?? null',
+    'newestIn(this.chain.links, keyText(key), this.isOnTop) ?? null',
+  ]),
+  mutation('LINE5 the line waits for a full chain without a limit', 'line', 'stands still', [
+    'if (this.head === undefined) this.dissolve()',
+    '',
+  ]),
+  mutation('the line hides the contention', 'transactions', 'starves no call', ['this.heat > rareConflicts ||', '']),
+  mutation('the line overtakes a call that cannot chain', 'call', 'starves no call', [
+    'turns.isAwaited(touched)',
+    'false',
+  ]),
+  mutation('CHAIN6 a scan misses the pending writes', 'transaction-reads', 'none of its steps', [
+    'written.over(this.chained.within(request))',
+    'written',
+  ]),
+  mutation('CHAIN6 a void run is committed', 'transaction', 'commits nothing', [
+    'this.reads.chained?.failure !== undefined',
+    'false',
+  ]),
+  mutation('CHAIN7 a direct write holds on any snapshot', 'chain', 'covers a later write', [
+    '{ ops, checks, tag }, {',
+    '{ ops, checks: [], tag }, {',
+  ]),
+  mutation('CHAIN7 a write that may wait is recorded', 'transactions', 'waits for a prepared', [
+    'outgoingOf(core).isPrompt(write.ops)',
+    'true',
   ]),
 ])

@@ -71,7 +71,7 @@ export class DirectWrites {
     const chain = keyed || borrows ? undefined : this.transactions.chainFor(plain)
     const request = chain?.tagged(plain) ?? plain
     let answer = keyed ? this.sendOnce(request, patience, keyed) : this.outgoing.write(core, request, patience)
-    chain?.addDirect(request, answer)
+    chain?.addDirect(request, core, answer)
 
     // The rest is the way back. A plain put skips all of it, and returns the promise of the core.
     if (core.context.screen !== undefined) answer = onceShown(core, request, answer)

@@ -143,6 +143,11 @@ export class Outgoing {
     return endsWithin(this.database.clock, closingMs, Promise.allSettled(this.unanswered))
   }
 
+  /** Whether a write would leave at once, and not behind one that may wait without a limit. */
+  isPrompt(ops: Sendable<unknown>['ops']): boolean {
+    return this.isFree(ops, undefined) && this.calls.isEmpty
+  }
+
   private isFree(ops: Sendable<unknown>['ops'], lookup: Promise<void> | undefined): boolean {
     return this.first === undefined && lookup === undefined && !hasBlobs(ops)
   }
