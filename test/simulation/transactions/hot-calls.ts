@@ -100,6 +100,7 @@ export class Declined extends Error {
 interface Caller {
   readonly db: HotDatabase
   beginRun(): Run
+  runOf(id: number): Run
   sleep(ms: number): Promise<void>
 }
 
@@ -144,22 +145,19 @@ async function read(tx: HotTransaction, run: Run, cell: string, { readsBy }: Err
   } else run.seen.set(cell, (await tx.get<Cell>(key, options))!)
 }
 
-async function update({ ifOdd, options }: Errand, { db, beginRun }: Caller): Promise<Run> {
-  let last: Run
-  await db.collections.boards.update(
+async function update({ ifOdd, options }: Errand, { db, beginRun, runOf }: Caller): Promise<Run> {
+  const updated = await db.collections.boards.update(
     board,
     ({ id, runs, balance }) => {
       const run = beginRun()
       run.seen.set(board, { runs: [...runs], balance })
       if (ifOdd !== undefined && isOdd({ runs, balance })) throw new Declined(run)
-      // An update reuses the last result while the document is the same, also after a run has
-      // thrown.
-      last = run
       return { id, ...appended(run, board, 0) }
     },
     options,
   )
-  return last!
+  // That need not be its last run: the repeat of a key gets the result of the first call.
+  return runOf(updated!.runs.at(-1)!)
 }
 
 async function put({ writes: [cell], options }: Errand, { db, beginRun }: Caller): Promise<Run> {

@@ -252,7 +252,8 @@ class HotRoom {
       call.runs.push({ id: ++this.runs, seen: new Map(), versions: new Map(), written: [] })
       return call.runs.at(-1)!
     }
-    perform(errand, { db: handle.db, beginRun, sleep: ms => sleepIn(cluster, ms) }).then(
+    const runOf = (id: number): Run => this.calls.flatMap(({ runs }) => runs).find(run => run.id === id)!
+    perform(errand, { db: handle.db, beginRun, runOf, sleep: ms => sleepIn(cluster, ms) }).then(
       run => this.end(call, { type: 'resolved', run }),
       error => this.end(call, endOf(errand, error)),
     )
