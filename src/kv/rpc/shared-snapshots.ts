@@ -65,7 +65,8 @@ export class SharedSnapshots {
   onAnswer(method: MethodName | undefined, result: unknown): void {
     const { shared } = this
     if (shared === undefined || (method === 'getMany' && result !== undefined)) return
-    const version = (result as Partial<CoreSnapshot> | undefined)?.version
+    // The version of a commit across spaces says nothing about the spaces beside its home.
+    const version = method === 'commitAcross' ? undefined : (result as Partial<CoreSnapshot> | undefined)?.version
     if (version === undefined || version > (shared.state?.version ?? version)) this.shared = undefined
     else if (version > shared.heard) shared.heard = version
   }

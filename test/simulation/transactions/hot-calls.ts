@@ -146,7 +146,7 @@ async function read(tx: HotTransaction, run: Run, cell: string, { readsBy }: Err
 }
 
 async function update({ ifOdd, options }: Errand, { db, beginRun, runOf }: Caller): Promise<Run> {
-  const updated = await db.collections.boards.update(
+  const { document } = await db.collections.boards.update(
     board,
     ({ id, runs, balance }) => {
       const run = beginRun()
@@ -157,7 +157,7 @@ async function update({ ifOdd, options }: Errand, { db, beginRun, runOf }: Calle
     options,
   )
   // That need not be its last run: the repeat of a key gets the result of the first call.
-  return runOf(updated!.runs.at(-1)!)
+  return runOf(document.runs.at(-1)!)
 }
 
 async function put({ writes: [cell], options }: Errand, { db, beginRun }: Caller): Promise<Run> {

@@ -365,6 +365,47 @@ export const scenes: Scenes = {
       expect([seen[0], version]).toEqual([[-1, 1, 1], (await db.getEntry('b'))?.version])
     }),
 
+  'CHAIN6 so does one that locks, or meets a pending addition': () =>
+    withHandle(async ({ db }) => {
+      const sell = both(tx => tx.add('sold', 1, { max: 5 }), increment('orders'))
+      const ways: Fn<unknown>[] = [
+        tx => tx.get('sold'),
+        tx => tx.get('sold', { forUpdate: true }),
+        async tx => (await tx.scan({ start: 'sold', end: 'sole' }).toArray())[0]?.value,
+      ]
+      for (const [sold, way] of ways.entries()) {
+        const seen: unknown[] = []
+        const audit: Fn<void> = async tx => {
+          const orders = await tx.get('orders')
+          seen.push([orders, await Promise.resolve(way(tx)).catch(error => error)])
+        }
+        await Promise.all([db.transaction(sell), db.transaction(audit)])
+        expect(seen[0]).toEqual([sold + 1, sold + 1])
+      }
+    }),
+
+  'CHAIN4 a rejection without a reason is confirmed, too': () =>
+    withHandle(async ({ db }) => {
+      const refused = db.transaction(both(tx => tx.add('stock', -1, { min: 0 }), increment('orders')))
+      const reader = db.transaction(async tx => ((await tx.get('orders')) === undefined ? 'none' : Promise.reject()))
+      expect(await Promise.allSettled([refused, reader])).toMatchObject([{ status: 'rejected' }, { value: 'none' }])
+    }),
+
+  async 'LINE4 a slow reader gets the time of its first run back'() {
+    const cluster = simulate('slow reader')
+    const db = await cluster.peer('alone').open()
+    await cluster.run(Promise.all(upTo(8).map(() => db.transaction(increment('n')))))
+    let runs = 0
+    const report: Fn<void> = async tx => {
+      runs++
+      await tx.get('n')
+      await tx.getEntry('n')
+      await sleepIn(cluster, 600)
+    }
+    await cluster.run(Promise.all([db.transaction(increment('n')), db.transaction(report, { timeoutMs: 1000 })]))
+    expect(runs).toBe(2)
+  },
+
   'CHAIN6 such a run commits nothing': () =>
     withHandle(async ({ db }) => {
       const copy: Fn<void> = async tx => {

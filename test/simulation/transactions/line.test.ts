@@ -104,7 +104,7 @@ testScenes('test/simulation/transactions/line-scenes.ts', scenes, [
     'false',
   ]),
   mutation('CHAIN6 a scan misses the pending writes', 'transaction-reads', 'none of its steps', [
-    'written.over(this.chained.within(request))',
+    'this.chained.beneath(written, request)',
     'written',
   ]),
   mutation('CHAIN6 a void run is committed', 'transaction', 'commits nothing', [
@@ -118,5 +118,21 @@ testScenes('test/simulation/transactions/line-scenes.ts', scenes, [
   mutation('CHAIN7 a write that may wait is recorded', 'transactions', 'waits for a prepared', [
     'outgoingOf(core).isPrompt(write.ops)',
     'true',
+  ]),
+  mutation('CHAIN6 a run misses a pending addition', 'transaction-reads', 'pending addition', [
+    'link?.addition !== undefined',
+    'false',
+  ]),
+  mutation('CHAIN6 a run that has read a pending write locks', 'transaction', 'pending addition', [
+    "this.reads.chained === undefined ? 'exclusive' : undefined",
+    "'exclusive'",
+  ]),
+  mutation('CHAIN4 a rejection without a reason is a refusal', 'attempt-end', 'without a reason', [
+    'tx.refusal === undefined || ',
+    '',
+  ]),
+  mutation('LINE4 the first run of a reader uses up its time', 'call', 'first run back', [
+    'this.beganMs += this.runMs',
+    '',
   ]),
 ])

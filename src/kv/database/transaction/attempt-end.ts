@@ -59,7 +59,7 @@ export function needsConfirmation(tx: CoreTransaction, error: unknown): boolean 
   if (error === tx.end) return !isHarmonyError(error, 'TIMEOUT') && !isHarmonyError(error, 'NO_QUORUM')
   if (tx.hasBegunCommit && isHarmonyError(error) && error.maybeCommitted) return false
   // A refusal of the commit reveals nothing either. A bound is judged only after the checks (ADD5).
-  return tx.reads.chained === undefined || error !== tx.refusal
+  return tx.reads.chained === undefined || tx.refusal === undefined || error !== tx.refusal
 }
 
 /**

@@ -4,15 +4,18 @@
  * key, so only a transaction that looks at a sum can conflict over it.
  */
 import { KeyMap } from '../../../base/key-map.ts'
-import type { Integer, KeyAdditions } from '../../../engine/raft-group/additions/addition.ts'
+import type { Addition, Integer, KeyAdditions } from '../../../engine/raft-group/additions/addition.ts'
 import { type EntryPacker, EntryReader, type PackedEntries } from '../../ports/entries.ts'
 import type { CoreOp } from '../../ports/ports.ts'
 import { numberAt, opAfter } from '../writes/additions.ts'
 import { mergedEntries } from './merged-page.ts'
 
-/** The sum as a put. Bounds are ignored: they fail the commit, not a read. @throws INVALID_VALUE */
+/** Bounds fail the commit, not a read. */
+export const unbounded = (addition: Addition): Addition => ({ ...addition, min: undefined, max: undefined })
+
+/** The sum as a put. @throws INVALID_VALUE */
 const shownOp = (number: Integer | undefined, additions: KeyAdditions): CoreOp =>
-  opAfter(number, additions.map(one => ({ ...one, min: undefined, max: undefined })) as unknown as KeyAdditions)
+  opAfter(number, additions.map(unbounded) as unknown as KeyAdditions)
 
 /** `stored` has an entry for each key, and `added[i]` has the additions to `keys[i]`, if any. */
 export function withSums(
