@@ -41,6 +41,9 @@ interface HotRecord {
 /** The codes with which contention or a fault may fail a call that has a time limit. */
 const excusedCodes = ['CONFLICT', 'DEADLOCK', 'TIMEOUT', 'NO_QUORUM', 'COMMIT_UNKNOWN', 'SNAPSHOT_TOO_OLD']
 
+/** A pending write has no version yet. A run that has looked at that must not count (CHAIN6). */
+const isPending = (version: string): boolean => Number.parseInt(version, 16) === 0
+
 export function violationsIn(record: HotRecord): string[] {
   const stored = new Set([...record.last.values()].flatMap(({ runs }) => runs))
   const isStored = ({ id }: Run): boolean => stored.has(id)
@@ -71,6 +74,7 @@ function* oneState({ calls }: HotRecord): Iterable<string> {
       }
     }
     for (const [cell, version] of versions) {
+      if (isPending(version)) continue
       const [name, list] = [`${cell} at version ${version}`, `${seen.get(cell)!.runs}`]
       if ((lists.get(name) ?? list) !== list) yield `one state: run ${id} saw a second value of ${name}`
       lists.set(name, list)
@@ -93,6 +97,7 @@ function* once({ calls }: HotRecord, isStored: (run: Run) => boolean): Iterable<
 function* committed({ calls, last }: HotRecord): Iterable<string> {
   for (const { end } of calls) {
     if (end === undefined || !('run' in end)) continue
+    if ([...end.run.versions.values()].some(isPending)) yield `committed: run ${end.run.id} counts, without a version`
     for (const [cell, { runs }] of end.run.seen) {
       if (runs.some((id, at) => id !== last.get(cell)!.runs[at]))
         yield `committed: the caller of run ${end.run.id} got a ${cell} that never was: ${runs}`

@@ -367,7 +367,7 @@ export const scenes: Scenes = {
 
   'CHAIN6 so does one that locks, or meets a pending addition': () =>
     withHandle(async ({ db }) => {
-      const sell = both(tx => tx.add('sold', 1, { max: 5 }), increment('orders'))
+      const sell = both(increment('orders'), tx => tx.add('sold', 1, { max: 5 }))
       const ways: Fn<unknown>[] = [
         tx => tx.get('sold'),
         tx => tx.get('sold', { forUpdate: true }),
@@ -386,7 +386,7 @@ export const scenes: Scenes = {
 
   'CHAIN4 a rejection without a reason is confirmed, too': () =>
     withHandle(async ({ db }) => {
-      const refused = db.transaction(both(tx => tx.add('stock', -1, { min: 0 }), increment('orders')))
+      const refused = db.transaction(both(increment('orders'), tx => tx.add('stock', -1, { min: 0 })))
       const reader = db.transaction(async tx => ((await tx.get('orders')) === undefined ? 'none' : Promise.reject()))
       expect(await Promise.allSettled([refused, reader])).toMatchObject([{ status: 'rejected' }, { value: 'none' }])
     }),

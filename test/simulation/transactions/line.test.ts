@@ -39,8 +39,8 @@ testScenes('test/simulation/transactions/line-scenes.ts', scenes, [
     '    if (!this.chained?.linkAt(key)) this.seen.key(key, this.chained?.versionOf',
   ]),
   mutation('LINE4 the second run of a reader is a retry', 'call', 'without a retry', [
-    'if (tx.wasSpared &&',
-    'if (false &&',
+    '!tx.hasWritten && isHarmonyError',
+    'false && isHarmonyError',
   ]),
   mutation('LINE4 a reader uses all its time for its checks', 'transaction', 'longer than it has', [
     'this.isInLine ? 2 : 1',
