@@ -408,8 +408,11 @@ it('a migration that cannot go on does not read all documents again with each ca
     guests: collection({ schema, key: 'id', migrations: { 2: [convertDocument(migrate)] } }),
   }).collections
   const scan = vi.spyOn(core, 'scan')
-  for (let n = 0; n < 100; n++) await guests.get(8)
-  expect(events).toMatchObject([{ type: 'error' }])
+  await guests.get(8)
+  await expect.poll(() => events).toMatchObject([{ type: 'error' }])
+  // Each call gets a turn of the event loop, in which a new migration could write and go on.
+  for (let n = 0; n < 100; n++) await guests.get(8).then(() => new Promise(setImmediate))
+  expect(events).toHaveLength(1)
   expect(scan).toHaveBeenCalledTimes(1)
 })
 

@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest'
+import { nodeClock } from '../../../platform/node/host.ts'
 import { encryptedSpool } from '../../../src/app/backup/encrypted-spool.ts'
 import { importFrom } from '../../../src/app/backup/import.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
@@ -34,7 +35,8 @@ it('returns what was added, however the file is cut into pieces, and keeps nothi
 })
 
 it('an import says that there is no room for its temporary copy', async () => {
-  const given = { core: {}, replace: true, spool: () => ({ add: noRoom, async *chunks() {}, end() {} }) }
+  const core = { context: {}, clock: nodeClock }
+  const given = { core, replace: true, spool: () => ({ add: noRoom, async *chunks() {}, end() {} }) }
   const importing = importFrom(takeStream(new Blob(['{}']).stream()), given as unknown as Importing)
   await expect(importing).rejects.toMatchObject({ code: 'QUOTA', message: 'no room' })
 })
